@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// cloudConfig makes cloud-init install the agent as a service. It runs at every boot, because the agent and
-// its units may be newer. The agent stops after the console's login, whose end hangs up the line on which the
-// agent reports.
+// cloudConfig makes cloud-init install the agent as a service. It runs at every boot, because the
+// agent and its units may have been updated. The agent is stopped after the console's getty,
+// because stopping the getty hangs up the serial line on which the agent reports.
 //
 // The agent also runs in emergency and rescue mode, so it is only ordered after sysinit.target and does not
 // require it. It does not start without its directory, because it would generate another host key. An instance

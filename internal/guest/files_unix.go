@@ -16,15 +16,15 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// maxFile is how large a file may be that a guest leaves for its provider.
+// maxFile is the maximum size of a file that a guest writes for its provider.
 const maxFile = 64 << 10
 
-// maxKey is how long its host key may be: a certificate could be far longer than the status
-// of a deployment takes.
+// maxKey is the maximum length of a guest's host key. A certificate could otherwise be far too long
+// for the status of a deployment.
 const maxKey = 4 << 10
 
-// HostKey reads the public host key that a guest has shown in its state directory, as a
-// line of authorized_keys. The error is fs.ErrNotExist until it has.
+// HostKey reads the public host key that a guest has written to its state directory, and returns it
+// as an authorized_keys line. It returns fs.ErrNotExist if the guest has not written the key yet.
 func HostKey(state string) (string, error) {
 	data, err := readFile(filepath.Join(state, HostKeyFile+".pub"))
 	if err != nil {
@@ -41,8 +41,8 @@ func HostKey(state string) (string, error) {
 	return line, nil
 }
 
-// ReadEnd reads how a guest ended that powered itself off. The error is fs.ErrNotExist
-// where it didn't.
+// ReadEnd reads the termination status of a guest that has powered itself off. It returns
+// fs.ErrNotExist if the guest has not powered itself off.
 func ReadEnd(state string) (*End, error) {
 	data, err := readFile(filepath.Join(state, EndFile))
 	if err != nil {
@@ -55,8 +55,9 @@ func ReadEnd(state string) (*End, error) {
 	return &end, nil
 }
 
-// readFile reads what a guest has written. The directory is the guest's, and the provider
-// may be root: a link in there could lead to any file of the host, a pipe nowhere.
+// readFile reads a small regular file that a guest has written. The guest controls the directory
+// and the provider may run as root, so a symbolic link could expose any file of the host, and a
+// named pipe could block forever.
 func readFile(path string) ([]byte, error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
 	if errors.Is(err, syscall.ELOOP) {

@@ -10,64 +10,66 @@ import "time"
 // Path is the PATH of everything that the agent starts.
 const Path = BinDir + ":/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-// Phase is how far the user data of a guest is.
+// Phase is the progress of a guest's user data.
 type Phase string
 
-// The phases.
+// These are the phases of user data.
 const (
-	// Unconfigured: nobody has said yet what the guest shall be.
+	// Unconfigured means that the guest has not received a configuration yet.
 	Unconfigured Phase = "Unconfigured"
-	// Running: the user data is being applied.
+	// Running means that the user data is being applied.
 	Running Phase = "Running"
-	// Done: all of it succeeded, or there was none.
+	// Done means that the user data succeeded, or that the configuration has no user data.
 	Done Phase = "Done"
-	// Failed: a command failed, or it couldn't be used. Status.Message says which.
+	// Failed means that a command failed or that the user data is invalid. Status.Message gives the
+	// reason.
 	Failed Phase = "Failed"
 )
 
-// Configuration is what a requester makes of a guest. Each InstanceID is applied once.
+// Configuration contains the settings that a requester sends to a guest. The guest applies each
+// InstanceID only once.
 type Configuration struct {
 	InstanceID string `json:"instanceId"`
 	Hostname   string `json:"hostname,omitempty"`
-	// UserData is as for cloud-init: a script, #cloud-config, or parts of both as MIME;
-	// gzipped only in base64, for it is text here.
+	// UserData has one of cloud-init's formats: a script, #cloud-config, or a MIME archive of both.
+	// Gzipped data must be base64-encoded, because the field is a JSON string.
 	UserData string `json:"userData,omitempty"`
-	// SSHAuthorizedKeys are lines as in authorized_keys, for root.
+	// SSHAuthorizedKeys are authorized_keys lines for root.
 	SSHAuthorizedKeys []string `json:"sshAuthorizedKeys,omitempty"`
-	// Secrets become files of these names in SecretsDir.
+	// Secrets maps file names in SecretsDir to their contents.
 	Secrets map[string][]byte `json:"secrets,omitempty"`
 }
 
-// Status is what became of a Configuration.
+// Status is the result of applying a Configuration.
 type Status struct {
 	InstanceID string `json:"instanceId,omitempty"`
 	Phase      Phase  `json:"phase"`
-	// ExitCode is 0, or that of the first command that failed. It is absent while the user
-	// data runs, where there was none, and where it couldn't be used.
+	// ExitCode is 0, or the exit code of the first command that failed. It is nil if the user data
+	// is still running, empty or invalid.
 	ExitCode *int `json:"exitCode,omitempty"`
-	// Message says in words why the phase is Failed.
+	// Message explains why the phase is Failed.
 	Message string `json:"message,omitempty"`
-	// Unsupported names what of the user data was left out.
+	// Unsupported lists the parts of the user data that were ignored.
 	Unsupported []string   `json:"unsupported,omitempty"`
 	StartedAt   *time.Time `json:"startedAt,omitempty"`
 	FinishedAt  *time.Time `json:"finishedAt,omitempty"`
 }
 
-// Finished is whether nothing more comes of the configuration.
+// Finished reports whether the phase is final.
 func (s *Status) Finished() bool { return s.Phase == Done || s.Phase == Failed }
 
-// End is what a guest leaves behind that powered itself off.
+// End is the termination status of a guest that has powered itself off.
 type End struct {
 	Reason   string `json:"reason"`
 	ExitCode *int   `json:"exitCode,omitempty"`
 }
 
-// ReasonPowerOff: somebody in the guest, or its user data, ended it.
+// ReasonPowerOff means that a user or the user data powered the guest off from inside.
 const ReasonPowerOff = "poweroff"
 
-// Names of files, in the state directory and in a guest.
+// These are the names of files in the state directory, and paths inside a guest.
 const (
-	HostKeyFile = "ssh_host_ed25519_key" // its public half: the same with .pub
+	HostKeyFile = "ssh_host_ed25519_key" // the public key has the suffix .pub
 	EndFile     = "end.json"
 	SecretsDir  = "/run/secrets/infra"
 	RunDir      = "/run/infra-guest"

@@ -2,22 +2,23 @@ package guest
 
 import "net/netip"
 
-// Network is that of a guest which is a virtual machine: the same in each, for it leads
-// nowhere but to the host's process that runs the machine.
+// Network contains the addresses of a guest that is a virtual machine. All machines use the same
+// addresses, because each network connects only to the host process that runs the machine.
 var Network = struct {
 	Prefix           netip.Prefix
 	Address, Gateway netip.Addr
 }{
 	Prefix:  netip.MustParsePrefix("192.168.127.0/24"),
 	Address: netip.MustParseAddr("192.168.127.2"),
-	Gateway: netip.MustParseAddr("192.168.127.1"), // and nameserver
+	Gateway: netip.MustParseAddr("192.168.127.1"), // also the name server
 }
 
 const (
-	// MachinePort is where the agent of a virtual machine serves ssh: 22 stays the system's.
+	// MachinePort is the port on which the agent of a virtual machine serves SSH. Port 22 is left
+	// to the system's own server.
 	MachinePort = 4022
-	// MachineLine is the name of the port (virtio-serial) by which agent and host talk, a
-	// Word on each line.
+	// MachineLine is the name of the virtio-serial port that connects the agent and the host. Each
+	// line contains one HostMessage.
 	MachineLine = "computer.socialweb.guest"
 )
 
@@ -29,14 +30,14 @@ const ClientVersionPrefix = "SSH-2.0-infra-"
 // The guest's time follows in the format of RFC 3339.
 const ClockBanner = "infra-guest: the certificate is not valid at this guest's time, which is "
 
-// HostMessage is what agent and host tell each other.
+// HostMessage is a message between the agent and the host.
 type HostMessage struct {
-	// HostKey is the public one, as a line of authorized_keys. The agent tells it before it
-	// serves ssh.
+	// HostKey is the guest's public host key, as an authorized_keys line. The agent sends it before
+	// it serves SSH.
 	HostKey string `json:"hostKey,omitempty"`
-	// End comes before a guest powers itself off.
+	// End is sent by the agent before the guest powers itself off.
 	End *End `json:"end,omitempty"`
-	// Stop is the host's word: the machine shall end, and come back.
+	// Stop is sent by the host to shut down a machine that it will start again later.
 	Stop bool `json:"stop,omitempty"`
 	// Sync is sent by the host before it kills the machine. The agent writes all cached data to the disks.
 	Sync bool `json:"sync,omitempty"`

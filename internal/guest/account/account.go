@@ -15,10 +15,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrUnknown: there is no such user.
+// ErrUnknown means that the user or group does not exist.
 var ErrUnknown = errors.New("no such user")
 
-// Account is a line of passwd, with the user's other groups.
+// Account is an entry of /etc/passwd, together with the user's supplementary groups.
 type Account struct {
 	Name, Home, Shell string
 	UID, GID          uint32
@@ -41,7 +41,7 @@ func Lookup(name string) (*Account, error) {
 		if err != nil {
 			return err
 		}
-		found = &Account{Name: name, UID: here("uid", uid), GID: here("gid", gid), Home: f[5], Shell: f[6]}
+		found = &Account{Name: name, UID: mappedID("uid", uid), GID: mappedID("gid", gid), Home: f[5], Shell: f[6]}
 		if found.Shell == "" {
 			found.Shell = "/bin/sh"
 		}
@@ -58,15 +58,15 @@ func Lookup(name string) (*Account, error) {
 			return nil
 		}
 		gid, err := number(f[2])
-		if gid == here("gid", gid) {
+		if gid == mappedID("gid", gid) {
 			found.Groups = append(found.Groups, gid)
 		}
 		return err
 	})
 }
 
-// Credential is what a process of the user starts with; nil where this process is the
-// user already.
+// Credential returns the credentials with which to start a process as the user. It returns nil if
+// the current process already runs as that user.
 func (a *Account) Credential() *syscall.Credential {
 	if int(a.UID) == os.Geteuid() && int(a.GID) == os.Getegid() {
 		return nil
@@ -79,7 +79,7 @@ func number(s string) (uint32, error) {
 	return uint32(n), err
 }
 
-// fields calls f with the fields of each line that has as many.
+// fields calls f for each line of a colon-separated file that has exactly count fields.
 func fields(path string, count int, f func([]string) error) error {
 	file, err := os.Open(path)
 	if err != nil {
@@ -97,7 +97,7 @@ func fields(path string, count int, f func([]string) error) error {
 	return lines.Err()
 }
 
-// LookupGroup finds the id of a group by its name.
+// LookupGroup returns the ID of the named group.
 func LookupGroup(name string) (uint32, error) {
 	err := fmt.Errorf("%w: group %s", ErrUnknown, name)
 	var gid uint32
@@ -106,7 +106,7 @@ func LookupGroup(name string) (uint32, error) {
 			return nil
 		}
 		gid, err = number(f[2])
-		gid = here("gid", gid)
+		gid = mappedID("gid", gid)
 		return err
 	}); failed != nil {
 		return 0, failed
@@ -126,16 +126,16 @@ func (a *Account) GroupNames() ([]string, error) {
 	return names, err
 }
 
-// OnlyRootMapped tells whether no process here can ever become another user, as in a container without
-// capabilities.
+// OnlyRootMapped reports whether processes in this guest cannot switch to another user, as in a
+// container without capabilities.
 func OnlyRootMapped() bool {
 	has, err := unix.PrctlRetInt(unix.PR_CAPBSET_READ, unix.CAP_SETUID, 0, 0, 0)
 	return err == nil && has == 0
 }
 
-// here is the id, or root's where nobody else can be in this guest. The namespace of one
-// which an ordinary user started has one id alone.
-func here(kind string, id uint32) uint32 {
+// mappedID returns id if this guest can use it, and otherwise 0, the ID of root. If an unprivileged
+// user started the guest, its user namespace maps only root.
+func mappedID(kind string, id uint32) uint32 {
 	if OnlyRootMapped() {
 		return 0
 	}

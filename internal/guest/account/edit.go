@@ -14,20 +14,20 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
-// New is a user to make. The files are written here, not by useradd, which small images
-// don't have.
+// New describes a user to create. This package edits the account files directly, because small
+// images do not have useradd.
 type New struct {
 	Name, FullName, Home, Shell, PrimaryGroup string
 	Groups                                    []string
-	UID                                       *uint32 // nil: a free one
+	UID                                       *uint32 // if nil, a free ID is chosen
 	PasswordHash                              string
 	System, NoHome, NoOwnGroup                bool
 }
 
-// editing is held while files are read and written again.
+// editing serializes the read-modify-write cycles of the account files.
 var editing sync.Mutex
 
-// Make makes a user, its group and its home.
+// Make creates a user, its group and its home directory.
 func Make(u *New) (*Account, error) {
 	uid, err := freeID("/etc/passwd", 7, u.System, 0)
 	if err != nil {
@@ -47,7 +47,7 @@ func Make(u *New) (*Account, error) {
 	if err != nil {
 		return nil, err
 	}
-	uid = here("uid", uid)
+	uid = mappedID("uid", uid)
 	home, shell := u.Home, u.Shell
 	if home == "" {
 		home = "/home/" + u.Name
@@ -80,7 +80,7 @@ func Make(u *New) (*Account, error) {
 			return nil, err
 		}
 	}
-	// The last: who is there is complete.
+	// The passwd entry is written last, so that every user listed there is completely set up.
 	if err := appendLine("/etc/passwd", u.Name, "x", id(uid), id(gid), u.FullName, home, shell); err != nil {
 		return nil, err
 	}
@@ -89,7 +89,7 @@ func Make(u *New) (*Account, error) {
 
 func id(n uint32) string { return strconv.FormatUint(uint64(n), 10) }
 
-// MakeGroup returns the id of a group, which it makes if need be.
+// MakeGroup returns the ID of a group, and creates the group if it does not exist.
 func MakeGroup(name string, system bool) (uint32, error) { return makeGroup(name, system, 0) }
 
 // makeGroup gives a new group the preferred ID, unless that is 0 or in use.
@@ -101,7 +101,7 @@ func makeGroup(name string, system bool, preferred uint32) (uint32, error) {
 	if err != nil {
 		return 0, err
 	}
-	return here("gid", gid), appendLine("/etc/group", name, "x", id(gid), "")
+	return mappedID("gid", gid), appendLine("/etc/group", name, "x", id(gid), "")
 }
 
 // Join makes user a member of group.
@@ -121,8 +121,8 @@ func Join(user, group string) error {
 	})
 }
 
-// freeID is one that is nobody's, in the range that login.defs(5) has for people or for
-// the system.
+// freeID returns an unused ID: the preferred ID if it is free, or else the first free ID in the
+// login.defs(5) range for regular or system accounts.
 func freeID(path string, fieldCount int, system bool, preferred uint32) (uint32, error) {
 	taken := map[uint32]bool{0: true}
 	if err := fields(path, fieldCount, func(f []string) error {
@@ -147,7 +147,8 @@ func freeID(path string, fieldCount int, system bool, preferred uint32) (uint32,
 	return 0, fmt.Errorf("%s: no free ID is available", path)
 }
 
-// appendLine adds a line of fields, in place of one of the same name.
+// appendLine appends an entry to an account file, and removes any existing entry with the same
+// name.
 func appendLine(path string, f ...string) error {
 	return edit(path, func(lines []string) ([]string, error) {
 		lines = slices.DeleteFunc(lines, func(line string) bool { return strings.HasPrefix(line, f[0]+":") })
@@ -173,12 +174,12 @@ func edit(path string, change func([]string) ([]string, error)) error {
 	return atomicfile.Write(path, []byte(strings.Join(lines, "\n")+"\n"), info.Mode().Perm())
 }
 
-// makeHome makes a home with what skel has for it, unless it is there.
+// makeHome creates a home directory from /etc/skel, unless the directory already exists.
 func makeHome(home string, uid, gid int) error {
 	if _, err := os.Stat(home); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := os.MkdirAll(filepath.Dir(home), 0o755); err != nil { //nolint:gosec // everybody goes through it
+	if err := os.MkdirAll(filepath.Dir(home), 0o755); err != nil { //nolint:gosec // every user must be able to traverse it
 		return err
 	}
 	if err := os.Mkdir(home, 0o750); err != nil {
@@ -193,6 +194,6 @@ func makeHome(home string, uid, gid int) error {
 		if err != nil {
 			return err
 		}
-		return os.Lchown(path, uid, gid) //nolint:gosec // nobody else is in there yet
+		return os.Lchown(path, uid, gid) //nolint:gosec // no other user can access the directory yet
 	})
 }

@@ -10,10 +10,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
-// AuthorizedKeys is the user's own file of keys.
+// AuthorizedKeys returns the path of the user's authorized_keys file.
 func (a *Account) AuthorizedKeys() string { return filepath.Join(a.Home, ".ssh", "authorized_keys") }
 
-// Authorize adds those of the keys that the user's file doesn't have.
+// Authorize adds keys to the user's authorized_keys file, and skips keys that are already listed.
 func Authorize(a *Account, keys []string) error {
 	path := a.AuthorizedKeys()
 	old, err := os.ReadFile(path)

@@ -33,21 +33,22 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/sshd"
 )
 
-// Config says where an agent finds and keeps things.
+// Config configures an agent.
 type Config struct {
 	Seed   *Seed
-	State  string // directory
-	Listen string // where ssh is served
+	State  string // the state directory
+	Listen string // the address on which to serve SSH
 	// System is true if the agent is a service of a complete system. It then uses the system's
 	// cloud-init and OpenSSH, if they are installed, and keeps its port open in the firewall.
 	System bool
-	// Notify the provider, where it can't see the state; nil: it can.
+	// Notify sends a message to a provider that cannot read the state directory. It is nil for
+	// other providers.
 	Notify func(guest.HostMessage)
 	// MetaData delivers the meta-data with which the host hands a pooled guest over.
 	MetaData <-chan string
 }
 
-// Agent is the one of a guest.
+// Agent manages one guest from inside.
 type Agent struct {
 	Config
 	processes *process.Table
@@ -58,27 +59,27 @@ type Agent struct {
 	booted    atomic.Bool // true once cloud-init's run at boot is known to have finished
 
 	mu        sync.Mutex    // guards the fields below and Seed.PublicKeys
-	instance  *instance     // nil: nobody has configured the guest
-	output    *logfile.Log  // of the instance
-	changed   chan struct{} // closed and made anew with each change of the instance
+	instance  *instance     // nil until the guest is configured
+	output    *logfile.Log  // the instance's log
+	changed   chan struct{} // closed and replaced whenever the instance changes
 	running   context.CancelCauseFunc
 	callers   callers
-	warmUpKey string            // admits root during the warm-up of a pooled guest
-	planned   *time.Timer       // an end in some minutes
-	end       chan ShutdownKind // takes one
+	warmUpKey string            // lets root log in during the warm-up of a pooled guest
+	planned   *time.Timer       // the timer of a scheduled shutdown
+	end       chan ShutdownKind // buffers one shutdown request
 }
 
 // ShutdownKind is how a guest ended.
 type ShutdownKind int
 
-// The ways.
+// These are the kinds of shutdown.
 const (
-	Stopped    ShutdownKind = iota // from outside: it comes back
-	Rebooted                       // from inside, to come back
-	PoweredOff                     // from inside, for good
+	Stopped    ShutdownKind = iota // stopped from outside, and can be started again
+	Rebooted                       // rebooted from inside
+	PoweredOff                     // powered off from inside, and does not restart by itself
 )
 
-// Run serves the guest until it ends: by itself, or by ctx.
+// Run serves the guest until the guest shuts itself down or ctx is canceled.
 func Run(ctx context.Context, config Config) (ShutdownKind, error) {
 	a := &Agent{Config: config, processes: process.NewTable(), log: klog.FromContext(ctx), changed: make(chan struct{}), end: make(chan ShutdownKind, 1)}
 	resetInherited()
@@ -96,7 +97,7 @@ func Run(ctx context.Context, config Config) (ShutdownKind, error) {
 	background, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	go a.processes.Run(background)
-	go a.hearPowerOff(background)
+	go a.watchPowerOffSignals(background)
 	if err := linkCommands(); err != nil {
 		return Stopped, err
 	}
@@ -104,13 +105,13 @@ func Run(ctx context.Context, config Config) (ShutdownKind, error) {
 	if err != nil {
 		return Stopped, fmt.Errorf("commands: %w", err)
 	}
-	defer commands.Close() //nolint:errcheck // it is a name in /run
+	defer commands.Close() //nolint:errcheck // closing only removes a socket in /run
 	if err := a.resume(background); err != nil {
 		return Stopped, err
 	}
 	go control.Serve(background, commands, a.handle)
 
-	listener, err := net.Listen("tcp", a.Listen) //nolint:noctx // at once
+	listener, err := net.Listen("tcp", a.Listen) //nolint:noctx // does not block
 	if err != nil {
 		return Stopped, err
 	}
@@ -143,13 +144,14 @@ func Run(ctx context.Context, config Config) (ShutdownKind, error) {
 	case err := <-failed:
 		return Stopped, err
 	case <-ctx.Done():
-		return Stopped, a.leave(ctx, Stopped)
+		return Stopped, a.shutDown(ctx, Stopped)
 	case how := <-a.end:
-		return how, a.leave(ctx, how)
+		return how, a.shutDown(ctx, how)
 	}
 }
 
-// resetInherited keeps the settings of whoever started the agent away from the guest's processes.
+// resetInherited resets the umask, open files and ignored signals that the agent inherited from its
+// parent, so that the guest's processes do not inherit them.
 func resetInherited() {
 	syscall.Umask(0o022)
 	_ = unix.CloseRange(3, math.MaxUint32, unix.CLOSE_RANGE_CLOEXEC) // it requires Linux 5.11

@@ -12,11 +12,12 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
-// bootFile contains the boot of the seed that the guest last started with.
+// bootFile stores the value of Seed.Boot with which the guest last started.
 const bootFile = "boot"
 
-// SeedIsCurrent reports whether this boot can have copied the provider's seed to the disk. If it cannot, a
-// recorded power-off may precede the provider's latest start, and must not power the guest off again.
+// SeedIsCurrent reports whether this boot was able to copy the provider's seed to the disk. If it
+// was not, a recorded power-off may be older than the provider's latest start request, and must not
+// power the guest off again.
 func SeedIsCurrent(state string) bool { return Maintenance() == "" && !readOnly(state) }
 
 func readOnly(dir string) bool { return errors.Is(unix.Access(dir, unix.W_OK), unix.EROFS) }

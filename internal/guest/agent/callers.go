@@ -9,13 +9,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// callers are processes whose last words end the guest, or let it end: they are let out
-// first, so that whoever called them from afar hears that it went well. Each is a pidfd,
-// which becomes readable when the process has ended.
+// callers are the processes whose requests trigger or permit a shutdown. The agent waits for them
+// to exit first, so that their SSH clients receive a successful exit status. Each element is a
+// pidfd, which becomes readable when its process exits.
 type callers []unix.PollFd
 
-// add notes who asks just now: all that the ssh session runs or, at a terminal, where the
-// shell stays, the command alone.
+// add records the process that sent a request. It normally tracks the session leader, which runs
+// the whole SSH command. On a terminal it tracks only the process itself, because an interactive
+// shell keeps running.
 func (c *callers) add(pid int) {
 	c.wait(0)
 	if leader, err := unix.Getsid(pid); err == nil && leader > 1 && !atTerminal(pid) {
@@ -26,9 +27,10 @@ func (c *callers) add(pid int) {
 	}
 }
 
-// wait forgets those that have ended, and returns when there are no others.
-func (c *callers) wait(most time.Duration) {
-	end := time.Now().Add(most)
+// wait blocks until all callers have exited or the timeout expires, and removes the callers that
+// have exited.
+func (c *callers) wait(timeout time.Duration) {
+	end := time.Now().Add(timeout)
 	for len(*c) > 0 {
 		n, err := unix.Poll(*c, int(max(0, time.Until(end)).Milliseconds()))
 		if err == unix.EINTR {
@@ -49,7 +51,7 @@ func (c *callers) wait(most time.Duration) {
 	}
 }
 
-// atTerminal reads that of proc(5).
+// atTerminal reports whether a process has a controlling terminal. See proc_pid_stat(5).
 func atTerminal(pid int) bool {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
@@ -57,7 +59,7 @@ func atTerminal(pid int) bool {
 	}
 	var state string
 	var parent, group, session, terminal int
-	_, fields, _ := strings.Cut(string(stat), ") ") // after the name; one with a bracket in it isn't ours
+	_, fields, _ := strings.Cut(string(stat), ") ") // skips the process name; the agent's commands have no parenthesis in their names
 	_, err = fmt.Sscan(fields, &state, &parent, &group, &session, &terminal)
 	return err == nil && terminal != 0
 }

@@ -13,17 +13,18 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/account"
 )
 
-// linkCommands puts the agent on the PATH and, before the system's own, the commands that
-// end a guest, if that is the agent's to do, and replacements for programs that user data expects.
+// linkCommands links the agent into guest.BinDir, which comes first in the PATH. It also links the
+// shutdown commands if the agent is the init process, and replacements for missing programs that
+// user data expects.
 func linkCommands() error {
-	if err := os.MkdirAll(guest.BinDir, 0o755); err != nil { //nolint:gosec // everybody runs them
+	if err := os.MkdirAll(guest.BinDir, 0o755); err != nil { //nolint:gosec // every user runs these commands
 		return err
 	}
 	program, err := os.Executable()
 	if err != nil {
 		return err
 	}
-	links := map[string]string{"infra-guest": program} // in a sandbox it is there
+	links := map[string]string{"infra-guest": program} // in a sandbox, this path already exists
 	if os.Getpid() == 1 {
 		for _, name := range []string{"poweroff", "halt", "shutdown", "reboot"} {
 			links[name] = "infra-guest"
@@ -42,9 +43,9 @@ func linkCommands() error {
 			return err
 		}
 	}
-	// Login shells begin with a PATH of their own.
+	// Login shells set their own PATH.
 	profile := fmt.Sprintf("PATH=%s:$PATH\n", guest.BinDir)
-	if err := os.WriteFile("/etc/profile.d/infra-guest.sh", []byte(profile), 0o644); err != nil && !errors.Is(err, fs.ErrNotExist) { //nolint:gosec // everybody reads it
+	if err := os.WriteFile("/etc/profile.d/infra-guest.sh", []byte(profile), 0o644); err != nil && !errors.Is(err, fs.ErrNotExist) { //nolint:gosec // every user reads it
 		// A guest with a full or read-only disk must still accept logins.
 		klog.Background().Error(err, "Failed to add the agent's commands to the PATH of login shells")
 	}

@@ -18,23 +18,24 @@ import (
 
 var errBusy = errors.New("user data for another instanceId is still running")
 
-// noCloudID is the instance of a seed that names none.
+// noCloudID is the default instance ID for a seed that does not specify one.
 const noCloudID = "nocloud"
 
-// resume goes on where the guest was when it ended, or begins with what the provider gave.
+// resume continues the stored instance after a restart. If there is no instance yet, it applies the
+// provider's seed.
 func (a *Agent) resume(ctx context.Context) error {
 	i, err := currentInstance(a.State)
 	if err != nil {
 		return err
 	}
 	if i != nil {
-		a.nameAgain()
+		a.restoreHostname()
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		return a.begin(ctx, i)
 	}
 	if len(a.Seed.userData) == 0 {
-		a.name(a.Seed.Hostname)
+		a.setHostname(a.Seed.Hostname)
 		return nil
 	}
 	if a.Seed.InstanceID == "" {
@@ -44,12 +45,13 @@ func (a *Agent) resume(ctx context.Context) error {
 	return err
 }
 
-// secretName is a file's, as of the keys of a Secret.
+// secretName matches the keys of a Secret that are valid file names.
 var secretName = regexp.MustCompile(`^[A-Za-z0-9_-][A-Za-z0-9._-]*$`)
 
 const maxSecretName = 253
 
-// validate refuses what can't be stored as it was meant.
+// validate rejects a configuration that cannot be stored, because its instance ID is missing or a
+// secret name is invalid.
 func validate(c *guest.Configuration) error {
 	if c.InstanceID == "" {
 		return errors.New("instanceId is missing")
@@ -62,7 +64,7 @@ func validate(c *guest.Configuration) error {
 	return nil
 }
 
-// configure makes the guest what c says, unless it was that before.
+// configure applies c, unless a configuration with the same instance ID has already been applied.
 func (a *Agent) configure(ctx context.Context, c guest.Configuration) (guest.Status, error) {
 	if err := validate(&c); err != nil {
 		return guest.Status{}, err
@@ -78,11 +80,11 @@ func (a *Agent) configure(ctx context.Context, c guest.Configuration) (guest.Sta
 		}
 	}
 	if old, err := loadInstance(instanceDir(a.State, c.InstanceID)); err == nil && old.Status.Finished() {
-		return old.Status, nil // of before another one
+		return old.Status, nil // this instance finished before the current one
 	}
 	now := time.Now().UTC()
 	status := guest.Status{InstanceID: c.InstanceID, Phase: guest.Running, StartedAt: &now}
-	if c.UserData == "" { // there is nothing to wait for, nor to fetch
+	if c.UserData == "" { // without user data, the configuration is finished immediately
 		status.Phase, status.FinishedAt = guest.Done, &now
 	}
 	if !userdata.ValidHostname(c.Hostname) {
@@ -97,15 +99,15 @@ func (a *Agent) configure(ctx context.Context, c guest.Configuration) (guest.Sta
 	if err != nil {
 		return guest.Status{}, err
 	}
-	a.name(c.Hostname)
+	a.setHostname(c.Hostname)
 	if err := a.begin(ctx, i); err != nil {
 		return guest.Status{}, err
 	}
 	return i.Status, nil
 }
 
-// begin makes i the instance, and does what is left of its user data. The caller holds the
-// lock.
+// begin makes i the current instance, and starts the remaining steps of its user data. The caller
+// holds the lock.
 func (a *Agent) begin(ctx context.Context, i *instance) error {
 	output, err := logfile.Open(filepath.Join(i.dir, "log"))
 	if err != nil {
@@ -119,7 +121,7 @@ func (a *Agent) begin(ctx context.Context, i *instance) error {
 		a.log.Error(err, "Failed to record the start")
 	}
 	a.instance, a.output = i, output
-	a.tell()
+	a.notifyChange()
 	if a.running != nil {
 		a.running(context.Canceled) // the previous instance's bootcmd may still be running
 	}
@@ -139,8 +141,9 @@ func (a *Agent) begin(ctx context.Context, i *instance) error {
 	return nil
 }
 
-// tell wakes those who wait for a change. The caller holds the lock.
-func (a *Agent) tell() {
+// notifyChange wakes the goroutines that wait for the instance to change. The caller holds the
+// lock.
+func (a *Agent) notifyChange() {
 	close(a.changed)
 	a.changed = make(chan struct{})
 }

@@ -11,14 +11,14 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/control"
 )
 
-// handle does what a command in the guest asks.
+// handle serves a request from a command in the guest.
 func (a *Agent) handle(ctx context.Context, request control.Request, w io.Writer) error {
 	switch request.Command {
 	case control.Configure:
 		if request.Configuration == nil {
 			return errors.New("there is no configuration")
 		}
-		// What is begun outlives the command.
+		// The user data keeps running after the command has disconnected.
 		status, err := a.configure(context.WithoutCancel(ctx), *request.Configuration)
 		if err != nil {
 			return err
@@ -33,23 +33,24 @@ func (a *Agent) handle(ctx context.Context, request control.Request, w io.Writer
 	case control.Log:
 		return a.copyLog(ctx, w, request.Wait)
 	case control.Acknowledge:
-		a.hear(request)
+		a.recordCaller(request)
 		return a.acknowledge()
 	case control.End:
-		a.hear(request)
+		a.recordCaller(request)
 		how := PoweredOff
 		if request.Reboot {
 			how = Rebooted
 		}
-		a.endIn(how, request.Minutes)
+		a.scheduleShutdown(how, request.Minutes)
 		return nil
 	case control.CancelEnd:
-		return a.cancelEnd()
+		return a.cancelShutdown()
 	}
 	return fmt.Errorf("unknown command %q", request.Command)
 }
 
-// status is that of the instance; with wait, once its user data has ended.
+// status returns the status of the instance. If wait is true, it blocks until the user data has
+// finished.
 func (a *Agent) status(ctx context.Context, wait bool) (guest.Status, error) {
 	for {
 		a.mu.Lock()
@@ -87,8 +88,8 @@ func (a *Agent) copyLog(ctx context.Context, w io.Writer, follow bool) error {
 	return output.Copy(ctx, w, ended)
 }
 
-// hear notes who asks for what may end the guest.
-func (a *Agent) hear(request control.Request) {
+// recordCaller records the sender of a request that can lead to a shutdown.
+func (a *Agent) recordCaller(request control.Request) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.callers.add(request.Caller)
@@ -101,6 +102,6 @@ func (a *Agent) acknowledge() error {
 		return errors.New("there is no result yet")
 	}
 	a.instance.Fetched = true
-	a.tell()
+	a.notifyChange()
 	return a.instance.save()
 }

@@ -45,7 +45,7 @@ func (a *Agent) replaceSeed(metaData string) error {
 	if err != nil {
 		return err
 	}
-	a.name(seed.Hostname)
+	a.setHostname(seed.Hostname)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.Seed.PublicKeys = seed.PublicKeys

@@ -17,8 +17,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
-// hostKey is the guest's for ever: it is the provider's, or else made once. Its public half
-// stands beside it.
+// hostKey returns the guest's permanent host key. It uses the provider's key if one is given, and
+// otherwise generates a key on the first start. The public key is stored next to the private key.
 func hostKey(state string, given []byte) (ssh.Signer, error) {
 	path := filepath.Join(state, guest.HostKeyFile)
 	data, err := os.ReadFile(path)
@@ -35,7 +35,8 @@ func hostKey(state string, given []byte) (ssh.Signer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("host key %s: %w", path, err)
 	}
-	// Again, in case the guest ended between the two.
+	// Check the public key at every start, because the guest may have stopped between writing the
+	// two files.
 	public := ssh.MarshalAuthorizedKey(signer.PublicKey())
 	if old, err := os.ReadFile(path + ".pub"); err == nil && bytes.Equal(old, public) {
 		return signer, nil

@@ -15,20 +15,20 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
-// An instance is a configuration and what became of it, in a directory of its own below
-// the state. The file "current" names the last one. It is written after the instance's own
-// files, and so is what makes a configuration count.
+// An instance is a configuration and its result. Each instance has its own subdirectory of the
+// state directory. The file "current" names the latest instance. That file is written last, so
+// writing it commits the configuration.
 type instance struct {
 	dir           string
 	configuration guest.Configuration
 	record
 }
 
-// record is what of an instance changes.
+// record is the mutable part of an instance.
 type record struct {
 	Status  guest.Status  `json:"status"`
 	Journal setup.Journal `json:"journal"`
-	// Fetched: the requester has the result and the log.
+	// Fetched is true once the requester has acknowledged the result and the log.
 	Fetched bool `json:"fetched,omitempty"`
 	// Version selects the behavior that the agent had when the guest was configured.
 	Version int `json:"version,omitempty"`
@@ -48,16 +48,16 @@ const (
 const (
 	currentFile       = "current"
 	configurationFile = "configuration.json"
-	userDataFile      = "user-data" // it may be binary, which JSON can't hold
+	userDataFile      = "user-data" // a separate file, because JSON cannot hold binary data
 	recordFile        = "record.json"
 )
 
 func instanceDir(state, id string) string {
-	name := sha256.Sum256([]byte(id)) // an id may hold anything
+	name := sha256.Sum256([]byte(id)) // an ID can contain any characters
 	return filepath.Join(state, "instances", hex.EncodeToString(name[:8]))
 }
 
-// currentInstance is nil where there was none.
+// currentInstance loads the latest instance. It returns nil if the guest has never been configured.
 func currentInstance(state string) (*instance, error) {
 	id, err := os.ReadFile(filepath.Join(state, currentFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -115,7 +115,7 @@ func newInstance(state string, c guest.Configuration, r record) (*instance, erro
 	return i, nil
 }
 
-// save stores what has changed.
+// save writes the instance's record to the disk.
 func (i *instance) save() error {
 	data, err := json.Marshal(i.record)
 	if err != nil {

@@ -73,7 +73,8 @@ func (a *Agent) sshdPolicy(ctx context.Context, user *account.Account, client ne
 // policyTime limits how long a broken sshd can delay a login.
 const policyTime = 5 * time.Second
 
-// keys returns the lines that admit a user to the agent's own server.
+// keys returns the authorized_keys lines with which a user can log in to the agent's own SSH
+// server.
 func (a *Agent) keys(ctx context.Context, user *account.Account, client net.Addr) []authorized.Line {
 	contractKeys, ownKeys := a.sshdPolicy(ctx, user, client)
 	var text []string

@@ -12,7 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest"
 )
 
-// Seed is what the provider says of a guest before it starts: NoCloud's files.
+// Seed contains the settings that the provider gives a guest before it starts, in cloud-init's
+// NoCloud format.
 type Seed struct {
 	InstanceID string     `yaml:"instance-id"`
 	Hostname   string     `yaml:"local-hostname"`
@@ -22,11 +23,11 @@ type Seed struct {
 	// Pooled is true if the guest has no tenant yet, and waits for a hand-over.
 	Pooled   bool `yaml:"infra-pooled"`
 	dir      string
-	userData []byte // nil: none
-	hostKey  []byte // private; nil: the guest makes its own
+	userData []byte // nil if the seed has no user data
+	hostKey  []byte // the private key; if nil, the guest generates one
 }
 
-// ReadSeed reads the files in a directory. None of them has to be there.
+// ReadSeed reads the seed files in a directory. All of the files are optional.
 func ReadSeed(dir string) (*Seed, error) {
 	s := &Seed{dir: dir}
 	data, err := os.ReadFile(filepath.Join(dir, "meta-data"))
@@ -45,8 +46,8 @@ func ReadSeed(dir string) (*Seed, error) {
 	return s, nil
 }
 
-// publicKeys are a text of lines, a list of them, or either by the names of keys: the
-// ways in which clouds write them.
+// publicKeys accepts the YAML forms that clouds use for keys: a multiline string, a list of
+// strings, or a map from key names to either form.
 type publicKeys []string
 
 // UnmarshalYAML implements yaml.Unmarshaler.

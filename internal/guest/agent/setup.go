@@ -18,11 +18,11 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
-// environment is what the user data finds.
+// environment contains the variables with which the user data runs.
 var environment = []string{"PATH=" + guest.Path, "HOME=/root", "USER=root", "LOGNAME=root", "SHELL=/bin/sh", "LANG=C.UTF-8"}
 
-// setUp does what is left of the user data of i. What it ends with stands in the status,
-// unless the guest ends first and comes back.
+// setUp runs the remaining steps of the instance's user data. It records the result in the status,
+// unless a stop or a reboot interrupts the user data.
 func (a *Agent) setUp(ctx context.Context, i *instance, output io.Writer, restarted bool) {
 	if !awaitNormalMode(ctx) {
 		return
@@ -70,7 +70,7 @@ func (a *Agent) newSetup(i *instance, log io.Writer) *setup.Setup {
 			if p.Reboot {
 				how = Rebooted
 			}
-			a.endIn(how, p.DelayMinutes)
+			a.scheduleShutdown(how, p.DelayMinutes)
 		},
 		Save: func(j setup.Journal) error {
 			a.mu.Lock()
@@ -91,7 +91,7 @@ func (a *Agent) reportUnsupported(i *instance, keys []string, log io.Writer) {
 	}
 }
 
-// finish makes a result of what the journal says. err is why there may be none in it.
+// finish sets the final status from the journal. If err is not nil, the status reports err instead.
 func (a *Agent) finish(i *instance, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -115,7 +115,7 @@ func (a *Agent) finish(i *instance, err error) {
 		}
 		a.releaseCloudInitStatus()
 	}
-	a.tell()
+	a.notifyChange()
 }
 
 func (a *Agent) releaseCloudInitStatus() {
@@ -124,8 +124,9 @@ func (a *Agent) releaseCloudInitStatus() {
 	}
 }
 
-// name gives the guest a name. Where it may have none of its own, it keeps its host's.
-func (a *Agent) name(hostname string) {
+// setHostname sets the guest's hostname. A guest that is not permitted to set a hostname keeps the
+// hostname of its host.
+func (a *Agent) setHostname(hostname string) {
 	if hostname == "" {
 		return
 	}
@@ -138,8 +139,8 @@ func (a *Agent) name(hostname string) {
 	}
 }
 
-// nameAgain gives it the name that it had when it ended.
-func (a *Agent) nameAgain() {
+// restoreHostname restores the hostname that the guest had before it restarted.
+func (a *Agent) restoreHostname() {
 	name, err := os.ReadFile("/etc/hostname")
 	if err == nil {
 		err = setup.KeepHostname(strings.TrimSpace(string(name)))
@@ -149,7 +150,8 @@ func (a *Agent) nameAgain() {
 	}
 }
 
-// writeSecrets makes the files of root that the secrets are, and no others.
+// writeSecrets replaces the contents of guest.SecretsDir with one file per secret. Only root can
+// read the files.
 func writeSecrets(secrets map[string][]byte) error {
 	if err := os.RemoveAll(guest.SecretsDir); err != nil || len(secrets) == 0 {
 		return err

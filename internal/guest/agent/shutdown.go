@@ -15,16 +15,16 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
-// Times of an end: how long others may take, each at most.
+// These timeouts limit each step of a shutdown.
 const (
-	finishTime = 5 * time.Second  // user data that ends the guest, to end itself
-	fetchTime  = 30 * time.Second // the requester, to fetch the result
-	quietTime  = 3 * time.Second  // whoever said that the guest shall end, to be told so
-	termTime   = 5 * time.Second  // processes, to end when they are told
-	tellTime   = time.Second      // sessions, to say how theirs ended
+	finishTime     = 5 * time.Second  // for user data that requested the shutdown to finish
+	fetchTime      = 30 * time.Second // for the requester to fetch the result
+	callerTime     = 3 * time.Second  // for the commands that requested the shutdown to exit
+	termTime       = 5 * time.Second  // for processes to exit after a signal
+	exitStatusTime = time.Second      // for SSH sessions to report their exit status
 )
 
-// errPowerOff and errReboot are the causes by which user data ends with the guest.
+// errPowerOff and errReboot are the causes with which a shutdown cancels the user data.
 var (
 	errPowerOff = &shutdownError{"power-off"}
 	errReboot   = &shutdownError{"reboot"}
@@ -35,8 +35,9 @@ type shutdownError struct{ what string }
 func (e *shutdownError) Error() string { return e.what }
 func (e *shutdownError) Unwrap() error { return setup.ErrEnding }
 
-// endIn ends the guest in some minutes, in place of an end that was planned before.
-func (a *Agent) endIn(how ShutdownKind, minutes int) {
+// scheduleShutdown shuts the guest down after the given number of minutes. It replaces any
+// previously scheduled shutdown.
+func (a *Agent) scheduleShutdown(how ShutdownKind, minutes int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.planned != nil {
@@ -46,7 +47,7 @@ func (a *Agent) endIn(how ShutdownKind, minutes int) {
 	now := func() {
 		select {
 		case a.end <- how:
-		default: // it is ending
+		default: // a shutdown has already been requested
 		}
 	}
 	if minutes == 0 {
@@ -56,24 +57,24 @@ func (a *Agent) endIn(how ShutdownKind, minutes int) {
 	a.planned = time.AfterFunc(time.Duration(minutes)*time.Minute, now)
 }
 
-// hearPowerOff ends the guest when its init is told so by the signals of busybox, whose shell
-// knows a poweroff and a halt of its own.
-func (a *Agent) hearPowerOff(ctx context.Context) {
+// watchPowerOffSignals powers the guest off when the agent, as the init process, receives SIGUSR1
+// or SIGUSR2. BusyBox's shell has built-in halt and poweroff commands that send these signals.
+func (a *Agent) watchPowerOffSignals(ctx context.Context) {
 	if os.Getpid() != 1 {
 		return
 	}
-	told := make(chan os.Signal, 1)
-	signal.Notify(told, syscall.SIGUSR1, syscall.SIGUSR2)
-	defer signal.Stop(told)
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, syscall.SIGUSR1, syscall.SIGUSR2)
+	defer signal.Stop(signals)
 	select {
-	case <-told:
-		a.endIn(PoweredOff, 0)
+	case <-signals:
+		a.scheduleShutdown(PoweredOff, 0)
 	case <-ctx.Done():
 	}
 }
 
-// cancelEnd forgets an end that was planned.
-func (a *Agent) cancelEnd() error {
+// cancelShutdown cancels a scheduled shutdown.
+func (a *Agent) cancelShutdown() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.planned == nil || !a.planned.Stop() {
@@ -83,8 +84,9 @@ func (a *Agent) cancelEnd() error {
 	return nil
 }
 
-// leave ends the guest. ctx is done when it was told to from outside: it is in a hurry then.
-func (a *Agent) leave(ctx context.Context, how ShutdownKind) error {
+// shutDown shuts the guest down. If the guest is stopped from outside, ctx is already canceled, and
+// shutDown does not wait for the user data or the requester.
+func (a *Agent) shutDown(ctx context.Context, how ShutdownKind) error {
 	causes := map[ShutdownKind]error{Stopped: context.Canceled, Rebooted: errReboot, PoweredOff: errPowerOff}
 	a.await(ctx, finishTime, func() bool { return a.instance == nil || a.instance.Status.Finished() })
 	a.mu.Lock()
@@ -104,14 +106,14 @@ func (a *Agent) leave(ctx context.Context, how ShutdownKind) error {
 		result.ExitCode = a.instance.Status.ExitCode
 	}
 	a.mu.Unlock()
-	last.wait(quietTime)
-	draining, stop := context.WithTimeout(ctx, tellTime) // sshd has to report the exit status, too
+	last.wait(callerTime)
+	draining, stop := context.WithTimeout(ctx, exitStatusTime) // sshd has to report the exit status, too
 	defer stop()
 	a.openSSH.Drain(draining)
 	a.endProcesses()
-	told, cancel := context.WithTimeout(context.Background(), tellTime)
+	closing, cancel := context.WithTimeout(context.Background(), exitStatusTime)
 	defer cancel()
-	a.server.Close(told)
+	a.server.Close(closing)
 	a.Notify(guest.HostMessage{End: &result})
 	if how != PoweredOff {
 		return nil
@@ -123,10 +125,11 @@ func (a *Agent) leave(ctx context.Context, how ShutdownKind) error {
 	return atomicfile.Write(filepath.Join(a.State, guest.EndFile), data, 0o644)
 }
 
-// await waits until ok, which is called with the lock held, but no longer than most.
-func (a *Agent) await(ctx context.Context, most time.Duration, ok func() bool) {
-	late := time.NewTimer(most)
-	defer late.Stop()
+// await waits until ok returns true, the timeout expires or ctx is canceled. It calls ok with the
+// lock held.
+func (a *Agent) await(ctx context.Context, timeout time.Duration, ok func() bool) {
+	timer := time.NewTimer(timeout)
+	defer timer.Stop()
 	for {
 		a.mu.Lock()
 		done, changed := ok(), a.changed
@@ -136,7 +139,7 @@ func (a *Agent) await(ctx context.Context, most time.Duration, ok func() bool) {
 		}
 		select {
 		case <-changed:
-		case <-late.C:
+		case <-timer.C:
 			return
 		case <-ctx.Done():
 			return
@@ -144,22 +147,24 @@ func (a *Agent) await(ctx context.Context, most time.Duration, ok func() bool) {
 	}
 }
 
-// endProcesses ends what else runs in the guest. Shells of people don't mind SIGTERM.
+// endProcesses terminates all other processes in the guest. It also sends SIGHUP, because
+// interactive shells ignore SIGTERM.
 func (a *Agent) endProcesses() {
-	_ = a.processes.SignalAll(syscall.SIGTERM) // there may be none any more
+	_ = a.processes.SignalAll(syscall.SIGTERM) // fails if no process is left
 	_ = a.processes.SignalAll(syscall.SIGHUP)
-	if !a.alone(termTime) {
+	if !a.awaitNoChildren(termTime) {
 		_ = a.processes.SignalAll(syscall.SIGKILL)
-		a.alone(termTime)
+		a.awaitNoChildren(termTime)
 	}
 }
 
-// alone waits until nothing else runs.
-func (a *Agent) alone(most time.Duration) bool {
+// awaitNoChildren waits until all child processes have exited. It returns false if the timeout
+// expires first.
+func (a *Agent) awaitNoChildren(timeout time.Duration) bool {
 	select {
 	case <-a.processes.Empty():
 		return true
-	case <-time.After(most):
+	case <-time.After(timeout):
 		return false
 	}
 }

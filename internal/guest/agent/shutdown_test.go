@@ -19,7 +19,7 @@ func TestAwait(t *testing.T) {
 			a.mu.Lock()
 			defer a.mu.Unlock()
 			a.instance.Fetched = true
-			a.tell()
+			a.notifyChange()
 		}, time.Second},
 		"told from outside": {func(_ *Agent, stop func()) { stop() }, time.Second},
 		"nobody comes":      {func(*Agent, func()) {}, fetchTime},
@@ -46,15 +46,15 @@ func TestPlannedEnd(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		a := &Agent{end: make(chan ShutdownKind, 1)}
-		if a.cancelEnd() == nil {
+		if a.cancelShutdown() == nil {
 			t.Error("nothing was planned, and cancelled")
 		}
-		a.endIn(PoweredOff, 5)
-		if err := a.cancelEnd(); err != nil {
+		a.scheduleShutdown(PoweredOff, 5)
+		if err := a.cancelShutdown(); err != nil {
 			t.Error(err)
 		}
-		a.endIn(PoweredOff, 1)
-		a.endIn(Rebooted, 10)
+		a.scheduleShutdown(PoweredOff, 1)
+		a.scheduleShutdown(Rebooted, 10)
 		begin := time.Now()
 		if how := <-a.end; how != Rebooted || time.Since(begin) != 10*time.Minute {
 			t.Errorf("end %v after %v", how, time.Since(begin))

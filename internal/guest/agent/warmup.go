@@ -16,9 +16,10 @@ import (
 // warmUpTime limits the warm-up, whose failure only makes the first login slower.
 const warmUpTime = 3 * time.Minute
 
-// warmUp pays the costs of the first logins while a pooled guest has no tenant: it reads the programs from the
-// disk, and lets an emulator translate them. It also keeps root's user manager running, which logind would
-// otherwise start for a login and stop afterwards.
+// warmUp logs in to a pooled guest before it has a tenant, so that the tenant's first login is
+// fast. The logins load the programs from the disk, and let an emulator translate them. warmUp also
+// keeps root's systemd user manager running, which logind would otherwise start for each login and
+// stop afterwards.
 func (a *Agent) warmUp(ctx context.Context, port int, hostKey ssh.PublicKey) error {
 	ctx, cancel := context.WithTimeout(ctx, warmUpTime)
 	defer cancel()

@@ -13,29 +13,31 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// ErrRefused: no line lets the key in.
+// ErrRefused means that no line authorizes the key.
 var ErrRefused = errors.New("key is not authorized")
 
 // ErrClock means that a certificate would be accepted if the guest's clock showed another time.
 var ErrClock = errors.New("certificate is not valid at the guest's time")
 
-// Line is one line: a key, or an authority whose certificates get in.
+// Line is a parsed authorized_keys line. It authorizes either a key or the certificates of a
+// certificate authority.
 type Line struct {
 	key        ssh.PublicKey
 	authority  bool
-	principals []string // of certificates; nil: the user's name
+	principals []string // the principals allowed in certificates; if nil, the user's name
 	expires    time.Time
 	rights     Permissions
 }
 
-// Permissions are what who got in may do.
+// Permissions lists what an authenticated client may do.
 type Permissions struct {
 	PTY, PortForwarding, AgentForwarding bool
-	// Command is what runs whatever was asked for, if it isn't empty.
+	// Command, if it is not empty, runs instead of the command that the client requested.
 	Command string
 }
 
-// Parse reads the lines of a file. What it can't use is left out, and told.
+// Parse parses an authorized_keys file. It skips invalid or unsupported lines, and returns an error
+// for each of them.
 func Parse(text string) (lines []Line, problems []error) {
 	for number, text := range strings.Split(text, "\n") {
 		text = strings.TrimSpace(text)
@@ -69,7 +71,7 @@ func parseLine(text string) (Line, error) {
 	return line, nil
 }
 
-// apply honours one option. sshd(8) lists them all.
+// apply applies one option to the line. The options are described in sshd(8).
 func (l *Line) apply(option string) error {
 	name, value, _ := strings.Cut(option, "=")
 	value = strings.ReplaceAll(strings.TrimSuffix(strings.TrimPrefix(value, `"`), `"`), `\"`, `"`)
@@ -97,7 +99,7 @@ func (l *Line) apply(option string) error {
 	case "no-agent-forwarding":
 		l.rights.AgentForwarding = false
 	case "no-x11-forwarding", "no-user-rc", "x11-forwarding", "user-rc":
-		// There is none of these for anybody.
+		// The agent supports neither X11 forwarding nor ~/.ssh/rc, so these options have no effect.
 	default:
 		return fmt.Errorf("option %s is not supported", name)
 	}
@@ -120,7 +122,7 @@ func (l *Line) expire(value string) error {
 	return fmt.Errorf("expiry-time %q must be YYYYMMDD, optionally followed by HHMM or HHMMSS", value)
 }
 
-// Check finds the first line that lets in key as user.
+// Check returns the permissions of the first line that authorizes key to log in as user.
 func Check(lines []Line, user string, key ssh.PublicKey, now time.Time) (*Permissions, error) {
 	certificate, _ := key.(*ssh.Certificate)
 	refused := ErrRefused
@@ -146,10 +148,11 @@ func Check(lines []Line, user string, key ssh.PublicKey, now time.Time) (*Permis
 	return nil, refused
 }
 
-// forceCommand is the critical option of a certificate that is like the option command.
+// forceCommand is the certificate option that corresponds to the command option of authorized_keys.
 const forceCommand = "force-command"
 
-// certified is what a certificate of the line's authority lets its holder do.
+// certified validates a certificate that the line's authority has signed, and returns the
+// permissions that it grants.
 func (l *Line) certified(user string, c *ssh.Certificate, now time.Time) (*Permissions, error) {
 	principals := l.principals
 	if principals == nil {

@@ -17,18 +17,19 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest"
 )
 
-// How much is believed of a guest that says too much: it is somebody else's machine.
+// These constants limit how much of a guest's output is read, because the guest is not trusted.
 const (
-	maxStatus = 1 << 20
-	maxWords  = 1 << 10
-	// maxOutput ends a call. The agent keeps less than 2 MiB of log.
+	maxStatus  = 1 << 20
+	maxMessage = 1 << 10
+	// maxOutput is the output size at which a call is aborted. The agent keeps less than 2 MiB of
+	// log.
 	maxOutput = 16 << 20
 )
 
-// Configure sends what the guest shall be. The guest stores it whole or not at all, and
-// does nothing if it has that instance-id already; the status says how far it is.
+// Configure sends a configuration to the guest and returns its status. The guest stores the
+// configuration atomically, and ignores it if it has already received that instance ID.
 func (c *Client) Configure(ctx context.Context, configuration guest.Configuration) (*guest.Status, error) {
-	if !utf8.ValidString(configuration.UserData) { // gzip: JSON has no place for it
+	if !utf8.ValidString(configuration.UserData) { // JSON strings cannot hold binary data such as gzip
 		configuration.UserData = base64.StdEncoding.EncodeToString([]byte(configuration.UserData))
 	}
 	data, err := json.Marshal(configuration)
@@ -38,7 +39,7 @@ func (c *Client) Configure(ctx context.Context, configuration guest.Configuratio
 	return c.status(ctx, "infra-guest configure", data)
 }
 
-// Status says how far the guest is.
+// Status returns the current status of the guest's user data.
 func (c *Client) Status(ctx context.Context) (*guest.Status, error) {
 	return c.status(ctx, "infra-guest status", nil)
 }
@@ -48,23 +49,25 @@ func (c *Client) Wait(ctx context.Context) (*guest.Status, error) {
 	return c.status(ctx, "infra-guest status --wait", nil)
 }
 
-// Log writes what the user data has written so far.
+// Log copies the output that the user data has produced so far to w.
 func (c *Client) Log(ctx context.Context, w io.Writer) error {
 	return c.call(ctx, "infra-guest log", nil, w)
 }
 
-// Follow writes what the user data writes, until that has ended or exceeds the output limit.
+// Follow streams the output of the user data to w, until the user data finishes or exceeds the
+// output limit.
 func (c *Client) Follow(ctx context.Context, w io.Writer) error {
 	return c.call(ctx, "infra-guest log --follow", nil, w)
 }
 
-// Acknowledge says that result and log are fetched, so that the guest may end.
+// Acknowledge confirms that the result and the log have been fetched, so that the guest can power
+// off.
 func (c *Client) Acknowledge(ctx context.Context) error {
 	return c.call(ctx, "infra-guest acknowledge", nil, io.Discard)
 }
 
 func (c *Client) status(ctx context.Context, command string, in []byte) (*guest.Status, error) {
-	out := &limited{most: maxStatus}
+	out := &limited{limit: maxStatus}
 	if err := c.call(ctx, command, in, out); err != nil {
 		return nil, err
 	}
@@ -75,8 +78,8 @@ func (c *Client) status(ctx context.Context, command string, in []byte) (*guest.
 	return &status, nil
 }
 
-// call runs a command of the guest. When ctx ends it returns, and w is written to no more;
-// what is left of the call ends with the connection at the latest.
+// call runs a command in the guest. If ctx is canceled, call returns immediately and stops writing
+// to w. Its goroutine exits at the latest when the connection is closed.
 func (c *Client) call(ctx context.Context, command string, in []byte, w io.Writer) error {
 	out := &detachable{to: w}
 	result := make(chan error, 1)
@@ -98,9 +101,9 @@ func (c *Client) run(ctx context.Context, abort context.CancelCauseFunc, command
 		return fmt.Errorf("%w: %w", ErrUnreachable, err)
 	}
 	defer context.AfterFunc(ctx, func() { _ = session.Close() })()
-	defer session.Close() //nolint:errcheck // it has ended
-	words := &limited{most: maxWords}
-	session.Stdin, session.Stdout, session.Stderr = bytes.NewReader(in), &capped{out, maxOutput, abort}, &capped{words, maxOutput, abort}
+	defer session.Close() //nolint:errcheck // the command has finished
+	message := &limited{limit: maxMessage}
+	session.Stdin, session.Stdout, session.Stderr = bytes.NewReader(in), &capped{out, maxOutput, abort}, &capped{message, maxOutput, abort}
 	err = session.Run(command)
 	var exit *ssh.ExitError
 	switch {
@@ -112,19 +115,20 @@ func (c *Client) run(ctx context.Context, abort context.CancelCauseFunc, command
 		return out.err()
 	case !errors.As(err, &exit):
 		return fmt.Errorf("%w: %w", ErrUnreachable, err)
-	case exit.ExitStatus() == 127: // of a shell that doesn't find a program
+	case exit.ExitStatus() == 127: // the shell did not find the program
 		return ErrNoAgent
 	}
-	return fmt.Errorf("%w: %s", ErrRefused, oneLine(words.kept.String()))
+	return fmt.Errorf("%w: %s", ErrRefused, oneLine(message.kept.String()))
 }
 
-// oneLine makes words of somebody else's machine harmless in a condition and on a terminal.
-func oneLine(words string) string {
-	words = strings.ToValidUTF8(strings.TrimPrefix(strings.TrimSpace(words), "infra-guest: "), "?")
+// oneLine sanitizes a message from an untrusted guest, so that it is safe to show in a condition or
+// on a terminal.
+func oneLine(message string) string {
+	message = strings.ToValidUTF8(strings.TrimPrefix(strings.TrimSpace(message), "infra-guest: "), "?")
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
 			return r
 		}
 		return ' '
-	}, words)
+	}, message)
 }

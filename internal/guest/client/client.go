@@ -17,31 +17,32 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest"
 )
 
-// Config says which guest, and who asks.
+// Config specifies the guest to connect to and the credentials to use.
 type Config struct {
 	Endpoint string // host:port
-	User     string // root, if it is empty
-	// HostKeys are in the form of authorized_keys. The guest has to have one of them.
+	User     string // defaults to root
+	// HostKeys are the accepted host keys, in authorized_keys format. The guest must present one of
+	// them.
 	HostKeys []string
-	// Signer is the key to log in with; with a certificate: ssh.NewCertSigner.
+	// Signer is the key to log in with. To log in with a certificate, use ssh.NewCertSigner.
 	Signer ssh.Signer
-	// DialContext connects; nil: as net.Dialer does.
+	// DialContext opens the connection. If it is nil, a net.Dialer is used.
 	DialContext func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// The other side is asked this often whether it is there, and given as long for an answer:
-// while a call waits for user data, nothing else is said for hours.
+// keepAlive is both the interval between keepalive requests and the timeout for each reply. A call
+// that waits for user data can otherwise leave the connection idle for hours.
 const keepAlive = 15 * time.Second
 
-// Client is a connection with a guest. Calls may come at once.
+// Client is a connection to a guest. It is safe for concurrent use.
 type Client struct {
 	ssh   *ssh.Client
 	ended chan struct{}
 	calls sync.WaitGroup
 }
 
-// Dial connects and logs in. The errors are ErrUnreachable, ErrHostKey and ErrLogin, or of
-// the Config.
+// Dial connects and logs in. Unless the Config is invalid, an error wraps ErrUnreachable,
+// ErrHostKey or ErrLogin.
 func Dial(ctx context.Context, config Config) (*Client, error) {
 	keys, algorithms, err := parseHostKeys(config.HostKeys)
 	if err != nil {
@@ -88,14 +89,14 @@ func Dial(ctx context.Context, config Config) (*Client, error) {
 		return nil, fmt.Errorf("%w: %s", ErrHostKey, config.Endpoint)
 	case wrongClock != nil:
 		return nil, wrongClock
-	case known && !broken(err):
+	case known && !isConnectionError(err):
 		return nil, fmt.Errorf("%w: %w", ErrLogin, err)
 	default:
 		return nil, unreachable(ctx, err)
 	}
 	c := &Client{ssh: ssh.NewClient(sshConn, channels, requests), ended: make(chan struct{})}
 	c.calls.Go(func() {
-		_ = c.ssh.Wait() // why it ended is told by the calls
+		_ = c.ssh.Wait() // the calls report the error
 		close(c.ended)
 	})
 	c.calls.Go(c.keepAlive)
@@ -111,7 +112,7 @@ func parseClockBanner(banner string) *ClockError {
 	return nil
 }
 
-// parseHostKeys reads keys, and says by which algorithms they are shown.
+// parseHostKeys parses host keys, and returns them with the host key algorithms that they require.
 func parseHostKeys(lines []string) (keys, algorithms []string, err error) {
 	for _, line := range lines {
 		key, _, _, _, err := ssh.ParseAuthorizedKey([]byte(line))
@@ -131,14 +132,16 @@ func parseHostKeys(lines []string) (keys, algorithms []string, err error) {
 	return keys, algorithms, nil
 }
 
-// broken is whether err is the connection's, not what the other side said.
-func broken(err error) bool {
+// isConnectionError reports whether err is a transport failure rather than a rejection by the
+// server.
+func isConnectionError(err error) bool {
 	var network net.Error
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, net.ErrClosed) ||
 		errors.Is(err, io.ErrClosedPipe) || errors.As(err, &network)
 }
 
-// unreachable tells an end of ctx as such, for then nothing is known of the guest.
+// unreachable wraps err in ErrUnreachable. If ctx is done, it wraps the context's cause instead,
+// because err then reveals nothing about the guest.
 func unreachable(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("%w: %w", ErrUnreachable, context.Cause(ctx))
@@ -146,17 +149,17 @@ func unreachable(ctx context.Context, err error) error {
 	return fmt.Errorf("%w: %w", ErrUnreachable, err)
 }
 
-// Close ends the connection, and calls that are under way.
+// Close closes the connection and aborts the calls in progress.
 func (c *Client) Close() error {
 	err := c.ssh.Close()
 	c.calls.Wait()
 	if errors.Is(err, net.ErrClosed) {
-		return nil // it had ended
+		return nil // the connection was already closed
 	}
 	return err
 }
 
-// keepAlive ends the connection once the other side doesn't answer any more.
+// keepAlive closes the connection when the guest stops answering keepalive requests.
 func (c *Client) keepAlive() {
 	timer := time.NewTimer(keepAlive)
 	defer timer.Stop()
@@ -168,7 +171,7 @@ func (c *Client) keepAlive() {
 		case <-timer.C:
 		}
 		c.calls.Go(func() {
-			_, _, _ = c.ssh.SendRequest("keepalive@openssh.com", true, nil) // any answer will do
+			_, _, _ = c.ssh.SendRequest("keepalive@openssh.com", true, nil) // any reply shows that the guest is alive
 			select {
 			case answered <- struct{}{}:
 			case <-c.ended:

@@ -6,19 +6,22 @@ import (
 	"time"
 )
 
-// What can go wrong, told apart because something else follows from each.
+// These errors are distinct because callers handle each of them differently.
 var (
-	// ErrUnreachable: no ssh server answered, or the connection broke. It may pass.
+	// ErrUnreachable means that no SSH server answered or that the connection broke. The failure
+	// may be temporary.
 	ErrUnreachable = errors.New("guest is unreachable")
-	// ErrHostKey: another machine answers at the endpoint. It was told nothing.
+	// ErrHostKey means that a different machine answers at the endpoint. The client has sent it no
+	// credentials or data.
 	ErrHostKey = errors.New("guest's host key does not match")
-	// ErrLogin: the guest doesn't let the key in.
+	// ErrLogin means that the guest rejected the key.
 	ErrLogin = errors.New("guest refused the login")
 	// ErrClock is an ErrLogin that the clock of the guest or of the API server has caused. See [ClockError].
 	ErrClock = fmt.Errorf("%w because its clock and the API server's clock disagree: correct the API server's clock or the host's", ErrLogin)
-	// ErrNoAgent: the guest has no infra-guest.
+	// ErrNoAgent means that infra-guest is not installed in the guest.
 	ErrNoAgent = errors.New("guest has no agent")
-	// ErrRefused: the agent said no. The words beside it are the guest's own.
+	// ErrRefused means that the agent rejected the request. The wrapping error contains the guest's
+	// message.
 	ErrRefused = errors.New("guest's agent refused")
 )
 

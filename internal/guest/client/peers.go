@@ -12,13 +12,15 @@ import (
 // peersFile lists the endpoints of all guests of the deployment.
 const peersFile = "/etc/infra/peers"
 
-// inMachine succeeds in a guest of the qemu provider. A sandbox inside such a guest has no disk device.
+// inMachine is a command that succeeds only in a guest of the qemu provider. It checks for the disk
+// device, because a sandbox inside such a guest does not have that device.
 const inMachine = `/bin/sh -c 'test -b /dev/vda && grep -qx ` + guest.MachineLine + ` /sys/class/virtio-ports/*/name'`
 
 // WritePeers atomically replaces the guest's list of peers. It uses only the shell, so it works with
 // every version of the agent. The size check keeps the old list if the connection is lost.
 func (c *Client) WritePeers(ctx context.Context, list []byte) error {
-	// A virtual machine has its own loopback interface, and reaches the host's at its gateway.
+	// A virtual machine has its own loopback interface. It reaches the host's loopback interface
+	// through its gateway address.
 	if loopback := []byte(" 127.0.0.1 "); bytes.Contains(list, loopback) && c.call(ctx, inMachine, nil, io.Discard) == nil {
 		list = bytes.ReplaceAll(list, loopback, []byte(" "+guest.Network.Gateway.String()+" "))
 	}

@@ -7,22 +7,23 @@ import (
 	"sync"
 )
 
-// limited keeps the first bytes, and swallows the rest.
+// limited is a writer that keeps the first bytes, up to a limit, and discards the rest.
 type limited struct {
-	kept bytes.Buffer
-	most int
+	kept  bytes.Buffer
+	limit int
 }
 
 func (l *limited) Write(p []byte) (int, error) {
-	l.kept.Write(p[:min(len(p), l.most-l.kept.Len())])
+	l.kept.Write(p[:min(len(p), l.limit-l.kept.Len())])
 	return len(p), nil
 }
 
-// detachable is a writer that can be taken away from who writes.
+// detachable is a writer that can be disconnected from its destination while another goroutine is
+// using it.
 type detachable struct {
 	mu     sync.Mutex
-	to     io.Writer // nil: it was taken away
-	failed error     // what to said
+	to     io.Writer // nil after detach
+	failed error     // the error of the last write
 }
 
 func (d *detachable) Write(p []byte) (int, error) {

@@ -20,9 +20,10 @@ import (
 const (
 	// interval is how often the clocks are compared.
 	interval = 5 * time.Second
-	// tolerance exceeds the error of two readings of the hardware clock, which counts whole seconds.
+	// tolerance is the smallest jump that is corrected. It exceeds the error of two readings of the
+	// hardware clock, which counts whole seconds.
 	tolerance = 3 * time.Second
-	// maxReadTime is the longest time in which a usable reading is taken.
+	// maxReadTime limits how long reading the clocks may take. A slower reading is discarded.
 	maxReadTime = 500 * time.Millisecond
 )
 
@@ -44,7 +45,8 @@ func correction(last, now *reading) time.Duration {
 	} else if now.synchronized {
 		return 0
 	}
-	// If the jump does not bring the clocks closer, NTP was faster or the guest has set its hardware clock.
+	// If applying the jump would not bring the clocks closer, either NTP has already corrected the
+	// system clock or the guest has set its hardware clock.
 	if lost.Abs() < tolerance || (behind-lost).Abs() >= behind.Abs() {
 		return 0
 	}
@@ -95,7 +97,8 @@ func read(start time.Time) (*reading, error) {
 	}, nil
 }
 
-// hardwareUsesLocalTime reports whether the guest has chosen to keep its time zone's time in the hardware clock.
+// hardwareUsesLocalTime reports whether the guest keeps its hardware clock in local time instead of
+// UTC.
 func hardwareUsesLocalTime() bool {
 	settings, _ := os.ReadFile("/etc/adjtime") // the default is UTC
 	return bytes.Contains(settings, []byte("LOCAL"))

@@ -1,9 +1,10 @@
 // Package cloudinit prepares and reads the files with which the image's cloud-init applies user data
 // that arrives after the boot. It starts no programs.
 //
-// The agent runs cloud-init's stages for a NoCloud instance of its own. The datasource is defined in a
-// file that only these runs read, so every boot still uses the provider's seed, which installs the
-// agent. cloud-init records the finished modules of each instance separately, and repeats neither's.
+// The agent runs cloud-init's stages for a separate NoCloud instance. The datasource is defined in
+// a file that only these runs read, so every boot still uses the provider's seed, which installs
+// the agent. cloud-init records finished modules separately for each instance, so it does not
+// repeat the modules of either instance.
 package cloudinit
 
 import (
@@ -24,7 +25,7 @@ import (
 const (
 	cloudDir = "/var/lib/cloud"
 	runDir   = "/run/cloud-init"
-	// idPrefix marks the agent's instances.
+	// idPrefix is the prefix of the cloud-init instance IDs that the agent creates.
 	idPrefix = "infra-guest-"
 )
 
@@ -74,7 +75,8 @@ func (i *Instance) path(name string) string {
 	return filepath.Join(cloudDir, "instances", i.id(), name)
 }
 
-// vendorData has defaults that user data can override. Root keeps its keys and the system its host keys.
+// vendorData contains defaults that user data can override. They preserve root's authorized keys
+// and the system's host keys.
 const vendorData = `#cloud-config
 disable_root: false
 ssh_deletekeys: false
@@ -101,7 +103,7 @@ func (i *Instance) Prepare(data *userdata.CloudInit) (variable string, err error
 		"power_state":   map[string]any{"mode": "poweroff", "condition": false},
 		"final_message": "cloud-init $version has applied its modules",
 	}
-	if !data.Opaque { // otherwise the agent does not know bootcmd in time
+	if !data.Opaque { // the agent runs bootcmd itself, except in opaque user data, which it cannot parse beforehand
 		config["bootcmd"] = []string{":"}
 	}
 	encoded, err := json.Marshal(config)
@@ -164,7 +166,7 @@ func (s Stage) Failure() (module string, exitCode int) {
 		module = m[1]
 	}
 	if m := failedCode.FindStringSubmatch(stage.Errors[0]); m != nil {
-		exitCode, _ = strconv.Atoi(m[1]) // the pattern admits only digits
+		exitCode, _ = strconv.Atoi(m[1]) // the pattern matches only digits
 	}
 	return module, max(exitCode, 1)
 }

@@ -26,8 +26,9 @@ var bootKeys = []string{
 	"growpart", "resize_rootfs",
 }
 
-// Collect saves what the first stage has read from the user data. It takes the scripts away from
-// cloud-init, and keeps later boots from resetting the hostname and /etc/hosts.
+// Collect saves the configuration that the first stage has read from the user data. It moves the
+// scripts out of cloud-init's directory, and prevents later boots from resetting the hostname and
+// /etc/hosts.
 func (i *Instance) Collect() error {
 	config, err := os.ReadFile(i.path(renderedConfig))
 	if err != nil {
@@ -78,8 +79,9 @@ func (i *Instance) takeScripts() error {
 	return errors.Join(errs...)
 }
 
-// Rendered returns the agent's part of opaque user data, from the files that Collect has saved. The
-// plan is empty if the first stage did not get that far.
+// Rendered returns the steps of opaque user data that the agent runs itself, based on the files
+// that Collect has saved. The plan is empty if the first stage failed before it produced these
+// files.
 func (i *Instance) Rendered(data *userdata.CloudInit) (*userdata.Plan, error) {
 	config, err := os.ReadFile(filepath.Join(i.Dir, renderedConfig))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -25,7 +25,7 @@ const (
 	resultFile = cloudDir + "/data/result.json"
 )
 
-// failureMessage is readable by all users, so it quotes nothing.
+// failureMessage does not quote the user data, because all users can read cloud-init's status.
 const failureMessage = "the user data failed: run infra-guest status and infra-guest log"
 
 func statusHeld() bool {
@@ -65,8 +65,9 @@ func ReleaseStatus() error {
 	return errors.Join(os.RemoveAll(heldRoot), restoreCloudID())
 }
 
-// restoreCloudID recreates the file to which the link cloud-id leads. While the status is held, cloud-init's first
-// stage deletes that file, because it takes the file's resolved path for that of another cloud.
+// restoreCloudID recreates the target of the cloud-id link. While the status is held, cloud-init's
+// first stage deletes that file, because its resolved path differs and so appears to belong to
+// another cloud.
 func restoreCloudID() error {
 	const link = runDir + "/cloud-id"
 	target, _ := os.Readlink(link) // older versions have no link

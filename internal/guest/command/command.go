@@ -11,13 +11,13 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/sandbox"
 )
 
-// streams are the standard ones.
+// streams contains standard input, output and error.
 type streams struct {
 	in       io.Reader
 	out, err io.Writer
 }
 
-// command does its work, and says the exit code where there is no error.
+// command implements a subcommand. The exit code that it returns is used only if the error is nil.
 type command func(streams, []string) (int, error)
 
 var commands = map[string]command{
@@ -67,8 +67,9 @@ In a guest, as root:
   poweroff, halt, reboot, shutdown [-r] [now | +MINUTES], shutdown -c
 `
 
-// Run does what the arguments say, the first of which is the program's name, and returns
-// the exit code. The commands that end a guest are programs of their own too.
+// Run executes the command line in args, which starts with the program's name, and returns the exit
+// code. If the program is called through a link such as poweroff, the link's name selects the
+// command.
 func Run(args []string, in io.Reader, out, errs io.Writer) int {
 	name, args := filepath.Base(args[0]), args[1:]
 	run := commands[name]
@@ -87,7 +88,7 @@ func Run(args []string, in io.Reader, out, errs io.Writer) int {
 	case errors.Is(err, flag.ErrHelp):
 		return 0
 	case errors.Is(err, errUsage):
-		return 2 // it was told
+		return 2 // the usage error has already been printed
 	case errors.Is(err, sandbox.ErrRefused):
 		code = sandbox.ExitRefused
 	default:
@@ -97,10 +98,10 @@ func Run(args []string, in io.Reader, out, errs io.Writer) int {
 	return code
 }
 
-// errUsage: the flags are wrong, and were told so.
+// errUsage means that the arguments are invalid and that the message has already been printed.
 var errUsage = errors.New("usage")
 
-// parse reads flags, after which nothing may follow.
+// parse parses flags, and rejects positional arguments.
 func parse(s streams, name string, args []string, define func(*flag.FlagSet)) error {
 	f := flag.NewFlagSet("infra-guest "+name, flag.ContinueOnError)
 	f.SetOutput(s.err)

@@ -15,7 +15,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
-// install puts this program into a directory, from where a container of another image runs it.
+// install copies this program into a directory, so that a container with a different image can run
+// it.
 func install(_ streams, args []string) (int, error) {
 	to, err := directory("install", args)
 	if err != nil {
@@ -28,7 +29,7 @@ func install(_ streams, args []string) (int, error) {
 	return 0, atomicfile.Write(filepath.Join(to, "infra-guest"), program, 0o755)
 }
 
-// fill puts the system of this container on a disk.
+// fill copies this container's file system to a disk.
 func fill(_ streams, args []string) (int, error) {
 	to, err := directory("fill", args)
 	if err != nil {
@@ -37,7 +38,7 @@ func fill(_ streams, args []string) (int, error) {
 	return 0, disk.Fill("/", to, account.OnlyRootMapped())
 }
 
-// image puts the disk of this container, of which a virtual machine is made, on a volume.
+// image writes the virtual machine disk in this container to a volume.
 func image(_ streams, args []string) (int, error) {
 	if len(args) != 2 || args[0] == "" {
 		return 0, errors.New("usage: infra-guest image DIR BYTES")
@@ -49,7 +50,7 @@ func image(_ streams, args []string) (int, error) {
 	return 0, disk.WriteImage("/disk", args[0], size)
 }
 
-// directory is the one argument of a command.
+// directory returns the directory that is a command's only argument.
 func directory(name string, args []string) (string, error) {
 	if len(args) != 1 || args[0] == "" {
 		return "", fmt.Errorf("usage: infra-guest %s DIR", name)
@@ -57,8 +58,9 @@ func directory(name string, args []string) (string, error) {
 	return args[0], nil
 }
 
-// tellEnd writes to a file how the guest ended, where it has powered itself off; else nothing.
-func tellEnd(state, file string) (ended bool, err error) {
+// reportPowerOff reports whether the guest has powered itself off. If it has, and file is not
+// empty, reportPowerOff writes the termination status to file.
+func reportPowerOff(state, file string) (ended bool, err error) {
 	end, err := guest.ReadEnd(state)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
@@ -70,5 +72,5 @@ func tellEnd(state, file string) (ended bool, err error) {
 	if err != nil {
 		return true, err
 	}
-	return true, os.WriteFile(file, data, 0o644) //nolint:gosec // it may be a mount, which nothing can replace; everybody may know
+	return true, os.WriteFile(file, data, 0o644) //nolint:gosec // the status is public, and the file may be a mount point, which cannot be renamed over
 }

@@ -16,7 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/userdata"
 )
 
-// maxConfiguration is how much is read of one: user data and Secrets are far smaller.
+// maxConfiguration is the maximum size of a configuration. User data and Secrets are far smaller.
 const maxConfiguration = 32 << 20
 
 func configure(s streams, args []string) (int, error) {
@@ -33,7 +33,7 @@ func configure(s streams, args []string) (int, error) {
 	var c guest.Configuration
 	if err := json.Unmarshal(data, &c); err != nil {
 		var syntax *json.SyntaxError
-		if errors.As(err, &syntax) { // the words of others may have a piece of the text
+		if errors.As(err, &syntax) { // do not return err itself, because JSON errors can quote secrets from the input
 			return 0, fmt.Errorf("the configuration is invalid or truncated JSON at byte %d", syntax.Offset)
 		}
 		return 0, errors.New("the configuration has a field of the wrong type")
@@ -68,15 +68,15 @@ func acknowledge(s streams, args []string) (int, error) {
 	return call(s, control.Request{Command: control.Acknowledge})
 }
 
-// end is poweroff, halt and reboot. Their flags are about what there isn't here.
+// end implements poweroff, halt and reboot. It ignores their flags, which control features that the
+// agent does not have.
 func end(reboot bool) command {
 	return func(s streams, _ []string) (int, error) {
 		return call(s, control.Request{Command: control.End, Reboot: reboot})
 	}
 }
 
-// shutdown reads its arguments as shutdown(8) does, but ends the guest at once where no
-// time is given.
+// shutdown parses its arguments like shutdown(8), but shuts down immediately if no time is given.
 func shutdown(s streams, args []string) (int, error) {
 	request := control.Request{Command: control.End}
 	for _, arg := range args {
@@ -91,18 +91,19 @@ func shutdown(s streams, args []string) (int, error) {
 			if request.Minutes, err = userdata.ParseDelay(arg); err != nil {
 				return 0, err
 			}
-			return call(s, request) // what follows is a message
+			return call(s, request) // the remaining arguments are the wall message
 		}
 	}
 	return call(s, request)
 }
 
-// call asks the agent of this guest. A request that waits ends when nobody reads any more.
+// call sends a request to this guest's agent. If the request waits, the process exits when the
+// reader of its output disconnects.
 func call(s streams, request control.Request) (int, error) {
 	if out, ok := s.out.(*os.File); ok && request.Wait {
 		go func() {
 			for {
-				gone := []unix.PollFd{{Fd: int32(out.Fd())}} // no events: an error is told always
+				gone := []unix.PollFd{{Fd: int32(out.Fd())}} // poll reports errors even if no events are requested
 				if _, err := unix.Poll(gone, -1); err == nil {
 					os.Exit(1)
 				}

@@ -10,26 +10,27 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/agent"
 )
 
-// firstPIDs is the namespace of processes that a machine begins with. Its number is the
-// kernel's for ever.
-const firstPIDs = "pid:[4026531836]"
+// initialPIDNamespace identifies the kernel's initial PID namespace. The number is a kernel
+// constant.
+const initialPIDNamespace = "pid:[4026531836]"
 
-// endMachine ends the machine with its agent, where that is its init. A container ends with
-// its first process by itself.
+// endMachine reboots or powers off the machine if the agent is the machine's init process. A
+// container needs no such step, because it stops when its first process exits.
 func endMachine(how agent.ShutdownKind) error {
 	namespace, err := os.Readlink("/proc/self/ns/pid")
-	if err != nil || os.Getpid() != 1 || namespace != firstPIDs {
-		return nil //nolint:nilerr // without /proc it is no machine of ours
+	if err != nil || os.Getpid() != 1 || namespace != initialPIDNamespace {
+		return nil //nolint:nilerr // a machine that the agent has booted always has /proc
 	}
 	unix.Sync()
-	_ = unix.Mount("", "/", "", unix.MS_REMOUNT|unix.MS_RDONLY, "") // else the next start puts the disk in order
+	_ = unix.Mount("", "/", "", unix.MS_REMOUNT|unix.MS_RDONLY, "") // if this fails, the next boot recovers the file system
 	if how == agent.Rebooted {
 		return unix.Reboot(unix.LINUX_REBOOT_CMD_RESTART)
 	}
 	return unix.Reboot(unix.LINUX_REBOOT_CMD_POWER_OFF)
 }
 
-// findProgram finds one by PATH, also where it has a relative one.
+// findProgram looks up a program in the PATH. Unlike exec.LookPath, it accepts relative PATH
+// entries.
 func findProgram(name string) (string, error) {
 	path, err := exec.LookPath(name)
 	if errors.Is(err, exec.ErrDot) {

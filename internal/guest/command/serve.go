@@ -12,7 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/sftpd"
 )
 
-// Commands that the program calls itself by.
+// The program uses these internal commands when it executes itself.
 const (
 	inSandbox  = "in-sandbox"
 	sftpServer = "sftp-server"
@@ -38,12 +38,12 @@ func startSandbox(s streams, args []string) (int, error) {
 	return sandbox.Start(dir, []string{inSandbox, hostname, listen}, s.err)
 }
 
-// serveInSandbox goes on where sandbox.Start has started this program again.
+// serveInSandbox runs in the new namespaces, after sandbox.Start has re-executed this program.
 func serveInSandbox(_ streams, args []string) (int, error) {
 	if len(args) != 2 {
 		return 0, errUsage
 	}
-	seed, err := agent.ReadSeed(sandbox.SeedDir) // the provider's: nothing of the guest leads there
+	seed, err := agent.ReadSeed(sandbox.SeedDir) // read it first, because the provider's seed is not accessible inside the sandbox
 	if err != nil {
 		return 0, err
 	}
@@ -78,13 +78,13 @@ func serve(s streams, args []string) (int, error) {
 	if machine {
 		return 0, runMachine(config, console)
 	}
-	if ended, err := tellEnd(config.State, end); ended || err != nil {
-		return 0, err // whoever started it again didn't know
+	if ended, err := reportPowerOff(config.State, end); ended || err != nil {
+		return 0, err // the guest has powered itself off, and was restarted by a supervisor that is unaware of that
 	}
 	if err := runAgent(config); err != nil {
 		return 0, err
 	}
-	_, err = tellEnd(config.State, end)
+	_, err = reportPowerOff(config.State, end)
 	return 0, err
 }
 

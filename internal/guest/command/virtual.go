@@ -23,7 +23,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/machine"
 )
 
-// boot is what the kernel starts, under the name init.
+// boot implements the init command, which the kernel starts as the first process.
 func boot(streams, []string) (int, error) {
 	if os.Getpid() != 1 {
 		return 0, errors.New("init must be started by the kernel")
@@ -43,44 +43,45 @@ func keepNetwork(_ streams, args []string) (int, error) {
 	return 0, nil
 }
 
-// runMachine runs the agent of a virtual machine, as its init or as a service. It ends the
-// machine if somebody in it says so, or the host. That is told how the guest is by the port of
-// infra-vm, or else by a console.
+// runMachine runs the agent of a virtual machine, either as the init process or as a service. It
+// shuts the machine down when a user or the host requests that. It reports to the host on the
+// console file if one is given, and otherwise on infra-vm's serial port.
 func runMachine(config agent.Config, console string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
-	var told atomic.Bool
+	var stopRequested atomic.Bool
 	if console == "" {
 		line, err := openLine()
 		if err != nil {
 			return err
 		}
-		config.Notify = func(w guest.HostMessage) { tell(line, w) }
+		config.Notify = func(w guest.HostMessage) { sendToHost(line, w) }
 		metaData := make(chan string, 1)
 		config.MetaData = metaData
 		go readHost(line, metaData, func() {
-			told.Store(true)
+			stopRequested.Store(true)
 			stop()
 		})
 	} else {
 		config.Notify = func(w guest.HostMessage) {
-			// Who offers a login there takes it from all that had it open.
+			// Reopen the console for each message, because a getty revokes all open descriptors of
+			// its terminal.
 			if line, err := os.OpenFile(console, os.O_WRONLY|unix.O_NOCTTY, 0); err == nil {
-				tell(line, w)
+				sendToHost(line, w)
 				_ = line.Close()
 			}
 		}
 	}
 	config.Listen = fmt.Sprintf(":%d", guest.MachinePort)
 	config.System = os.Getpid() != 1
-	if end, err := guest.ReadEnd(config.State); err == nil && agent.SeedIsCurrent(config.State) { // it was to be over
+	if end, err := guest.ReadEnd(config.State); err == nil && agent.SeedIsCurrent(config.State) { // the guest has already powered itself off
 		config.Notify(guest.HostMessage{End: end})
 		return powerMachine(agent.PoweredOff)
 	}
 	go clock.Keep(ctx)
 	how, err := agent.Run(ctx, config)
-	if err != nil || how == agent.Stopped && !told.Load() && os.Getpid() != 1 {
-		return err // as a service it may be started again
+	if err != nil || how == agent.Stopped && !stopRequested.Load() && os.Getpid() != 1 {
+		return err // the service manager may restart the agent
 	}
 	return powerMachine(how)
 }
@@ -100,7 +101,7 @@ func readHost(line io.ReadWriter, metaData chan<- string, stop func()) {
 			stop()
 		case m.Sync:
 			unix.Sync()
-			tell(line, guest.HostMessage{Synced: true})
+			sendToHost(line, guest.HostMessage{Synced: true})
 		case m.MetaData != "":
 			select {
 			case metaData <- m.MetaData:
@@ -110,14 +111,16 @@ func readHost(line io.ReadWriter, metaData chan<- string, stop func()) {
 	}
 }
 
-// tell the host, which may have stopped listening. A console may be in the middle of a line.
-func tell(line io.Writer, w guest.HostMessage) {
+// sendToHost writes a message to the host. It ignores errors, because the host may have stopped
+// reading. The message starts with a newline, because a console may be in the middle of a line.
+func sendToHost(line io.Writer, w guest.HostMessage) {
 	if data, err := json.Marshal(w); err == nil {
 		_, _ = fmt.Fprintf(line, "\n%s\n", data)
 	}
 }
 
-// powerMachine ends the machine by its init.
+// powerMachine reboots or powers off the machine, using systemd unless the agent is the init
+// process.
 func powerMachine(how agent.ShutdownKind) error {
 	if os.Getpid() == 1 {
 		return endMachine(how)
@@ -133,7 +136,8 @@ func powerMachine(how agent.ShutdownKind) error {
 	return unix.Exec(program, []string{"systemctl", command}, os.Environ())
 }
 
-// openLine opens the port to the host, which the kernel gives a number.
+// openLine opens the serial port to the host. It finds the port by name, because the kernel assigns
+// the device number.
 func openLine() (*os.File, error) {
 	const ports = "/sys/class/virtio-ports"
 	entries, err := os.ReadDir(ports)

@@ -21,17 +21,19 @@ import (
 // Socket is where the agent of a guest listens.
 const Socket = guest.RunDir + "/control.sock"
 
-// ErrRefused: the agent said no, with words.
+// ErrRefused means that the agent rejected the request. The wrapping error contains the agent's
+// message.
 var ErrRefused = errors.New("refused")
 
-// Request is one thing that is asked of the agent.
+// Request is a request to the agent.
 type Request struct {
-	Command       string               `json:"command"` // one of the constants
+	Command       string               `json:"command"` // one of the command constants
 	Configuration *guest.Configuration `json:"configuration,omitempty"`
-	Wait          bool                 `json:"wait,omitempty"`   // of Status and Log: until the user data has ended
-	Reboot        bool                 `json:"reboot,omitempty"` // of End: to be started again
+	Wait          bool                 `json:"wait,omitempty"`   // for Status and Log: block until the user data has finished
+	Reboot        bool                 `json:"reboot,omitempty"` // for End: reboot instead of powering off
 	Minutes       int                  `json:"minutes,omitempty"`
-	// Caller is the process that asks. The agent finds it out by itself.
+	// Caller is the process ID of the client. The agent reads it from the socket's peer
+	// credentials.
 	Caller int `json:"-"`
 }
 
@@ -49,26 +51,26 @@ type response struct {
 	Error string `json:"error,omitempty"`
 }
 
-// Handler does what a request asks, and writes the answer. Once it has written, it can't
-// refuse any more.
+// Handler serves a request and writes the result to w. The client receives an error only if the
+// handler has not written anything yet.
 type Handler func(ctx context.Context, request Request, w io.Writer) error
 
-// Listen makes the socket, in place of one that an earlier agent left.
+// Listen creates the socket, and replaces any socket that an earlier agent left behind.
 func Listen(path string) (net.Listener, error) {
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil { //nolint:gosec // the programs beside it are everybody's
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil { //nolint:gosec // the directory also contains programs for all users
 		return nil, err
 	}
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err
 	}
-	listener, err := net.Listen("unix", path) //nolint:noctx // at once
+	listener, err := net.Listen("unix", path) //nolint:noctx // does not block
 	if err != nil {
 		return nil, err
 	}
 	return listener, os.Chmod(path, 0o600)
 }
 
-// Serve answers requests until the listener is closed. ctx is that of the handlers.
+// Serve serves requests until the listener is closed. The contexts of the handlers derive from ctx.
 func Serve(ctx context.Context, listener net.Listener, handle Handler) {
 	for {
 		conn, err := listener.Accept()
@@ -80,7 +82,7 @@ func Serve(ctx context.Context, listener net.Listener, handle Handler) {
 }
 
 func serve(ctx context.Context, conn net.Conn, handle Handler) {
-	defer conn.Close() //nolint:errcheck // who asked is gone, or was told
+	defer conn.Close() //nolint:errcheck // the client has disconnected or received its response
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var request Request
@@ -88,7 +90,7 @@ func serve(ctx context.Context, conn net.Conn, handle Handler) {
 		return
 	}
 	request.Caller = callerOf(conn)
-	go func() { // who asked says nothing more: this ends when it is gone
+	go func() { // the client sends nothing more, so this read returns when it disconnects
 		_, _ = io.Copy(io.Discard, conn)
 		cancel()
 	}()
@@ -115,7 +117,7 @@ func callerOf(conn net.Conn) (pid int) {
 	return pid
 }
 
-// responseWriter says that there was no error before it writes.
+// responseWriter sends a success response before the first data.
 type responseWriter struct {
 	to    io.Writer
 	begun bool
@@ -134,13 +136,13 @@ func (w *responseWriter) Write(p []byte) (int, error) {
 	return w.to.Write(p)
 }
 
-// Call asks the agent at socket, and copies its answer to w.
+// Call sends a request to the agent at socket, and copies the result to w.
 func Call(socket string, request Request, w io.Writer) error {
-	conn, err := net.Dial("unix", socket) //nolint:noctx // at once
+	conn, err := net.Dial("unix", socket) //nolint:noctx // does not block
 	if err != nil {
 		return fmt.Errorf("failed to connect to the guest agent: %w", err)
 	}
-	defer conn.Close() //nolint:errcheck // all was read
+	defer conn.Close() //nolint:errcheck // the response has been read
 	if err := json.NewEncoder(conn).Encode(request); err != nil {
 		return err
 	}
@@ -153,7 +155,7 @@ func Call(socket string, request Request, w io.Writer) error {
 		return fmt.Errorf("%w: %s", ErrRefused, a.Error)
 	}
 	rest := io.MultiReader(decoder.Buffered(), conn)
-	if _, err := io.CopyN(io.Discard, rest, 1); err != nil { // the line's end
+	if _, err := io.CopyN(io.Discard, rest, 1); err != nil { // skip the newline after the response
 		return err
 	}
 	_, err = io.Copy(w, rest)

@@ -11,31 +11,31 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// capabilities of a program are kept in an attribute of its file.
+// capabilities is the extended attribute that stores a program's file capabilities.
 const capabilities = "security.capability"
 
-// copier is a copy under way.
+// copier holds the state of a copy in progress.
 type copier struct {
 	root, disk string
-	alone      bool              // see Fill
-	device     uint64            // of the directory: what is mounted below isn't the system's
-	links      map[uint64]string // files with several names, by inode: the first copy
+	onlyRoot   bool              // see Fill
+	device     uint64            // the device of the top-level directory; mounts below it are skipped
+	links      map[uint64]string // maps the inode of a hard-linked file to the path of its first copy
 }
 
 func statOf(info fs.FileInfo) *syscall.Stat_t {
-	stat, _ := info.Sys().(*syscall.Stat_t) // it is always one on Linux
+	stat, _ := info.Sys().(*syscall.Stat_t) // the assertion always succeeds on Linux
 	return stat
 }
 
-// entry copies one file, link or directory, with its owner, mode and time. Sockets, pipes and
-// devices are no part of an image.
+// entry copies one file, link or directory, with its owner, mode and modification time. It skips
+// sockets, pipes and devices.
 func (c *copier) entry(from string, entry fs.DirEntry, err error) error {
 	if err != nil {
-		return c.unlessClosed(err)
+		return c.ignoreDenied(err)
 	}
 	info, err := entry.Info()
 	if err != nil {
-		return c.unlessClosed(err)
+		return c.ignoreDenied(err)
 	}
 	name, err := filepath.Rel(c.root, from)
 	if err != nil {
@@ -54,7 +54,7 @@ func (c *copier) entry(from string, entry fs.DirEntry, err error) error {
 	case info.Mode()&fs.ModeSymlink != 0:
 		var target string
 		if target, err = os.Readlink(from); err == nil {
-			err = errors.Join(os.Symlink(target, to), c.unlessClosed(os.Lchown(to, int(stat.Uid), int(stat.Gid))))
+			err = errors.Join(os.Symlink(target, to), c.ignoreDenied(os.Lchown(to, int(stat.Uid), int(stat.Gid))))
 		}
 		return err
 	case !info.Mode().IsRegular():
@@ -70,15 +70,15 @@ func (c *copier) entry(from string, entry fs.DirEntry, err error) error {
 	if err != nil {
 		return err
 	}
-	if c.alone {
-		return own(to, info)
+	if c.onlyRoot {
+		return grantOwnerAccess(to, info)
 	}
-	return finish(from, to, info)
+	return copyMetadata(from, to, info)
 }
 
-// unlessClosed is the error, unless it says that a root without capabilities isn't let in.
-func (c *copier) unlessClosed(err error) error {
-	if c.alone && errors.Is(err, fs.ErrPermission) {
+// ignoreDenied returns err, except that it ignores permission errors if root has no capabilities.
+func (c *copier) ignoreDenied(err error) error {
+	if c.onlyRoot && errors.Is(err, fs.ErrPermission) {
 		return nil
 	}
 	return err
@@ -91,16 +91,16 @@ func (c *copier) copyFile(from, to string) error {
 	}
 	in, err := os.Open(from)
 	if err != nil {
-		return errors.Join(c.unlessClosed(err), out.Close())
+		return errors.Join(c.ignoreDenied(err), out.Close())
 	}
 	defer in.Close() //nolint:errcheck // only read
 	_, err = io.Copy(out, in)
 	return errors.Join(err, out.Close())
 }
 
-// own gives a copy the mode by which its owner may do what root expects to: some systems keep
-// /usr/bin and /etc/shadow closed to all that have no capabilities.
-func own(to string, info fs.FileInfo) error {
+// grantOwnerAccess makes a copy readable and writable by its owner. Some distributions set modes on
+// /usr/bin and /etc/shadow that deny access even to root, if root has no capabilities.
+func grantOwnerAccess(to string, info fs.FileInfo) error {
 	mode := info.Mode().Perm() | 0o600
 	if info.IsDir() {
 		mode |= 0o100
@@ -108,9 +108,9 @@ func own(to string, info fs.FileInfo) error {
 	return errors.Join(os.Chmod(to, mode), os.Chtimes(to, info.ModTime(), info.ModTime()))
 }
 
-// finish gives a copy what the original has beside its content. A change of the owner takes
-// the mode's setuid and the capabilities away, so it comes first.
-func finish(from, to string, info fs.FileInfo) error {
+// copyMetadata copies a file's owner, mode, capabilities and modification time. It sets the owner
+// first, because chown clears the setuid bit and the capabilities.
+func copyMetadata(from, to string, info fs.FileInfo) error {
 	stat := statOf(info)
 	if err := os.Lchown(to, int(stat.Uid), int(stat.Gid)); err != nil {
 		return err
@@ -118,7 +118,7 @@ func finish(from, to string, info fs.FileInfo) error {
 	if err := os.Chmod(to, info.Mode()); err != nil {
 		return err
 	}
-	value := make([]byte, 64) // the kernel's are at most 24 bytes
+	value := make([]byte, 64) // the attribute has at most 24 bytes
 	if n, err := unix.Lgetxattr(from, capabilities, value); err == nil {
 		if err := unix.Lsetxattr(to, capabilities, value[:n], 0); err != nil {
 			return &fs.PathError{Op: "setxattr", Path: to, Err: err}

@@ -14,22 +14,23 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
-// Dirs are the directories at the root of a system that are copied. A provider mounts each
-// at its place.
+// Dirs are the top-level directories that are copied. A provider mounts each copy at its original
+// path.
 var Dirs = []string{"bin", "etc", "home", "lib", "lib64", "opt", "root", "sbin", "srv", "usr", "var"}
 
-// filledFile is there once everything is. Its name is no directory's.
+// filledFile marks a complete copy. Its name does not collide with any of Dirs.
 const filledFile = ".infra-guest-filled"
 
-// Fill copies the system below root to a disk, once: it does nothing where that was done, and
-// begins anew where it was interrupted. Where root is alone, and has no capabilities, the copy is all
-// its own, and what it may not read is empty there.
-func Fill(root, disk string, alone bool) error {
+// Fill copies the system below root to a disk. It does nothing if the copy is complete, and starts
+// over if an earlier copy was interrupted. If onlyRoot is true, root is the only user and has no
+// capabilities. Root then owns all copied files, and files that it cannot read are copied as empty
+// files.
+func Fill(root, disk string, onlyRoot bool) error {
 	filled := filepath.Join(disk, filledFile)
 	if _, err := os.Lstat(filled); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	c := &copier{root: root, disk: disk, alone: alone, links: map[uint64]string{}}
+	c := &copier{root: root, disk: disk, onlyRoot: onlyRoot, links: map[uint64]string{}}
 	for _, name := range Dirs {
 		if err := os.RemoveAll(filepath.Join(disk, name)); err != nil {
 			return err
@@ -48,14 +49,14 @@ func Fill(root, disk string, alone bool) error {
 	return atomicfile.Write(filled, nil, 0o400)
 }
 
-// top copies a directory at the root. One that is a link stays one within the disk; one that
-// the image lacks is made, for it is mounted all the same.
+// top copies a top-level directory. A symbolic link is copied as a relative link within the disk. A
+// directory that the image lacks is created, because the provider mounts it anyway.
 func (c *copier) top(name string) error {
 	from, to := filepath.Join(c.root, name), filepath.Join(c.disk, name)
 	info, err := os.Lstat(from)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return os.Mkdir(to, 0o755) //nolint:gosec // as in any system
+		return os.Mkdir(to, 0o755) //nolint:gosec // the standard mode
 	case err != nil:
 		return err
 	case info.Mode()&fs.ModeSymlink != 0:

@@ -17,13 +17,13 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
-// machineDisk is how KubeVirt finds a disk on a volume with a file system.
+// machineDisk is the file name at which KubeVirt expects the disk on a file system volume.
 const machineDisk = "disk.img"
 
-// WriteImage puts the only file of a directory, a disk in the format qcow2 or raw, on a volume as
-// the raw disk of a machine, once: it does nothing where that was done, and begins anew where it
-// was interrupted. The disk has so many bytes, but no more than are free, and no less than the file
-// has.
+// WriteImage converts the only file in the directory from, which is a qcow2 or raw image, to a raw
+// disk on a volume. It does nothing if the disk exists, and starts over if an earlier conversion
+// was interrupted. The disk has size bytes, limited to the volume's free space, but is never
+// smaller than the image.
 func WriteImage(from, volume string, size int64) error {
 	path := filepath.Join(volume, machineDisk)
 	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
@@ -61,7 +61,8 @@ func WriteImage(from, volume string, size int64) error {
 	return atomicfile.Sync(volume)
 }
 
-// open a disk. One that begins as another is refused: that would be any file of the container.
+// open opens a disk image. It rejects an image with a backing file, which could name any file in
+// the container.
 func open(f *os.File) (image.Image, error) {
 	disk, err := qcow2.Open(f, func(io.ReaderAt, image.Type) (image.Image, error) {
 		return &raw.Raw{}, errors.New("disks with a backing file are not supported")
@@ -75,7 +76,7 @@ func open(f *os.File) (image.Image, error) {
 	return disk, err
 }
 
-// freeBytes of a volume, less what its file system takes for the file.
+// freeBytes returns the free space of a volume, minus a reserve for the file system's metadata.
 func freeBytes(volume string) (int64, error) {
 	var s unix.Statfs_t
 	if err := unix.Statfs(volume, &s); err != nil {

@@ -1,5 +1,5 @@
-// Package firewall keeps the agent's port open in the guest's packet filter. User data that enables a
-// firewall knows only port 22, and would otherwise lock out the owner and the requester.
+// Package firewall keeps the agent's port open in the guest's packet filter. User data that enables
+// a firewall usually allows only port 22, and would otherwise lock out the owner and the requester.
 //
 // Every netfilter chain can drop a packet that another has accepted, so the package puts an accepting
 // rule first in each filtering chain, and restores it whenever the rules change.

@@ -57,7 +57,7 @@ func (r *rules) openIPTables(ctx context.Context, program, chain, match string) 
 	return err
 }
 
-// The objects of libnftables-json(5).
+// These types are objects of libnftables-json(5).
 type (
 	nftChain struct{ Family, Table, Name, Type, Hook, Policy string }
 	nftRule  struct {
@@ -66,7 +66,7 @@ type (
 	}
 )
 
-// matches names the port that a packet of the agent has at each hook.
+// matches maps each hook to the packet field that contains the agent's port at that hook.
 var matches = map[string]string{"prerouting": "dport", "input": "dport", "output": "sport", "postrouting": "sport"}
 
 func (r *rules) openNFTables(ctx context.Context) error {

@@ -15,7 +15,8 @@ import (
 	"syscall"
 )
 
-// A log is kept in segments of this many bytes: the first, and this many of the last.
+// A log is stored in segments of segmentSize bytes. Only the first segment and the last lastKept
+// segments are kept.
 const (
 	segmentSize = 256 << 10
 	lastKept    = 4
@@ -26,14 +27,14 @@ type Log struct {
 	dir string
 
 	mu       sync.Mutex
-	segments []int64 // where each begins, which is its file's name too
+	segments []int64 // the start offset of each segment, which is also its file name
 	end      int64
-	file     *os.File // the last one; nil: none yet
+	file     *os.File // the last segment, or nil if the log is empty
 	changed  chan struct{}
 	closed   bool
 }
 
-// Open goes on with the log in dir, or begins it.
+// Open opens the log in dir for appending, and creates the log if it does not exist.
 func Open(dir string) (*Log, error) {
 	l := &Log{dir: dir, changed: make(chan struct{})}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -88,19 +89,19 @@ func (l *Log) Write(p []byte) (int, error) {
 				return written, err
 			}
 		}
-		room := segmentSize - (l.end - l.segments[len(l.segments)-1])
-		n, err := l.file.Write(p[written:min(int64(len(p)), int64(written)+room)])
+		free := segmentSize - (l.end - l.segments[len(l.segments)-1])
+		n, err := l.file.Write(p[written:min(int64(len(p)), int64(written)+free)])
 		written += n
 		l.end += int64(n)
 		if err != nil {
 			return written, err
 		}
 	}
-	l.tell()
+	l.notifyFollowers()
 	return written, nil
 }
 
-// next begins a segment, and forgets the second once there are too many.
+// next starts a new segment. If there are then too many segments, it deletes the second one.
 func (l *Log) next() error {
 	file, err := os.OpenFile(l.path(l.end), os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o600)
 	if err != nil {
@@ -113,18 +114,19 @@ func (l *Log) next() error {
 	if len(l.segments) <= 1+lastKept {
 		return nil
 	}
-	forgotten := l.segments[1]
+	dropped := l.segments[1]
 	l.segments = slices.Delete(l.segments, 1, 2)
-	return os.Remove(l.path(forgotten))
+	return os.Remove(l.path(dropped))
 }
 
-// tell wakes those who follow.
-func (l *Log) tell() {
+// notifyFollowers wakes the calls of Copy that wait for more data.
+func (l *Log) notifyFollowers() {
 	close(l.changed)
 	l.changed = make(chan struct{})
 }
 
-// Close ends the log: who follows it has read all.
+// Close closes the log. Calls of Copy that follow the log return after they have copied the
+// remaining data.
 func (l *Log) Close() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -132,15 +134,15 @@ func (l *Log) Close() error {
 		return nil
 	}
 	l.closed = true
-	l.tell()
+	l.notifyFollowers()
 	if l.file == nil {
 		return nil
 	}
 	return l.file.Close()
 }
 
-// Copy writes the log to w, and what comes until stop is closed or the log is. A nil stop
-// asks for what there is.
+// Copy writes the log to w, and then follows the log until stop or the log is closed. If stop is
+// nil, Copy writes only the current contents.
 func (l *Log) Copy(ctx context.Context, w io.Writer, stop <-chan struct{}) error {
 	at := int64(0)
 	follow := stop != nil
@@ -161,14 +163,14 @@ func (l *Log) Copy(ctx context.Context, w io.Writer, stop <-chan struct{}) error
 		select {
 		case <-changed:
 		case <-stop:
-			follow = false // once more, for what came before
+			follow = false // copy once more, to include the data written before stop was closed
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 }
 
-// copyFrom writes what there is of one segment, and says where the rest begins.
+// copyFrom writes the log from offset at to the end of that segment, and returns the next offset.
 func (l *Log) copyFrom(w io.Writer, at int64) (int64, error) {
 	l.mu.Lock()
 	i := len(l.segments) - 1
@@ -179,13 +181,13 @@ func (l *Log) copyFrom(w io.Writer, at int64) (int64, error) {
 	if i+1 < len(l.segments) {
 		end = min(l.segments[i+1], begin+segmentSize)
 	}
-	if at >= end { // it was forgotten
+	if at >= end { // the segment has been deleted
 		next := l.segments[i+1]
 		l.mu.Unlock()
 		_, err := fmt.Fprintf(w, "\n[%d bytes of the log are omitted]\n", next-at)
 		return next, err
 	}
-	file, err := os.Open(l.path(begin)) // while it is there
+	file, err := os.Open(l.path(begin)) // open it under the lock, before it can be deleted
 	l.mu.Unlock()
 	if err != nil {
 		return at, err

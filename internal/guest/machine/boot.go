@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	// root is where the disk is mounted until it is the root.
+	// root is the mount point of the disk until the disk becomes the root file system.
 	root = "/infra-disk"
-	// seed comes with the initrd, and is the agent's there.
+	// seed is the meta-data in the initrd. It is copied to agentSeed on the disk.
 	seed      = "/infra-seed/meta-data"
 	agentSeed = "/var/lib/infra-guest/seed/meta-data"
 	agent     = "/usr/local/sbin/infra-guest"
@@ -28,10 +28,10 @@ const (
 	path = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 )
 
-// Boot is the first process of the machine. It makes the disk its root, and goes on as the
-// agent with args.
+// Boot runs as the first process of the machine. It makes the disk the root file system, and then
+// executes the agent with args.
 func Boot(args ...string) error {
-	if err := os.Setenv("PATH", path); err != nil { // the kernel gives none
+	if err := os.Setenv("PATH", path); err != nil { // the kernel does not set a PATH
 		return err
 	}
 	for _, step := range []struct {
@@ -52,13 +52,13 @@ func Boot(args ...string) error {
 	return unix.Exec(agent, args, []string{"PATH=" + path, "HOME=/root"})
 }
 
-// mount something that no disk has.
+// mount mounts a virtual file system, such as proc or tmpfs.
 func mount(kind, target, data string) error {
-	if err := os.MkdirAll(target, 0o755); err != nil { //nolint:gosec // as in any system
+	if err := os.MkdirAll(target, 0o755); err != nil { //nolint:gosec // the standard mode
 		return err
 	}
 	err := unix.Mount(kind, target, kind, unix.MS_NOSUID, data)
-	if errors.Is(err, unix.EBUSY) { // it is there
+	if errors.Is(err, unix.EBUSY) { // already mounted
 		return nil
 	}
 	return err
@@ -73,7 +73,7 @@ const diskTime = 30 * time.Second
 
 func mountDisk() error {
 	for _, driver := range []string{"virtio_pci", "virtio_blk", "virtio_net", "virtio_console", "virtio_rng"} {
-		_ = exec.Command("modprobe", driver).Run() //nolint:gosec,noctx // one of these, at once. The kernel may have it built in
+		_ = exec.Command("modprobe", driver).Run() //nolint:gosec,noctx // a quick, fixed command; it may fail if the driver is built in
 	}
 	const device = "/dev/vda"
 	for end := time.Now().Add(diskTime); ; time.Sleep(10 * time.Millisecond) {
@@ -85,7 +85,7 @@ func mountDisk() error {
 			return fmt.Errorf("%w: does the initrd have the drivers virtio_pci and virtio_blk, and modprobe?", err)
 		}
 	}
-	if err := os.MkdirAll(root, 0o755); err != nil { //nolint:gosec // as in any system
+	if err := os.MkdirAll(root, 0o755); err != nil { //nolint:gosec // the standard mode
 		return err
 	}
 	if err := unix.Mount(device, root, "ext4", 0, ""); err != nil {
@@ -97,10 +97,10 @@ func mountDisk() error {
 	return nil
 }
 
-// install the agent and its seed anew: they may be others than at the last start.
+// install copies the agent and its seed to the disk at every boot, because they may have changed.
 func install() error {
 	for _, dir := range []string{filepath.Dir(agentSeed), filepath.Dir(agent), "/dev", "/proc", "/sys", "/run", "/tmp"} {
-		if err := os.MkdirAll(root+dir, 0o755); err != nil { //nolint:gosec // as in any system
+		if err := os.MkdirAll(root+dir, 0o755); err != nil { //nolint:gosec // the standard mode
 			return err
 		}
 	}
@@ -116,12 +116,12 @@ func install() error {
 			return err
 		}
 	}
-	return giveNames()
+	return writeDefaultEtc()
 }
 
-// giveNames to what programs expect by name, where the initrd had none. An empty file is as good as none:
-// without root nobody logs in.
-func giveNames() error {
+// writeDefaultEtc creates passwd, group and hosts in /etc if the initrd did not provide them. It
+// also replaces empty files, because no login works without an entry for root.
+func writeDefaultEtc() error {
 	for name, content := range map[string]string{
 		"passwd": "root:x:0:0:root:/root:/bin/sh\n", "group": "root:x:0:\n", "hosts": "127.0.0.1 localhost\n::1 localhost\n",
 	} {
@@ -136,7 +136,7 @@ func giveNames() error {
 	return nil
 }
 
-// changeRoot makes the disk the root, and gives back the memory of the initrd.
+// changeRoot makes the disk the root file system, and frees the memory of the initrd.
 func changeRoot() error {
 	for _, name := range []string{"/dev", "/proc", "/sys"} {
 		if err := unix.Mount(name, root+name, "", unix.MS_MOVE, ""); err != nil {
@@ -149,7 +149,7 @@ func changeRoot() error {
 	}
 	for _, e := range left {
 		if path := "/" + e.Name(); path != root {
-			_ = os.RemoveAll(path) // it takes some memory, no more
+			_ = os.RemoveAll(path) // a failure only wastes some memory
 		}
 	}
 	if err := os.Chdir(root); err != nil {

@@ -12,13 +12,13 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest"
 )
 
-// connect gives the machine the address that all have, and the gateway.
+// connect configures the address, gateway and name server of guest.Network.
 func connect() error {
 	n := &guest.Network
 	if err := configure(netip.PrefixFrom(n.Address, n.Prefix.Bits()), n.Gateway); err != nil {
 		return err
 	}
-	return os.WriteFile("/etc/resolv.conf", []byte("nameserver "+n.Gateway.String()+"\n"), 0o644) //nolint:gosec // everybody reads it
+	return os.WriteFile("/etc/resolv.conf", []byte("nameserver "+n.Gateway.String()+"\n"), 0o644) //nolint:gosec // every user reads it
 }
 
 // configure assigns an IPv4 address to the first network device, and sets the default route.

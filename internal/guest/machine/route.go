@@ -8,19 +8,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// routeTo makes a gateway the way to everywhere (rtnetlink(7)).
+// routeTo sets the default route to a gateway. See rtnetlink(7).
 func routeTo(gateway netip.Addr) error {
 	s, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_ROUTE)
 	if err != nil {
 		return err
 	}
-	defer unix.Close(s) //nolint:errcheck // the answer has come
+	defer unix.Close(s) //nolint:errcheck // the reply has been read
 	native := binary.NativeEndian
 	var m []byte
 	m = native.AppendUint32(m, unix.SizeofNlMsghdr+unix.SizeofRtMsg+unix.SizeofRtAttr+4)
 	m = native.AppendUint16(m, unix.RTM_NEWROUTE)
 	m = native.AppendUint16(m, unix.NLM_F_REQUEST|unix.NLM_F_ACK|unix.NLM_F_CREATE|unix.NLM_F_REPLACE)
-	m = append(m, make([]byte, 8)...)                                                                                                // sequence and port: the kernel's
+	m = append(m, make([]byte, 8)...)                                                                                                // the sequence number and port ID can be zero
 	m = append(m, unix.AF_INET, 0, 0, 0, unix.RT_TABLE_MAIN, unix.RTPROT_BOOT, unix.RT_SCOPE_UNIVERSE, unix.RTN_UNICAST, 0, 0, 0, 0) // no flags
 	m = native.AppendUint16(m, unix.SizeofRtAttr+4)
 	m = native.AppendUint16(m, unix.RTA_GATEWAY)

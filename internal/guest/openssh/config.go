@@ -35,7 +35,8 @@ func (s settings) has(keyword string, anyOf ...string) bool {
 	return slices.ContainsFunc(s[keyword], func(value string) bool { return slices.Contains(anyOf, value) })
 }
 
-// admits reports whether a user certainly gets an ordinary session with a public key.
+// admits reports whether the settings definitely allow a user to open an unrestricted session with
+// a public key.
 func (s settings) admits(user string, groups []string) bool {
 	matches := func(keyword string, anyHost bool, names ...string) bool {
 		return slices.ContainsFunc(s[keyword], func(pattern string) bool {

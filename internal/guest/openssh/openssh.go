@@ -1,8 +1,8 @@
 // Package openssh passes the agent's SSH connections to the image's own sshd, so that sessions use PAM
 // and follow the system's sshd_config.
 //
-// User data must not be able to break the contract. The requester's connections therefore stay with the
-// agent, and the contract's keys admit root whatever sshd_config says.
+// User data must not be able to lock out the requester. The agent therefore serves the requester's
+// connections itself, and the contract's keys can log in as root regardless of sshd_config.
 package openssh
 
 import (
@@ -32,8 +32,8 @@ const (
 	program = "/usr/sbin/sshd"
 	// dir contains the generated configuration and the contract's public keys.
 	dir = guest.RunDir + "/ssh"
-	// identifyTime is how long a client may take to send its identification. Some clients wait for the
-	// server's, and they go to sshd after this time.
+	// identifyTime is how long a client may take to send its identification. Some clients wait for
+	// the server to identify itself first, so they are passed to sshd after this timeout.
 	identifyTime = 2 * time.Second
 )
 
@@ -59,7 +59,7 @@ type Server struct {
 	HostKeyFile string
 	// RootKeys and Authorities return the contract's authorized_keys lines for root and for every user.
 	RootKeys, Authorities func() []string
-	// DefaultUser is another user whom RootKeys admit. It may be empty.
+	// DefaultUser is an additional user that can log in with RootKeys. It may be empty.
 	DefaultUser string
 	Processes   *process.Table
 
@@ -158,7 +158,7 @@ func (s *Server) start(ctx context.Context, conn *net.TCPConn) (*process.Process
 	if err != nil {
 		return nil, err
 	}
-	defer socket.Close() //nolint:errcheck // sshd has its own
+	defer socket.Close() //nolint:errcheck // sshd has its own descriptor
 	return s.Processes.Start(&exec.Cmd{
 		Path: program, Args: []string{program, "-i", "-f", filepath.Join(dir, configFile)}, Env: []string{"PATH=" + guest.Path}, Dir: "/",
 		Stdin: socket, Stdout: socket, SysProcAttr: &syscall.SysProcAttr{Setsid: true},

@@ -43,8 +43,9 @@ type cachedSettings struct {
 	settings settings
 }
 
-// readConfig writes a configuration file and the files that it includes. It reports whether the settings
-// certainly depend on nothing else, which is not the case with a Match block.
+// readConfig appends a configuration file and its included files to the builder. It returns true
+// only if the settings depend on nothing but these files. A Match block, for example, makes them
+// depend on the connection.
 func readConfig(to *strings.Builder, path string, depth int) bool {
 	data, err := os.ReadFile(path)
 	if err != nil || depth > maxIncludeDepth {

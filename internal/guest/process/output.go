@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Output copies what processes write to a pipe or terminal, until nobody can any more or
-// it is closed.
+// Output copies what processes write to a pipe or a terminal, until all writers have closed it or
+// Close is called.
 type Output struct {
 	file    *os.File
 	to      io.Writer
@@ -17,9 +17,9 @@ type Output struct {
 	ended   chan struct{}
 }
 
-// flushMost is how much is copied by one Flush at least, if there is that much: more than
-// a pipe holds. What processes write meanwhile has no end.
-const flushMost = 1 << 20
+// flushLimit is the number of bytes after which Flush stops copying. It exceeds the capacity of a
+// pipe. Without a limit, a process that keeps writing could block Flush forever.
+const flushLimit = 1 << 20
 
 // NewOutput starts copying what is read from file, which must be pollable.
 func NewOutput(file *os.File, to io.Writer) *Output {
@@ -28,14 +28,14 @@ func NewOutput(file *os.File, to io.Writer) *Output {
 	return o
 }
 
-// Ended is closed when there is no writer left, or it was closed.
+// Ended returns a channel that is closed when no writer is left or the Output has been closed.
 func (o *Output) Ended() <-chan struct{} { return o.ended }
 
-// Flush returns when everything is copied that was written before: by a process that has
-// ended, while others may still hold the pipe.
+// Flush blocks until all data written before the call has been copied. Use it after a process has
+// exited, when other processes may still have the pipe open.
 func (o *Output) Flush() {
 	if o.file.SetReadDeadline(time.Unix(0, 1)) != nil {
-		<-o.ended // it is closed
+		<-o.ended // the file is already closed
 		return
 	}
 	select {
@@ -44,7 +44,7 @@ func (o *Output) Flush() {
 	}
 }
 
-// Close stops copying. Who writes then is told that nobody reads.
+// Close stops copying. Later writes to the pipe or terminal fail.
 func (o *Output) Close() {
 	_ = o.file.Close() // only read
 	<-o.ended
@@ -69,8 +69,8 @@ func (o *Output) copy() {
 	}
 }
 
-// drain copies what is there, without waiting for more: a read past its deadline doesn't
-// even look.
+// drain copies the buffered data without waiting for more. It uses raw reads, because os.File does
+// not attempt a read once its deadline has passed.
 func (o *Output) drain(buffer []byte) error {
 	raw, err := o.file.SyscallConn()
 	if err != nil {
@@ -79,7 +79,7 @@ func (o *Output) drain(buffer []byte) error {
 	if err := o.file.SetReadDeadline(time.Time{}); err != nil {
 		return err
 	}
-	for copied := 0; copied < flushMost; {
+	for copied := 0; copied < flushLimit; {
 		var n int
 		var failed error
 		if err := raw.Control(func(fd uintptr) { n, failed = syscall.Read(int(fd), buffer) }); err != nil {

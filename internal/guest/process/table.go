@@ -12,14 +12,15 @@ import (
 	"syscall"
 )
 
-// Table has the children of this process. There is one in a process, for it reaps all.
+// Table tracks the children of this process. A process must have only one Table, because a Table
+// reaps all children.
 type Table struct {
 	mu       sync.Mutex
 	children map[int]*Process
-	empty    chan struct{} // closed when there is no child left, not even an orphan; nil: nobody asks
+	empty    chan struct{} // closed when no child is left, including orphans; nil if no caller is waiting
 }
 
-// Process is a child that was started here.
+// Process is a child that the Table has started.
 type Process struct {
 	Pid   int
 	table *Table
@@ -29,7 +30,7 @@ type Process struct {
 	interrupted bool
 }
 
-// NewTable makes one. Run has to run for its processes to end.
+// NewTable returns an empty Table. Exits are detected only while Run is running.
 func NewTable() *Table { return &Table{children: map[int]*Process{}} }
 
 // Run reaps until ctx ends.
@@ -47,7 +48,8 @@ func (t *Table) Run(ctx context.Context) {
 	}
 }
 
-// reap takes leave of all that have ended. Orphans are none of ours, and forgotten.
+// reap collects the exit status of all children that have exited. It discards the status of adopted
+// orphans.
 func (t *Table) reap() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -74,7 +76,7 @@ func (t *Table) reap() {
 
 // Start starts cmd, whose streams must be files or nil. cmd.Wait must not be called.
 func (t *Table) Start(cmd *exec.Cmd) (*Process, error) {
-	t.mu.Lock() // until it is known: it may end at once
+	t.mu.Lock() // hold the lock until the process is registered, because it may exit immediately
 	defer t.mu.Unlock()
 	if err := cmd.Start(); err != nil {
 		return nil, err
@@ -84,7 +86,7 @@ func (t *Table) Start(cmd *exec.Cmd) (*Process, error) {
 	return p, cmd.Process.Release()
 }
 
-// Empty is closed when no child is left.
+// Empty returns a channel that is closed when no child is left.
 func (t *Table) Empty() <-chan struct{} {
 	t.mu.Lock()
 	if t.empty == nil {
@@ -99,7 +101,7 @@ func (t *Table) Empty() <-chan struct{} {
 // Ended is closed when the process has ended.
 func (p *Process) Ended() <-chan struct{} { return p.ended }
 
-// State is how it ended. It waits for that.
+// State waits until the process has exited, and returns its wait status.
 func (p *Process) State() syscall.WaitStatus {
 	<-p.ended
 	return p.state
@@ -112,7 +114,8 @@ func (p *Process) Interrupted() bool {
 	return p.interrupted
 }
 
-// ExitCode is that of the process as a shell tells it: 128 and the signal that ended it.
+// ExitCode returns the exit code as a shell reports it. For a process that a signal killed, that is
+// 128 plus the signal number.
 func (p *Process) ExitCode() int {
 	state := p.State()
 	if state.Signaled() {
@@ -121,8 +124,8 @@ func (p *Process) ExitCode() int {
 	return state.ExitStatus()
 }
 
-// Signal sends sig to the process and all of its group, unless it has ended: its number
-// may be another's then.
+// Signal sends sig to the process group. It sends nothing if the process has exited, because the
+// PID may have been reused.
 func (p *Process) Signal(sig syscall.Signal) error {
 	p.table.mu.Lock()
 	defer p.table.mu.Unlock()
@@ -132,8 +135,8 @@ func (p *Process) Signal(sig syscall.Signal) error {
 	return syscall.Kill(-p.Pid, sig)
 }
 
-// SignalAll sends sig to every process of the guest where this one is its first, else to
-// those that were started here.
+// SignalAll sends sig to every process in the guest if this process is the init process. Otherwise
+// it signals only the process groups that the Table has started.
 func (t *Table) SignalAll(sig syscall.Signal) error {
 	t.reap() // a process that has already exited is not interrupted
 	t.mu.Lock()

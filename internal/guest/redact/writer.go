@@ -8,18 +8,19 @@ import (
 	"sync"
 )
 
-// shortest is how long a line of a secret has to be for its own masking: what is shorter
-// stands everywhere by chance.
+// shortest is the minimum length of a secret's line that is masked. Shorter strings often occur in
+// output by chance.
 const shortest = 6
 
 var mask = []byte("***")
 
-// Writer writes what it is given, with each line of a secret masked. Many may write.
+// Writer masks every line of a secret in the data that passes through it. It is safe for concurrent
+// use.
 type Writer struct {
 	mu    sync.Mutex
 	to    io.Writer
 	lines [][]byte
-	held  []byte // the end of what was written, while it may be the begin of a line
+	held  []byte // trailing bytes that are held back because they may be the start of a secret
 }
 
 // NewWriter masks secrets in what is written to w.
@@ -50,7 +51,7 @@ func (w *Writer) Write(p []byte) (int, error) {
 		out = append(append(out, text[:at]...), mask...)
 		text = text[at+length:]
 	}
-	safe := len(text) - w.begun(text)
+	safe := len(text) - w.partialMatch(text)
 	out, w.held = append(out, text[:safe]...), bytes.Clone(text[safe:])
 	if len(out) == 0 {
 		return len(p), nil
@@ -61,7 +62,8 @@ func (w *Writer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// next finds the first secret, and the longest of those that begin there.
+// next returns the position and length of the first secret in text. If several secrets start there,
+// it picks the longest.
 func (w *Writer) next(text []byte) (at, length int) {
 	at = len(text)
 	for _, line := range w.lines {
@@ -72,20 +74,20 @@ func (w *Writer) next(text []byte) (at, length int) {
 	return at, length
 }
 
-// begun is how much of the end may be the begin of a secret.
-func (w *Writer) begun(text []byte) int {
-	most := 0
+// partialMatch returns the length of the longest suffix of text that is a prefix of a secret.
+func (w *Writer) partialMatch(text []byte) int {
+	longest := 0
 	for _, line := range w.lines {
-		for n := min(len(line)-1, len(text)); n > most; n-- {
+		for n := min(len(line)-1, len(text)); n > longest; n-- {
 			if bytes.HasSuffix(text, line[:n]) {
-				most = n
+				longest = n
 			}
 		}
 	}
-	return most
+	return longest
 }
 
-// Flush writes what was held back: nothing more comes.
+// Flush writes the bytes that were held back. Call it after the last Write.
 func (w *Writer) Flush() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -6,8 +6,8 @@ import (
 	"os"
 )
 
-// Check makes a sandbox and ends it again. args are as for Start, and such that the
-// program ends once it is inside.
+// Check tests whether a sandbox can be created, using a temporary directory. args are passed to
+// Start, and must make the program exit as soon as it has entered the sandbox.
 func Check(args []string, stderr io.Writer) (code int, err error) {
 	dir, err := os.MkdirTemp("", "infra-guest-")
 	if err != nil {

@@ -8,12 +8,13 @@ import (
 	"strings"
 )
 
-// All paths of the guest are relative while it is laid out: its root is the directory of
-// this process. An earlier run may have left links anywhere, and until the root is changed
-// an absolute one leads to the host's files. Where one of these functions needs a
-// directory, what stands there instead is removed. Nothing else runs in the guest.
+// While the sandbox is being set up, the guest's root is the working directory, and all guest paths
+// are relative. An earlier run may have left symbolic links anywhere, and until the root is
+// changed, an absolute link points to the host's files. These functions therefore remove anything
+// that is in the place of a directory that they need. There is no race, because nothing else runs
+// in the guest yet.
 
-// makeDir makes a directory and those above it.
+// makeDir creates a directory and its parents.
 func makeDir(path string) error {
 	at := "."
 	for name := range strings.SplitSeq(filepath.Clean(path), "/") {
@@ -24,14 +25,14 @@ func makeDir(path string) error {
 		if err := os.RemoveAll(at); err != nil {
 			return err
 		}
-		if err := os.Mkdir(at, 0o755); err != nil { //nolint:gosec // as in any system
+		if err := os.Mkdir(at, 0o755); err != nil { //nolint:gosec // the standard mode
 			return err
 		}
 	}
 	return nil
 }
 
-// makeFile makes an empty file, for something to be mounted over it.
+// makeFile creates an empty file to use as a mount point.
 func makeFile(path string) error {
 	if err := makeDir(filepath.Dir(path)); err != nil {
 		return err
@@ -42,10 +43,10 @@ func makeFile(path string) error {
 	if err := os.RemoveAll(path); err != nil {
 		return err
 	}
-	return os.WriteFile(path, nil, 0o644) //nolint:gosec // as in any system
+	return os.WriteFile(path, nil, 0o644) //nolint:gosec // the standard mode
 }
 
-// makeLink makes a symbolic link, unless there is something already.
+// makeLink creates a symbolic link, unless the path already exists.
 func makeLink(target, path string) error {
 	if err := makeDir(filepath.Dir(path)); err != nil {
 		return err

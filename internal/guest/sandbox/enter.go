@@ -9,14 +9,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// What Start hands over.
+// These are the file descriptors that Start passes to the child process.
 const (
 	parentFD = 3 + iota
 	lockFD
 )
 
-// Enter lays out the guest's files around this process, the first in its namespaces, and
-// makes it their root. Its directory is the guest's.
+// Enter builds the guest's file system and makes it the root. The caller must be the first process
+// in the new namespaces, and its working directory must be the guest's directory.
 func Enter(hostname string) error {
 	var home, state int
 	steps := []struct {
@@ -47,17 +47,18 @@ func Enter(hostname string) error {
 	return nil
 }
 
-// endWithParent ends the guest when its supervisor has ended: also where that was before
-// the kernel was told to do so.
+// endWithParent exits when the supervisor has exited. Unlike the parent-death signal, it also works
+// if the supervisor exited before that signal was configured.
 func endWithParent() {
 	unix.CloseOnExec(parentFD)
 	unix.CloseOnExec(lockFD)
-	_, _ = os.NewFile(parentFD, "parent").Read(make([]byte, 1)) // the end is all that comes
+	_, _ = os.NewFile(parentFD, "parent").Read(make([]byte, 1)) // nothing is written, so the read returns only at EOF
 	os.Exit(1)
 }
 
-// takeDisk takes hold of what lies in the guest's directory while this process may still
-// go there: the directories above may be closed to the guest. The disk is where it is then.
+// takeDisk opens the guest's home and state directories as detached mounts, and changes into the
+// disk directory. It runs before the switch to the guest's root user, which may not have access to
+// the parent directories.
 func takeDisk() (home, state int, err error) {
 	const flags = unix.OPEN_TREE_CLONE | unix.OPEN_TREE_CLOEXEC | unix.AT_RECURSIVE
 	if home, err = unix.OpenTree(unix.AT_FDCWD, "home", flags); err != nil {
@@ -79,7 +80,7 @@ func attach(tree int, path string) error {
 	return errors.Join(unix.MoveMount(tree, "", unix.AT_FDCWD, path, unix.MOVE_MOUNT_F_EMPTY_PATH), unix.Close(tree))
 }
 
-// becomeRoot makes this process the guest's root, where it isn't yet.
+// becomeRoot switches to the guest's root user if necessary.
 func becomeRoot() error {
 	if syscall.Geteuid() != 0 {
 		if err := syscall.Setgroups(nil); err != nil {
@@ -92,14 +93,14 @@ func becomeRoot() error {
 			return err
 		}
 	}
-	// Another identity takes both away.
+	// Changing the user ID resets the dumpable flag and the parent-death signal.
 	if err := unix.Prctl(unix.PR_SET_DUMPABLE, 1, 0, 0, 0); err != nil {
 		return err
 	}
 	return unix.Prctl(unix.PR_SET_PDEATHSIG, uintptr(unix.SIGKILL), 0, 0, 0)
 }
 
-// changeRoot makes this directory the root, and forgets the host's.
+// changeRoot makes the working directory the root, and unmounts the host's root.
 func changeRoot() error {
 	if err := unix.PivotRoot(".", "."); err != nil {
 		return err

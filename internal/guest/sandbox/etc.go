@@ -10,9 +10,9 @@ import (
 	"strings"
 )
 
-// shown is what programs need of the host's /etc: how to find libraries, names, times,
-// certificates and each other. Nothing that belongs to a person or opens anything.
-var shown = []string{
+// sharedEtc lists the entries of the host's /etc that programs need to find libraries, host names,
+// time zones, certificates and other programs. It must not include personal data or credentials.
+var sharedEtc = []string{
 	"alternatives", "bash.bashrc", "bashrc", "ca-certificates", "ca-certificates.conf", "crypto-policies", "debian_version", "fonts", "gai.conf",
 	"host.conf", "inputrc", "java-11-openjdk", "java-17-openjdk", "java-21-openjdk", "java-25-openjdk", "ld.so.cache", "ld.so.conf", "ld.so.conf.d", "locale.alias",
 	"locale.conf", "localtime", "login.defs", "magic", "mime.types", "networks", "nsswitch.conf", "os-release", "perl", "pki",
@@ -31,7 +31,7 @@ func layOutEtc() error {
 			return err
 		}
 	}
-	for _, name := range shown {
+	for _, name := range sharedEtc {
 		if err := show("/etc/" + name); err != nil {
 			return err
 		}
@@ -45,18 +45,19 @@ func layOutEtc() error {
 	}{
 		{"passwd", func() (string, error) { return accounts("/etc/passwd") }},
 		{"group", func() (string, error) { return accounts("/etc/group") }},
-		{"timezone", func() (string, error) { return hostsOwn("/etc/timezone") }},
+		{"timezone", func() (string, error) { return readHostFile("/etc/timezone") }},
 		{"hosts", func() (string, error) { return "127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n", nil }},
 	} {
-		if err := first("etc/"+f.name, f.text); err != nil {
+		if err := writeIfMissing("etc/"+f.name, f.text); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// first writes a file of the guest's own, once. An empty one is what a host that lost its power has left.
-func first(path string, text func() (string, error)) error {
+// writeIfMissing creates a file that the guest owns from then on. It also rewrites an empty file,
+// which a power failure of the host can leave behind.
+func writeIfMissing(path string, text func() (string, error)) error {
 	switch info, err := os.Lstat(path); {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
@@ -68,11 +69,11 @@ func first(path string, text func() (string, error)) error {
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(path, []byte(content), 0o644) //nolint:gosec // everybody reads it
+	return os.WriteFile(path, []byte(content), 0o644) //nolint:gosec // every user reads it
 }
 
-// hostsOwn is a file of the host, or nothing.
-func hostsOwn(path string) (string, error) {
+// readHostFile returns the contents of a file on the host, or "" if the file does not exist.
+func readHostFile(path string) (string, error) {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
@@ -80,8 +81,8 @@ func hostsOwn(path string) (string, error) {
 	return string(data), err
 }
 
-// accounts are the lines of the host's passwd or group that belong to the system: people
-// and their homes stay out.
+// accounts returns the system accounts from the host's passwd or group file. It omits regular
+// users, so that the guest does not learn their names or home directories.
 func accounts(path string) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -99,7 +100,7 @@ func accounts(path string) (string, error) {
 			continue
 		}
 		if len(fields) == 4 {
-			fields[3] = "" // members
+			fields[3] = "" // remove the group's members
 		} else if id == 0 {
 			fields[5] = "/root"
 		}

@@ -8,24 +8,24 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Root of the host gives guests a range of ids that nobody else has: a guest's root must
-// not be the host's, for whom files below /proc and sockets in the host's network open.
-// It lies where systemd keeps those of containers.
+// If the host's root user starts a guest, the guest's IDs map to this unused range. The guest's
+// root must not be the host's root, which can access privileged files in /proc and sockets in the
+// host's network. The range lies within the one that systemd reserves for containers.
 const (
 	firstID = 0x6B48_0000
 	countID = 0x1_0000
 )
 
-// ids are who the users of a guest are on the host.
+// ids describes how a guest's user and group IDs map to the host's.
 type ids struct {
-	many bool // a range; else root alone, who is who started the program
+	many bool // if false, only root is mapped, to the user that started the program
 }
 
 func chooseIDs() ids {
 	if os.Geteuid() != 0 {
 		return ids{}
 	}
-	// Root of a container, whose own range may be smaller, isn't the host's.
+	// Root in a container may not have the whole range. It then maps only itself.
 	var first, outside, count int64
 	data, err := os.ReadFile("/proc/self/uid_map")
 	if err != nil {
@@ -35,8 +35,9 @@ func chooseIDs() ids {
 	return ids{many: err == nil && first+count >= firstID+countID}
 }
 
-// attributes make the namespaces. The child keeps its rights in them until it is root
-// there; it is in no session of ours, so that a Ctrl-C at the terminal doesn't reach it.
+// attributes returns the process attributes that create the namespaces. Ambient capabilities keep
+// the child privileged until it becomes root in them. The child gets its own session, so that
+// Ctrl-C at the terminal does not reach it.
 func (i ids) attributes() *syscall.SysProcAttr {
 	a := &syscall.SysProcAttr{
 		Cloneflags: syscall.CLONE_NEWUSER | syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWUTS | syscall.CLONE_NEWIPC,
@@ -56,7 +57,8 @@ func (i ids) attributes() *syscall.SysProcAttr {
 	return a
 }
 
-// own gives the guest's root a directory. What is below is its own already.
+// own makes the guest's root the owner of a directory. The guest already owns the directory's
+// contents.
 func (i ids) own(path string) error {
 	if !i.many {
 		return nil

@@ -29,8 +29,8 @@ func bind(source, target string) error {
 	return nil
 }
 
-// show binds what the host has at a path, read-only: a file, a directory or a link. What
-// the host doesn't have the guest has neither.
+// show makes a file, directory or link of the host available read-only at the same path in the
+// guest. It does nothing if the path does not exist on the host.
 func show(source string) error {
 	info, err := os.Lstat(source)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -74,12 +74,13 @@ func showAll(paths ...string) error {
 	return nil
 }
 
-// showPrograms has what package managers know as well: they can say what there is.
+// showPrograms mounts the host's programs and libraries. It includes the package databases, so that
+// package managers can list what is installed.
 func showPrograms() error {
 	return showAll("/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/libx32", "/nix/store", "/var/lib/dpkg", "/var/lib/rpm", "/lib/apk")
 }
 
-// showSys shows what the machine is, and nothing that could be set.
+// showSys mounts the parts of /sys that describe the hardware, read-only.
 func showSys() error {
 	return showAll("/sys/block", "/sys/bus", "/sys/class", "/sys/dev", "/sys/devices")
 }
@@ -109,7 +110,7 @@ func layOutDev() error {
 	return mount("tmpfs", "dev/shm", "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=1777")
 }
 
-// showAgent puts this program where the sessions of the guest find it.
+// showAgent mounts this program into a directory in the guest's PATH.
 func showAgent() error {
 	target := "." + path.Join(guest.RunDir, "bin", "infra-guest")
 	if err := makeFile(target); err != nil {

@@ -24,26 +24,29 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrRefused: the kernel, or who configured it, allows no such sandbox here.
+// ErrRefused means that the host's kernel or its configuration does not allow a sandbox.
 var ErrRefused = errors.New("cannot create a sandbox on this host")
 
-// ErrRunning: another guest runs in the directory.
+// ErrRunning means that another guest is running in the directory.
 var ErrRunning = errors.New("a guest is already running in this directory")
 
-// ExitRefused is the exit code that goes with ErrRefused: EX_CONFIG of sysexits.h.
+// ExitRefused is the exit code for ErrRefused. It is EX_CONFIG from sysexits.h.
 const ExitRefused = 78
 
-// lockTime is how long a guest before may take to end whose supervisor was killed.
+// lockTime is how long to wait for the directory's lock. A previous guest whose supervisor was
+// killed may still be exiting.
 const lockTime = 5 * time.Second
 
-// SeedDir is where Enter finds the seed: relative, for it starts in the guest's directory.
+// SeedDir is the directory of the seed, relative to the guest's directory, in which the child
+// process starts.
 const SeedDir = "seed"
 
-// StateDir is the agent's in a guest.
+// StateDir is the path of the agent's state directory inside a guest.
 const StateDir = "/var/lib/infra-guest/state"
 
-// Start runs the program again with args inside a new sandbox in dir, and returns how it
-// ended. It ends when this process ends, in whatever way; SIGTERM and SIGINT go on to it.
+// Start re-executes this program with args inside a new sandbox in dir, and returns its exit code.
+// It forwards SIGTERM and SIGINT to the child as SIGTERM. The child is killed if this process exits
+// for any reason.
 func Start(dir string, args []string, stderr io.Writer) (int, error) {
 	ids := chooseIDs()
 	lock, err := prepare(dir, ids)
@@ -52,14 +55,16 @@ func Start(dir string, args []string, stderr io.Writer) (int, error) {
 	}
 	defer lock.Close() //nolint:errcheck // nothing was written
 
-	// The child is told of the end of the thread that made it, not of the process.
+	// The parent-death signal is sent when the thread that started the child exits, so that thread
+	// must stay alive.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	stop := make(chan os.Signal, 1)
 	signal.Notify(stop, syscall.SIGTERM, syscall.SIGINT)
 	defer signal.Stop(stop)
 
-	// By its path: what /proc/self/exe leads to can't be mounted in the guest.
+	// Execute the program by its real path. Otherwise the child could not bind-mount /proc/self/exe
+	// in the guest.
 	program, err := os.Executable()
 	if err != nil {
 		return 0, err
@@ -69,11 +74,11 @@ func Start(dir string, args []string, stderr io.Writer) (int, error) {
 		return 0, err
 	}
 	defer outside.Close()                 //nolint:errcheck // nothing is written
-	cmd := exec.Command(program, args...) //nolint:gosec,noctx // this program; it is told to end by a signal
-	cmd.Args[0] = "infra-guest"           // whatever the file is called
+	cmd := exec.Command(program, args...) //nolint:gosec,noctx // runs this program, which is stopped by a signal
+	cmd.Args[0] = "infra-guest"           // selects the right command even if the binary was renamed
 	cmd.Dir, cmd.Stderr = dir, stderr
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH")}
-	cmd.ExtraFiles = []*os.File{inside, lock} // the lock is held until both have ended
+	cmd.ExtraFiles = []*os.File{inside, lock} // the lock is held until both processes have exited
 	cmd.SysProcAttr = ids.attributes()
 	err = cmd.Start()
 	_ = inside.Close() // only read
@@ -86,7 +91,7 @@ func Start(dir string, args []string, stderr io.Writer) (int, error) {
 		for {
 			select {
 			case <-stop:
-				_ = cmd.Process.Signal(syscall.SIGTERM) // it may have ended
+				_ = cmd.Process.Signal(syscall.SIGTERM) // fails if the child has already exited
 			case <-ended:
 				return
 			}
@@ -100,11 +105,12 @@ func Start(dir string, args []string, stderr io.Writer) (int, error) {
 	return 0, err
 }
 
-// own are the directories of a guest that belong to it, by their modes. It can't replace
-// them. The disk is its root, which all of its users go through.
-var own = map[string]os.FileMode{"home": 0o700, "state": 0o700, "disk": 0o755}
+// guestDirs maps the subdirectories that the guest owns to their modes. The guest cannot replace
+// the subdirectories themselves. The disk is the guest's root directory, so all of its users need
+// access to it.
+var guestDirs = map[string]os.FileMode{"home": 0o700, "state": 0o700, "disk": 0o755}
 
-// prepare holds the directory against a second guest, and makes what belongs to this one.
+// prepare locks the directory against a second guest, and creates the guest's subdirectories.
 func prepare(dir string, ids ids) (*os.File, error) {
 	lock, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
@@ -118,9 +124,9 @@ func prepare(dir string, ids ids) (*os.File, error) {
 			return nil, errors.Join(fmt.Errorf("guest's lock: %w", err), lock.Close())
 		}
 	case <-time.After(lockTime):
-		return nil, ErrRunning // the file stays open as long as somebody waits for it
+		return nil, ErrRunning // the file stays open, because the goroutine is still waiting for the lock
 	}
-	for name, mode := range own {
+	for name, mode := range guestDirs {
 		path := filepath.Join(dir, name)
 		err := os.Mkdir(path, mode)
 		if err == nil || errors.Is(err, os.ErrExist) {

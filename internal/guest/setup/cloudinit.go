@@ -24,8 +24,9 @@ func (s *Setup) awaitBoot(ctx context.Context) {
 // defaultUserStep is the first step that prepares a run of cloud-init.
 const defaultUserStep = "default user"
 
-// withoutCloudInit saves the three starts of cloud-init if the agent can write the plan's files. With SELinux,
-// cloud-init is still required, because it labels the files.
+// withoutCloudInit returns a plan that skips cloud-init's three stages if they would only write
+// files that the agent can write itself. With SELinux, cloud-init is still required, because it
+// labels the files.
 func withoutCloudInit(plan *userdata.Plan, journal *Journal) *userdata.Plan {
 	if plan.CloudInit == nil || plan.CloudInit.Files == nil || selinux.Enabled() || slices.Contains(journal.Finished, defaultUserStep) {
 		return plan
@@ -35,8 +36,8 @@ func withoutCloudInit(plan *userdata.Plan, journal *Journal) *userdata.Plan {
 	return &direct
 }
 
-// removeDefaultUser lets the user data decide about the image's default user. cloud-init creates the
-// user again, unless the user data lists only other users.
+// removeDefaultUser deletes the image's unused default user, so that the user data controls whether
+// that user exists. cloud-init recreates the user, unless the user data lists only other users.
 func (s *Setup) removeDefaultUser(ctx context.Context, _ bool) error {
 	name := cloudinit.UnusedDefaultUser()
 	if name == "" {
@@ -45,7 +46,7 @@ func (s *Setup) removeDefaultUser(ctx context.Context, _ bool) error {
 	quiet := *s
 	quiet.Log = io.Discard
 	if err := quiet.run(ctx, "userdel", "userdel", "--remove", name); err != nil {
-		return ctx.Err() // the user stays, for example because of a login
+		return ctx.Err() // keep the user if userdel fails, for example because the user is logged in
 	}
 	return os.Remove(cloudinit.SudoRules)
 }
@@ -79,7 +80,8 @@ type cloudInitRun struct {
 
 func (r *cloudInitRun) stage(ctx context.Context, stage cloudinit.Stage) error {
 	var err error
-	// A boot selects the provider's instance, so a resumed run also starts with the first stage.
+	// Every boot switches cloud-init back to the provider's instance, so a resumed run must also
+	// start with the first stage.
 	if !r.started {
 		r.started, err = true, r.load(ctx)
 	}

@@ -14,10 +14,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/userdata"
 )
 
-// statement is a sequence of items that is complete shell syntax. It is usually one item, but a
-// here-document, a loop or a continued line can span several.
+// statement is a sequence of bootcmd or runcmd items that together form complete shell syntax. It
+// is usually one item, but a here-document, a loop or a continued line can span several.
 type statement struct {
-	name string // of its first item, for messages
+	name string // the name of its first item, for messages
 	text string
 	// complete is false for trailing items that never become valid syntax.
 	complete bool
@@ -33,7 +33,8 @@ func (s *Setup) runCommands(ctx context.Context, what string, commands []userdat
 		return err
 	}
 	var b bytes.Buffer
-	// With set -e the note must not end the script. Otherwise it must preserve $?.
+	// infra_guest_note records an exit code. It preserves $?, except under set -e, where a nonzero
+	// status would end the script.
 	fmt.Fprintf(&b, "#!/bin/sh\ninfra_guest_note() { echo \"$@\" >>'%s'; case $- in *e*) return 0;; esac; return \"$2\"; }\n", results)
 	for i, statement := range statements {
 		b.WriteString(statement.text)
@@ -68,15 +69,15 @@ func (s *Setup) runCommands(ctx context.Context, what string, commands []userdat
 	case next < len(statements) && ended != nil: // exit, set -e or a syntax error
 		failures = append(failures, &failure{statements[next].name, ended.code})
 	case next+1 < len(statements):
-		s.say("%s exited the script: the remaining commands are skipped", statements[next].name)
+		s.logf("%s exited the script: the remaining commands are skipped", statements[next].name)
 	case ended != nil && len(failures) == 0: // a trap on EXIT
 		failures = append(failures, ended)
 	}
 	return errors.Join(failures...)
 }
 
-// statements groups commands into statements. It asks the guest's own shell, and uses the file at
-// scratch to do so.
+// statements groups commands into statements. It checks their syntax with the guest's shell, using
+// scratch as a temporary file.
 func (s *Setup) statements(ctx context.Context, what string, commands []userdata.Command, scratch string) ([]statement, error) {
 	quiet := *s
 	quiet.Log = io.Discard

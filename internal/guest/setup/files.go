@@ -15,8 +15,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/userdata"
 )
 
-// writeFile writes a file and, if need be, the directories above it. One that is appended
-// to may have the content already when it is done again.
+// writeFile writes a file and creates its parent directories. When an append is retried, writeFile
+// does not append content that the file already ends with.
 func writeFile(f userdata.File, again bool) error {
 	uid, gid, err := owner(f.Owner)
 	if err != nil {
@@ -32,7 +32,7 @@ func writeFile(f userdata.File, again bool) error {
 			f.Content = nil
 		}
 	}
-	file, err := os.OpenFile(f.Path, flags, 0o600) // until it has its owner
+	file, err := os.OpenFile(f.Path, flags, 0o600) // keep the file private until its owner is set
 	if err != nil {
 		return err
 	}
@@ -45,7 +45,7 @@ func writeFile(f userdata.File, again bool) error {
 			return err
 		}
 	}
-	return unix.Chmod(f.Path, uint32(f.Permissions)) // with its special bits, which os.Chmod has elsewhere
+	return unix.Chmod(f.Path, uint32(f.Permissions)) // os.Chmod would expect the setuid, setgid and sticky bits at other positions
 }
 
 // makeDirs creates a directory and its missing parents, and gives those that it creates to the owner.
@@ -56,13 +56,13 @@ func makeDirs(dir string, uid, gid int) error {
 	if err := makeDirs(filepath.Dir(dir), uid, gid); err != nil {
 		return err
 	}
-	if err := os.Mkdir(dir, 0o755); err != nil { //nolint:gosec // as cloud-init makes them
+	if err := os.Mkdir(dir, 0o755); err != nil { //nolint:gosec // the mode that cloud-init uses
 		return err
 	}
 	return os.Chown(dir, uid, gid)
 }
 
-// owner finds the ids of user:group; -1 is one that isn't named.
+// owner resolves "user:group" to IDs. It returns -1 for a part that is omitted.
 func owner(names string) (uid, gid int, err error) {
 	uid, gid = -1, -1
 	user, group, _ := strings.Cut(names, ":")
@@ -84,7 +84,7 @@ func owner(names string) (uid, gid int, err error) {
 	return uid, gid, nil
 }
 
-// KeepHostname tells the system a name that the files have already.
+// KeepHostname sets the kernel's hostname without changing /etc/hostname or /etc/hosts.
 func KeepHostname(name string) error {
 	if err := unix.Sethostname([]byte(name)); err != nil {
 		return fmt.Errorf("hostname: %w", err)
@@ -92,7 +92,7 @@ func KeepHostname(name string) error {
 	return nil
 }
 
-// SetHostname names the guest, also for those who ask /etc/hosts. fqdn may be empty.
+// SetHostname sets the hostname in the kernel, /etc/hostname and /etc/hosts. fqdn may be empty.
 func SetHostname(name, fqdn string) error {
 	if err := KeepHostname(name); err != nil {
 		return err
@@ -101,16 +101,16 @@ func SetHostname(name, fqdn string) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	const address = "127.0.1.1" // as Debian has it, for what isn't localhost
+	const address = "127.0.1.1" // Debian's address for the machine's own name
 	lines := []string{strings.Join(strings.Fields(address+" "+fqdn+" "+name), " ")}
 	for line := range strings.Lines(string(hosts)) {
 		if !strings.HasPrefix(line, address) {
 			lines = append(lines, strings.TrimSuffix(line, "\n"))
 		}
 	}
-	return errors.Join( // in place: in a container they are mounts
-		os.WriteFile("/etc/hostname", []byte(name+"\n"), 0o644),                   //nolint:gosec // everybody reads them
-		os.WriteFile("/etc/hosts", []byte(strings.Join(lines, "\n")+"\n"), 0o644), //nolint:gosec // the same
+	return errors.Join( // write in place, because these files are mount points in a container
+		os.WriteFile("/etc/hostname", []byte(name+"\n"), 0o644),                   //nolint:gosec // every user reads it
+		os.WriteFile("/etc/hosts", []byte(strings.Join(lines, "\n")+"\n"), 0o644), //nolint:gosec // every user reads it
 	)
 }
 
@@ -122,5 +122,5 @@ func setTimezone(name string) error {
 	if err := os.Remove("/etc/localtime"); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return errors.Join(os.Symlink(zone, "/etc/localtime"), os.WriteFile("/etc/timezone", []byte(name+"\n"), 0o644)) //nolint:gosec // everybody reads it
+	return errors.Join(os.Symlink(zone, "/etc/localtime"), os.WriteFile("/etc/timezone", []byte(name+"\n"), 0o644)) //nolint:gosec // every user reads it
 }

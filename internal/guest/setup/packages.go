@@ -14,14 +14,14 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/userdata"
 )
 
-// manager is a package manager, by its commands.
+// manager contains the commands of a package manager.
 type manager struct {
 	program         string
-	installed       []string // succeeds if the package that follows is there
-	repair          []string // after it was killed; nil: it needs none
+	installed       []string // succeeds if the package named in the next argument is installed
+	repair          []string // recovers from an interrupted run; nil if that is not needed
 	update, upgrade []string
 	install         []string
-	version         string // stands between a package and its version; empty: it can't
+	version         string // separates a package name from its version; empty if versions are unsupported
 }
 
 var managers = []manager{
@@ -52,14 +52,14 @@ var managers = []manager{
 	},
 }
 
-// readOnlyPrograms is whether nobody can install anything, as in a sandbox with its
-// host's programs.
+// readOnlyPrograms reports whether /usr is read-only, as in a sandbox that uses its host's
+// programs. Packages cannot be installed in that case.
 func readOnlyPrograms() bool {
 	var usr unix.Statfs_t
 	return unix.Statfs("/usr", &usr) == nil && usr.Flags&unix.ST_RDONLY != 0
 }
 
-// installPackages brings what isn't there. Its commands can be run again.
+// installPackages installs the missing packages. It is safe to retry.
 func (s *Setup) installPackages(ctx context.Context, wanted userdata.Packages, again bool) error {
 	for i := range managers {
 		if _, err := exec.LookPath(managers[i].program); err == nil {
@@ -67,7 +67,7 @@ func (s *Setup) installPackages(ctx context.Context, wanted userdata.Packages, a
 		}
 	}
 	if len(wanted.Install) == 0 {
-		s.say("packages are unchanged: this guest has no supported package manager")
+		s.logf("packages are unchanged: this guest has no supported package manager")
 		return nil
 	}
 	return errors.New("packages: no supported package manager was found")
@@ -94,7 +94,7 @@ func (s *Setup) installWith(ctx context.Context, m *manager, wanted userdata.Pac
 		if len(missing) > 0 {
 			return fmt.Errorf("packages: cannot install %s: this guest uses its host's programs", strings.Join(missing, ", "))
 		}
-		s.say("packages are unchanged: this guest uses its host's programs")
+		s.logf("packages are unchanged: this guest uses its host's programs")
 		return nil
 	}
 	var commands [][]string

@@ -30,19 +30,20 @@ func (s *Setup) runScript(ctx context.Context, what string, script userdata.Scri
 	return err
 }
 
-// writeProgram writes a file that is run next. Nothing is started meanwhile: a child would
-// hold the file open for a moment, and the system runs no program that is being written.
+// writeProgram writes an executable file that is about to be run. It blocks forks while it writes,
+// because a forked child would briefly keep the file open, and the kernel refuses to execute a file
+// that is open for writing.
 func writeProgram(path string, content []byte) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
-	return os.WriteFile(path, content, 0o700) //nolint:gosec // a program
+	return os.WriteFile(path, content, 0o700) //nolint:gosec // the file must be executable
 }
 
-// run runs a program to its end. Its output, and that of what it leaves in the
-// background, goes to the log.
+// run runs a program and waits for it to exit. The output of the program and of its background
+// processes is written to the log.
 func (s *Setup) run(ctx context.Context, what string, args ...string) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -68,7 +69,7 @@ func (s *Setup) run(ctx context.Context, what string, args ...string) error {
 	case <-ctx.Done():
 		if p.Signal(syscall.SIGTERM) == nil {
 			return ctx.Err()
-		} // else it has ended
+		} // otherwise the program has already exited
 	}
 	output.Flush()
 	if code := p.ExitCode(); code != 0 {
@@ -77,7 +78,7 @@ func (s *Setup) run(ctx context.Context, what string, args ...string) error {
 	return nil
 }
 
-// lookPath finds a program by the agent's PATH.
+// lookPath looks up a program in the agent's PATH.
 func lookPath(name string) (string, error) {
 	if strings.Contains(name, "/") {
 		return name, nil

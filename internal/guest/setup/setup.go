@@ -19,36 +19,37 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/userdata"
 )
 
-// ErrEnding is the cause of a context that ends because somebody in the guest powers it
-// off or starts it again: the step that runs then counts as done.
+// ErrEnding is the cancellation cause when the guest is powered off or rebooted from inside. A user
+// program that is running at that time counts as finished.
 var ErrEnding = errors.New("shutdown was requested from inside the guest")
 
-// Journal is what of a plan was done. It outlives the guest.
+// Journal records the progress of a plan. It persists across restarts of the guest.
 type Journal struct {
-	Running  string   `json:"running,omitempty"` // the step that was begun last
+	Running  string   `json:"running,omitempty"` // the step that has started but not finished
 	Finished []string `json:"finished,omitempty"`
-	// ExitCode and Failure are of the first command that failed.
+	// ExitCode and Failure describe the first command that failed.
 	ExitCode int    `json:"exitCode"`
 	Failure  string `json:"failure,omitempty"`
-	// Interrupted: the guest ended in the middle of a step, and nothing after that was done.
+	// Interrupted is true if the guest stopped during a step that cannot be retried. The remaining
+	// steps were skipped.
 	Interrupted bool `json:"interrupted,omitempty"`
 }
 
-// Setup does plans.
+// Setup applies plans.
 type Setup struct {
 	Processes *process.Table
 	Log       io.Writer
 	Env       []string
-	Dir       string // for what is run
+	Dir       string // the directory in which scripts are stored
 	// InstanceID is the requester's name for the configuration.
 	InstanceID string
 	// CloudInit is nil unless the guest uses its image's cloud-init.
 	CloudInit *cloudinit.Instance
 	// Booted is true if cloud-init's run at boot is known to have finished.
 	Booted bool
-	// Save stores the journal. A step begins after that.
+	// Save persists the journal. It is called before and after each step.
 	Save func(Journal) error
-	// End ends the guest.
+	// End powers off or reboots the guest.
 	End func(*userdata.Power)
 }
 
@@ -81,7 +82,7 @@ func (s *Setup) doSteps(ctx context.Context, steps []step, journal *Journal) err
 			journal.Interrupted = true
 			journal.Failure = fmt.Sprintf("the guest stopped while %s was running; that step is not retried and the remaining "+
 				"steps are skipped", step.name)
-			s.say("%s", journal.Failure)
+			s.logf("%s", journal.Failure)
 			return s.Save(*journal)
 		}
 		journal.Running = step.name
@@ -124,11 +125,11 @@ func (s *Setup) Restart(ctx context.Context, plan *userdata.Plan, journal *Journ
 // Report writes an error to the log.
 func (s *Setup) Report(err error) {
 	for line := range strings.Lines(err.Error()) {
-		s.say("%s", strings.TrimSpace(line))
+		s.logf("%s", strings.TrimSpace(line))
 	}
 }
 
-// failure is a command that ended with another exit code than 0.
+// failure is the error of a command that exited with a nonzero code.
 type failure struct {
 	what string
 	code int
@@ -136,7 +137,7 @@ type failure struct {
 
 func (f *failure) Error() string { return fmt.Sprintf("%s failed with exit code %d", f.what, f.code) }
 
-// fail notes the first failure.
+// fail records err, unless the journal already contains a failure.
 func (j *Journal) fail(err error) {
 	if j.Failure != "" {
 		return
@@ -148,7 +149,7 @@ func (j *Journal) fail(err error) {
 	}
 }
 
-// say writes a line of our own to the log.
-func (s *Setup) say(format string, args ...any) {
+// logf writes a message from the agent to the user data's log.
+func (s *Setup) logf(format string, args ...any) {
 	fmt.Fprintf(s.Log, "infra-guest: "+format+"\n", args...)
 }

@@ -15,16 +15,17 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/userdata"
 )
 
-// step is a part of a plan. Its name stays the same when the plan is read again.
+// step is one unit of work in a plan. Its name identifies it in the journal, and is the same each
+// time the plan is parsed.
 type step struct {
 	name string
-	// once: it runs a program of the user's.
+	// once is true if the step runs a user program, and therefore must not be retried.
 	once bool
-	// do does it; again, if it was begun before.
+	// do runs the step. again is true if an earlier attempt was interrupted.
 	do func(ctx context.Context, again bool) error
 }
 
-// steps are those of a plan, in cloud-init's order.
+// steps returns the steps of a plan, in the order that cloud-init uses.
 func (s *Setup) steps(plan *userdata.Plan) []step {
 	var steps []step
 	add := func(wanted bool, name string, once bool, do func(context.Context, bool) error) {
@@ -88,7 +89,7 @@ func authorizeRoot(keys []string) error {
 	return account.Authorize(root, keys)
 }
 
-// finalMessage writes a text with the few variables that cloud-init has for it.
+// finalMessage logs final_message, after expanding the variables that cloud-init supports in it.
 func (s *Setup) finalMessage(message string) {
 	uptime, err := os.ReadFile("/proc/uptime")
 	if err != nil {
@@ -96,7 +97,7 @@ func (s *Setup) finalMessage(message string) {
 	}
 	seconds, _, _ := strings.Cut(string(uptime), " ")
 	values := map[string]string{"uptime": seconds, "timestamp": time.Now().UTC().Format(time.RFC1123Z), "version": "infra-guest", "datasource": "DataSourceNoCloud"}
-	s.say("%s", os.Expand(message, func(name string) string {
+	s.logf("%s", os.Expand(message, func(name string) string {
 		if value, ok := values[strings.ToLower(name)]; ok {
 			return value
 		}
@@ -104,13 +105,14 @@ func (s *Setup) finalMessage(message string) {
 	}))
 }
 
-// power ends the guest if its condition is met. The step is done before the guest ends.
+// power requests a shutdown if the condition of power_state is met. The step finishes before the
+// guest shuts down.
 func (s *Setup) power(ctx context.Context, power *userdata.Power) error {
 	if power.Condition != nil {
 		var failed *failure
 		err := s.run(ctx, "the condition of power_state", power.Condition...)
 		if errors.As(err, &failed) {
-			s.say("the condition of power_state is not met: the guest keeps running")
+			s.logf("the condition of power_state is not met: the guest keeps running")
 			return nil
 		}
 		if err != nil {
@@ -118,7 +120,7 @@ func (s *Setup) power(ctx context.Context, power *userdata.Power) error {
 		}
 	}
 	if power.Message != "" {
-		s.say("%s", power.Message)
+		s.logf("%s", power.Message)
 	}
 	s.End(power)
 	return nil

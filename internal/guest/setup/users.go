@@ -22,8 +22,8 @@ func makeGroups(groups []userdata.Group) error {
 	return errors.Join(errs...)
 }
 
-// makeUsers makes those who aren't there. Whoever is gets keys and sudo alone, as with
-// cloud-init.
+// makeUsers creates the users that do not exist. As in cloud-init, an existing user receives only
+// the keys and sudo rules.
 func (s *Setup) makeUsers(users []userdata.User) error {
 	var errs []error
 	for i := range users {
@@ -46,7 +46,7 @@ func (s *Setup) makeUser(u *userdata.User) error {
 			PasswordHash: hash, System: u.System, NoHome: u.NoHome, NoOwnGroup: u.NoOwnGroup,
 		})
 		if err == nil && a.UID == 0 {
-			s.say("user %s has root privileges: this guest has only one user ID", u.Name)
+			s.logf("user %s has root privileges: this guest has only one user ID", u.Name)
 		}
 	}
 	if err != nil {
@@ -60,7 +60,7 @@ func (s *Setup) makeUser(u *userdata.User) error {
 		if err := os.MkdirAll("/etc/sudoers.d", 0o750); err != nil {
 			return err
 		}
-		if err := os.WriteFile("/etc/sudoers.d/90-"+strings.ReplaceAll(u.Name, ".", "_"), []byte(rules.String()), 0o440); err != nil { //nolint:gosec // as sudo wants it
+		if err := os.WriteFile("/etc/sudoers.d/90-"+strings.ReplaceAll(u.Name, ".", "_"), []byte(rules.String()), 0o440); err != nil { //nolint:gosec // the mode that sudo expects
 			return err
 		}
 	}

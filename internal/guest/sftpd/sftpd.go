@@ -1,7 +1,4 @@
-// Package sftpd is the SFTP server of guests that lack OpenSSH's.
-//
-// It passes one request at a time to github.com/pkg/sftp, and itself answers the requests for which that
-// library's result differs from OpenSSH's. For example, the library deletes a file on rmdir.
+// Package sftpd is the SFTP server for guests that do not have OpenSSH's sftp-server.
 package sftpd
 
 import (
@@ -21,7 +18,7 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// The packet types, flags and status codes of draft-ietf-secsh-filexfer-02.
+// These are the packet types, flags and status codes of draft-ietf-secsh-filexfer-02.
 const (
 	typeOpen     = 3
 	typeClose    = 4
@@ -48,7 +45,7 @@ const (
 	statusFailure    = 4
 )
 
-// maxPacket is the limit of OpenSSH and of the library.
+// maxPacket is the maximum packet size that OpenSSH and the library accept.
 const maxPacket = 256 << 10
 
 // message is the start of a request that names a path or a handle, and of a reply that contains a handle.
@@ -69,7 +66,8 @@ type server struct {
 // Serve serves one client until in ends. Relative paths start at the working directory.
 func Serve(in io.Reader, out io.Writer) error {
 	ours, theirs := net.Pipe()
-	// Without a working directory of its own, the library leaves paths such as link/.. to the kernel.
+	// Do not configure a working directory. The library then lets the kernel resolve paths such as
+	// link/.. correctly.
 	library, err := sftp.NewServer(theirs)
 	if err != nil {
 		return err
@@ -140,7 +138,7 @@ func (s *server) answer(request []byte) ([]byte, error) {
 	return s.forward(request)
 }
 
-// append writes at the end of the file, whichever offset the request has.
+// append writes at the end of the file, and ignores the offset in the request.
 func (s *server) append(write *message) ([]byte, error) {
 	reply, err := s.forward(ssh.Marshal(message{Type: typeFstat, ID: write.ID, Name: write.Name}))
 	if err != nil || reply[0] != typeAttrs {

@@ -11,7 +11,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/authorized"
 )
 
-// connection is one who has logged in.
+// connection is an authenticated client connection.
 type connection struct {
 	server *Server
 	conn   *ssh.ServerConn
@@ -22,10 +22,10 @@ type connection struct {
 	forwardingAgent sync.Mutex
 
 	mu        sync.Mutex
-	listeners map[string]net.Listener // by the client's name for the address; nil after close
+	listeners map[string]net.Listener // keyed by the address as the client named it; nil after close
 }
 
-// open answers one who wants a channel.
+// open handles a client's request to open a channel.
 func (c *connection) open(channel ssh.NewChannel) {
 	switch channel.ChannelType() {
 	case "session":
@@ -44,8 +44,8 @@ func (c *connection) open(channel ssh.NewChannel) {
 	}
 }
 
-// global answers requests that are about no channel. An unknown one is how clients ask
-// whether we are still there; that is answered too.
+// global handles global requests, which belong to no channel. It also replies to unknown requests,
+// because clients send them as keepalives.
 func (c *connection) global(requests <-chan *ssh.Request) {
 	for request := range requests {
 		var ok bool
@@ -66,7 +66,7 @@ func (c *connection) global(requests <-chan *ssh.Request) {
 	}
 }
 
-// close ends what lives as long as the connection.
+// close closes the connection's forwarding listeners.
 func (c *connection) close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -11,7 +11,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/account"
 )
 
-// environment returns the variables of a session. The last value of a name applies.
+// environment returns the variables of a session. If a name occurs more than once, its last value
+// applies.
 func (s *session) environment() []string {
 	env := []string{"HOME=" + s.user.Home, "USER=" + s.user.Name, "LOGNAME=" + s.user.Name, "SHELL=" + s.user.Shell}
 	if s.pty != nil {

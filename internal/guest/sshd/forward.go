@@ -8,7 +8,7 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// The messages of RFC 4254, section 7.
+// These are the messages of RFC 4254, section 7.
 type (
 	channelAddresses struct { // direct-tcpip and forwarded-tcpip
 		Host       string
@@ -24,7 +24,7 @@ type (
 
 func (a listenAddress) String() string { return net.JoinHostPort(a.Host, strconv.Itoa(int(a.Port))) }
 
-// forward connects a channel with a port that is reached from here.
+// forward connects a channel to a TCP address that is dialed from the guest.
 func (c *connection) forward(channel ssh.NewChannel) {
 	var to channelAddresses
 	if !c.rights.PortForwarding {
@@ -35,11 +35,12 @@ func (c *connection) forward(channel ssh.NewChannel) {
 		_ = channel.Reject(ssh.ConnectionFailed, "invalid address")
 		return
 	}
-	conn, err := net.Dial("tcp", listenAddress{to.Host, to.Port}.String()) //nolint:noctx // it has a bound of the system's
+	conn, err := net.Dial("tcp", listenAddress{to.Host, to.Port}.String()) //nolint:noctx // the kernel's connect timeout applies
 	connect(channel, conn, err)
 }
 
-// connect answers a channel with the result of dialing its destination.
+// connect rejects a channel if dialing its destination failed, and otherwise joins the channel to
+// conn.
 func connect(channel ssh.NewChannel, conn net.Conn, err error) {
 	if err != nil {
 		_ = channel.Reject(ssh.ConnectionFailed, err.Error())
@@ -53,7 +54,7 @@ func connect(channel ssh.NewChannel, conn net.Conn, err error) {
 	join(accepted, requests, conn)
 }
 
-// join copies in both directions, and passes on the end of each direction.
+// join copies data in both directions, and propagates EOF separately for each direction.
 func join(channel ssh.Channel, requests <-chan *ssh.Request, conn net.Conn) {
 	closed := make(chan struct{})
 	go func() {
@@ -92,7 +93,7 @@ func (c *connection) listen(payload []byte) (ok bool, answer []byte) {
 	if want.Port != 0 && want.Port < firstUnprivilegedPort && c.user.UID != 0 {
 		return false, nil
 	}
-	listener, err := net.Listen("tcp", listenAddress{"127.0.0.1", want.Port}.String()) //nolint:noctx // at once
+	listener, err := net.Listen("tcp", listenAddress{"127.0.0.1", want.Port}.String()) //nolint:noctx // does not block
 	if err != nil {
 		c.log.V(1).Info("Failed to forward a port", "err", err)
 		return false, nil

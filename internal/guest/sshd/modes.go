@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The modes of RFC 4254, section 8, and RFC 8160: each has a number, by which a client says
-// what its user's terminal does.
+// These tables map the terminal mode opcodes of RFC 4254, section 8, and RFC 8160 to termios
+// settings. A client uses the opcodes to describe its terminal.
 var (
 	characters = map[byte]int{
 		1: unix.VINTR, 2: unix.VQUIT, 3: unix.VERASE, 4: unix.VKILL, 5: unix.VEOF, 6: unix.VEOL, 7: unix.VEOL2, 8: unix.VSTART,
@@ -25,11 +25,11 @@ var (
 	outputModes = map[byte]uint32{70: unix.OPOST, 71: unix.OLCUC, 72: unix.ONLCR, 73: unix.OCRNL, 74: unix.ONOCR, 75: unix.ONLRET}
 )
 
-// unset is a character that a terminal doesn't have.
+// unset is the value of a control character that is disabled.
 const unset = 255
 
-// setModes makes a terminal as the client's is: what erases, whether it echoes, that it
-// speaks UTF-8. Speeds and what is unknown mean nothing here.
+// setModes applies the client's terminal modes, such as the erase character, echo and UTF-8 input.
+// It ignores baud rates and unknown modes.
 func setModes(terminal *os.File, modes string) error {
 	raw, err := terminal.SyscallConn()
 	if err != nil {
@@ -50,7 +50,7 @@ func setModes(terminal *os.File, modes string) error {
 }
 
 func applyModes(t *unix.Termios, modes []byte) {
-	const length = 5 // a number and its value
+	const length = 5 // a one-byte opcode and a four-byte value
 	for ; len(modes) >= length && modes[0] != 0 && modes[0] < 160; modes = modes[length:] {
 		mode, value := modes[0], binary.BigEndian.Uint32(modes[1:])
 		if i, ok := characters[mode]; ok {

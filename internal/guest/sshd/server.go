@@ -18,36 +18,39 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/process"
 )
 
-// Config says whom to serve, and with what.
+// Config configures a Server.
 type Config struct {
 	HostKey ssh.Signer
-	// Keys returns the lines that admit a user from a client's address.
+	// Keys returns the authorized_keys lines that apply to a user who connects from the given
+	// address.
 	Keys      func(user *account.Account, client net.Addr) []authorized.Line
 	Processes *process.Table
 	// Path is the PATH of sessions.
 	Path string
 	// SFTP returns the command that serves SFTP on its standard streams.
 	SFTP func() []string
-	// Delegate, if set, can pass a new connection to another server. If it returns true, the other
-	// server has its own descriptor. ctx ends when the client's time to log in is over.
+	// Delegate, if set, can pass a new connection to another server. It returns true if that server
+	// has taken the connection, using its own file descriptor. ctx is canceled when the login
+	// timeout expires.
 	Delegate func(ctx context.Context, conn *net.TCPConn) bool
 	// Maintenance, if set, returns the mode that the server reports in its identification and at each login.
 	Maintenance func() guest.Maintenance
 }
 
-// graceTime is how long a client may take to log in, and waiting how many may do so at
-// once: others are sent away, so that nobody can fill the server's memory from outside.
+// graceTime is how long a client may take to log in, and maxPendingLogins is how many clients may
+// be logging in at once. Further connections are closed, so that unauthenticated clients cannot
+// exhaust the server's memory.
 const (
-	graceTime = time.Minute
-	waiting   = 100
+	graceTime        = time.Minute
+	maxPendingLogins = 100
 )
 
-// Server serves ssh.
+// Server is an SSH server.
 type Server struct {
 	Config
-	ssh      ssh.ServerConfig
-	loggedIn chan struct{} // a place for each who is logging in
-	// closing ends when Close is called.
+	ssh        ssh.ServerConfig
+	loginSlots chan struct{} // a semaphore with one slot for each login in progress
+	// closing is canceled when Close is called.
 	closing    context.Context
 	beginClose context.CancelFunc
 
@@ -58,9 +61,9 @@ type Server struct {
 	serving     sync.WaitGroup
 }
 
-// New makes a server.
+// New returns a Server with the given configuration.
 func New(config Config) *Server {
-	s := &Server{Config: config, loggedIn: make(chan struct{}, waiting), connections: map[net.Conn]struct{}{}}
+	s := &Server{Config: config, loginSlots: make(chan struct{}, maxPendingLogins), connections: map[net.Conn]struct{}{}}
 	s.ssh = ssh.ServerConfig{PublicKeyCallback: s.admit}
 	s.ssh.AddHostKey(config.HostKey)
 	if s.Maintenance == nil {
@@ -70,7 +73,7 @@ func New(config Config) *Server {
 	return s
 }
 
-// permissionsKey is where a login's rights are in its permissions.
+// permissionsKey is the key of a login's authorized.Permissions in ssh.Permissions.ExtraData.
 type permissionsKey struct{}
 
 func (s *Server) admit(conn ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Permissions, error) {
@@ -88,13 +91,13 @@ func (s *Server) admit(conn ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Permissio
 	}
 	permissions := &ssh.Permissions{ExtraData: map[any]any{permissionsKey{}: rights}}
 	if c, ok := key.(*ssh.Certificate); ok {
-		permissions.CriticalOptions = c.CriticalOptions // source-address is the library's
+		permissions.CriticalOptions = c.CriticalOptions // the SSH library enforces source-address
 	}
 	return permissions, nil
 }
 
-// Serve serves until ctx ends or the listener fails, and closes the listener. Who is
-// connected stays so.
+// Serve accepts connections until ctx is canceled or the listener fails, and closes the listener.
+// Existing connections stay open.
 func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 	defer context.AfterFunc(ctx, func() { _ = listener.Close() })()
 	for {
@@ -104,7 +107,7 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 		}
 		if err != nil {
 			var temporary interface{ Temporary() bool }
-			if errors.As(err, &temporary) && temporary.Temporary() { // too many files, or gone again
+			if errors.As(err, &temporary) && temporary.Temporary() { // too many open files, or an aborted connection
 				continue
 			}
 			return err
@@ -113,8 +116,8 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 	}
 }
 
-// begin serves a connection, unless there are too many that aren't logged in, or the server
-// is closed.
+// begin serves a connection in the background. It closes the connection instead if too many logins
+// are in progress or the server is closed.
 func (s *Server) begin(ctx context.Context, conn net.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -123,7 +126,7 @@ func (s *Server) begin(ctx context.Context, conn net.Conn) {
 		return
 	}
 	select {
-	case s.loggedIn <- struct{}{}:
+	case s.loginSlots <- struct{}{}:
 	default:
 		_ = conn.Close()
 		return
@@ -153,7 +156,7 @@ func (s *Server) delegate(ctx context.Context, raw net.Conn) bool {
 func (s *Server) serve(ctx context.Context, raw net.Conn) {
 	log := klog.FromContext(ctx).WithValues("client", raw.RemoteAddr().String())
 	if s.delegate(ctx, raw) {
-		<-s.loggedIn
+		<-s.loginSlots
 		_ = raw.Close()
 		return
 	}
@@ -161,14 +164,14 @@ func (s *Server) serve(ctx context.Context, raw net.Conn) {
 	config := s.ssh
 	config.ServerVersion = s.Maintenance().ServerVersion()
 	conn, channels, requests, err := ssh.NewServerConn(raw, &config)
-	<-s.loggedIn
+	<-s.loginSlots
 	if err != nil {
 		log.V(1).Info("Login failed", "err", err)
 		_ = raw.Close()
 		return
 	}
 	_ = raw.SetDeadline(time.Time{})
-	defer conn.Close() //nolint:errcheck // the client has what it was told
+	defer conn.Close() //nolint:errcheck // all replies have been sent
 	user, err := account.Lookup(conn.User())
 	if err != nil {
 		log.Error(err, "Failed to look up the authenticated user")
@@ -186,8 +189,8 @@ func (s *Server) serve(ctx context.Context, raw net.Conn) {
 	}
 }
 
-// Close lets the sessions whose processes have ended say so, and ends every connection. ctx
-// bounds how long clients may take to hear it.
+// Close waits for the sessions to report their exit status, and then closes every connection. ctx
+// limits how long it waits for sessions and clients.
 func (s *Server) Close(ctx context.Context) {
 	s.beginClose()
 	await(ctx, &s.sessions)
@@ -195,7 +198,7 @@ func (s *Server) Close(ctx context.Context) {
 	s.closed = true
 	for conn := range s.connections {
 		if half, ok := conn.(interface{ CloseWrite() error }); ok {
-			_ = half.CloseWrite() // a whole one could take back what the client hasn't read
+			_ = half.CloseWrite() // a full close could discard data that the client has not read yet
 		}
 	}
 	s.mu.Unlock()
@@ -208,7 +211,7 @@ func (s *Server) Close(ctx context.Context) {
 	s.serving.Wait()
 }
 
-// await a group, but no longer than ctx.
+// await waits until group is done or ctx is canceled.
 func await(ctx context.Context, group *sync.WaitGroup) {
 	done := make(chan struct{})
 	go func() {

@@ -15,8 +15,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/process"
 )
 
-// session is one program that a client runs here. Requests come one after the other;
-// what the program's end does comes at any time.
+// session is an SSH session, which runs one program. Its requests are handled sequentially, but the
+// program can exit concurrently with them.
 type session struct {
 	*connection
 	channel ssh.Channel
@@ -31,12 +31,12 @@ type session struct {
 	mu       sync.Mutex
 	process  *process.Process
 	terminal *os.File // nil without a pty
-	stdout   *os.File // from which the program's output is read
-	gone     bool     // the client
-	hangUps  []func() // tell the program that the client is gone
+	stdout   *os.File // the pipe or terminal from which the program's output is read
+	gone     bool     // true once the client has closed the session
+	hangUps  []func() // called when the client closes the session, to close the program's streams
 }
 
-// The messages of RFC 4254, section 6.
+// These are the messages of RFC 4254, section 6.
 type (
 	ptyRequest struct {
 		Term                         string
@@ -139,7 +139,7 @@ func (s *session) subsystem(name string) error {
 	return s.run(command[0], command)
 }
 
-// start runs a command by the user's shell, or the shell alone.
+// start runs a command with the user's shell. If the command is empty, it starts a login shell.
 func (s *session) start(command string) error {
 	if s.rights.Command != "" {
 		if command != "" {
@@ -182,14 +182,14 @@ func (s *session) run(path string, args []string) error {
 		s.replying.Lock()
 		defer s.replying.Unlock()
 		_ = s.channel.CloseWrite()
-		s.tell(state)
+		s.sendExitStatus(state)
 		_ = s.channel.Close()
 	})
 	return nil
 }
 
-// tell says how the program ended.
-func (s *session) tell(state syscall.WaitStatus) {
+// sendExitStatus sends the program's exit status or signal to the client.
+func (s *session) sendExitStatus(state syscall.WaitStatus) {
 	if state.Signaled() {
 		_, _ = s.channel.SendRequest("exit-signal", false, ssh.Marshal(exitSignal{Signal: signalName(state.Signal()), Core: state.CoreDump()}))
 		return

@@ -5,7 +5,7 @@ import (
 	"syscall"
 )
 
-// signals are those of RFC 4254, section 6.10, and what OpenSSH adds.
+// signals maps the signal names of RFC 4254, section 6.10, to signals.
 var signals = map[string]syscall.Signal{
 	"ABRT": syscall.SIGABRT, "ALRM": syscall.SIGALRM, "FPE": syscall.SIGFPE, "HUP": syscall.SIGHUP, "ILL": syscall.SIGILL,
 	"INT": syscall.SIGINT, "KILL": syscall.SIGKILL, "PIPE": syscall.SIGPIPE, "QUIT": syscall.SIGQUIT, "SEGV": syscall.SIGSEGV,

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// The messages for Unix sockets, from OpenSSH's PROTOCOL file.
+// These are the messages for Unix sockets, from OpenSSH's PROTOCOL file.
 type (
 	directSocket struct {
 		Path, Reserved string

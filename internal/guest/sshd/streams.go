@@ -12,14 +12,15 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/process"
 )
 
-// runInTerminal starts cmd as the leader of a terminal. Call finish when the program has ended. It
-// hangs up the terminal, even if background processes still hold it.
+// runInTerminal starts cmd with a new pseudoterminal as its controlling terminal. Call finish when
+// the program has exited. finish hangs up the terminal, even if background processes still have it
+// open.
 func (s *session) runInTerminal(cmd *exec.Cmd) (finish func(), err error) {
 	master, terminal, err := openTerminal()
 	if err != nil {
 		return nil, err
 	}
-	defer terminal.Close() //nolint:errcheck // the program has its own
+	defer terminal.Close() //nolint:errcheck // the program has its own descriptor
 	if err := errors.Join(setSize(master, s.pty), setModes(master, s.pty.Modes)); err != nil {
 		return nil, errors.Join(err, master.Close())
 	}
@@ -41,7 +42,7 @@ func (s *session) runInTerminal(cmd *exec.Cmd) (finish func(), err error) {
 	}
 	s.terminal = master
 	output := process.NewOutput(master, s.channel)
-	go func() { _, _ = io.Copy(master, s.channel) }() // ends with the channel
+	go func() { _, _ = io.Copy(master, s.channel) }() // returns when the channel is closed
 	s.stdout, s.hangUps = master, append(s.hangUps, output.Close)
 	return func() {
 		output.Flush()
@@ -81,7 +82,7 @@ func setSize(master *os.File, p *ptyRequest) error {
 // runWithPipes starts cmd without a terminal. As with OpenSSH, the session lasts until every
 // process has closed the output, including those in the background.
 func (s *session) runWithPipes(cmd *exec.Cmd) (finish func(), err error) {
-	var files []*os.File // read and write end of each
+	var files []*os.File // the read and write ends of stdin, stdout and stderr
 	closeAll := func() {
 		for _, f := range files {
 			_ = f.Close()

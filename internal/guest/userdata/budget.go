@@ -16,7 +16,7 @@ import (
 const (
 	maxSize  = 16 << 20
 	maxNodes = 100_000
-	// maxNesting also ends an alias that refers to itself.
+	// maxNesting limits the depth of YAML values, which also stops an alias that refers to itself.
 	maxNesting = 100
 )
 
@@ -53,13 +53,14 @@ func (b *budget) readAll(r io.Reader) ([]byte, error) {
 
 var tagDirective = regexp.MustCompile(`(^|[\n\r\x{85}\x{2028}\x{2029}\x{feff}])%TAG[ \t]`)
 
-// admitYAML refuses a text that could exhaust the memory inside the YAML parser, before its nodes can
-// be counted. Each entry of a collection and each comment requires one of the counted characters.
+// admitYAML rejects text that could exhaust memory inside the YAML parser, before its nodes can be
+// counted. It estimates their number from punctuation, because every collection entry and every
+// comment needs such a character.
 func (b *budget) admitYAML(text []byte) error {
 	if !utf8.Valid(text) {
 		return unusable("#cloud-config: it is not valid UTF-8: save it as UTF-8")
 	}
-	if bytes.Contains(text, []byte("%TAG")) && tagDirective.Match(text) { // its prefix is copied into every node that uses it
+	if bytes.Contains(text, []byte("%TAG")) && tagDirective.Match(text) { // the parser would copy a %TAG prefix into every node that uses it
 		return unusable("#cloud-config: the %%TAG directive is not supported: remove it")
 	}
 	separators := 0
@@ -72,8 +73,8 @@ func (b *budget) admitYAML(text []byte) error {
 	return nil
 }
 
-// spendYAML charges a node as if all its aliases were written out. Code that reads the node
-// afterwards can follow aliases and merges without further checks.
+// spendYAML charges a node to the budget as if all its aliases were expanded. Code that reads the
+// node afterwards can follow aliases and merges without further checks.
 func (b *budget) spendYAML(node *yaml.Node, depth int) error {
 	line := node.Line
 	if depth > maxNesting {

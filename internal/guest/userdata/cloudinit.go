@@ -23,8 +23,8 @@ type CloudInit struct {
 	parts  int
 }
 
-// agentKeys are applied by the agent even if the image has cloud-init, which reduces exit codes to 1
-// and powers off without waiting for the requester.
+// agentKeys are the keys that the agent applies even if the image has cloud-init. cloud-init would
+// report every failure as exit code 1, and would power off without waiting for the requester.
 var agentKeys = []string{"bootcmd", "runcmd", "final_message", "power_state"}
 
 // ParseForCloudInit is [Parse] for a guest with cloud-init. The plan contains only the commands,
@@ -48,7 +48,7 @@ func ParseRendered(config []byte, scripts map[string][]byte) (*Plan, error) {
 	for _, name := range slices.Sorted(maps.Keys(scripts)) {
 		plan.Scripts = append(plan.Scripts, Script{Name: safeName(name), Content: scripts[name]})
 	}
-	// The user has never seen the text to which the line numbers refer.
+	// Drop the line numbers, because they refer to generated text that the user has never seen.
 	for _, script := range append([]Script{{Commands: plan.BootCommands}}, plan.Scripts...) {
 		for i := range script.Commands {
 			script.Commands[i].Line = 0

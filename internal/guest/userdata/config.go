@@ -7,7 +7,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// cloudConfig reads what all parts of #cloud-config say together.
+// cloudConfig adds the merged #cloud-config parts to the plan.
 func (p *parser) cloudConfig() error {
 	if p.config == nil {
 		return nil
@@ -20,7 +20,7 @@ func (p *parser) cloudConfig() error {
 		"hostname":                  setText(&hostname),
 		"fqdn":                      setText(&fqdn),
 		"prefer_fqdn_over_hostname": setBool(&preferFQDN),
-		"manage_etc_hosts":          ignore, // a guest's own name always stands there
+		"manage_etc_hosts":          ignore, // the guest's own name is always in /etc/hosts
 		"timezone":                  setText(&plan.Timezone),
 		"groups":                    p.groups,
 		"users":                     p.users,
@@ -46,7 +46,8 @@ func (p *parser) cloudConfig() error {
 
 func ignore(*yaml.Node, string) error { return nil }
 
-// only is for a switch that has one position here.
+// only returns a reader for a boolean key of which the agent supports only one value. The other
+// value is reported as unsupported.
 func (p *parser) only(position bool) func(*yaml.Node, string) error {
 	return func(node *yaml.Node, path string) error {
 		value, err := boolean(node, path)
@@ -57,7 +58,7 @@ func (p *parser) only(position bool) func(*yaml.Node, string) error {
 	}
 }
 
-// names makes one name of the two that may be given, as cloud-init does.
+// names derives the plan's hostname and FQDN from the hostname and fqdn keys, as cloud-init does.
 func (p *parser) names(hostname, fqdn string, preferFQDN bool) error {
 	if fqdn == "" && strings.Contains(hostname, ".") {
 		fqdn, hostname = hostname, ""
@@ -77,8 +78,8 @@ func (p *parser) names(hostname, fqdn string, preferFQDN bool) error {
 	return nil
 }
 
-// ValidHostname is whether the system and its files can hold the name. An empty one is
-// none, and valid.
+// ValidHostname reports whether a name is safe to use as the kernel's hostname and in /etc/hosts.
+// The empty name is valid, and means that no hostname is set.
 func ValidHostname(name string) bool {
 	return len(name) <= 64 && !strings.HasPrefix(name, "-") && !strings.HasPrefix(name, ".") &&
 		!strings.ContainsFunc(name, func(r rune) bool {
@@ -86,7 +87,8 @@ func ValidHostname(name string) bool {
 		})
 }
 
-// commands are shell lines, or lists of a program and its arguments.
+// commands reads a list of commands. Each command is a shell line, or a list of a program and its
+// arguments.
 func (p *parser) commands(node *yaml.Node, path string) ([]Command, error) {
 	list, err := items(node, path, false)
 	if err != nil {
@@ -109,7 +111,7 @@ func (p *parser) commands(node *yaml.Node, path string) ([]Command, error) {
 			if args[i], err = p.argument(item.Content[i], at); err != nil {
 				return nil, err
 			}
-			if err := p.budget.spend(3*strings.Count(args[i], "'"), 0); err != nil { // what quoting adds
+			if err := p.budget.spend(3*strings.Count(args[i], "'"), 0); err != nil { // the bytes that quoting adds
 				return nil, unusable("%s, line %d: %w", at, item.Line, err)
 			}
 			args[i] = "'" + strings.ReplaceAll(args[i], "'", `'\''`) + "'"
@@ -123,7 +125,7 @@ func (p *parser) setCommands(to *[]Command) func(*yaml.Node, string) error {
 	return func(node *yaml.Node, path string) (err error) { *to, err = p.commands(node, path); return err }
 }
 
-// runCommands makes runcmd a script among the others, as it is for cloud-init.
+// runCommands adds runcmd to the plan as one of the scripts, as cloud-init does.
 func (p *parser) runCommands(node *yaml.Node, path string) error {
 	list, err := p.commands(node, path)
 	if err == nil && len(list) > 0 {
@@ -139,7 +141,7 @@ func (p *parser) packages(node *yaml.Node, path string) error {
 	}
 	for i, item := range list {
 		item = resolve(item)
-		if item.Kind == yaml.MappingNode { // of one package manager
+		if item.Kind == yaml.MappingNode { // a list for a specific package manager
 			p.unsupported("%s", indexed(path, i))
 			continue
 		}

@@ -11,14 +11,14 @@ import (
 	"unicode/utf16"
 )
 
-// maxLayers is how often something may be wrapped: gzip, in base64, in UTF-16.
+// maxLayers limits the number of nested encodings, such as gzip inside base64 inside UTF-16.
 const maxLayers = 5
 
 func unusable(format string, args ...any) error {
 	return fmt.Errorf("%w: "+format, append([]any{ErrUnusable}, args...)...)
 }
 
-// decode takes off what the text was wrapped in when it was saved or sent.
+// decode removes all layers of compression and encoding, and normalizes line endings.
 func (b *budget) decode(data []byte) ([]byte, error) {
 	for range maxLayers {
 		inner, err := b.unwrap(data)
@@ -33,7 +33,7 @@ func (b *budget) decode(data []byte) ([]byte, error) {
 	return nil, unusable("it has more than %d layers of compression or encoding", maxLayers)
 }
 
-// unwrap takes off one layer, and returns nil where there is none.
+// unwrap removes one layer of compression or encoding. It returns nil if the data is plain text.
 func (b *budget) unwrap(data []byte) ([]byte, error) {
 	switch {
 	case bytes.HasPrefix(data, []byte{0x1f, 0x8b}):
@@ -48,7 +48,7 @@ func (b *budget) unwrap(data []byte) ([]byte, error) {
 		return fromUTF16(data[2:], binary.LittleEndian), nil
 	case bytes.HasPrefix(data, []byte{0xfe, 0xff}):
 		return fromUTF16(data[2:], binary.BigEndian), nil
-	case bytes.HasPrefix(data, []byte{'#', 0}): // all that we know begins with #
+	case bytes.HasPrefix(data, []byte{'#', 0}): // UTF-16 without a byte-order mark; scripts and cloud-config begin with #
 		return fromUTF16(data, binary.LittleEndian), nil
 	case bytes.HasPrefix(data, []byte{0, '#'}):
 		return fromUTF16(data, binary.BigEndian), nil
@@ -76,11 +76,11 @@ func fromUTF16(data []byte, order binary.ByteOrder) []byte {
 	return []byte(string(utf16.Decode(units)))
 }
 
-// fromBase64 returns nil where data is something else. Nothing that we know is both: it
-// begins with # or, as a MIME message does, has a colon.
+// fromBase64 decodes data, or returns nil if data is not base64. Plain user data cannot be mistaken
+// for base64, because it begins with # or, in a MIME message, contains a colon.
 func fromBase64(data []byte) []byte {
 	if bytes.ContainsFunc(data, func(r rune) bool { return r == '#' || r == ':' || r > unicode.MaxASCII }) {
-		return nil // without copying it
+		return nil // return early to avoid copying the data
 	}
 	packed := bytes.Map(func(r rune) rune {
 		if r == '\n' || r == '\r' || r == ' ' || r == '\t' {
@@ -109,8 +109,8 @@ func decodeBase64(value string) ([]byte, error) {
 	}, value))
 }
 
-// newlines makes the line ends of Windows, and of a Mac of old, those of Unix. As with
-// cloud-init, the first line says which the text has.
+// newlines converts Windows and classic Mac OS line endings to Unix line endings. As in cloud-init,
+// the first line determines which style the text uses.
 func newlines(text []byte) []byte {
 	switch end := bytes.IndexByte(text, '\n'); {
 	case end > 0 && text[end-1] == '\r':

@@ -26,7 +26,7 @@ func (p *parser) files(node *yaml.Node, path string) error {
 		if err != nil {
 			return err
 		}
-		if m.get("source") != nil { // the content would be missing
+		if m.get("source") != nil { // content from a URL is not supported, so skip the whole file
 			p.unsupported("%s", at)
 			continue
 		}
@@ -56,8 +56,8 @@ func (p *parser) files(node *yaml.Node, path string) error {
 	return nil
 }
 
-// missingZero matches the numbers that are meant to be octal. As decimal numbers, they would be modes
-// such as 01204, which have no use.
+// missingZero matches modes such as 644, which are meant to be octal but lack the leading zero.
+// Read as decimal numbers, they would be useless modes such as 01204.
 var missingZero = regexp.MustCompile(`^[1-7]?[67][0-7]{2}$`)
 
 // permissions reads a file mode. A string is octal. A number follows YAML 1.1, so that 420, which is

@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// The keys that cloud-init 25.1 accepts, at the top level and in the mappings that the agent also reads.
+// These are the keys that cloud-init 25.1 accepts, at the top level and in the mappings that the
+// agent also reads.
 var (
 	topKeys = strings.Fields(`allow_public_ssh_keys ansible apk_repos apt apt_pipelining apt_reboot_if_required apt_update apt_upgrade
 		authkey_hash autoinstall bootcmd byobu_by_default ca-certs ca_certs chef chpasswd cloud_config_modules cloud_final_modules

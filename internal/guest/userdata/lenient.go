@@ -37,8 +37,9 @@ func (p *parser) skipPart(name string, err error) error {
 	return p.skip(unusable("%s: %s", name, reason(err)))
 }
 
-// leaveUnread lets cloud-init judge the syntax of the current part, because its YAML parser accepts more than ours,
-// such as the escape \/ or a block that begins with a tab. It returns the error if cloud-init is not going to run.
+// leaveUnread leaves the current part, which the agent cannot parse, to cloud-init. cloud-init's
+// YAML parser accepts more syntax, such as the escape \/ or a block that begins with a tab.
+// leaveUnread returns err if cloud-init will not run.
 func (p *parser) leaveUnread(err error) error {
 	if p.unread == nil {
 		return err
@@ -53,8 +54,9 @@ func (p *parser) leaveUnread(err error) error {
 	return nil
 }
 
-// Rejected describes the parts that neither the agent nor cloud-init could parse. config is the cloud-config that
-// cloud-init has produced, whose comments list the merged parts. The error is not nil if no other part exists.
+// Rejected describes the parts that neither the agent nor cloud-init could parse. config is the
+// cloud-config that cloud-init has produced, whose comments list the merged parts. Rejected returns
+// an error if all parts were rejected.
 func (c *CloudInit) Rejected(config []byte) (problems []string, err error) {
 	for _, name := range slices.Sorted(maps.Keys(c.unread)) {
 		if !bytes.Contains(config, []byte("\n# "+name+"\n")) {

@@ -11,8 +11,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// mapping is one of YAML, in its order. The texts of its values stay as they were written:
-// what 0644 or yes is depends on the field.
+// mapping is a YAML mapping that preserves the order of its keys. Its values stay unparsed, because
+// the meaning of 0644 or yes depends on the field.
 type mapping struct {
 	entries []entry
 	index   map[string]int // position of each key in entries
@@ -30,11 +30,11 @@ func (m *mapping) get(key string) *yaml.Node {
 	return nil
 }
 
-// maxDepth of merges and of MIME parts.
+// maxDepth limits the nesting of YAML merges and of MIME parts.
 const maxDepth = 20
 
-// toMapping reads a node, with what is merged into it (<<). A key that is there twice is
-// refused: one of the two would be lost without a word.
+// toMapping converts a node to a mapping, and resolves merge keys (<<). It rejects duplicate keys,
+// because one of the values would be lost silently.
 func toMapping(node *yaml.Node, depth int) (*mapping, error) {
 	node = resolve(node)
 	if node.Kind != yaml.MappingNode || depth > maxDepth {
@@ -81,7 +81,7 @@ func resolve(node *yaml.Node) *yaml.Node {
 	return node
 }
 
-// merge adds a part that is #cloud-config to those before it.
+// merge merges a #cloud-config part into the preceding parts.
 func (p *parser) merge(text []byte) error {
 	if err := p.budget.admitYAML(text); err != nil {
 		return err
@@ -90,12 +90,12 @@ func (p *parser) merge(text []byte) error {
 	decoder := yaml.NewDecoder(bytes.NewReader(versionDirective.ReplaceAll(text, []byte("${1}%YAML 1.1"))))
 	var document yaml.Node
 	if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
-		return nil // comments alone
+		return nil // the part contains only comments
 	} else if err != nil {
 		if strings.Contains(err.Error(), "unknown anchor") { // this error quotes the value
 			return unusable("#cloud-config: an alias refers to an unknown anchor: quote values that begin with *")
 		}
-		return p.leaveUnread(unusable("#cloud-config: %w", err)) // it names the line, and no text
+		return p.leaveUnread(unusable("#cloud-config: %w", err)) // this error contains a line number but no user data
 	}
 	if err := decoder.Decode(&yaml.Node{}); !errors.Is(err, io.EOF) {
 		return unusable("#cloud-config: found more than one YAML document, or invalid YAML after the first")

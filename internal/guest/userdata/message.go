@@ -15,7 +15,7 @@ import (
 	"strings"
 )
 
-// generic are MIME types that say nothing of what is inside.
+// generic lists the MIME types that do not identify the format of the content.
 var generic = []string{
 	"text/plain", "text/x-not-multipart", "application/octet-stream",
 	"application/gzip", "application/gzip-compressed", "application/gzipped", "application/x-gzip",
@@ -32,7 +32,8 @@ var errHeaders = unusable("its MIME headers are larger than %d KiB: check that a
 
 var errCutOff = unusable("its MIME parts end too early: it may be truncated")
 
-// A message begins with its headers; one that went through a mailbox with a line before.
+// header matches the start of a MIME message: a header field, optionally preceded by an mbox "From
+// " line.
 var header = regexp.MustCompile(`^(From [^\n]*\n)?[A-Za-z][A-Za-z0-9-]*:`)
 
 func isMessage(text []byte) bool {
@@ -40,7 +41,7 @@ func isMessage(text []byte) bool {
 	return header.Match(text[:min(len(text), maxHeaders)]) && (bytes.Contains(head, []byte("mime-version:")) || bytes.Contains(head, []byte("content-type: multipart/")))
 }
 
-// message reads a MIME message: one part, or many.
+// message reads a single-part or multipart MIME message.
 func (p *parser) message(text []byte) error {
 	if bytes.HasPrefix(text, []byte("From ")) {
 		_, text, _ = bytes.Cut(text, []byte("\n"))
@@ -55,12 +56,12 @@ func (p *parser) message(text []byte) error {
 	return p.body(textproto.MIMEHeader(m.Header), m.Body)
 }
 
-// body reads what follows headers.
+// body reads the body of a message or of a part.
 func (p *parser) body(headers textproto.MIMEHeader, body io.Reader) error {
 	if p.bodies++; p.bodies > maxParts {
 		return unusable("it has more than %d parts", maxParts)
 	}
-	// Every level scans all the data below it again.
+	// Limit the depth, because each level of nesting scans all the data below it again.
 	if p.depth++; p.depth > maxDepth {
 		return unusable("its MIME parts are nested more than %d levels deep: put them in one multipart message", maxDepth)
 	}
@@ -128,7 +129,8 @@ func (p *parser) multipart(parts *multipart.Reader) error {
 	}
 }
 
-// safeName is the last part of a path, of letters that mean nothing to anybody.
+// safeName returns the last element of a path, with every character that is special in a path or a
+// shell replaced by an underscore.
 func safeName(name string) string {
 	name = name[strings.LastIndexAny(name, `/\`)+1:]
 	name = name[:min(len(name), maxName)]

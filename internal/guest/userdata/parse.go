@@ -7,10 +7,12 @@ import (
 	"strings"
 )
 
-// kind is what a part is, by the first line of its text or by its MIME type.
+// kind is a format of user data. It is recognized by the first line of the text or by the MIME
+// type.
 type kind struct {
 	prefix, mime string
-	// remedy is what to do about a part that isn't used; empty: it is.
+	// remedy is the advice to show if the agent does not support the format. It is empty for
+	// supported formats.
 	remedy string
 }
 
@@ -19,7 +21,8 @@ const (
 	upstartJob  = "text/upstart-job" // cloud-init no longer supports it
 )
 
-// kinds are cloud-init's. Of two that a text could be the longer prefix comes first.
+// kinds lists cloud-init's formats. If one prefix begins with another, the longer prefix comes
+// first.
 var kinds = []kind{
 	{prefix: "#!", mime: shellScript},
 	{prefix: "#cloud-config-archive", mime: "text/cloud-config-archive", remedy: "send its parts as a MIME message"},
@@ -35,11 +38,11 @@ var kinds = []kind{
 	{mime: "text/x-shellscript-per-boot", remedy: "use text/x-shellscript, which runs once"},
 }
 
-// once are further names of scripts that run once.
-var once = []string{"text/x-shellscript-per-instance", "text/x-shellscript-per-once"}
+// runOnceTypes are additional MIME types of scripts that run once.
+var runOnceTypes = []string{"text/x-shellscript-per-instance", "text/x-shellscript-per-once"}
 
-// Parse reads user data. The errors are ErrUnusable with words, none of which is a text
-// from within the user data: that may be secret.
+// Parse parses user data. Its errors wrap ErrUnusable, and never quote values from the user data,
+// which may be secret.
 func Parse(data []byte) (*Plan, error) {
 	return new(parser).parse(data)
 }
@@ -48,7 +51,8 @@ func sortScripts(scripts []Script) {
 	slices.SortStableFunc(scripts, func(a, b Script) int { return strings.Compare(a.Name, b.Name) })
 }
 
-// The names of scripts and of unsupported keys appear in the guest's status.
+// These limits apply to the names of scripts and of unsupported keys, which appear in the guest's
+// status.
 const (
 	maxName        = 240
 	maxUnsupported = 100
@@ -56,20 +60,21 @@ const (
 
 type parser struct {
 	budget  budget
-	depth   int             // of the MIME part that is being read
+	depth   int             // the nesting depth of the current MIME part
 	scripts map[string]bool // names in use
 	plan    Plan
-	parts   int // that have content: the number is in their names
-	bodies  int // with those that have parts themselves
-	// mergeHow is how the part that is read goes with those before; empty: it wins.
+	parts   int // the number of parts with content, which is used in default part names
+	bodies  int // the number of all parts, including multipart containers
+	// mergeHow contains the rules for merging the current part into earlier parts. If it is empty,
+	// the current part's values win.
 	mergeHow string
-	config   *mapping // of all parts that are #cloud-config; nil: none
-	advice   []string // for Check
+	config   *mapping // all #cloud-config parts, merged; nil if there are none
+	advice   []string // warnings for Check
 
-	cloudInit bool // the guest has it
+	cloudInit bool // true if the guest has cloud-init
 	opaque    bool // see CloudInit.Opaque
 	decoded   []decodedPart
-	ignored   []string // by cloud-init, without an error
+	ignored   []string // what cloud-init would ignore without an error
 	// unread maps the names of parts to their syntax errors. It is nil unless cloud-init will read the user data.
 	unread map[string]string
 }
@@ -93,7 +98,8 @@ func (p *parser) parse(data []byte) (*Plan, error) {
 	return &p.plan, nil
 }
 
-// part reads data of a MIME type, or of the one that it looks like.
+// part reads one part of the user data. If the MIME type is empty or generic, the format is
+// detected from the content.
 func (p *parser) part(data []byte, mime, name string) error {
 	text, err := p.budget.decode(data)
 	if err != nil {
@@ -114,10 +120,10 @@ func (p *parser) part(data []byte, mime, name string) error {
 
 // content reads a decoded part that contains no other parts.
 func (p *parser) content(text []byte, mime, name string) error {
-	if slices.Contains(once, mime) {
+	if slices.Contains(runOnceTypes, mime) {
 		mime = shellScript
 	}
-	if actual, err := kindOf(text, ""); p.cloudInit && mime == shellScript && err == nil { // cloud-init distrusts this type
+	if actual, err := kindOf(text, ""); p.cloudInit && mime == shellScript && err == nil { // cloud-init detects the format of such a part from its content
 		mime = actual.mime
 	}
 	k, err := kindOf(text, mime)
@@ -138,7 +144,7 @@ func (p *parser) content(text []byte, mime, name string) error {
 			return unusable("the script %s does not begin with #! and its interpreter", name)
 		}
 		p.script(Script{Name: name, Content: text})
-		p.decoded[len(p.decoded)-1].name = p.plan.Scripts[len(p.plan.Scripts)-1].Name // which is unique
+		p.decoded[len(p.decoded)-1].name = p.plan.Scripts[len(p.plan.Scripts)-1].Name // script has made this name unique
 		return nil
 	case "text/cloud-config":
 		return p.merge(text)
@@ -150,7 +156,7 @@ func (p *parser) content(text []byte, mime, name string) error {
 	return unusable("%s is not supported: %s", k.name(), k.remedy)
 }
 
-// script adds one, under a name that no other has.
+// script adds a script to the plan, and appends a number to its name if the name is already in use.
 func (p *parser) script(s Script) {
 	for name, i := s.Name, 2; p.scripts[s.Name]; i++ {
 		s.Name = fmt.Sprintf("%s-%d", name, i)

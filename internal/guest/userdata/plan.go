@@ -9,20 +9,21 @@ import (
 	"io/fs"
 )
 
-// ErrUnusable: the user data as a whole can't be used, and nothing of it is done. The words
-// beside it say why, and what to do.
+// ErrUnusable means that the user data is invalid. The wrapping error gives the reason and the
+// remedy.
 var ErrUnusable = errors.New("invalid user data")
 
-// Plan is what user data asks for, in the order in which cloud-init does it.
+// Plan describes the actions that user data requests. They are applied in the same order as in
+// cloud-init.
 type Plan struct {
 	BootCommands []Command
 	Files        []File
-	// Hostname is without a domain; FQDN may be empty.
+	// Hostname normally has no domain. FQDN may be empty.
 	Hostname, FQDN string
 	Timezone       string
 	Groups         []Group
 	Users          []User
-	// AuthorizedKeys are root's.
+	// AuthorizedKeys are authorized_keys lines for root.
 	AuthorizedKeys []string
 	Packages       Packages
 	// Scripts run in the order of their names.
@@ -33,7 +34,7 @@ type Plan struct {
 	// CloudInit is nil unless the image's cloud-init has something to apply.
 	CloudInit *CloudInit
 
-	// Unsupported names what is left out.
+	// Unsupported lists the keys and parts that are ignored.
 	Unsupported []string
 	// Invalid describes the parts and keys that cannot be used. They fail the user data, but the rest is applied.
 	// A guest without cloud-init rejects such user data instead.
@@ -42,9 +43,9 @@ type Plan struct {
 	QueriesCloudInit bool
 }
 
-// Command is an item of bootcmd or runcmd. All of one kind are lines of one shell script.
+// Command is an item of bootcmd or runcmd. All items of one list run as a single shell script.
 type Command struct {
-	Line int // in the text that it came from
+	Line int // the line number in the cloud-config
 	Text string
 }
 
@@ -55,23 +56,23 @@ type Script struct {
 	Commands []Command
 }
 
-// File is one to write.
+// File is an item of write_files.
 type File struct {
 	Path        string
 	Content     []byte
-	Owner       string // user:group, either may be missing
+	Owner       string // user:group, where either part may be omitted
 	Permissions fs.FileMode
 	Append      bool
-	Defer       bool // until there are users and packages
+	Defer       bool // write the file after users are created and packages are installed
 }
 
-// Group has its members as well.
+// Group is a group to create, with its members.
 type Group struct {
 	Name    string
 	Members []string
 }
 
-// User is one to make, or to change where it is there.
+// User is a user to create, or to update if it already exists.
 type User struct {
 	Name, FullName, Home, Shell string
 	PrimaryGroup                string
@@ -84,20 +85,22 @@ type User struct {
 	Unlocked bool
 }
 
-// Packages are those to install, each as the package manager wants it.
+// Packages describes the package operations. Package names are passed to the guest's package
+// manager unchanged.
 type Packages struct {
 	Update, Upgrade bool
 	Install         []Package
 }
 
-// Package may be of a certain version.
+// Package is a package to install. Version is optional.
 type Package struct{ Name, Version string }
 
-// Power is how the guest ends after its user data.
+// Power describes the shutdown or reboot that follows the user data.
 type Power struct {
 	Reboot       bool
 	DelayMinutes int
 	Message      string
-	// Condition is a command that has to succeed for it; nil: none.
+	// Condition is a command that must succeed for the shutdown to happen. If it is nil, the
+	// shutdown is unconditional.
 	Condition []string
 }

@@ -8,10 +8,10 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// maxDelay of an end, in minutes: a week.
+// maxDelay is the longest delay of a shutdown, in minutes. It is one week.
 const maxDelay = 7 * 24 * 60
 
-// power reads power_state: how the guest ends after all else.
+// power reads power_state, which shuts the guest down after all other steps.
 func (p *parser) power(node *yaml.Node, path string) error {
 	if node.Tag == "!!null" {
 		return nil
@@ -24,7 +24,7 @@ func (p *parser) power(node *yaml.Node, path string) error {
 	wanted, mode, delay := true, "", ""
 	if err := p.read(m, path, fields{
 		"mode": setText(&mode), "delay": setText(&delay), "message": setText(&power.Message),
-		"timeout": ignore, // for cloud-init itself to end
+		"timeout": ignore, // only limits how long to wait for cloud-init itself to exit
 		"condition": func(node *yaml.Node, path string) (err error) {
 			switch {
 			case node.Kind == yaml.SequenceNode:
@@ -59,7 +59,8 @@ func (p *parser) power(node *yaml.Node, path string) error {
 
 var errDelay = errors.New("the delay must be now or a number of minutes, such as +5")
 
-// ParseDelay reads when a guest is to end, as shutdown(8) wants it, in minutes from now.
+// ParseDelay parses a time in the format of shutdown(8), such as now or +5, and returns the delay
+// in minutes.
 func ParseDelay(delay string) (minutes int, err error) {
 	if delay == "" || delay == "now" {
 		return 0, nil

@@ -8,10 +8,12 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// What can stand in passwd and group, and is no option of a program.
+// accountName matches names that are valid in passwd and group files, and cannot be mistaken for a
+// command-line option.
 var accountName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]*$`)
 
-// users reads the users: names, or mappings. The default one is root here.
+// users reads the users key, whose items are names or mappings. Without cloud-init, the user
+// "default" means root.
 func (p *parser) users(node *yaml.Node, path string) error {
 	if m, err := toMapping(node, 0); err == nil && m.get("name") == nil {
 		return p.usersByName(m, path)
@@ -42,7 +44,7 @@ func (p *parser) users(node *yaml.Node, path string) error {
 	return nil
 }
 
-// usersByName reads the form in which each key is a name, and its value has the settings or is true.
+// usersByName reads the form of the users key that maps each name to its settings or to a boolean.
 func (p *parser) usersByName(m *mapping, path string) error {
 	for i, e := range m.entries {
 		at := indexed(path, i)
@@ -82,7 +84,7 @@ func (p *parser) userOf(item *yaml.Node, at, name string) error {
 			return err
 		},
 		"sudo": func(node *yaml.Node, path string) (err error) {
-			if !isBoolean(node) { // false is none
+			if !isBoolean(node) { // sudo: false means no rules
 				u.Sudo, err = texts(node, path)
 			}
 			return err
@@ -94,7 +96,8 @@ func (p *parser) userOf(item *yaml.Node, at, name string) error {
 	return p.user(u, at, item)
 }
 
-// acceptHyphens replaces the hyphens in the keys, which cloud-init does only for a user.
+// acceptHyphens replaces hyphens in the keys with underscores. cloud-init does this only for the
+// settings of a user.
 func (m *mapping) acceptHyphens() {
 	for i := range m.entries {
 		m.entries[i].key = strings.ReplaceAll(m.entries[i].key, "-", "_")
@@ -103,7 +106,7 @@ func (m *mapping) acceptHyphens() {
 
 func (p *parser) user(u User, at string, node *yaml.Node) error {
 	if u.Name == "default" {
-		return nil // root, who is there
+		return nil // the default user is root, which already exists
 	}
 	for _, name := range append([]string{u.Name}, u.Groups...) {
 		if !accountName.MatchString(name) {

@@ -8,7 +8,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// text is what a scalar says. path says where it stands, in every error.
+// text returns the value of a scalar node. path identifies the node in error messages.
 func text(node *yaml.Node, path string) (string, error) {
 	node = resolve(node)
 	if node.Kind != yaml.ScalarNode {
@@ -27,7 +27,8 @@ func text(node *yaml.Node, path string) (string, error) {
 	return node.Value, nil
 }
 
-// boolean knows the words of YAML 1.1, which cloud-init reads.
+// boolean reads a boolean. Like cloud-init, it accepts the spellings of YAML 1.1, such as yes and
+// off.
 func boolean(node *yaml.Node, path string) (bool, error) {
 	value, err := text(node, path)
 	if err != nil {
@@ -60,8 +61,8 @@ func number(node *yaml.Node, path string) (uint32, error) {
 	return uint32(n), nil
 }
 
-// items are the values of a list. Nothing is an empty one, and with single a value alone
-// is a list too.
+// items returns the elements of a list, and treats null as an empty list. If single is true, it
+// treats any other value as a list of one element.
 func items(node *yaml.Node, path string, single bool) ([]*yaml.Node, error) {
 	node = resolve(node)
 	switch {
@@ -75,7 +76,7 @@ func items(node *yaml.Node, path string, single bool) ([]*yaml.Node, error) {
 	return nil, unusable("%s, line %d: expected a list", path, node.Line)
 }
 
-// texts are a list of texts, or one.
+// texts reads a list of strings or a single string.
 func texts(node *yaml.Node, path string) ([]string, error) {
 	list, err := items(node, path, true)
 	if err != nil {
@@ -92,7 +93,7 @@ func texts(node *yaml.Node, path string) ([]string, error) {
 	return values, nil
 }
 
-// names are texts, or one text with commas.
+// names reads a list of names or a comma-separated string of names.
 func names(node *yaml.Node, path string) ([]string, error) {
 	values, err := texts(node, path)
 	if err != nil {
@@ -105,7 +106,7 @@ func names(node *yaml.Node, path string) ([]string, error) {
 	return slices.DeleteFunc(values, func(name string) bool { return name == "" }), nil
 }
 
-// setText, setBool and setTexts make readers of fields.
+// setText, setBool, setTexts and setNames return field readers that store the value in *to.
 func setText(to *string) func(*yaml.Node, string) error {
 	return func(node *yaml.Node, path string) (err error) { *to, err = text(node, path); return err }
 }
@@ -122,10 +123,11 @@ func setNames(to *[]string) func(*yaml.Node, string) error {
 	return func(node *yaml.Node, path string) (err error) { *to, err = names(node, path); return err }
 }
 
-// fields has a reader for each key that is known of a mapping.
+// fields maps each supported key of a mapping to its reader.
 type fields map[string]func(node *yaml.Node, path string) error
 
-// read reads a mapping. What it has beyond the fields is named as unsupported.
+// read calls the reader for each key of a mapping, and reports keys without a reader as
+// unsupported.
 func (p *parser) read(m *mapping, path string, known fields) error {
 	for _, e := range m.entries {
 		at := strings.TrimPrefix(path+"."+e.key, ".")
