@@ -29,6 +29,7 @@ func TestConsistentReadsShowEveryForeignEdit(t *testing.T) {
 	}
 	for _, mode := range []string{"events on", "events stalled", "no event source"} {
 		t.Run(mode, func(t *testing.T) {
+			t.Parallel()
 			w := newWorld(t)
 			r := w.prepareLive("A", func(c *HubConfig) { c.EventWait = time.Millisecond })
 			m := MountedRepo{Workspace: w.ws, Name: testRepo, Repo: w.repo, Source: r.src, Default: true, Access: AccessReadWrite}

@@ -13,6 +13,7 @@ import (
 // have written since, is never answered 409, however often it loses when it applies its
 // private part again.
 func TestContendedAfterItsPutStands(t *testing.T) {
+	t.Parallel()
 	a, b, _ := begin(t)
 	stands, lost := false, 0
 	a.hub.failpoint = func(point string) bool {
@@ -26,7 +27,7 @@ func TestContendedAfterItsPutStands(t *testing.T) {
 			}
 		case point == "update.before-intent" && stands:
 			lost++
-			if _, err := b.label(b.ctx(), "o", fmt.Sprint("lost", lost)); err != nil {
+			if _, err := b.update(b.ctx(), "o", "", func(w *widget) error { w.Labels["lost"] = fmt.Sprint(lost); return nil }); err != nil {
 				t.Error(err)
 			}
 		}

@@ -1,8 +1,11 @@
 package repostore
 
 import (
+	"flag"
 	"fmt"
 	"os"
+	"runtime"
+	"strconv"
 	"testing"
 
 	"go.uber.org/goleak"
@@ -23,6 +26,11 @@ func TestMain(m *testing.M) {
 		os.Exit(0)
 	}
 	wait.ForeverTestTimeout = patience // of upstream's suite: half a minute
+	// Many tests mostly wait, so run more of them at once than there are cores. A -parallel flag
+	// overrides this, because m.Run parses the command line later.
+	if err := flag.Set("test.parallel", strconv.Itoa(max(6, runtime.GOMAXPROCS(0)))); err != nil {
+		panic(err)
+	}
 	code := m.Run()
 	testetcd.Stop()
 	if code == 0 {

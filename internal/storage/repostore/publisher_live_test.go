@@ -21,6 +21,7 @@ func (r *replica) inSync(name, phase string) bool {
 
 // Many status writes in a row are one put.
 func TestPublisherCoalesces(t *testing.T) {
+	t.Parallel()
 	const delay = 2 * time.Second
 	w := newWorld(t)
 	r := w.live("A", func(c *HubConfig) { c.PublishDelay = delay })
@@ -73,6 +74,7 @@ func TestStatusDuringAnOutage(t *testing.T) {
 // Two deployments on one account replace each other's status for some rounds, and
 // then rest, and say so.
 func TestTwoDeploymentsDoNotFightForEver(t *testing.T) {
+	t.Parallel()
 	one, two := newWorld(t), newWorld(t)
 	two.repo = one.repo
 	a, b := one.live("A"), two.live("B")

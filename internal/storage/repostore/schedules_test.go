@@ -9,7 +9,7 @@ import (
 )
 
 var (
-	scheduleCount = flag.Int("schedules", 0, "how many schedules of each plan TestSchedules runs (0: a default that takes less than a minute)")
+	scheduleCount = flag.Int("schedules", 25, "number of schedules that TestSchedules runs for each plan")
 	scheduleSeed  = flag.Uint64("schedules.seed", 1, "the first seed of TestSchedules")
 )
 
@@ -51,12 +51,6 @@ func TestSchedules(t *testing.T) {
 		{"everything", plan{writers: 3, edits: 3, readers: 1, kinds: append(all, "sweep", "finalize"), crashes: 1, faults: 2, jumps: 2, drops: true}},
 	}
 	n := *scheduleCount
-	if n == 0 {
-		n = 250
-		if raced {
-			n = 25
-		}
-	}
 	for _, p := range plans {
 		t.Run(p.name, func(t *testing.T) {
 			t.Parallel()

@@ -132,7 +132,6 @@ func allowUnsafeDeletion(t *testing.T) {
 // corruptLists is for the cases of lists over corrupt objects. Their keys are
 // read through etcd's namespace client, which knows no streams.
 func corruptLists(t *testing.T) {
-	allowUnsafeDeletion(t)
 	setGate(t, features.EtcdRangeStream, false)
 }
 

@@ -39,23 +39,23 @@ func storeCases() []suiteCase {
 		{function: "RunTestValidateDeletionWithOnlySuggestionValid", run: plain(st.RunTestValidateDeletionWithOnlySuggestionValid)},
 		{function: "RunTestPreconditionalDeleteWithSuggestion", run: plain(st.RunTestPreconditionalDeleteWithSuggestion)},
 		{function: "RunTestPreconditionalDeleteWithOnlySuggestionPass", run: plain(st.RunTestPreconditionalDeleteWithOnlySuggestionPass)},
-		{function: "RunTestDeleteWithConflictAndMissingExpectedTransformOrDecodeError", variant: "transform", before: allowUnsafeDeletion,
+		{function: "RunTestDeleteWithConflictAndMissingExpectedTransformOrDecodeError", variant: "transform",
 			run: func(ctx context.Context, t *testing.T, r suiteRun) {
 				st.RunTestDeleteWithConflictAndMissingExpectedTransformOrDecodeError(ctx, t, r.s, r.failTransform.Store)
 			}},
-		{function: "RunTestDeleteWithConflictAndMissingExpectedTransformOrDecodeError", variant: "decode", before: allowUnsafeDeletion,
+		{function: "RunTestDeleteWithConflictAndMissingExpectedTransformOrDecodeError", variant: "decode",
 			run: func(ctx context.Context, t *testing.T, r suiteRun) {
 				st.RunTestDeleteWithConflictAndMissingExpectedTransformOrDecodeError(ctx, t, r.s, r.codec.fail.Store)
 			}},
-		{function: "RunTestDeleteExpectedTransformOrDecodeError", variant: "transform", before: allowUnsafeDeletion,
+		{function: "RunTestDeleteExpectedTransformOrDecodeError", variant: "transform",
 			run: func(ctx context.Context, t *testing.T, r suiteRun) {
 				st.RunTestDeleteExpectedTransformOrDecodeError(ctx, t, r.s, r.failTransform.Store)
 			}},
-		{function: "RunTestDeleteExpectedTransformOrDecodeError", variant: "decode", before: allowUnsafeDeletion,
+		{function: "RunTestDeleteExpectedTransformOrDecodeError", variant: "decode",
 			run: func(ctx context.Context, t *testing.T, r suiteRun) {
 				st.RunTestDeleteExpectedTransformOrDecodeError(ctx, t, r.s, r.codec.fail.Store)
 			}},
-		{function: "RunTestDeleteWithSuggestionAndMissingExpectedTransformOrDecodeError", before: allowUnsafeDeletion,
+		{function: "RunTestDeleteWithSuggestionAndMissingExpectedTransformOrDecodeError",
 			run: func(ctx context.Context, t *testing.T, r suiteRun) {
 				st.RunTestDeleteWithSuggestionAndMissingExpectedTransformOrDecodeError(ctx, t, r.s)
 			}},

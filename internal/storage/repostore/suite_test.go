@@ -19,6 +19,8 @@ type suiteCase struct {
 	options suiteOptions
 	before  func(t *testing.T)
 	run     func(ctx context.Context, t *testing.T, r suiteRun)
+	// setsGate is true if the upstream function sets a feature gate, so that it must run alone.
+	setsGate bool
 	// notRaw and notCached say why the case can't apply to that half.
 	notRaw, notCached string
 	// note says what is particular about it.
@@ -51,6 +53,7 @@ func TestStorageSuiteRaw(t *testing.T) {
 	if raced {
 		t.Skip("under the race detector the cached half is enough: it runs the same Store, and more at once")
 	}
+	allowUnsafeDeletion(t)
 	for _, c := range suiteCases() {
 		if c.notRaw == "" {
 			t.Run(c.name(), func(t *testing.T) { c.do(t, false) })
@@ -62,20 +65,25 @@ func TestStorageSuiteRaw(t *testing.T) {
 // as Decorator wires it.
 func TestStorageSuiteCached(t *testing.T) {
 	metrics.Register()
+	allowUnsafeDeletion(t)
+	t.Cleanup(func() { // runs after the parallel cases
+		checks, err := testutil.GetCounterMetricValue(metrics.StorageConsistencyCheckTotal.WithLabelValues("", podResource.Resource, "success"))
+		if err != nil || checks == 0 {
+			t.Errorf("the Cacher's consistency check passed %v times (%v), want some", checks, err)
+		}
+	})
 	for _, c := range suiteCases() {
 		if c.notCached == "" {
 			t.Run(c.name(), func(t *testing.T) { c.do(t, true) })
 		}
-	}
-	checks, err := testutil.GetCounterMetricValue(metrics.StorageConsistencyCheckTotal.WithLabelValues("", podResource.Resource, "success"))
-	if err != nil || checks == 0 {
-		t.Errorf("the Cacher's consistency check passed %v times (%v), want some", checks, err)
 	}
 }
 
 func (c suiteCase) do(t *testing.T, cached bool) {
 	if c.before != nil {
 		c.before(t)
+	} else if !c.setsGate {
+		t.Parallel() // Each case has its own store and PDS.
 	}
 	e := newSuiteEnv(t, c.options, cached)
 	c.run(context.Background(), t, suiteRun{suiteEnv: e, s: e.under(), cached: cached})

@@ -26,7 +26,7 @@ func watchCases() []suiteCase {
 			st.RunTestDelayedWatchDelivery(ctx, t, &delayed{suiteStore: r.s, t: t})
 		}},
 		{function: "RunTestWatchError", notCached: cacheDecoded, run: func(ctx context.Context, t *testing.T, r suiteRun) { st.RunTestWatchError(ctx, t, r.s) }},
-		{function: "RunTestWatchWithUnsafeDelete", notCached: cacheDecoded, before: allowUnsafeDeletion, run: func(ctx context.Context, t *testing.T, r suiteRun) {
+		{function: "RunTestWatchWithUnsafeDelete", notCached: cacheDecoded, run: func(ctx context.Context, t *testing.T, r suiteRun) {
 			st.RunTestWatchWithUnsafeDelete(ctx, t, r.s, corruptError(t))
 		}},
 		{function: "RunTestWatchContextCancel", run: plain(st.RunTestWatchContextCancel)},
@@ -49,9 +49,9 @@ func watchCases() []suiteCase {
 			st.RunTestOptionalWatchBookmarksWithCorrectResourceVersion(ctx, t, &bookmarked{unhurried: unhurried{r.s, t}})
 		}},
 		{function: "RunSendInitialEventsBackwardCompatibility", run: plain(st.RunSendInitialEventsBackwardCompatibility)},
-		{function: "RunWatchSemantics", options: created, run: plain(st.RunWatchSemantics)},
-		{function: "RunWatchSemanticInitialEventsExtended", options: created, run: plain(st.RunWatchSemanticInitialEventsExtended)},
-		{function: "RunWatchListMatchSingle", options: created, run: plain(st.RunWatchListMatchSingle)},
+		{function: "RunWatchSemantics", options: created, setsGate: true, run: plain(st.RunWatchSemantics)},
+		{function: "RunWatchSemanticInitialEventsExtended", options: created, setsGate: true, run: plain(st.RunWatchSemanticInitialEventsExtended)},
+		{function: "RunWatchListMatchSingle", options: created, setsGate: true, run: plain(st.RunWatchListMatchSingle)},
 		{function: "RunWatchErrorIsBlockingFurtherEvents", notCached: cacheDecoded, run: func(ctx context.Context, t *testing.T, r suiteRun) {
 			st.RunWatchErrorIsBlockingFurtherEvents(ctx, t, r.s)
 		}},
