@@ -16,7 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// lostKV is an etcd whose answers to transactions that write get lost.
+// lostKV is an etcd client that commits write transactions but loses their responses.
 type lostKV struct{ clientv3.KV }
 
 func (l lostKV) Txn(ctx context.Context) clientv3.Txn { return &lostTxn{Txn: l.KV.Txn(ctx)} }
@@ -41,9 +41,10 @@ func (t *lostTxn) Commit() (*clientv3.TxnResponse, error) {
 	return resp, err
 }
 
-// A write that no record shows is etcd's alone: where its answer is lost, it may stand.
-func TestPrivateWritesUnanswered(t *testing.T) {
-	r := alone(t)
+// A private write is a single etcd transaction. If its response is lost, the client must learn that
+// the outcome is unknown.
+func TestPrivateWritesWithLostResponses(t *testing.T) {
+	r := newReplicaWithObject(t)
 	r.hub.SetRepo(MountedRepo{Workspace: r.ws, Name: testRepo, Repo: r.repo, Source: r.src, Access: AccessReadWrite}) // no default: objects are private
 	etcd := r.hub.db.Etcd
 	lost := clientv3.NewCtxClient(t.Context())
@@ -53,30 +54,30 @@ func TestPrivateWritesUnanswered(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		write func() error
-		again bool
+		retry bool
 	}{
 		{"a creation", func() error { _, err := r.create(r.ctx(), aWidget("c", "x")); return err }, true},
-		{"one by generateName", func() error { _, err := r.create(r.ctx(), generated); return err }, false},
+		{"a creation with generateName", func() error { _, err := r.create(r.ctx(), generated); return err }, false},
 		{"an update", func() error { _, err := r.label(r.ctx(), "c", "l"); return err }, true},
 		{"a deletion", func() error { return r.delete(r.ctx(), "c") }, true},
 	} {
 		r.hub.db.Etcd = lost
 		err := c.write()
 		r.hub.db.Etcd = etcd
-		wantUnknown(t, c.name, err, c.again)
+		wantUnknown(t, c.name, err, c.retry)
 	}
 	if r.repo.value(recordKey("g-1")) != nil {
-		t.Error("there is a record")
+		t.Error("the private object has a record, want none")
 	}
 	if _, err := r.get(r.ctx(), "g-1"); err != nil {
-		t.Errorf("what was created: %v", err)
+		t.Errorf("get of the created object returned %v, want success", err)
 	}
 	if _, err := r.get(r.ctx(), "c"); !storage.IsNotFound(err) {
-		t.Errorf("what was deleted: %v", err)
+		t.Errorf("get of the deleted object returned %v, want NotFound", err)
 	}
 }
 
-// What etcd refused, and what never reached it, isn't told as unknown.
+// A transaction that etcd rejected or never received must not be reported as possibly committed.
 func TestMaybeCommitted(t *testing.T) {
 	for want, errs := range map[bool][]error{
 		true: {
@@ -95,7 +96,7 @@ func TestMaybeCommitted(t *testing.T) {
 				err = fmt.Errorf("etcd transaction putView: %w", err)
 			}
 			if maybeCommitted(err) != want {
-				t.Errorf("%v: %t, want %t", err, !want, want)
+				t.Errorf("maybeCommitted(%v) = %t, want %t", err, !want, want)
 			}
 		}
 	}

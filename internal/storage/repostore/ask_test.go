@@ -11,16 +11,15 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// A GET asks for the record that the object had when it was last read. Where the
-// view turns out to have none now, the question is given up: a PDS that hangs
-// holds up nobody who doesn't need it.
-func TestGetGivesUpAQuestionThatNobodyNeeds(t *testing.T) {
-	r := held(t)
-	if _, err := r.get(r.ctx(), "o"); err != nil { // its record is known from now on
+// A GET fetches the record that the object had at its last read. If the view no longer has a
+// record, the fetch is canceled, so a hanging PDS does not block the GET.
+func TestGetCancelsAnUnneededFetch(t *testing.T) {
+	r := newReplicaWithFinalizer(t)
+	if _, err := r.get(r.ctx(), "o"); err != nil { // This caches the record's URI.
 		t.Fatal(err)
 	}
-	r.repo.foreign(recordKey("o"), nil)
-	r.deliverAll() // the record is gone, a finalizer holds the object
+	r.repo.editExternally(recordKey("o"), nil)
+	r.deliverAll() // The record is deleted, and a finalizer keeps the object.
 	r.store.records.Add(r.ref("o").Key, objectdb.URIOf(testDID, recordKey("o")))
 	asked := false
 	r.repo.hook = func(ctx context.Context, call string, _ atproto.Key) memFault {
@@ -32,19 +31,18 @@ func TestGetGivesUpAQuestionThatNobodyNeeds(t *testing.T) {
 	}
 	obj, err := r.get(r.ctx(), "o")
 	if err != nil || obj.DeletionTimestamp == nil {
-		t.Errorf("%+v, %v", obj, err)
+		t.Errorf("get = %+v, %v, want a terminating object", obj, err)
 	}
 	if !asked {
-		t.Error("the PDS was not asked ahead")
+		t.Error("the GET did not fetch the record in parallel")
 	}
 	if st := r.m().state(); !st.Reachable {
-		t.Errorf("a question that was given up counts as an outage: %v", st.Err)
+		t.Errorf("the canceled fetch was recorded as an outage: %v", st.Err)
 	}
 }
 
-// The record's answer counts only with a view that was read in the same request:
-// one that another replica changed meanwhile is served as it is now, and a view
-// that is behind the record is never served (I7).
+// A GET compares the record with a view that it read in the same request. It therefore returns
+// another replica's changes, and never returns a view that is older than the record (I7).
 func TestGetOfAViewThatOthersChange(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.replica("A"), w.replica("B")
@@ -61,19 +59,19 @@ func TestGetOfAViewThatOthersChange(t *testing.T) {
 			t.Fatal(err)
 		}
 		if obj, err := read.get(read.ctx(), "o"); err != nil || !hasLabels(obj, label) {
-			t.Errorf("%s read %v, %v", read.name, obj.Labels, err)
+			t.Errorf("%s read the labels %v, %v, want the other replica's label", read.name, obj.Labels, err)
 		}
 		text := "edit " + label
-		w.repo.foreign(recordKey("o"), widgetRecord(text))
+		w.repo.editExternally(recordKey("o"), widgetRecord(text))
 		if obj, err := read.get(read.ctx(), "o"); err != nil || obj.Spec.Text != text {
 			t.Errorf("%s read %q, %v; want %q", read.name, obj.Spec.Text, err, text)
 		}
 	}
 }
 
-// What a GET hands out is the caller's: nobody else sees what it does to it.
-func TestGetHandsOutAnObjectOfItsOwn(t *testing.T) {
-	r := alone(t)
+// The caller owns the object that a GET returns, so changing it must not affect later reads.
+func TestGetReturnsAnUnsharedObject(t *testing.T) {
+	r := newReplicaWithObject(t)
 	one, err := r.get(r.ctx(), "o")
 	if err != nil {
 		t.Fatal(err)
@@ -81,14 +79,13 @@ func TestGetHandsOutAnObjectOfItsOwn(t *testing.T) {
 	one.Spec.Text, one.Labels = "mine", map[string]string{"mine": ""}
 	two, err := r.get(r.ctx(), "o")
 	if err != nil || two.Spec.Text != "base" || len(two.Labels) > 0 || two.ResourceVersion != one.ResourceVersion {
-		t.Errorf("%+v, %v", two, err)
+		t.Errorf("second get = %+v, %v, want the unchanged object", two, err)
 	}
 }
 
-// A view that was lost while its record was asked for is no absence: the workspace
-// is brought up, or the read fails.
+// If a view is lost during a PDS outage, a GET must fail instead of returning NotFound.
 func TestGetOfAViewThatIsLost(t *testing.T) {
-	r := alone(t)
+	r := newReplicaWithObject(t)
 	if _, err := r.get(r.ctx(), "o"); err != nil {
 		t.Fatal(err)
 	}
@@ -97,6 +94,6 @@ func TestGetOfAViewThatIsLost(t *testing.T) {
 	}
 	r.repo.setDown(atproto.ErrUnavailable)
 	if obj, err := r.get(r.ctx(), "o"); !apierrors.IsServiceUnavailable(err) {
-		t.Errorf("%+v, %v", obj, err)
+		t.Errorf("get = %+v, %v, want 503", obj, err)
 	}
 }

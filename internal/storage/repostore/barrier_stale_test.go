@@ -14,9 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// warnings keeps what a request was warned of, each text once, as the API server's
-// recorder does: a list that the cache is too late for asks the storage, and so the
-// barrier, a second time.
+// warnings records a request's warnings. Like the API server's recorder, it drops duplicates, which
+// occur when a list falls back from the cache to the storage and runs the barrier again.
 type warnings struct {
 	mu  sync.Mutex
 	all []string
@@ -30,8 +29,8 @@ func (w *warnings) AddWarning(_, text string) {
 	}
 }
 
-// Stale reads, where its owner allows them, are answered with a warning that names
-// the repository and the rev.
+// If an AtprotoRepo allows stale reads, they succeed during an outage with a warning that names the
+// repository and the rev.
 func TestStaleReads(t *testing.T) {
 	w := newWorld(t)
 	r := w.prepareLive("A")
@@ -51,7 +50,7 @@ func TestStaleReads(t *testing.T) {
 	} {
 		got := &warnings{}
 		if err := read(warning.WithWarningRecorder(r.ctx(), got)); err != nil {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: %v, want success", what, err)
 		}
 		want := fmt.Sprintf("AtprotoRepo %q is unavailable; this response shows it at rev %q or later", testRepo, w.repo.head())
 		if len(got.all) != 1 || got.all[0] != want {
@@ -60,37 +59,37 @@ func TestStaleReads(t *testing.T) {
 	}
 	got := &warnings{}
 	if _, err := r.get(warning.WithWarningRecorder(r.ctx(), got), "unknown"); !storage.IsNotFound(err) || len(got.all) != 1 {
-		t.Errorf("GET of an unknown name: %v, warnings %q", err, got.all)
+		t.Errorf("GET of an unknown name: %v, warnings %q, want NotFound and one warning", err, got.all)
 	}
 	w.repo.setDown(nil)
 	got = &warnings{}
 	if _, err := r.list(warning.WithWarningRecorder(r.ctx(), got)); err != nil || len(got.all) > 0 {
-		t.Errorf("after the outage: %v, warnings %q", err, got.all)
+		t.Errorf("after the outage: %v, warnings %q, want success and no warnings", err, got.all)
 	}
 }
 
-// Until every AtprotoRepo is known nothing consistent can be answered.
+// Consistent reads and creates fail until every AtprotoRepo is loaded.
 func TestMountsNotLoaded(t *testing.T) {
 	w := newWorld(t)
 	r := w.prepareLive("A")
 	r.run()
 	if _, err := r.get(r.ctx(), "o"); !apierrors.IsServiceUnavailable(err) {
-		t.Errorf("GET: %v", err)
+		t.Errorf("GET: %v, want 503", err)
 	}
 	if _, err := r.list(r.ctx()); !apierrors.IsServiceUnavailable(err) {
-		t.Errorf("LIST: %v", err)
+		t.Errorf("LIST: %v, want 503", err)
 	}
 	if _, err := r.create(r.ctx(), aWidget("o", "base")); !apierrors.IsServiceUnavailable(err) {
-		t.Errorf("create: %v", err)
+		t.Errorf("create: %v, want 503", err)
 	}
 	if err := r.hub.Ready(); err == nil {
-		t.Error("ready before the repositories are known")
+		t.Error("Ready succeeded before the repositories were loaded")
 	}
 	if _, err := r.cached(); err != nil {
-		t.Errorf("LIST with resourceVersion=0: %v", err)
+		t.Errorf("LIST with resourceVersion=0: %v, want success", err)
 	}
 	r.hub.SetMountsLoaded()
 	if _, err := r.list(r.ctx()); err != nil {
-		t.Errorf("LIST after it: %v", err)
+		t.Errorf("LIST after the repositories were loaded: %v, want success", err)
 	}
 }

@@ -18,13 +18,12 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 )
 
-// An edit made elsewhere shows in the next GET and the next LIST, each time,
-// whether events come, come late or never come. TestImmediate does the same through
-// the API, 1,000 times.
-func TestConsistentReadsShowEveryForeignEdit(t *testing.T) {
+// An external edit is visible in the next GET and the next LIST, whether its event is prompt, late
+// or missing. TestImmediate checks the same through the API, 1,000 times.
+func TestConsistentReadsShowEveryExternalEdit(t *testing.T) {
 	t.Parallel()
 	edits := 300
-	if raced {
+	if raceDetector {
 		edits = 60
 	}
 	for _, mode := range []string{"events on", "events stalled", "no event source"} {
@@ -45,19 +44,20 @@ func TestConsistentReadsShowEveryForeignEdit(t *testing.T) {
 			for i := range edits {
 				name := fmt.Sprintf("o%d", i%7)
 				if i%5 == 4 {
-					w.repo.foreign(recordKey(name), nil)
+					w.repo.editExternally(recordKey(name), nil)
 					checkGone(t, r, name, i%2 == 0)
 					continue
 				}
 				text := fmt.Sprint("edit ", i)
-				w.repo.foreign(recordKey(name), widgetRecord(text))
+				w.repo.editExternally(recordKey(name), widgetRecord(text))
 				checkShows(t, r, name, text, i%2 == 0)
 			}
 		})
 	}
 }
 
-// checkShows reads by GET and by LIST, in the order that getFirst says.
+// checkShows checks that GET and LIST return the text. If getFirst is true, a GET also precedes the
+// LIST.
 func checkShows(t *testing.T, r *replica, name, text string, getFirst bool) {
 	t.Helper()
 	get := func() {
@@ -80,19 +80,19 @@ func checkGone(t *testing.T, r *replica, name string, getFirst bool) {
 	t.Helper()
 	if getFirst {
 		if _, err := r.get(r.ctx(), name); !storage.IsNotFound(err) {
-			t.Fatalf("GET of a record that was deleted: %v", err)
+			t.Fatalf("GET of a record that was deleted: %v, want NotFound", err)
 		}
 	}
 	all, err := r.list(r.ctx())
 	if err != nil || all[name] != nil {
-		t.Fatalf("LIST after the deletion of %s: %v, %v", name, all[name], err)
+		t.Fatalf("LIST after the deletion of %s: %v, %v, want no object", name, all[name], err)
 	}
 	if _, err := r.get(r.ctx(), name); !storage.IsNotFound(err) {
-		t.Fatalf("GET of a record that was deleted: %v", err)
+		t.Fatalf("GET of a record that was deleted: %v, want NotFound", err)
 	}
 }
 
-// A caller never shares a run of the flight that had begun before its call.
+// A caller never shares a run of the flight that started before its call.
 func TestFlightNeverSharesAnEarlierRun(t *testing.T) {
 	f := flight{owner: newWorld(t).replica("A").hub, timeout: time.Minute}
 	var mu sync.Mutex
@@ -117,17 +117,17 @@ func TestFlightNeverSharesAnEarlierRun(t *testing.T) {
 	var later []<-chan error
 	for range 5 {
 		c, ctx := call()
-		<-ctx.waits // it has joined a run
+		<-ctx.waits // The caller has joined a run.
 		later = append(later, c)
 	}
 	left, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := f.do(left, fn); !errors.Is(err, context.Canceled) {
-		t.Errorf("a caller that left got %v", err)
+		t.Errorf("a canceled caller got %v, want context.Canceled", err)
 	}
 	gate <- struct{}{}
 	if err := <-first; err.Error() != "run 1" {
-		t.Errorf("the first caller got %v", err)
+		t.Errorf("the first caller got %v, want the result of run 1", err)
 	}
 	<-begun
 	close(gate)
@@ -139,11 +139,11 @@ func TestFlightNeverSharesAnEarlierRun(t *testing.T) {
 	mu.Lock()
 	defer mu.Unlock()
 	if runs != 2 {
-		t.Errorf("%d runs for callers that could share two", runs)
+		t.Errorf("got %d runs, want 2", runs)
 	}
 }
 
-// waitedFor is a context that tells when somebody waits for its end.
+// waitedFor is a context that signals when its Done method is first called.
 type waitedFor struct {
 	context.Context
 	once  sync.Once
@@ -155,8 +155,7 @@ func (c *waitedFor) Done() <-chan struct{} {
 	return c.Context.Done()
 }
 
-// outages are the ways in which a PDS can be out of reach, with what a read
-// answers then.
+// outages lists the ways in which a PDS can fail, each with the error that a read must return.
 var outages = map[string]struct {
 	err  error
 	want func(error) bool
@@ -170,9 +169,9 @@ var outages = map[string]struct {
 	"rate limited":  {&atproto.RateLimitError{Host: "memory.test", RetryAfter: 7 * time.Second}, apierrors.IsTooManyRequests},
 }
 
-// A PDS that doesn't answer is never taken for an absence; whatever asks no PDS
-// goes on; other workspaces don't notice; all is well after it.
-func TestDeadRepository(t *testing.T) {
+// A PDS failure never appears as NotFound. Operations that need no PDS keep working, other
+// workspaces are unaffected, and reads recover after the outage.
+func TestUnavailableRepository(t *testing.T) {
 	for name, o := range outages {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
@@ -184,36 +183,36 @@ func TestDeadRepository(t *testing.T) {
 			}
 			all, err := r.list(r.ctx())
 			if err != nil || all["o"] == nil {
-				t.Fatalf("before the outage: %v, %v", all, err)
+				t.Fatalf("before the outage: %v, %v, want the object", all, err)
 			}
 			w.repo.setDown(o.err)
 			if _, err := r.get(r.ctx(), "o"); !o.want(err) {
-				t.Errorf("GET: %v", err)
+				t.Errorf("GET: %v, want the outage's error", err)
 			}
 			if _, err := r.get(r.ctx(), "unknown"); !o.want(err) {
-				t.Errorf("GET of an unknown name: %v", err)
+				t.Errorf("GET of an unknown name: %v, want the outage's error", err)
 			}
 			if all, err := r.list(r.ctx()); !o.want(err) {
-				t.Errorf("LIST: %v, %v", all, err)
+				t.Errorf("LIST: %v, %v, want the outage's error", all, err)
 			}
-			checkOutsideTheOutage(t, r, revision(all["o"]))
+			checkUnaffectedByOutage(t, r, revision(all["o"]))
 			w.repo.setDown(nil)
 			if obj, err := r.get(r.ctx(), "o"); err != nil || !hasLabels(obj, "meanwhile") {
-				t.Errorf("GET after the outage: %v, %v", obj.Labels, err)
+				t.Errorf("GET after the outage: %v, %v, want the label that was set during the outage", obj.Labels, err)
 			}
 			if _, err := r.list(r.ctx()); err != nil {
-				t.Errorf("LIST after the outage: %v", err)
+				t.Errorf("LIST after the outage: %v, want success", err)
 			}
 		})
 	}
 }
 
-// checkOutsideTheOutage: private writes, reads with a resourceVersion, watches,
-// and another workspace.
-func checkOutsideTheOutage(t *testing.T, r *replica, since int64) {
+// checkUnaffectedByOutage checks that private writes, reads with a resourceVersion, watches and
+// other workspaces work during an outage.
+func checkUnaffectedByOutage(t *testing.T, r *replica, since int64) {
 	t.Helper()
 	opts := storage.ListOptions{ResourceVersion: fmt.Sprint(since), Recursive: true, Predicate: storage.Everything}
-	ctx, cancel := context.WithTimeout(r.ctx(), patience)
+	ctx, cancel := context.WithTimeout(r.ctx(), testTimeout)
 	defer cancel()
 	events, err := r.front.Watch(ctx, testPrefix+"/"+r.ws+"/", opts)
 	if err != nil {
@@ -249,8 +248,8 @@ func checkOutsideTheOutage(t *testing.T, r *replica, since int64) {
 	}
 }
 
-// eventObject is the object of an event, also where the Cacher has wrapped it to
-// encode it once for all watchers.
+// eventObject returns the object of a watch event. It removes the wrapper with which the Cacher
+// encodes an object only once for all watchers.
 func eventObject(e watch.Event) runtime.Object {
 	if c, ok := e.Object.(runtime.CacheableObject); ok {
 		return c.GetObject()

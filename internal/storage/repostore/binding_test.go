@@ -10,44 +10,45 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// following is an object that asks for an existing record.
+// following returns an object that binds to an existing record.
 func following(name, repo, uri string) *widget {
 	w := aWidget(name, "ignored")
 	w.Spec.Record = widgetBinding{Repo: repo, URI: uri}
 	return w
 }
 
-// spec.record.uri follows an existing record; whatever can't be followed is 422.
+// An object follows the existing record in spec.record.uri. A binding that cannot be satisfied
+// returns 422.
 func TestFollow(t *testing.T) {
-	r := alone(t)
+	r := newReplicaWithObject(t)
 	r.hub.SetRepo(MountedRepo{Workspace: r.ws, Name: "side", Repo: newMemRepo("did:plc:carolcarolcarolcarolcarol"), Access: AccessReadWrite})
 	side := r.hub.mountNamed(r.ws, "side").Repo.(*memRepo)
-	side.foreign(recordKey("theirs"), widgetRecord("followed"))
+	side.editExternally(recordKey("theirs"), widgetRecord("followed"))
 	sideURI := objectdb.URIOf(side.did, recordKey("theirs")).String()
 	if all, err := r.list(r.ctx()); err != nil || len(all) != 1 {
-		t.Fatalf("the records of a repository that is not the default appear by themselves: %v, %v", all, err)
+		t.Fatalf("list = %v, %v, want no objects from the non-default repository", all, err)
 	}
 	obj, err := r.create(r.ctx(), following("mine", "side", sideURI))
 	if err != nil || obj.Spec.Text != "followed" || obj.Status.Record.URI != sideURI {
-		t.Fatalf("follow: %+v, %v", obj, err)
+		t.Fatalf("follow: %+v, %v, want the record's declaration", obj, err)
 	}
-	side.foreign(recordKey("theirs"), widgetRecord("edited"))
+	side.editExternally(recordKey("theirs"), widgetRecord("edited"))
 	if obj, err := r.get(r.ctx(), "mine"); err != nil || obj.Spec.Text != "edited" {
-		t.Errorf("after an edit: %+v, %v", obj, err)
+		t.Errorf("after an edit: %+v, %v, want the edited text", obj, err)
 	}
 	if _, err := r.update(r.ctx(), "mine", "", public("pushed", "l")); err != nil || side.value(recordKey("theirs"))["text"] != "pushed" {
-		t.Errorf("a write to the followed record: %v", err)
+		t.Errorf("a write to the followed record: %v, want the record to be updated", err)
 	}
 	for what, w := range map[string]*widget{
 		"no such record":      following("x", "side", objectdb.URIOf(side.did, recordKey("absent")).String()),
 		"served already":      following("x", "side", sideURI),
 		"another repository":  following("x", testRepo, sideURI),
 		"another collection":  following("x", "side", "at://"+side.did+"/com.example.other/theirs"),
-		"no uri at all":       following("x", "side", "theirs"),
+		"malformed uri":       following("x", "side", "theirs"),
 		"no such AtprotoRepo": following("x", "missing", ""),
 	} {
 		if _, err := r.create(r.ctx(), w); !apierrors.IsInvalid(err) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: %v, want 422", what, err)
 		}
 	}
 	for what, change := range map[string]func(*widget) error{
@@ -55,20 +56,20 @@ func TestFollow(t *testing.T) {
 		"another uri":        func(w *widget) error { w.Spec.Record.URI = recordURIOf("o"); return nil },
 	} {
 		if _, err := r.update(r.ctx(), "mine", "", change); !apierrors.IsInvalid(err) {
-			t.Errorf("binding to %s in place: %v", what, err)
+			t.Errorf("changing the binding to %s: %v, want 422", what, err)
 		}
 	}
 }
 
-// An object without a record is published by binding it; nothing is lost if the
-// process ends in between.
+// Binding a private object publishes its record. Nothing is lost if the process crashes during the
+// write.
 func TestBindPrivateObject(t *testing.T) {
 	for _, crash := range []bool{false, true} {
-		r := alone(t)
+		r := newReplicaWithObject(t)
 		if _, err := r.update(r.ctx(), "o", "", unbind); err != nil {
 			t.Fatal(err)
 		}
-		r.repo.foreign(recordKey("o"), nil) // still on the detached list: nobody has looked
+		r.repo.editExternally(recordKey("o"), nil) // No ingest has run, so the record is still marked as detached.
 		bind := func(w *widget) error {
 			w.Spec.Record.Repo = testRepo
 			setLabel(w, "bound")
@@ -80,48 +81,48 @@ func TestBindPrivateObject(t *testing.T) {
 			w1 := start(func() (*widget, error) { return r.update(r.ctx(), "o", "", bind) })
 			view.reached(t)
 			r.clock.jump(time.Hour)
-			other.hub.sweep(other.ctx(), atOnce)
+			other.hub.sweep(other.ctx(), synchronously)
 			view.release()
-			ended(t, "the write whose owner slept", w1)
+			awaitResult(t, "the paused write", w1)
 		} else if _, err := r.update(r.ctx(), "o", "", bind); err != nil {
 			t.Fatal(err)
 		}
 		obj, st := converged(t, "o", other, r)
 		if obj == nil || obj.UID != "uid-o" || !hasLabels(obj, "bound") || !st.Bound() {
-			t.Errorf("crash %v: %+v", crash, obj)
+			t.Errorf("crash %v: object = %+v, want it bound with its UID and label", crash, obj)
 		}
 		if left := r.keysBelow("detached"); len(left) > 0 {
-			t.Errorf("crash %v: a bound record is on the detached list: %q", crash, left)
+			t.Errorf("crash %v: the bound record is still marked as detached: %q", crash, left)
 		}
 		r.wipe()
 		again := r.world.replica("C")
 		if all, err := again.list(again.ctx()); err != nil || all["o"] == nil || all["o"].UID != "uid-o" {
-			t.Errorf("crash %v: after the loss of the views: %v, %v", crash, all, err)
+			t.Errorf("crash %v: after the loss of the views: %v, %v, want the object with its old UID", crash, all, err)
 		}
 	}
 }
 
-// Access Read serves the records and refuses to write them; None asks nothing.
+// With access Read, records are served but not written. With access None, the PDS is not contacted.
 func TestAccess(t *testing.T) {
-	r := alone(t)
+	r := newReplicaWithObject(t)
 	r.mount(AccessRead)
-	r.repo.foreign(recordKey("o"), widgetRecord("edited"))
+	r.repo.editExternally(recordKey("o"), widgetRecord("edited"))
 	if obj, err := r.get(r.ctx(), "o"); err != nil || obj.Spec.Text != "edited" {
-		t.Errorf("Read: %+v, %v", obj, err)
+		t.Errorf("Read: %+v, %v, want the edited text", obj, err)
 	}
 	commits := r.repo.commits()
 	refused := func(access string) {
 		if _, err := r.create(r.ctx(), aWidget("p", "x")); !apierrors.IsForbidden(err) {
-			t.Errorf("%s: create: %v", access, err)
+			t.Errorf("%s: create: %v, want 403", access, err)
 		}
 		if _, err := r.update(r.ctx(), "o", "", public("try", "l")); !apierrors.IsForbidden(err) {
-			t.Errorf("%s: update: %v", access, err)
+			t.Errorf("%s: update: %v, want 403", access, err)
 		}
 		if err := r.delete(r.ctx(), "o"); !apierrors.IsForbidden(err) {
-			t.Errorf("%s: delete: %v", access, err)
+			t.Errorf("%s: delete: %v, want 403", access, err)
 		}
 		if _, err := r.label(r.ctx(), "o", access); err != nil {
-			t.Errorf("%s: a private change: %v", access, err)
+			t.Errorf("%s: a private change: %v, want success", access, err)
 		}
 	}
 	refused("Read")
@@ -129,34 +130,34 @@ func TestAccess(t *testing.T) {
 	r.repo.setDown(atproto.ErrUnavailable)
 	refused("None")
 	if obj, err := r.get(r.ctx(), "o"); err != nil || !hasLabels(obj, "Read", "None") {
-		t.Errorf("None: %+v, %v", obj, err)
+		t.Errorf("None: %+v, %v, want the object with both labels", obj, err)
 	}
 	if all, err := r.list(r.ctx()); err != nil || len(all) != 1 {
-		t.Errorf("None: LIST %v, %v", all, err)
+		t.Errorf("None: LIST %v, %v, want 1 object", all, err)
 	}
 	if n := r.repo.commits(); n != commits {
-		t.Errorf("%d commits", n-commits)
+		t.Errorf("got %d new commits, want 0", n-commits)
 	}
 	if left := r.keysBelow("intents"); len(left) > 0 {
 		t.Errorf("intents left: %q", left)
 	}
 }
 
-// An object whose repository is unmounted is neither absent nor writable.
+// Reads and writes of an object whose repository is unmounted return 503, not NotFound.
 func TestUnmounted(t *testing.T) {
-	r := alone(t)
+	r := newReplicaWithObject(t)
 	r.hub.RemoveRepo(r.ws, testRepo)
 	if _, err := r.get(r.ctx(), "o"); !apierrors.IsServiceUnavailable(err) {
-		t.Errorf("GET: %v", err)
+		t.Errorf("GET: %v, want 503", err)
 	}
 	if _, err := r.update(r.ctx(), "o", "", public("try", "l")); !apierrors.IsServiceUnavailable(err) {
-		t.Errorf("update: %v", err)
+		t.Errorf("update: %v, want 503", err)
 	}
 	if err := r.delete(r.ctx(), "o"); !apierrors.IsServiceUnavailable(err) {
-		t.Errorf("delete: %v", err)
+		t.Errorf("delete: %v, want 503", err)
 	}
 	r.mount(AccessReadWrite)
 	if _, err := r.get(r.ctx(), "o"); err != nil {
-		t.Errorf("GET after it is mounted again: %v", err)
+		t.Errorf("GET after it is mounted again: %v, want success", err)
 	}
 }

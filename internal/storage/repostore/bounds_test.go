@@ -13,14 +13,14 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// A PDS that announces more and more and lets nothing be read fills no memory;
-// what was dropped is compared once it answers.
-func TestTheLineOfEventsIsBounded(t *testing.T) {
+// The event queue stays bounded if a PDS keeps announcing commits that cannot be read. When the PDS
+// recovers, a resync covers the dropped events.
+func TestEventQueueIsBounded(t *testing.T) {
 	t.Parallel()
-	r := alone(t)
+	r := newReplicaWithObject(t)
 	r.repo.setDown(atproto.ErrUnavailable)
 	for i := range backlog.LineBound + 100 {
-		r.repo.foreign(recordKey("o"), widgetRecord("x", string(rune('a'+i%26))))
+		r.repo.editExternally(recordKey("o"), widgetRecord("x", string(rune('a'+i%26))))
 	}
 	for r.src.waiting() > 0 {
 		r.src.deliver(0, false)
@@ -28,25 +28,24 @@ func TestTheLineOfEventsIsBounded(t *testing.T) {
 	p := r.m().progress
 	n, _ := p.Behind()
 	if _, g := p.Tasks(); n > backlog.LineBound || !g.Open() {
-		t.Errorf("%d in line, gap %v", n, g.Open())
+		t.Errorf("got %d queued commits and an open gap: %v, want a bounded queue and an open gap", n, g.Open())
 	}
 	r.repo.setDown(nil)
 	r.deliverAll()
-	if w, _ := r.shown("o"); w == nil || w.Spec.Text != "x" || !r.m().progress.Reached(r.repo.head()) {
-		t.Errorf("after it answers: %+v, known %s of %s", w, r.m().progress.KnownRev(), r.repo.head())
+	if w, _ := r.storedView("o"); w == nil || w.Spec.Text != "x" || !r.m().progress.Reached(r.repo.head()) {
+		t.Errorf("after the outage: view %+v at rev %s, want the latest text at rev %s", w, r.m().progress.KnownRev(), r.repo.head())
 	}
 }
 
-// Where objects are encrypted, an intent holds none in the clear, and
-// can be rolled forward all the same.
-func TestIntentsAreSealed(t *testing.T) {
-	r := alone(t)
+// With encryption at rest, an intent contains no plaintext object, and can still be rolled forward.
+func TestIntentsAreEncrypted(t *testing.T) {
+	r := newReplicaWithObject(t)
 	r.store.db.Transformer = storagetesting.NewPrefixTransformer([]byte(valuePrefix), false)
 	r.repo.setDown(atproto.ErrUnknownOutcome)
 	w := aWidget("s", "x")
 	w.Spec.Secret = "classified"
 	if _, err := r.create(r.ctx(), w); err == nil {
-		t.Fatal("created while the PDS is down")
+		t.Fatal("create succeeded during the outage, want an error")
 	}
 	resp, err := r.etcd.Get(t.Context(), r.store.db.Keys.Intent(r.ref("s")))
 	if err != nil || len(resp.Kvs) != 1 {
@@ -54,7 +53,7 @@ func TestIntentsAreSealed(t *testing.T) {
 	}
 	it, err := objectdb.DecodeIntent(resp.Kvs[0].Value, resp.Kvs[0].ModRevision)
 	if err != nil || !bytes.HasPrefix(it.Object, []byte(valuePrefix)) {
-		t.Errorf("in the clear: %.80s, %v", it.Object, err)
+		t.Errorf("the intent's object is not encrypted: %.80s, %v", it.Object, err)
 	}
 	r.repo.setDown(nil)
 	sn, err := r.store.db.Read(r.ctx(), r.ref("s"))
@@ -64,8 +63,8 @@ func TestIntentsAreSealed(t *testing.T) {
 	if err := r.store.applyIntent(r.ctx(), r.ref("s"), sn.View, it, r.repo.head(), objectdb.Guard{Intent: it}); err != nil {
 		t.Fatal(err)
 	}
-	if w, _ := r.shown("s"); w == nil || w.Spec.Secret != "classified" {
-		t.Errorf("rolled forward: %+v", w)
+	if w, _ := r.storedView("s"); w == nil || w.Spec.Secret != "classified" {
+		t.Errorf("view after rolling forward = %+v, want the secret", w)
 	}
 	views, err := r.etcd.Get(t.Context(), r.prefix+"/", clientv3.WithPrefix())
 	if err != nil {
@@ -73,20 +72,20 @@ func TestIntentsAreSealed(t *testing.T) {
 	}
 	for _, kv := range views.Kvs {
 		if i := bytes.Index(kv.Value, []byte("classified")); i >= 0 && !bytes.Contains(kv.Value[:i], []byte(valuePrefix)) {
-			t.Errorf("in the clear at %s", kv.Key)
+			t.Errorf("%s contains the secret in plaintext", kv.Key)
 		}
 	}
 }
 
-// An event that no commit can have sent, from a source that doesn't verify, makes
-// no read stale: the repository is compared.
-func TestUnbelievableRevs(t *testing.T) {
+// An event with an implausible rev, from a source that does not verify events, triggers a resync
+// instead of causing stale reads.
+func TestImplausibleEventRevs(t *testing.T) {
 	for _, rev := range []string{"7zzzzzzzzzzzz", "zzz", ""} {
-		r := alone(t)
+		r := newReplicaWithObject(t)
 		r.m().receive(events.Event{Kind: events.Commit, DID: testDID, Rev: rev})
-		r.repo.foreign(recordKey("z"), widgetRecord("z"))
+		r.repo.editExternally(recordKey("z"), widgetRecord("z"))
 		if all, err := r.list(r.ctx()); err != nil || len(all) != 2 {
-			t.Errorf("after an event at rev %q: %d objects, %v", rev, len(all), err)
+			t.Errorf("after an event at rev %q: %d objects, %v, want 2 objects", rev, len(all), err)
 		}
 	}
 }

@@ -11,10 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testetcd"
 )
 
-// bridge lets goroutines of a synctest bubble use an etcd that lives outside of
-// it: every call runs on a goroutine of the bridge. Before a call, whoever
-// schedules the bubble has its say; after it, the views that it changed are
-// recorded.
+// bridge lets goroutines in a synctest bubble use an etcd outside the bubble, by running each call
+// on one of the bridge's goroutines. A call first waits for the scheduler. Afterwards, the bridge
+// records the views that the call changed.
 type bridge struct {
 	clientv3.KV
 	clientv3.Lease
@@ -22,13 +21,14 @@ type bridge struct {
 	free  chan *bridgeCall
 }
 
-// bridgeCall is made outside of any bubble, as its channel must be.
+// bridgeCall is one call. It must be created outside any bubble, because its channel is used
+// outside.
 type bridgeCall struct {
 	run  func()
 	done chan struct{}
 }
 
-// bridged is a client of the shared etcd for use within bubbles.
+// bridged returns a client of the shared etcd for use inside bubbles.
 func bridged(t testing.TB) *clientv3.Client {
 	etcd := testetcd.Client(t)
 	const width = 16
@@ -45,11 +45,12 @@ func bridged(t testing.TB) *clientv3.Client {
 	t.Cleanup(func() { close(b.calls) })
 	c := clientv3.NewCtxClient(context.Background())
 	c.KV, c.Lease = b, b
-	t.Cleanup(func() { _ = c.Close() }) // cancels a context
+	t.Cleanup(func() { _ = c.Close() }) // Close only cancels a context.
 	return c
 }
 
-// Close resolves the ambiguity of what is embedded; the shared client stays.
+// Close resolves the ambiguity between the embedded interfaces. It does not close the shared
+// client.
 func (b *bridge) Close() error { return nil }
 
 func (b *bridge) do(f func()) {
@@ -60,7 +61,8 @@ func (b *bridge) do(f func()) {
 	b.free <- c
 }
 
-// outside is the context of calls: one of the bubble must not leave it.
+// outside is the context for etcd calls, because a bubble's context must not be used outside the
+// bubble.
 var outside = context.Background()
 
 // Get implements clientv3.KV.
@@ -93,7 +95,7 @@ func (b *bridge) Grant(ctx context.Context, ttl int64) (resp *clientv3.LeaseGran
 // Txn implements clientv3.KV.
 func (b *bridge) Txn(ctx context.Context) clientv3.Txn { return &bridgeTxn{bridge: b, ctx: ctx} }
 
-// bridgeTxn collects a transaction and commits it outside.
+// bridgeTxn collects a transaction and commits it outside the bubble.
 type bridgeTxn struct {
 	bridge *bridge
 	ctx    context.Context
@@ -126,13 +128,13 @@ func (t *bridgeTxn) Commit() (resp *clientv3.TxnResponse, err error) {
 	if err != nil || !resp.Succeeded || r == nil {
 		return resp, err
 	}
-	if wrote := r.sched.recordViews(actorFrom(t.ctx), resp.Header.Revision, t.then); wrote && !r.late && r.loseAnswer("etcd") {
+	if wrote := r.sched.recordViews(actorFrom(t.ctx), resp.Header.Revision, t.then); wrote && !r.late && r.injectFault("etcd") {
 		return nil, fmt.Errorf("answer lost: %w", context.DeadlineExceeded)
 	}
 	return resp, err
 }
 
-// describe names a transaction by what it writes.
+// describe summarizes a transaction's writes for the trace.
 func describe(ops []clientv3.Op) string {
 	var words []string
 	for _, op := range ops {
@@ -149,7 +151,7 @@ func describe(ops []clientv3.Op) string {
 	return strings.Join(words, ", ")
 }
 
-// part is the part of the key space that a key lies in.
+// part returns the top-level segment of a key, such as "views" or "intents".
 func part(key string) string {
 	_, rest, _ := strings.Cut(strings.TrimPrefix(key, schedPrefix), "/")
 	name, _, _ := strings.Cut(rest, "/")

@@ -9,16 +9,16 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// bulk is how many records the tests of bulk edits made elsewhere have: several for
-// each that is ingested at once.
+// bulk is the number of records in the tests of bulk external edits. It is several times the number
+// of concurrent ingests.
 const bulk = 8 * parallel
 
-// manyRecords makes records and their views, on a PDS that takes a moment to prove one.
+// manyRecords creates bulk records and their views. The PDS then takes 2 ms to prove a record.
 func manyRecords(t *testing.T) *replica {
 	t.Helper()
 	r := newWorld(t).replica("A")
 	for i := range bulk {
-		r.repo.foreign(recordKey(fmt.Sprint("o", i)), widgetRecord("x"))
+		r.repo.editExternally(recordKey(fmt.Sprint("o", i)), widgetRecord("x"))
 	}
 	if all, err := r.list(r.ctx()); err != nil || len(all) != bulk {
 		t.Fatal(len(all), err)
@@ -34,51 +34,51 @@ func manyRecords(t *testing.T) *replica {
 	return r
 }
 
-// Many records are deleted elsewhere. No deletion makes the ingest of another start
-// again: with some hundreds, one of them would lose each time, and every consistent
-// read with it.
+// When many records are deleted externally, one deletion must not restart the ingest of another.
+// With hundreds of records, some ingest would always lose, and every consistent read would fail.
 func TestManyDeletedElsewhere(t *testing.T) {
 	r := manyRecords(t)
 	for i := range bulk {
-		r.repo.foreign(recordKey(fmt.Sprint("o", i)), nil)
+		r.repo.editExternally(recordKey(fmt.Sprint("o", i)), nil)
 	}
 	if all, err := r.list(r.ctx()); err != nil || len(all) != 0 {
-		t.Errorf("%d left, %v", len(all), err)
+		t.Errorf("got %d objects and error %v, want none", len(all), err)
 	}
 	if n := r.repo.count("prove"); n != bulk {
-		t.Errorf("%d proofs of %d deletions", n, bulk)
+		t.Errorf("got %d proofs, want %d", n, bulk)
 	}
 }
 
-// Many records change, and change back. What one finds says so of the others, too.
+// When many records are changed and reverted, raising the watermark for one record also covers the
+// others.
 func TestManyChangedBack(t *testing.T) {
 	r := manyRecords(t)
 	for _, text := range []string{"y", "x"} {
 		for i := range bulk {
-			r.repo.foreign(recordKey(fmt.Sprint("o", i)), widgetRecord(text))
+			r.repo.editExternally(recordKey(fmt.Sprint("o", i)), widgetRecord(text))
 		}
 	}
 	r.deliverAll()
 	if n := r.repo.count("prove"); n >= 2*bulk {
-		t.Errorf("%d proofs of %d records", n, bulk)
+		t.Errorf("got %d proofs for %d records, want fewer than two per record", n, bulk)
 	}
 	if !r.m().progress.Reached(r.repo.head()) {
 		t.Error("the views have not reached the head")
 	}
 }
 
-// Many records appear elsewhere. Their views are made of an export, none of them is
-// asked for by itself.
+// When many records are created externally, their views are built from one export, without a
+// request per record.
 func TestManyAppear(t *testing.T) {
-	r := alone(t)
+	r := newReplicaWithObject(t)
 	for i := range smallRepo + 100 {
-		r.repo.foreign(recordKey(fmt.Sprint("p", i)), widgetRecord("x"))
+		r.repo.editExternally(recordKey(fmt.Sprint("p", i)), widgetRecord("x"))
 	}
 	r.repo.resetCounts()
 	if all, err := r.list(r.ctx()); err != nil || len(all) != smallRepo+101 {
-		t.Errorf("%d objects, %v", len(all), err)
+		t.Errorf("got %d objects and error %v, want an object for every record", len(all), err)
 	}
 	if proofs, exports := r.repo.count("prove"), r.repo.count("export"); proofs != 0 || exports != 1 {
-		t.Errorf("%d proofs, %d exports", proofs, exports)
+		t.Errorf("got %d proofs and %d exports, want 0 and 1", proofs, exports)
 	}
 }

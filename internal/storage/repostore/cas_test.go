@@ -18,7 +18,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 )
 
-// casIn and casOut are one operation on a record's text, for porcupine.
+// casIn and casOut describe one operation on a record's text for the porcupine linearizability
+// checker.
 type casIn struct {
 	record   string
 	write    bool
@@ -27,14 +28,14 @@ type casIn struct {
 
 type casOut struct {
 	ok      bool
-	unknown bool   // of a write: it may stand
-	seen    string // of a read
+	unknown bool   // the write may have been applied
+	seen    string // the value that a read returned
 }
 
-// casModel: a register. A write succeeds only from the value that it was based on;
-// one that is refused changes nothing. One whose outcome is unknown stands from any
-// later time on, or never: no value comes twice, so it never stands once another has
-// come in its place.
+// casModel models each record as a register. A write succeeds only if the register has the value
+// that the write was based on, and a refused write changes nothing. A write with an unknown outcome
+// may apply at any later time, or never. Values are unique, so it cannot apply after another write
+// has replaced its base.
 var casModel = porcupine.Model{
 	Partition: func(history []porcupine.Operation) [][]porcupine.Operation {
 		by := map[string][]porcupine.Operation{}
@@ -77,9 +78,8 @@ type casRun struct {
 	unknown int
 }
 
-// N API writers on two replicas and M direct writers, on the same records: no
-// edit is lost, a stale write is refused, and the history is that of one register
-// a record.
+// API writers on two replicas race with writers that call the PDS directly. No edit may be lost,
+// stale writes must be refused, and each record's history must be linearizable.
 func TestCompareAndSwap(t *testing.T) {
 	t.Parallel()
 	t.Run("memory, with the Cacher and events", func(t *testing.T) {
@@ -130,21 +130,22 @@ func race(t *testing.T, repo atproto.Repo, replicas ...*replica) {
 }
 
 func (r *casRun) loop(id string, actions ...func(ctx context.Context, on *replica, record, id string)) {
-	for n := 0; r.goesOn(); n++ {
+	for n := 0; r.keepGoing(); n++ {
 		on := r.replicas[rand.IntN(len(r.replicas))]
 		actions[rand.IntN(len(actions))](on.ctx(), on, r.records[rand.IntN(len(r.records))], fmt.Sprint(id, "-", n))
 	}
 }
 
-// goesOn for some seconds, and until there was enough, a minute at most.
-func (r *casRun) goesOn() bool {
+// keepGoing returns true for 3 seconds, and then until there are 50 operations or a minute has
+// passed.
+func (r *casRun) keepGoing() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	since := time.Since(r.begun)
 	return since < 3*time.Second || since < time.Minute && len(r.history)-r.unknown < 50
 }
 
-// note keeps an operation that began at a time and has ended now.
+// note records an operation that started at begun and has just ended.
 func (r *casRun) note(client int, begun time.Time, in casIn, out casOut) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -187,7 +188,8 @@ func (r *casRun) apiWrite(ctx context.Context, on *replica, record, id string) {
 		r.t.Errorf("update with a resourceVersion: %v", err)
 		return
 	}
-	// 504: others wrote so often between its put and its view that it can't tell any more.
+	// A 504 means that so many writes followed the put that the writer could not find its nonce in
+	// the view.
 	r.note(1, begun, casIn{record: record, write: true, from: obj.Spec.Text, to: id}, casOut{ok: err == nil, unknown: apierrors.IsTimeout(err)})
 }
 
@@ -202,7 +204,7 @@ func (r *casRun) apiAdd(ctx context.Context, on *replica, record, id string) {
 }
 
 func (r *casRun) direct(record string, change func(map[string]any)) (from string, err error) {
-	ctx := withActor(r.t.Context(), foreigner)
+	ctx := withActor(r.t.Context(), externalActor)
 	rec, err := r.repo.GetRecord(ctx, recordKey(record))
 	if err != nil {
 		return "", err
@@ -255,12 +257,12 @@ func (r *casRun) check() {
 		}
 		for item := range obj.Spec.Items {
 			if item[:3] == "api" && !hasLabels(obj, item) {
-				r.t.Errorf("%s: %s has its public part alone", name, item)
+				r.t.Errorf("%s: the edit %s is in the declaration, but its label is missing", name, item)
 			}
 		}
 	}
 	if n := len(r.history) - r.unknown; n < 50 {
-		r.t.Errorf("only %d operations", n)
+		r.t.Errorf("got %d operations, want at least 50", n)
 	}
 	result := porcupine.CheckOperationsTimeout(casModel, r.history, time.Minute)
 	if result != porcupine.Ok {

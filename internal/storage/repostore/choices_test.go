@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// choices are what a schedule is made of: a list of numbers, drawn from a seed
-// and recorded, or replayed. The smaller the numbers and the shorter the list,
-// the simpler the schedule; past its end every choice is 0.
+// choices is the list of numbers that determines a schedule. The numbers are either drawn from a
+// seed and recorded, or replayed. Smaller numbers and shorter lists give simpler schedules. After
+// the end of a replayed list, every choice is 0.
 type choices struct {
-	rng    *rand.Rand // nil: replay
+	rng    *rand.Rand // nil when replaying
 	replay []int
 	made   []int
 }
@@ -18,7 +18,7 @@ func seeded(seed uint64) *choices { return &choices{rng: rand.New(rand.NewPCG(se
 
 func replayed(list []int) *choices { return &choices{replay: list} }
 
-// pick chooses one of n.
+// pick returns a number from 0 to n-1.
 func (c *choices) pick(n int) int {
 	v := 0
 	switch {
@@ -31,7 +31,7 @@ func (c *choices) pick(n int) int {
 	return v
 }
 
-// shrink looks for a simpler list that fails still, for a while.
+// shrink searches for a simpler list that still fails, for a limited time.
 func shrink(list []int, fails func([]int) bool, atMost time.Duration) []int {
 	end := time.Now().Add(atMost)
 	try := func(candidate []int) bool {

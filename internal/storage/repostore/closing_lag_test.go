@@ -13,8 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// A replica that has not seen yet that its AtprotoRepo is being deleted binds
-// nothing to it, on whatever way; a successor of that name is another.
+// A replica that has not yet observed the deletion of an AtprotoRepo must not bind objects to it in
+// any way. A new AtprotoRepo with the same name is not affected.
 func TestClosingRepoThatThisReplicaHasNotSeen(t *testing.T) {
 	w := newWorld(t)
 	leader, r := w.replica("A"), w.replica("B")
@@ -28,22 +28,22 @@ func TestClosingRepoThatThisReplicaHasNotSeen(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r.repo.foreign(recordKey("publishes"), nil)
-	// A creation whose put lands when nothing is bound any more.
-	r.unknown(memFault{late: true})
+	r.repo.editExternally(recordKey("publishes"), nil)
+	// This create's put reaches the PDS only after the AtprotoRepo is closed.
+	r.failNextWrite(memFault{late: true})
 	if _, err := r.create(r.ctx(), aWidget("late", "x")); !apierrors.IsTimeout(err) {
 		t.Fatal(err)
 	}
-	r.back()
+	r.endOutage()
 	r.clock.jump(time.Hour)
-	r.hub.sweep(r.ctx(), atOnce)
+	r.hub.sweep(r.ctx(), synchronously)
 	for range 2 {
 		if err := leader.hub.CloseRepo(t.Context(), w.ws, testRepo, "old"); err != nil {
 			t.Fatal(err)
 		}
 	}
 	r.repo.land()
-	r.repo.foreign(recordKey("theirs"), widgetRecord("x"))
+	r.repo.editExternally(recordKey("theirs"), widgetRecord("x"))
 	attempt := func() (errs map[string]error) {
 		errs = map[string]error{}
 		_, errs["create"] = r.create(r.ctx(), aWidget("new", "x"))
@@ -55,39 +55,38 @@ func TestClosingRepoThatThisReplicaHasNotSeen(t *testing.T) {
 	}
 	for what, err := range attempt() {
 		if !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), "being deleted") {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: %v, want 422 for an AtprotoRepo that is being deleted", what, err)
 		}
 	}
 	commits := r.repo.commits()
 	for i := range rebuildMin + 1 {
-		r.repo.foreign(recordKey(fmt.Sprint("many", i)), widgetRecord("x"))
+		r.repo.editExternally(recordKey(fmt.Sprint("many", i)), widgetRecord("x"))
 	}
-	again := w.replica("C") // compares for the first time
+	again := w.replica("C") // This replica runs its first resync.
 	again.mount(AccessReadWrite, uid("old"))
 	for _, r := range []*replica{r, again} {
 		if all, err := r.list(r.ctx()); err != nil || len(all) != 2 {
-			t.Errorf("objects %v, %v", all, err)
+			t.Errorf("list = %v, %v, want only the 2 private objects", all, err)
 		}
 	}
 	if n := r.repo.commits() - commits; n != rebuildMin+1 {
-		t.Errorf("%d commits", n)
+		t.Errorf("got %d commits, want only the external ones", n)
 	}
 	if left := append(r.keysBelow("intents"), r.keysBelow("uids")...); len(left) > 0 {
-		t.Errorf("left: %q", left)
+		t.Errorf("got the intents and identities %q, want none", left)
 	}
 	r.mount(AccessReadWrite, uid("successor"), func(m *MountedRepo) { m.Default = false })
 	errs := attempt()
 	if err := errs["create by uri"]; err != nil {
-		t.Errorf("by uri, to the successor: %v", err)
+		t.Errorf("following a record through the new AtprotoRepo: %v, want success", err)
 	}
 	if err := errs["publishes"]; err != nil {
-		t.Errorf("binding to the successor: %v", err)
+		t.Errorf("binding to the new AtprotoRepo: %v, want success", err)
 	}
 }
 
-// The mark of a closing AtprotoRepo is renewed while it is needed, and ends by
-// itself.
-func TestClosingMarkEndsByItself(t *testing.T) {
+// The closing key of an AtprotoRepo has a lease, which is renewed only when it is close to expiry.
+func TestClosingKeyHasALease(t *testing.T) {
 	r := newWorld(t).replica("A")
 	lease := func() clientv3.LeaseID {
 		t.Helper()
@@ -96,17 +95,17 @@ func TestClosingMarkEndsByItself(t *testing.T) {
 		}
 		resp, err := r.etcd.Get(t.Context(), r.hub.db.Keys.Closing(r.ws, testRepo, "u"))
 		if err != nil || len(resp.Kvs) != 1 {
-			t.Fatalf("%v, %v", resp, err)
+			t.Fatalf("get = %v, %v, want the closing key", resp, err)
 		}
 		return clientv3.LeaseID(resp.Kvs[0].Lease)
 	}
 	first := lease()
 	ttl, err := r.etcd.TimeToLive(t.Context(), first)
 	if err != nil || ttl.GrantedTTL != int64(objectdb.ClosingTerm/time.Second) {
-		t.Fatalf("%v, %v", ttl, err)
+		t.Fatalf("lease = %v, %v, want a TTL of ClosingTerm", ttl, err)
 	}
 	if again := lease(); again != first {
-		t.Error("renewed long before its end")
+		t.Error("a fresh lease was replaced")
 	}
 	short, err := r.etcd.Grant(t.Context(), int64(objectdb.ClosingTerm/time.Second/4))
 	if err != nil {
@@ -116,6 +115,6 @@ func TestClosingMarkEndsByItself(t *testing.T) {
 		t.Fatal(err)
 	}
 	if again := lease(); again == short.ID {
-		t.Error("not renewed near its end")
+		t.Error("a lease close to expiry was not replaced")
 	}
 }

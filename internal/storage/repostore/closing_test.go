@@ -7,15 +7,15 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// closing mounts the world's repository as one whose AtprotoRepo is being deleted.
+// closing remounts the repository as if its AtprotoRepo were being deleted.
 func (r *replica) closing() {
 	r.mount(AccessReadWrite, func(m *MountedRepo) { m.Closing, m.Default = true, false })
 }
 
-// An AtprotoRepo that is being deleted gets no new objects, on whatever way, and
-// serves those that it has.
+// An AtprotoRepo that is being deleted gets no new objects in any way, but still serves its
+// existing objects.
 func TestClosingRepo(t *testing.T) {
-	r := alone(t)
+	r := newReplicaWithObject(t)
 	if _, err := r.create(r.ctx(), aWidget("was-bound", "x")); err != nil {
 		t.Fatal(err)
 	}
@@ -24,35 +24,35 @@ func TestClosingRepo(t *testing.T) {
 	}
 	r.hub.ExpectDefault(r.ws, testRepo, true)
 	r.closing()
-	r.repo.foreign(recordKey("theirs"), widgetRecord("x"))
+	r.repo.editExternally(recordKey("theirs"), widgetRecord("x"))
 	named := aWidget("named", "x")
 	named.Spec.Record.Repo = testRepo
 	for what, w := range map[string]*widget{
 		"by name": named, "by default": aWidget("default", "x"), "by uri": following("follows", testRepo, recordURIOf("theirs")),
 	} {
 		if _, err := r.create(r.ctx(), w); !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), "being deleted") {
-			t.Errorf("create %s: %v", what, err)
+			t.Errorf("create %s: %v, want 422 for an AtprotoRepo that is being deleted", what, err)
 		}
 	}
 	if _, err := r.update(r.ctx(), "was-bound", "", func(w *widget) error { w.Spec.Record.Repo = testRepo; return nil }); !apierrors.IsInvalid(err) {
-		t.Errorf("binding: %v", err)
+		t.Errorf("binding: %v, want 422", err)
 	}
 	r.deliverAll()
 	if all, err := r.list(r.ctx()); err != nil || len(all) != 2 || all["theirs"] != nil {
-		t.Errorf("objects %v, %v", all, err)
+		t.Errorf("list = %v, %v, want only the 2 existing objects", all, err)
 	}
 	if _, err := r.update(r.ctx(), "o", "", public("changed", "l")); err != nil || r.repo.value(recordKey("o"))["text"] != "changed" {
-		t.Errorf("a write of what it has: %v", err)
+		t.Errorf("update of an existing object: %v, want the record to change", err)
 	}
 	if err := r.delete(r.ctx(), "o"); err != nil {
 		t.Error(err)
 	}
 }
 
-// A creation that was decided before its AtprotoRepo began to be deleted is either
-// refused, or seen as a write in flight until its object is there.
+// A create that started before the deletion of its AtprotoRepo is either refused, or reported by
+// Writing until its object exists.
 func TestCreationWhileTheRepoCloses(t *testing.T) {
-	r := alone(t)
+	r := newReplicaWithObject(t)
 	writing := func() bool {
 		t.Helper()
 		w, err := r.hub.Writing(r.ctx(), r.ws, r.repo.did)
@@ -69,17 +69,17 @@ func TestCreationWhileTheRepoCloses(t *testing.T) {
 		gate.reached(t)
 		r.closing()
 		if w := writing(); w != done {
-			t.Errorf("%s: in flight: %t", point, w)
+			t.Errorf("%s: Writing = %t, want the opposite", point, w)
 		}
 		gate.release()
-		if res := ended(t, point, c); (res.err == nil) != done {
-			t.Errorf("%s: %v", point, res.err)
+		if res := awaitResult(t, point, c); (res.err == nil) != done {
+			t.Errorf("%s: create returned %v, want success only if it had taken its intent", point, res.err)
 		}
 		if _, err := r.get(r.ctx(), name); (err == nil) != done {
-			t.Errorf("%s: read: %v", point, err)
+			t.Errorf("%s: get returned %v, want an object only if the create succeeded", point, err)
 		}
 		if writing() {
-			t.Errorf("%s: still in flight", point)
+			t.Errorf("%s: Writing = true after the create, want false", point)
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 
 const sideDID = "did:plc:carolcarolcarolcarolcarol"
 
-// aCollection makes widgets appear.
+// aCollection returns a collection of widgets with the given limit.
 func aCollection(name string, most int) *Collection {
 	yes, no := true, false
 	return &Collection{
@@ -24,14 +24,14 @@ func aCollection(name string, most int) *Collection {
 	}
 }
 
-// collector is a replica whose second repository, side, is not the default.
+// collector is a replica with a second, non-default repository named side.
 type collector struct {
 	*replica
 	side *memRepo
 	src2 *memSource
 }
 
-// collecting mounts side beside the default; a second replica shares its repository.
+// collecting returns a new replica that also mounts side. Several replicas can share side.
 func collecting(w *world, name string, side *memRepo, a Access) *collector {
 	c := &collector{replica: w.replica(name), side: side, src2: newMemSource(side)}
 	c.src2.stall()
@@ -50,7 +50,7 @@ func (c *collector) mountSide(a Access, change ...func(*MountedRepo)) {
 
 func (c *collector) s() *mount { return c.hub.mountNamed(c.ws, "side") }
 
-// deliverSide ingests what side has announced.
+// deliverSide delivers and ingests the pending events of side.
 func (c *collector) deliverSide() {
 	c.t.Helper()
 	for c.src2.waiting() > 0 {
@@ -65,7 +65,7 @@ func (c *collector) collect(col *Collection) {
 	c.hub.SetCollection(c.ws, "side", widgetCollection, col)
 }
 
-// names lists, with a barrier, what is served of side.
+// names returns the names of side's objects from a consistent list.
 func (c *collector) names() []string {
 	c.t.Helper()
 	all, err := c.list(c.ctx())
@@ -98,29 +98,29 @@ func (c *collector) shows(when string, names ...string) {
 
 func (c *collector) isChild(name string, of *Collection) {
 	c.t.Helper()
-	obj, _ := c.shown(name)
+	obj, _ := c.storedView(name)
 	if obj == nil {
 		c.t.Errorf("%s has no view", name)
 		return
 	}
 	owner := metav1.GetControllerOf(obj)
 	if of == nil && (owner != nil || len(obj.Labels) > 0) {
-		c.t.Errorf("%s is a child: %+v", name, obj.ObjectMeta)
+		c.t.Errorf("%s has the metadata %+v, want no owner or labels", name, obj.ObjectMeta)
 	}
 	if of != nil && (owner == nil || *owner.Controller != true || owner.UID != of.Owner.UID || obj.Labels[of.Label] != of.Value) {
-		c.t.Errorf("%s is no child: %+v", name, obj.ObjectMeta)
+		c.t.Errorf("%s has the metadata %+v, want the collection's owner reference and label", name, obj.ObjectMeta)
 	}
 }
 
 func uri(rkey string) string { return objectdb.URIOf(sideDID, recordKey(rkey)).String() }
 
-// A collection makes the records that are there appear, and those that come; what
-// else has the record or the name keeps it; a deletion elsewhere takes the child, and
-// a record that comes again is a new one.
+// A collection creates children for existing and new records. It leaves alone records that are
+// bound or detached, and names that are in use. Deleting a record deletes its child, and a
+// recreated record gets a new child.
 func TestCollection(t *testing.T) {
 	c := collecting(newWorld(t), "A", newMemRepo(sideDID), AccessReadWrite)
 	for _, name := range []string{"one", "bound", "taken", "Not_A_Name", "detached"} {
-		c.side.foreign(recordKey(name), widgetRecord(name))
+		c.side.editExternally(recordKey(name), widgetRecord(name))
 	}
 	if _, err := c.create(c.ctx(), aWidget("taken", "mine")); err != nil {
 		t.Fatal(err)
@@ -138,15 +138,15 @@ func TestCollection(t *testing.T) {
 	col := aCollection("col", 100)
 	c.collect(col)
 	if c.members().Compared {
-		t.Error("compared at once")
+		t.Error("Compared = true before the resync, want false")
 	}
 	c.deliverSide()
 	odd := objectdb.NameOf("Not_A_Name")
 	c.shows("mounted", "by-bound", "one", odd)
 	c.isChild("one", col)
 	c.isChild("by-bound", nil)
-	if obj, _ := c.shown(odd); obj.Spec.Record.URI != uri("Not_A_Name") {
-		t.Errorf("%+v", obj.Spec)
+	if obj, _ := c.storedView(odd); obj.Spec.Record.URI != uri("Not_A_Name") {
+		t.Errorf("spec = %+v, want the record's URI", obj.Spec)
 	}
 	want := []Member{
 		{URI: uri("Not_A_Name"), Name: odd, Child: true}, {URI: uri("bound"), Name: "by-bound"},
@@ -155,23 +155,23 @@ func TestCollection(t *testing.T) {
 	got := c.members()
 	for i := range got.Items {
 		if i := &got.Items[i]; (i.CID == "") != i.Conflict {
-			t.Errorf("cid of %+v", i)
+			t.Errorf("member = %+v, want a CID unless it is a conflict", i)
 		}
 		got.Items[i].CID, got.Items[i].UID = "", ""
 	}
 	if !slices.Equal(got.Items, want) || !got.Compared || got.Beyond != 0 {
-		t.Errorf("%+v, want %+v", got, want)
+		t.Errorf("members = %+v, want %+v", got, want)
 	}
-	c.side.foreign(recordKey("two"), widgetRecord("two"))
-	c.side.foreign(recordKey("one"), nil)
+	c.side.editExternally(recordKey("two"), widgetRecord("two"))
+	c.side.editExternally(recordKey("one"), nil)
 	c.shows("changed elsewhere", "by-bound", odd, "two")
-	before, _ := c.shown("two")
-	c.side.foreign(recordKey("two"), nil)
+	before, _ := c.storedView("two")
+	c.side.editExternally(recordKey("two"), nil)
 	c.deliverSide()
-	c.side.foreign(recordKey("two"), widgetRecord("again"))
+	c.side.editExternally(recordKey("two"), widgetRecord("again"))
 	c.deliverSide()
-	if again, _ := c.shown("two"); again == nil || again.UID == before.UID || again.Spec.Text != "again" {
-		t.Errorf("again: %+v", again)
+	if again, _ := c.storedView("two"); again == nil || again.UID == before.UID || again.Spec.Text != "again" {
+		t.Errorf("child of the recreated record = %+v, want a new UID and the new text", again)
 	}
 	c.isChild("two", col)
 	if err := c.delete(c.ctx(), "taken"); err != nil {
@@ -180,22 +180,22 @@ func TestCollection(t *testing.T) {
 	c.deliverSide()
 	c.isChild("taken", col)
 	if _, err := c.update(c.ctx(), "two", "", public("written", "l")); err != nil || c.side.value(recordKey("two"))["text"] != "written" {
-		t.Errorf("a write: %v", err)
+		t.Errorf("update of a child: %v, want the record to change", err)
 	}
 	c.collect(nil)
-	c.side.foreign(recordKey("three"), widgetRecord("three"))
+	c.side.editExternally(recordKey("three"), widgetRecord("three"))
 	c.deliverSide()
 	c.shows("unmounted", "by-bound", odd, "taken", "two")
 }
 
-// At its bound a collection makes no further object, by whichever way a record comes,
-// and remembers the others: the next appears as soon as there is room.
+// At its limit, a collection creates no more children, whether a record is found by a resync or by
+// an event. A waiting record gets its child as soon as there is capacity.
 func TestCollectionBound(t *testing.T) {
 	w := newWorld(t)
 	side := newMemRepo(sideDID)
 	c := collecting(w, "A", side, AccessReadWrite)
 	for _, name := range []string{"a", "c", "d"} {
-		side.foreign(recordKey(name), widgetRecord(name))
+		side.editExternally(recordKey(name), widgetRecord(name))
 	}
 	col := aCollection("col", 2)
 	c.collect(col)
@@ -203,12 +203,12 @@ func TestCollectionBound(t *testing.T) {
 		t.Helper()
 		c.shows(when, names...)
 		if m := c.members(); m.Beyond != beyond || len(m.Items) != len(names) {
-			t.Errorf("%s: %+v", when, m)
+			t.Errorf("%s: members = %+v, want other counts of items and waiting records", when, m)
 		}
 	}
-	full("compared", 1, "a", "c")
-	side.foreign(recordKey("b"), widgetRecord("b"))
-	full("a record came", 2, "a", "c")
+	full("after the first resync", 1, "a", "c")
+	side.editExternally(recordKey("b"), widgetRecord("b"))
+	full("after a new record", 2, "a", "c")
 	side.resetCounts()
 	for range 3 {
 		if err := c.s().catchUp(c.ctx()); err != nil {
@@ -216,55 +216,55 @@ func TestCollectionBound(t *testing.T) {
 		}
 	}
 	if n := side.count("prove"); n != 0 {
-		t.Errorf("%d requests for records that want room", n)
+		t.Errorf("got %d requests for waiting records, want 0", n)
 	}
-	side.foreign(recordKey("d"), nil)
-	full("one of those that want room is gone", 1, "a", "c")
-	side.foreign(recordKey("a"), nil)
+	side.editExternally(recordKey("d"), nil)
+	full("after a waiting record was deleted", 1, "a", "c")
+	side.editExternally(recordKey("a"), nil)
 	c.deliverSide()
-	full("room", 0, "b", "c")
+	full("after a child was deleted", 0, "b", "c")
 	for _, name := range []string{"e", "f", "g"} {
-		side.foreign(recordKey(name), widgetRecord(name))
+		side.editExternally(recordKey(name), widgetRecord(name))
 	}
 	full("full again", 3, "b", "c")
 	more := *col
 	more.MaxItems = 4
 	c.collect(&more)
 	c.deliverSide()
-	full("raised", 1, "b", "c", "e", "f")
-	// What is bound by name is not held back, and counts.
+	full("after the limit was raised", 1, "b", "c", "e", "f")
+	// An explicit binding is allowed at the limit, and counts toward it.
 	if _, err := c.create(c.ctx(), following("mine", "side", uri("g"))); err != nil {
 		t.Fatal(err)
 	}
 	full("bound by name", 0, "b", "c", "e", "f", "mine")
-	// What wants a name doesn't want room, whatever is compared.
+	// A record that waits for its name does not also wait for capacity, even after a resync.
 	if _, err := c.create(c.ctx(), aWidget("z", "mine")); err != nil {
 		t.Fatal(err)
 	}
-	side.foreign(recordKey("z"), widgetRecord("z"))
+	side.editExternally(recordKey("z"), widgetRecord("z"))
 	c.deliverSide()
 	c.s().progress.RequestResync("a test")
 	c.deliverSide()
 	if m := c.members(); m.Beyond != 0 || len(m.Items) != 6 || !m.Items[5].Conflict {
-		t.Errorf("a name is taken: %+v", m)
+		t.Errorf("members = %+v, want 6 items, the last with a name conflict, and none waiting", m)
 	}
 	if err := c.delete(c.ctx(), "z"); err != nil {
 		t.Fatal(err)
 	}
-	side.foreign(recordKey("z"), nil)
-	full("it is gone", 0, "b", "c", "e", "f", "mine")
-	// A new start knows the same.
-	side.foreign(recordKey("h"), widgetRecord("h"))
+	side.editExternally(recordKey("z"), nil)
+	full("after the conflicting record was deleted", 0, "b", "c", "e", "f", "mine")
+	// A new replica reaches the same state.
+	side.editExternally(recordKey("h"), widgetRecord("h"))
 	next := collecting(w, "B", side, AccessReadWrite)
 	next.collect(&more)
 	next.shows("the next start", "b", "c", "e", "f", "mine")
 	if m := next.members(); m.Beyond != 1 {
-		t.Errorf("%+v", m)
+		t.Errorf("members = %+v, want 1 waiting record", m)
 	}
 }
 
-// The bound is exact: of two replicas that both find room for the last record, one
-// makes its object.
+// The limit is exact. If two replicas both find capacity for one more record, only one creates an
+// object.
 func TestCollectionBoundOfTwoReplicas(t *testing.T) {
 	w := newWorld(t)
 	side := newMemRepo(sideDID)
@@ -273,8 +273,8 @@ func TestCollectionBoundOfTwoReplicas(t *testing.T) {
 		r.collect(aCollection("col", 1))
 		r.deliverSide()
 	}
-	side.foreign(recordKey("x"), widgetRecord("x"))
-	side.foreign(recordKey("y"), widgetRecord("y"))
+	side.editExternally(recordKey("x"), widgetRecord("x"))
+	side.editExternally(recordKey("y"), widgetRecord("y"))
 	g := a.gates.stop("appear.before-write")
 	first := start(func() (*widget, error) { return nil, a.store.ingest(a.ctx(), a.s(), recordKey("x"), ingestOptions{}) })
 	g.reached(t)
@@ -282,45 +282,45 @@ func TestCollectionBoundOfTwoReplicas(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.release()
-	if r := ended(t, "A", first); r.err != nil {
+	if r := awaitResult(t, "A", first); r.err != nil {
 		t.Fatal(r.err)
 	}
 	a.shows("both", "y")
 	if m := a.members(); m.Beyond != 1 {
-		t.Errorf("%+v", m)
+		t.Errorf("members = %+v, want 1 waiting record", m)
 	}
 }
 
-// A big repository is made from its export, up to near the bound, and the rest one by
-// one; what is beyond costs no request.
+// The children of a large repository are built from an export until the limit is near, and then
+// ingested one at a time. Records over the limit cost no requests.
 func TestCollectionOfABigRepository(t *testing.T) {
 	w := newWorld(t)
 	side := newMemRepo(sideDID)
 	for i := range 400 {
-		side.foreign(recordKey(fmt.Sprintf("r%03d", i)), widgetRecord("x"))
+		side.editExternally(recordKey(fmt.Sprintf("r%03d", i)), widgetRecord("x"))
 	}
 	c := collecting(w, "A", side, AccessRead)
 	c.collect(aCollection("col", 200))
 	names := c.names()
 	if len(names) != 200 || names[199] != "r199" {
-		t.Errorf("%d: %v", len(names), names)
+		t.Errorf("got %d objects, want r000 to r199: %v", len(names), names)
 	}
 	if m := c.members(); m.Beyond != 200 {
-		t.Errorf("%d beyond", m.Beyond)
+		t.Errorf("got %d waiting records, want 200", m.Beyond)
 	}
 	if n := side.count("prove"); n != limitMargin {
-		t.Errorf("%d records were read by themselves", n)
+		t.Errorf("got %d proofs, want limitMargin", n)
 	}
 }
 
-// With the views lost, children are children again, with their old uids; also beyond
-// the bound, which is lower by now; and what was bound by name is nobody's child.
+// After the views are lost, children are rebuilt as children with their old UIDs, even if the limit
+// was lowered. An explicitly bound object does not become a child.
 func TestWipedChildrenAreRebuilt(t *testing.T) {
-	for _, n := range []int{3, 60} { // by ingest, from the export
+	for _, n := range []int{3, 60} { // 3 records are ingested, and 60 are built from an export.
 		w := newWorld(t)
 		side := newMemRepo(sideDID)
 		for i := range n {
-			side.foreign(recordKey(fmt.Sprintf("r%02d", i)), widgetRecord("x"))
+			side.editExternally(recordKey(fmt.Sprintf("r%02d", i)), widgetRecord("x"))
 		}
 		a := collecting(w, "A", side, AccessReadWrite)
 		if _, err := a.create(a.ctx(), following("mine", "side", uri("r01"))); err != nil {
@@ -330,10 +330,10 @@ func TestWipedChildrenAreRebuilt(t *testing.T) {
 		a.collect(col)
 		before := a.uids()
 		if len(before) != n {
-			t.Fatalf("%d objects", len(before))
+			t.Fatalf("got %d objects, want one for each record", len(before))
 		}
 		w.wipe()
-		side.foreign(recordKey("r00"), widgetRecord("edited meanwhile"))
+		side.editExternally(recordKey("r00"), widgetRecord("edited meanwhile"))
 		b := w.replica("B")
 		next := &collector{replica: b, side: side, src2: newMemSource(side)}
 		lower := *col
@@ -341,25 +341,25 @@ func TestWipedChildrenAreRebuilt(t *testing.T) {
 		next.collect(&lower)
 		next.mountSide(AccessReadWrite)
 		if after := next.uids(); !maps.Equal(before, after) {
-			t.Errorf("before %v\nafter %v", before, after)
+			t.Errorf("UIDs changed from %v\nto %v", before, after)
 		}
 		next.isChild("r00", col)
 		next.isChild("r02", col)
 		next.isChild("mine", nil)
-		// Children of a collection that is gone are nobody's.
+		// Children of a collection that no longer exists are rebuilt without an owner.
 		w.wipe()
 		last := &collector{replica: w.replica("C"), side: side, src2: newMemSource(side)}
 		last.collect(aCollection("another", 1000))
 		last.mountSide(AccessReadWrite)
 		if after := last.uids(); !maps.Equal(before, after) {
-			t.Errorf("before %v\nafter %v", before, after)
+			t.Errorf("UIDs changed from %v\nto %v", before, after)
 		}
 		last.isChild("r00", nil)
 	}
 }
 
-// A replica that has not seen the deletion of a collection makes no child of it any
-// more, neither by ingest nor from an export.
+// A replica that has not observed the deletion of a collection creates no children for it, either
+// by ingest or from an export.
 func TestClosedCollection(t *testing.T) {
 	for _, n := range []int{1, 60} {
 		w := newWorld(t)
@@ -370,16 +370,16 @@ func TestClosedCollection(t *testing.T) {
 			t.Fatal(err)
 		}
 		for i := range n {
-			side.foreign(recordKey(fmt.Sprintf("r%02d", i)), widgetRecord("x"))
+			side.editExternally(recordKey(fmt.Sprintf("r%02d", i)), widgetRecord("x"))
 		}
 		c.collect(col)
 		c.shows("closed")
 		if c.s().collection(widgetCollection) != nil {
-			t.Error("it goes on collecting")
+			t.Error("the closed collection is still active")
 		}
 		resp, err := w.etcd.Get(t.Context(), w.prefix+"/uids/", clientv3.WithPrefix(), clientv3.WithCountOnly())
 		if err != nil || resp.Count != 0 {
-			t.Errorf("%d identities, %v", resp.Count, err)
+			t.Errorf("got %d identities and error %v, want none", resp.Count, err)
 		}
 	}
 }

@@ -9,23 +9,22 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// An update whose put stands, and whose owner can't find it any more among what others
-// have written since, is never answered 409, however often it loses when it applies its
-// private part again.
-func TestContendedAfterItsPutStands(t *testing.T) {
+// An update's put is committed, but so many writes follow that the update cannot find its nonce. It
+// then loses every attempt to reapply its private part. It must return 504, never 409.
+func TestContendedUpdateWithACommittedPutGets504(t *testing.T) {
 	t.Parallel()
-	a, b, _ := begin(t)
-	stands, lost := false, 0
+	a, b, _ := newReplicaPair(t)
+	committed, lost := false, 0
 	a.hub.failpoint = func(point string) bool {
 		switch {
-		case point == "update.before-view" && !stands:
-			stands = true
-			for i := range objectdb.EarlierNonces + 1 { // the first settles it
+		case point == "update.before-view" && !committed:
+			committed = true
+			for i := range objectdb.EarlierNonces + 1 { // The first of these writes settles the intent.
 				if _, err := b.update(b.ctx(), "o", "", public(fmt.Sprint("later", i), "later")); err != nil {
 					t.Error(err)
 				}
 			}
-		case point == "update.before-intent" && stands:
+		case point == "update.before-intent" && committed:
 			lost++
 			if _, err := b.update(b.ctx(), "o", "", func(w *widget) error { w.Labels["lost"] = fmt.Sprint(lost); return nil }); err != nil {
 				t.Error(err)
@@ -37,9 +36,9 @@ func TestContendedAfterItsPutStands(t *testing.T) {
 		t.Errorf("after %d tries: %v, want a timeout", lost, err)
 	}
 	if lost != attempts-1 {
-		t.Errorf("it lost %d times", lost)
+		t.Errorf("the update lost %d races, want attempts-1", lost)
 	}
 	if obj, _ := converged(t, "o", b, a); !hasLabels(obj, "w1") {
-		t.Errorf("labels %v: its put did not stand", obj.Labels)
+		t.Errorf("labels = %v, want the label of the committed put", obj.Labels)
 	}
 }

@@ -37,7 +37,7 @@ func enqueueUpdate(r *replica, change func(*widget) error) <-chan result {
 func TestUpdatesOfAContendedObjectAreComputedOnce(t *testing.T) {
 	t.Parallel()
 	const clients = 50
-	a, _, _ := begin(t)
+	a, _, _ := newReplicaPair(t)
 	loser, second := contend(a)
 	writes := []<-chan result{loser}
 	var computed atomic.Int32
@@ -60,14 +60,14 @@ func TestUpdatesOfAContendedObjectAreComputedOnce(t *testing.T) {
 
 func TestUpdateThatWaitsForThePDSDoesNotBlockAContendedObject(t *testing.T) {
 	t.Parallel()
-	a, _, _ := begin(t)
+	a, _, _ := newReplicaPair(t)
 	pds := slowDown(a)
 	writes := pds.fill(a)
 	loser, second := contend(a)
 	writes = append(writes, loser, enqueueUpdate(a, public("new", "public")))
 	private := enqueueUpdate(a, func(w *widget) error { setLabel(w, "private"); return nil })
 	second.release()
-	if res := ended(t, "the private write", private); res.err != nil {
+	if res := awaitResult(t, "the private write", private); res.err != nil {
 		t.Errorf("the private write returned %v, want success while the PDS is busy", res.err)
 	}
 	close(pds.proceed)
@@ -76,7 +76,7 @@ func TestUpdateThatWaitsForThePDSDoesNotBlockAContendedObject(t *testing.T) {
 
 func TestUpdateThatCannotStartInTimeGets429(t *testing.T) {
 	t.Parallel()
-	a, _, _ := begin(t)
+	a, _, _ := newReplicaPair(t)
 	loser, second := contend(a)
 	ctx, cancel := context.WithTimeout(a.ctx(), 4*time.Second)
 	defer cancel()

@@ -12,11 +12,11 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// corruptible is a Pod with a record, and how to delete it unsafely.
+// corruptible is a test environment with one Pod that has a record and can be deleted unsafely.
 type corruptible struct {
 	*suiteEnv
 	t     *testing.T
-	store storage.Interface // as the REST layer sees it
+	store storage.Interface // the storage as the REST layer sees it
 }
 
 const corruptKey = "/pods/test-ns/foo"
@@ -25,9 +25,9 @@ func newCorruptible(t *testing.T) *corruptible {
 	c := &corruptible{suiteEnv: newSuiteEnv(t, suiteOptions{}, false), t: t}
 	c.store = suiteStore{c.suiteEnv.store.forREST(), c.suiteEnv}
 	c.create()
-	// The first comparison forgets identities without a view.
+	// Wait for the first resync, because it deletes identities that have no view.
 	m := c.hub.mountNamed("test-ns", "test-ns")
-	await(t, "the first comparison", func() (bool, error) { return m.progress.KnownRev() != "", nil })
+	await(t, "the first resync", func() (bool, error) { return m.progress.KnownRev() != "", nil })
 	return c
 }
 
@@ -52,11 +52,11 @@ func (c *corruptible) wantNoRecord() {
 	c.t.Helper()
 	rec, _, err := c.pds.repos["test-ns"].ProveRecord(c.t.Context(), atproto.Key{Collection: podCollection, RKey: "foo"})
 	if err != nil || rec != nil {
-		c.t.Errorf("the record is there: %v (%v)", rec, err)
+		c.t.Errorf("record = %v (%v), want none", rec, err)
 	}
 }
 
-// damage replaces the stored value.
+// damage overwrites the stored value with garbage.
 func (c *corruptible) damage() {
 	c.t.Helper()
 	if _, err := c.client.Put(c.t.Context(), suiteViews+corruptKey, "damaged"); err != nil {
@@ -64,7 +64,7 @@ func (c *corruptible) damage() {
 	}
 }
 
-func TestCorruptViewIsTold(t *testing.T) {
+func TestCorruptViewIsReported(t *testing.T) {
 	c := newCorruptible(t)
 	for what, corrupt := range map[string]func() (undo func()){
 		"transform": func() func() { c.failTransform.Store(true); return func() { c.failTransform.Store(false) } },
@@ -77,7 +77,7 @@ func TestCorruptViewIsTold(t *testing.T) {
 		undo()
 	}
 	if err := c.delete(); !storage.IsInvalidObj(err) {
-		t.Errorf("unsafe deletion of an object that can be decoded: %v", err)
+		t.Errorf("unsafe deletion of an object that can be decoded: %v, want an InvalidObj error", err)
 	}
 	c.damage()
 	if _, err := c.get(); !storage.IsCorruptObject(err) {
@@ -85,8 +85,8 @@ func TestCorruptViewIsTold(t *testing.T) {
 	}
 }
 
-// TestUnsafeDeletionTakesTheRecord: with ingests between all steps of it.
-func TestUnsafeDeletionTakesTheRecord(t *testing.T) {
+// An unsafe deletion also deletes the record, even if an ingest runs between any two of its steps.
+func TestUnsafeDeletionDeletesTheRecord(t *testing.T) {
 	c := newCorruptible(t)
 	c.codec.fail.Store(true)
 	m := c.hub.mountNamed("test-ns", "test-ns")
@@ -94,7 +94,7 @@ func TestUnsafeDeletionTakesTheRecord(t *testing.T) {
 	point := func(point string) bool {
 		if strings.HasPrefix(point, "delete.") {
 			steps = append(steps, point)
-			c.codec.fail.Store(false) // even one that finds the view whole
+			c.codec.fail.Store(false) // Let the ingest decode the view.
 			_ = c.suiteEnv.store.ingest(t.Context(), m, atproto.Key{Collection: podCollection, RKey: "foo"}, ingestOptions{})
 			c.codec.fail.Store(true)
 		}
@@ -105,7 +105,7 @@ func TestUnsafeDeletionTakesTheRecord(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(steps) < 3 {
-		t.Errorf("steps %v", steps)
+		t.Errorf("got the steps %v, want at least 3", steps)
 	}
 	c.codec.fail.Store(false)
 	if _, err := c.get(); !storage.IsNotFound(err) {
@@ -115,7 +115,7 @@ func TestUnsafeDeletionTakesTheRecord(t *testing.T) {
 	c.create()
 }
 
-// TestUnsafeDeletionOfAnEditedRecord deletes what the record holds now.
+// An unsafe deletion deletes the record even if it was edited after the view became corrupt.
 func TestUnsafeDeletionOfAnEditedRecord(t *testing.T) {
 	c := newCorruptible(t)
 	c.failTransform.Store(true)
@@ -136,8 +136,8 @@ func TestUnsafeDeletionOfAnEditedRecord(t *testing.T) {
 	}
 }
 
-// TestUnsafeDeletionWithoutAStamp: nothing says which record it was, so that it
-// comes back, as the same object.
+// If a corrupt view has no stamp, its record is unknown. The record then remains, and its object
+// returns with the same UID.
 func TestUnsafeDeletionWithoutAStamp(t *testing.T) {
 	c := newCorruptible(t)
 	c.damage()
@@ -150,12 +150,12 @@ func TestUnsafeDeletionWithoutAStamp(t *testing.T) {
 	}
 }
 
-// TestUnsafeDeletionNeedsTheGate: without it the option means nothing.
+// Without the feature gate, the option for unsafe deletion is ignored.
 func TestUnsafeDeletionNeedsTheGate(t *testing.T) {
 	setGate(t, features.AllowUnsafeMalformedObjectDeletion, false)
 	c := newCorruptible(t)
 	if err := c.delete(); err != nil {
-		t.Errorf("a plain deletion: %v", err)
+		t.Errorf("a plain deletion: %v, want success", err)
 	}
 	c.wantNoRecord()
 }

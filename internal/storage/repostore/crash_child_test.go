@@ -18,17 +18,17 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 )
 
-// crashChildEnv holds a crashCase, in JSON, in the environment of a child.
+// crashChildEnv is the environment variable that passes a crashCase to a child process as JSON.
 const crashChildEnv = "REPOSTORE_CRASH_CASE"
 
-// crashCase is what a child process does, and where it dies.
+// crashCase describes a child process's operation, and the step at which the process is killed.
 type crashCase struct {
-	Endpoint, Prefix            string // of etcd
+	Endpoint, Prefix            string // etcd's endpoint and key prefix
 	PDS, PLC, Account, Password string
-	// Scenario is one of crashScenarios, run on object Name.
+	// Scenario is a key of crashScenarios, and Name is the object that it operates on.
 	Scenario, Name string
-	// Point and Nth name the step at which the process is killed; Point "" lets it
-	// live, and print the steps.
+	// The process is killed when it reaches Point for the Nth time. If Point is empty, it runs to
+	// the end and prints its steps.
 	Point string
 	Nth   int
 }
@@ -39,7 +39,7 @@ func runCrashChild(spec string) error {
 	if err := json.Unmarshal([]byte(spec), &c); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(workspaces.With(context.Background(), "one"), patience)
+	ctx, cancel := context.WithTimeout(workspaces.With(context.Background(), "one"), testTimeout)
 	defer cancel()
 	clk := &jumpClock{}
 	if crashScenarios[c.Scenario].late {
@@ -57,7 +57,7 @@ func runCrashChild(spec string) error {
 			fmt.Println("step", point, seen[point])
 		} else if point == c.Point && seen[point] == c.Nth {
 			_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
-			select {} // the signal is on its way
+			select {} // Wait for the signal.
 		}
 		return false
 	}
@@ -68,7 +68,7 @@ func runCrashChild(spec string) error {
 	return nil
 }
 
-// open makes a replica over etcd and the PDS of the case.
+// open returns a replica that uses the case's etcd and PDS.
 func (c crashCase) open(ctx context.Context, clk clock.WithTicker, name string) (*replica, func(), error) {
 	etcd, err := clientv3.New(clientv3.Config{Endpoints: []string{c.Endpoint}, DialTimeout: 10 * time.Second})
 	if err != nil {
@@ -77,7 +77,7 @@ func (c crashCase) open(ctx context.Context, clk clock.WithTicker, name string) 
 	http := pdsnet.NewHTTPClient(true)
 	done := func() {
 		http.CloseIdleConnections()
-		_ = etcd.Close() // the process, or the test, is over
+		_ = etcd.Close() // The process or the test is ending anyway.
 	}
 	repo, err := atproto.Login(ctx, c.PDS, atproto.Credentials{Identifier: c.Account, Password: c.Password}, atproto.LoginOptions{HTTP: http, PLCURL: c.PLC, Timeout: putTimeout})
 	if err != nil {
@@ -102,14 +102,14 @@ func (c crashCase) open(ctx context.Context, clk clock.WithTicker, name string) 
 	return r, done, nil
 }
 
-// crashScenario is one operation that a process dies in.
+// crashScenario is an operation during which a process is killed.
 type crashScenario struct {
-	// before prepares, and is acknowledged; act is the operation.
+	// before prepares the state in the parent process. act is the operation that the child runs.
 	before, act func(ctx context.Context, r *replica, name string) error
-	// late: act comes after the term of what before left open.
+	// late is true if act runs after any intent that before left open has expired.
 	late bool
-	// whole tells whether all of act is there, nothing whether none of it is.
-	whole, nothing func(obj *widget, record map[string]any) bool
+	// applied reports whether act took effect completely, and notApplied whether it had no effect.
+	applied, notApplied func(obj *widget, record map[string]any) bool
 }
 
 func crashCreate(ctx context.Context, r *replica, name string) error {
@@ -119,7 +119,7 @@ func crashCreate(ctx context.Context, r *replica, name string) error {
 	return err
 }
 
-// foreignPut is an edit that the replica's own client makes behind its back.
+// foreignPut returns a step that writes the record directly, bypassing the storage.
 func foreignPut(text string) func(ctx context.Context, r *replica, name string) error {
 	return func(ctx context.Context, r *replica, name string) error {
 		_, err := r.m().Repo.PutRecord(ctx, recordKey(name), widgetRecord(text), atproto.Swap{Any: true})
@@ -132,8 +132,9 @@ func foreignDelete(ctx context.Context, r *replica, name string) error {
 	return err
 }
 
-// dying is an operation that ends at a failpoint and leaves what it has begun.
-func dying(point string, act func(ctx context.Context, r *replica, name string) error) func(ctx context.Context, r *replica, name string) error {
+// interruptedAt returns a step that aborts act at a failpoint without any cleanup, as a crash
+// would.
+func interruptedAt(point string, act func(ctx context.Context, r *replica, name string) error) func(ctx context.Context, r *replica, name string) error {
 	return func(ctx context.Context, r *replica, name string) error {
 		defer func(was func(string) bool) {
 			r.hub.failpoint = was
@@ -145,12 +146,12 @@ func dying(point string, act func(ctx context.Context, r *replica, name string) 
 			}
 			return false
 		}
-		return errors.Join(act(ctx, r, name), errors.New("it did not die"))
+		return errors.Join(act(ctx, r, name), errors.New("the operation did not reach its failpoint"))
 	}
 }
 
 func sweepOnce(ctx context.Context, r *replica, _ string) error {
-	r.hub.sweep(ctx, atOnce)
+	r.hub.sweep(ctx, synchronously)
 	return nil
 }
 

@@ -2,14 +2,16 @@ package repostore
 
 import "context"
 
-// is tells what object and record show: the text in both, and the labels.
+// is returns a check that the object and the record both have the text, and that the object has the
+// labels.
 func is(text string, labels ...string) func(*widget, map[string]any) bool {
 	return func(obj *widget, record map[string]any) bool {
 		return obj != nil && record != nil && obj.Spec.Text == text && record["text"] == text && hasLabels(obj, labels...)
 	}
 }
 
-// lacks tells that both show a text, and that a label is not there.
+// lacks returns a check that the object and the record both have the text, and that the object
+// lacks the label.
 func lacks(text, label string) func(*widget, map[string]any) bool {
 	return func(obj *widget, record map[string]any) bool { return is(text)(obj, record) && !hasLabels(obj, label) }
 }
@@ -29,10 +31,10 @@ func nothingBefore(context.Context, *replica, string) error { return nil }
 
 // crashScenarios are the operations of the crash matrix.
 var crashScenarios = map[string]crashScenario{
-	"create": {before: nothingBefore, act: crashCreate, whole: is("created", "created"), nothing: absentEverywhere},
+	"create": {before: nothingBefore, act: crashCreate, applied: is("created", "created"), notApplied: absentEverywhere},
 	"update": {
 		before: crashCreate, act: change(public("updated", "updated")),
-		whole: is("updated", "created", "updated"), nothing: lacks("created", "updated"),
+		applied: is("updated", "created", "updated"), notApplied: lacks("created", "updated"),
 	},
 	"update after a foreign edit": {
 		before: inOrder(crashCreate, foreignPut("foreign")), act: change(func(w *widget) error {
@@ -40,38 +42,38 @@ var crashScenarios = map[string]crashScenario{
 			setLabel(w, "updated")
 			return nil
 		}),
-		whole: func(obj *widget, record map[string]any) bool {
+		applied: func(obj *widget, record map[string]any) bool {
 			return is("foreign", "created", "updated")(obj, record) && obj.Spec.Items["updated"] != ""
 		},
-		nothing: func(obj *widget, record map[string]any) bool {
+		notApplied: func(obj *widget, record map[string]any) bool {
 			return lacks("foreign", "updated")(obj, record) && obj.Spec.Items["updated"] == ""
 		},
 	},
 	"private update": {
 		before: crashCreate, act: change(func(w *widget) error { setLabel(w, "private"); return nil }),
-		whole: is("created", "created", "private"), nothing: lacks("created", "private"),
+		applied: is("created", "created", "private"), notApplied: lacks("created", "private"),
 	},
 	"status": {
 		before: inOrder(crashCreate, change(func(w *widget) error { w.Status.Phase = "Held"; return nil })),
 		act: func(ctx context.Context, r *replica, name string) error {
 			return r.store.publishOne(ctx, r.ref(name), false)
 		},
-		whole: func(obj *widget, record map[string]any) bool {
+		applied: func(obj *widget, record map[string]any) bool {
 			return is("created", "created")(obj, record) && obj.Status.Phase == "Held" && record["status"] != nil
 		},
-		nothing: func(obj *widget, record map[string]any) bool {
+		notApplied: func(obj *widget, record map[string]any) bool {
 			return is("created", "created")(obj, record) && obj.Status.Phase == "Held" && record["status"] == nil
 		},
 	},
-	"delete": {before: crashCreate, act: erase, whole: absentEverywhere, nothing: is("created", "created")},
+	"delete": {before: crashCreate, act: erase, applied: absentEverywhere, notApplied: is("created", "created")},
 	"delete after a foreign edit": {
 		before: inOrder(crashCreate, foreignPut("foreign")), act: erase,
-		whole: absentEverywhere, nothing: is("foreign", "created"),
+		applied: absentEverywhere, notApplied: is("foreign", "created"),
 	},
 	"retain": {
 		before: inOrder(crashCreate, change(func(w *widget) error { w.Spec.Record.Retain = true; return nil })), act: erase,
-		whole:   func(obj *widget, record map[string]any) bool { return obj == nil && record != nil },
-		nothing: is("created", "created"),
+		applied:    func(obj *widget, record map[string]any) bool { return obj == nil && record != nil },
+		notApplied: is("created", "created"),
 	},
 	"taking over what was retained": {
 		before: inOrder(crashCreate, change(func(w *widget) error { w.Spec.Record.Retain = true; return nil }), erase),
@@ -81,62 +83,63 @@ var crashScenarios = map[string]crashScenario{
 			_, err := r.create(ctx, obj)
 			return err
 		},
-		whole:   is("taken"),
-		nothing: func(obj *widget, record map[string]any) bool { return obj == nil && record["text"] == "created" },
+		applied:    is("taken"),
+		notApplied: func(obj *widget, record map[string]any) bool { return obj == nil && record["text"] == "created" },
 	},
 	"unbind": {
 		before: crashCreate, act: change(unbind),
-		whole: func(obj *widget, record map[string]any) bool {
+		applied: func(obj *widget, record map[string]any) bool {
 			return is("created", "created")(obj, record) && obj.Status.Record == nil
 		},
-		nothing: func(obj *widget, record map[string]any) bool {
+		notApplied: func(obj *widget, record map[string]any) bool {
 			return is("created", "created")(obj, record) && obj.Status.Record != nil
 		},
 	},
 	"hide": {
 		before: crashCreate, act: change(func(w *widget) error { w.Spec.Record = widgetBinding{Private: true}; return nil }),
-		whole: func(obj *widget, record map[string]any) bool {
+		applied: func(obj *widget, record map[string]any) bool {
 			return obj != nil && obj.Status.Record == nil && record == nil
 		},
-		nothing: is("created", "created"),
+		notApplied: is("created", "created"),
 	},
-	// Whoever settles what a dead process left may die over it too.
+	// A process can also crash while it settles the intent of another crashed process.
 	"settling of a create that landed": {
-		before: dying("create.before-view", crashCreate), act: sweepOnce, late: true, whole: is("created", "created"),
+		before: interruptedAt("create.before-view", crashCreate), act: sweepOnce, late: true, applied: is("created", "created"),
 	},
 	"settling of a create that did not land": {
-		before: dying("create.before-put", crashCreate), act: sweepOnce, late: true, whole: absentEverywhere,
+		before: interruptedAt("create.before-put", crashCreate), act: sweepOnce, late: true, applied: absentEverywhere,
 	},
 	"settling of an update that landed": {
-		before: inOrder(crashCreate, dying("update.before-view", change(public("updated", "updated")))), act: sweepOnce, late: true,
-		whole: is("updated", "created", "updated"),
+		before: inOrder(crashCreate, interruptedAt("update.before-view", change(public("updated", "updated")))), act: sweepOnce, late: true,
+		applied: is("updated", "created", "updated"),
 	},
 	"settling of an update that did not land": {
-		before: inOrder(crashCreate, dying("update.before-put", change(public("updated", "updated")))), act: sweepOnce, late: true,
-		whole: lacks("created", "updated"),
+		before: inOrder(crashCreate, interruptedAt("update.before-put", change(public("updated", "updated")))), act: sweepOnce, late: true,
+		applied: lacks("created", "updated"),
 	},
 	"settling of a delete that landed": {
-		before: inOrder(crashCreate, dying("delete.before-view", erase)), act: sweepOnce, late: true, whole: absentEverywhere,
+		before: inOrder(crashCreate, interruptedAt("delete.before-view", erase)), act: sweepOnce, late: true, applied: absentEverywhere,
 	},
 	"settling of a delete that did not land": {
-		before: inOrder(crashCreate, dying("delete.before-delete", erase)), act: sweepOnce, late: true, whole: is("created", "created"),
+		before: inOrder(crashCreate, interruptedAt("delete.before-delete", erase)), act: sweepOnce, late: true, applied: is("created", "created"),
 	},
-	// A private write that passes by what a dead process left, whatever became of that.
+	// A private write bypasses the intent of a crashed process, whether or not its put was
+	// committed.
 	"private update under an update that landed": {
-		before: inOrder(crashCreate, dying("update.before-view", change(public("updated", "updated")))), late: true,
-		act:   change(func(w *widget) error { setLabel(w, "private"); return nil }),
-		whole: is("updated", "created", "private"), nothing: is("updated", "created", "updated"),
+		before: inOrder(crashCreate, interruptedAt("update.before-view", change(public("updated", "updated")))), late: true,
+		act:     change(func(w *widget) error { setLabel(w, "private"); return nil }),
+		applied: is("updated", "created", "private"), notApplied: is("updated", "created", "updated"),
 	},
 	"private update under an update that did not land": {
-		before: inOrder(crashCreate, dying("update.before-put", change(public("updated", "updated")))), late: true,
-		act:   change(func(w *widget) error { setLabel(w, "private"); return nil }),
-		whole: is("created", "created", "private"), nothing: lacks("created", "private"),
+		before: inOrder(crashCreate, interruptedAt("update.before-put", change(public("updated", "updated")))), late: true,
+		act:     change(func(w *widget) error { setLabel(w, "private"); return nil }),
+		applied: is("created", "created", "private"), notApplied: lacks("created", "private"),
 	},
-	// What an ingest leaves undone the next one does: it is whole in any case.
-	"ingest of a creation": {before: foreignPut("foreign"), act: listOnce, whole: is("foreign")},
-	"ingest of an edit":    {before: inOrder(crashCreate, foreignPut("foreign")), act: listOnce, whole: is("foreign", "created")},
-	"ingest of a deletion": {before: inOrder(crashCreate, foreignDelete), act: listOnce, whole: absentEverywhere},
+	// The next ingest completes an interrupted one, so these operations always take effect.
+	"ingest of a creation": {before: foreignPut("foreign"), act: listOnce, applied: is("foreign")},
+	"ingest of an edit":    {before: inOrder(crashCreate, foreignPut("foreign")), act: listOnce, applied: is("foreign", "created")},
+	"ingest of a deletion": {before: inOrder(crashCreate, foreignDelete), act: listOnce, applied: absentEverywhere},
 	"ingest of a re-creation": {
-		before: inOrder(crashCreate, foreignDelete, listOnce, foreignPut("again")), act: listOnce, whole: is("again"),
+		before: inOrder(crashCreate, foreignDelete, listOnce, foreignPut("again")), act: listOnce, applied: is("again"),
 	},
 }

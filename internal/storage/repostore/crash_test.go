@@ -18,10 +18,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 )
 
-// TestCrashMatrix kills a process at every step of every operation, while etcd
-// and the PDS live on. The next process finds what was acknowledged whole, and
-// the operation all or nothing; an acknowledged one is all there; no intent
-// outlives its term.
+// TestCrashMatrix kills a process at every step of every operation, while etcd and the PDS keep
+// running. The next process must find every acknowledged write intact, the interrupted operation
+// applied either completely or not at all, and no expired intents.
 func TestCrashMatrix(t *testing.T) {
 	t.Parallel()
 	pds := testpds.StartDev(t, testpds.Options{})
@@ -29,33 +28,33 @@ func TestCrashMatrix(t *testing.T) {
 		Endpoint: testetcd.Endpoint(t), PDS: pds.URL, PLC: pds.PLCURL,
 		Account: pds.Accounts[0].Handle, Password: pds.Accounts[0].Password,
 	}
-	deaths := 0
+	kills := 0
 	for _, scenario := range slices.Sorted(maps.Keys(crashScenarios)) {
 		t.Run(scenario, func(t *testing.T) {
 			c := base
 			c.Scenario = scenario
-			steps := c.die(t, "")
+			steps := c.runChild(t, "")
 			if len(steps) == 0 {
 				t.Fatal("the operation has no steps")
 			}
 			for i, step := range steps {
-				if raced && i != len(steps)/2 {
-					continue // a child takes seconds to start then; all steps are killed at without the detector
+				if raceDetector && i != len(steps)/2 {
+					continue // With the race detector, a child takes seconds to start. Other runs cover every step.
 				}
-				c.die(t, step)
-				deaths++
+				c.runChild(t, step)
+				kills++
 			}
 			t.Logf("%d steps: %s", len(steps), strings.Join(steps, ", "))
 		})
 	}
-	t.Logf("%d deaths", deaths)
+	t.Logf("killed %d processes", kills)
 }
 
 var crashes int
 
-// die runs a child that is killed at a step, and looks at what it left. With no
-// step the child lives; its steps are returned.
-func (c crashCase) die(t *testing.T, step string) (steps []string) {
+// runChild runs a child process that is killed at the given step, and checks the resulting state.
+// If step is empty, the child runs to the end, and runChild returns its steps.
+func (c crashCase) runChild(t *testing.T, step string) (steps []string) {
 	t.Helper()
 	crashes++
 	c.Prefix, c.Name = fmt.Sprintf("/test/crash%d", crashes), fmt.Sprintf("o%d", crashes)
@@ -86,7 +85,7 @@ func (c crashCase) die(t *testing.T, step string) (steps []string) {
 			steps = append(steps, name)
 		}
 	}
-	// The next process, after the term.
+	// Start the next process after the intent's term has passed.
 	next, done2, err := c.open(t.Context(), clk, "next")
 	if err != nil {
 		t.Fatal(err)
@@ -94,13 +93,13 @@ func (c crashCase) die(t *testing.T, step string) (steps []string) {
 	defer done2()
 	next.t = t
 	clk.jump(2 * time.Hour)
-	next.hub.sweep(next.ctx(), atOnce)
+	next.hub.sweep(next.ctx(), synchronously)
 	if left := next.keysBelow("intents"); len(left) > 0 {
-		t.Errorf("at %q: an intent outlives its term: %q", step, left)
+		t.Errorf("at %q: expired intents remain after the sweep: %q", step, left)
 	}
 	c.checkAfter(t, next, s, step, strings.Contains(out, "acknowledged"))
 	if _, err := next.m().Repo.DeleteRecord(t.Context(), recordKey(c.Name), atproto.Swap{Any: true}); err != nil {
-		t.Fatal(err) // the next case lists the repository too
+		t.Fatal(err) // The record would otherwise appear in the next case.
 	}
 	return steps
 }
@@ -121,11 +120,11 @@ func (c crashCase) checkAfter(t *testing.T, r *replica, s crashScenario, step st
 		t.Fatal(err)
 	}
 	switch {
-	case s.whole(obj, record):
-	case acknowledged || s.nothing == nil:
-		t.Errorf("at %q: not whole (acknowledged %v): object %+v, record %v", step, acknowledged, obj, record)
-	case !s.nothing(obj, record):
-		t.Errorf("at %q: neither whole nor nothing: object %+v, record %v", step, obj, record)
+	case s.applied(obj, record):
+	case acknowledged || s.notApplied == nil:
+		t.Errorf("at %q: the operation was not fully applied (acknowledged %v): object %+v, record %v", step, acknowledged, obj, record)
+	case !s.notApplied(obj, record):
+		t.Errorf("at %q: the operation was partly applied: object %+v, record %v", step, obj, record)
 	}
 }
 

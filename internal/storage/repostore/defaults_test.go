@@ -6,20 +6,20 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// While the default AtprotoRepo is there and not mounted, no object is created
-// without the record that it should have.
+// While the default AtprotoRepo exists but is not mounted, a create fails instead of creating an
+// object without a record.
 func TestDefaultThatIsNotMountedYet(t *testing.T) {
-	r := alone(t)
+	r := newReplicaWithObject(t)
 	r.hub.ExpectDefault(r.ws, testRepo, true)
 	if w, err := r.create(r.ctx(), aWidget("a", "x")); err != nil || w.Spec.Record.Repo != testRepo {
-		t.Errorf("with the default: %+v, %v", w.Spec.Record, err)
+		t.Errorf("with the default: %+v, %v, want a binding to the default", w.Spec.Record, err)
 	}
 	r.hub.RemoveRepo(r.ws, testRepo)
 	if w, err := r.create(r.ctx(), aWidget("b", "x")); !apierrors.IsServiceUnavailable(err) {
-		t.Errorf("without it: %+v, %v", w, err)
+		t.Errorf("while the default is not mounted: %+v, %v, want 503", w, err)
 	}
 	r.hub.ExpectDefault(r.ws, testRepo, false)
 	if w, err := r.create(r.ctx(), aWidget("b", "x")); err != nil || w.Spec.Record.Repo != "" {
-		t.Errorf("in a workspace without a default: %+v, %v", w, err)
+		t.Errorf("in a workspace without a default: %+v, %v, want a private object", w, err)
 	}
 }

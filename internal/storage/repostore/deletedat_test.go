@@ -7,10 +7,10 @@ import (
 	"k8s.io/apiserver/pkg/storage"
 )
 
-// A deletion that another replica finishes answers the object at a revision that isn't before
+// If another replica finishes a deletion, the returned object's resourceVersion is not older than
 // that deletion.
 func TestDeletionFinishedByAnother(t *testing.T) {
-	a, b, _ := begin(t)
+	a, b, _ := newReplicaPair(t)
 	view := a.gates.stop("delete.before-view")
 	deleted := start(func() (*widget, error) {
 		out := &widget{}
@@ -20,7 +20,7 @@ func TestDeletionFinishedByAnother(t *testing.T) {
 	b.deliverAll()
 	resp, err := b.etcd.Get(t.Context(), b.store.db.Keys.Fence(b.ws, b.repo.DID()))
 	if err != nil || len(resp.Kvs) != 1 {
-		t.Fatalf("the fence that the deletion bumps: %v, %v", resp, err)
+		t.Fatalf("get = %v, %v, want the fence that the deletion bumped", resp, err)
 	}
 	for _, name := range []string{"p", "q", "r"} {
 		if _, err := b.create(b.ctx(), aWidget(name, "later")); err != nil {
@@ -28,11 +28,11 @@ func TestDeletionFinishedByAnother(t *testing.T) {
 		}
 	}
 	view.release()
-	r := ended(t, "the deletion", deleted)
+	r := awaitResult(t, "the deletion", deleted)
 	if r.err != nil {
 		t.Fatal(r.err)
 	}
 	if rv, err := strconv.ParseInt(r.obj.ResourceVersion, 10, 64); err != nil || rv < resp.Kvs[0].ModRevision {
-		t.Errorf("resourceVersion %s of a deletion at %d", r.obj.ResourceVersion, resp.Kvs[0].ModRevision)
+		t.Errorf("resourceVersion = %s, want at least %d", r.obj.ResourceVersion, resp.Kvs[0].ModRevision)
 	}
 }

@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// The record was once what an intent was to make of it: in an earlier state of the object, or
-// as an earlier object. That says nothing of the put. An intent that expired without one is
-// dropped, and nothing of it is applied.
+// An intent that expires before its put is sent must be dropped without effect. This holds even if
+// the record matched the intent's target earlier, in a previous state of the object or as a
+// previous object.
 func TestExpiredPutThatWasNeverSent(t *testing.T) {
 	t.Run("an earlier state", func(t *testing.T) {
 		w := newWorld(t)
 		a, b := w.replica("A"), w.replica("B")
-		w.repo.foreign(recordKey("o"), widgetRecord("target"))
+		w.repo.editExternally(recordKey("o"), widgetRecord("target"))
 		a.deliverAll()
 		b.deliverAll()
 		if _, err := a.update(a.ctx(), "o", "", public("base", "w0")); err != nil {
@@ -23,35 +23,35 @@ func TestExpiredPutThatWasNeverSent(t *testing.T) {
 		put := a.gates.stop("update.before-put")
 		w1 := start(func() (*widget, error) { return a.update(a.ctx(), "o", "", public("target", "w1")) })
 		put.reached(t)
-		b.repo.foreign(recordKey("o"), widgetRecord("other"))
+		b.repo.editExternally(recordKey("o"), widgetRecord("other"))
 		b.clock.jump(time.Hour)
 		b.deliverAll()
-		if obj, _ := b.shown("o"); obj.Spec.Text != "other" || hasLabels(obj, "w1") || !hasLabels(obj, "w0") {
-			t.Errorf("text %q, labels %v: a put that was never sent is applied", obj.Spec.Text, obj.Labels)
+		if obj, _ := b.storedView("o"); obj.Spec.Text != "other" || hasLabels(obj, "w1") || !hasLabels(obj, "w0") {
+			t.Errorf("text %q, labels %v, want no effect from the put that was never sent", obj.Spec.Text, obj.Labels)
 		}
 		put.release()
-		ended(t, "the writer that slept", w1)
+		awaitResult(t, "the paused update", w1)
 		converged(t, "o", b, a)
 	})
 	t.Run("an earlier object", func(t *testing.T) {
 		w := newWorld(t)
 		a, b := w.replica("A"), w.replica("B")
 		for _, record := range []map[string]any{widgetRecord("target"), nil} {
-			w.repo.foreign(recordKey("o"), record)
+			w.repo.editExternally(recordKey("o"), record)
 			a.deliverAll()
 			b.deliverAll()
 		}
 		put := a.gates.stop("create.before-put")
 		w1 := start(func() (*widget, error) { return a.create(a.ctx(), aWidget("o", "target")) })
 		put.reached(t)
-		b.repo.foreign(recordKey("o"), widgetRecord("other"))
+		b.repo.editExternally(recordKey("o"), widgetRecord("other"))
 		b.clock.jump(time.Hour)
 		b.deliverAll()
-		if obj, _ := b.shown("o"); obj == nil || obj.UID == "uid-o" {
-			t.Errorf("%+v: somebody else's record is served as an object whose creation was never sent", obj)
+		if obj, _ := b.storedView("o"); obj == nil || obj.UID == "uid-o" {
+			t.Errorf("view = %+v, want a new UID for the external record", obj)
 		}
 		put.release()
-		ended(t, "the create that slept", w1)
+		awaitResult(t, "the paused create", w1)
 		converged(t, "o", b, a)
 	})
 }

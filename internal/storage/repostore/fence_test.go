@@ -8,10 +8,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// The fence's value is the highest rev of a deletion, in whatever order they end; its
-// revision rises with each.
+// The fence's value is the highest rev of any deletion, regardless of the order in which deletions
+// finish. Its mod revision increases with every deletion.
 func TestFenceNeverGoesBack(t *testing.T) {
-	r := alone(t)
+	r := newReplicaWithObject(t)
 	const low, high = "3k22222222222", "3kzzzzzzzzzzz"
 	var before int64
 	for _, c := range []struct{ rev, want string }{{low, low}, {high, high}, {low, high}} {
@@ -20,14 +20,14 @@ func TestFenceNeverGoesBack(t *testing.T) {
 		}
 		_, sn, err := r.store.db.ReadByRecord(r.ctx(), r.ws, objectdb.URIOf(testDID, recordKey("o")), nil)
 		if err != nil || sn.Deleted != c.want || sn.Fence <= before {
-			t.Errorf("after %s: %q at revision %d, it was at %d; %v", c.rev, sn.Deleted, sn.Fence, before, err)
+			t.Errorf("after bumping to %s: fence %q at revision %d, want the highest rev at a revision after %d; error %v", c.rev, sn.Deleted, sn.Fence, before, err)
 		}
 		before = sn.Fence
 	}
 }
 
-// What is deleted between the look of an ingest and the object that it makes of the
-// record as of a rev stops it, unless the record is there in spite of it.
+// An ingest must not create an object if a view was deleted after the ingest's etcd read, unless
+// the deletion's rev shows that the record exists anyway.
 func TestCreationComparesTheFence(t *testing.T) {
 	const first, early, proved, late = "3k22222222222", "3k33333333333", "3k44444444444", "3k55555555555"
 	detach := func(r *replica, uri objectdb.URI) clientv3.Op { return r.store.db.DetachOp(r.ws, uri) }
@@ -35,18 +35,18 @@ func TestCreationComparesTheFence(t *testing.T) {
 		return func(r *replica, uri objectdb.URI) clientv3.Op { return r.store.db.BumpFence(r.ws, uri.DID, rev) }
 	}
 	for what, c := range map[string]struct {
-		before  string // the fence's value at the look; "": there is none
+		before  string // the fence's value when the ingest reads it, or "" if there is no fence
 		between func(*replica, objectdb.URI) clientv3.Op
 		makes   bool
 	}{
-		"nothing":                           {first, nil, true},
-		"a deletion before":                 {first, bump(early), true},
-		"one in the same commit":            {first, bump(proved), true},
-		"a later one":                       {first, bump(late), false},
-		"the first one":                     {"", bump(early), false},
-		"one behind a PDS that went back":   {late, bump(early), false},
-		"none behind a PDS that went back":  {late, nil, true},
-		"one that left the record detached": {first, detach, false},
+		"nothing":                             {first, nil, true},
+		"a deletion before":                   {first, bump(early), true},
+		"a deletion in the same commit":       {first, bump(proved), true},
+		"a later deletion":                    {first, bump(late), false},
+		"the first deletion":                  {"", bump(early), false},
+		"a deletion after a rollback":         {late, bump(early), false},
+		"no deletion after a rollback":        {late, nil, true},
+		"a deletion that detached the record": {first, detach, false},
 	} {
 		r := newWorld(t).replica("A")
 		uri := objectdb.URIOf(testDID, recordKey("p"))
@@ -66,7 +66,7 @@ func TestCreationComparesTheFence(t *testing.T) {
 		}
 		resp, err := r.store.db.Txn(r.ctx(), "make", r.store.db.Creation(r.ws, uri, sn, proved), nil)
 		if err != nil || resp.Succeeded != c.makes {
-			t.Errorf("%s: made %v, %v", what, resp.Succeeded, err)
+			t.Errorf("%s: the transaction succeeded: %v, error %v, want the opposite result", what, resp.Succeeded, err)
 		}
 	}
 }

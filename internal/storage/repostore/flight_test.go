@@ -15,9 +15,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 )
 
-// A run that callers share belongs to the hub: it has nothing of the request that
-// began it but the workspace, goes on when that leaves, and ends with the hub,
-// which waits for it: TestMain finds what is left behind.
+// A shared run belongs to the hub. It inherits only the workspace from the request that started it,
+// and continues if that request is canceled. It ends when the hub stops, and the hub waits for it.
+// TestMain detects leaked goroutines.
 func TestFlightBelongsToTheHub(t *testing.T) {
 	w := newWorld(t)
 	r := w.replica("A")
@@ -26,9 +26,9 @@ func TestFlightBelongsToTheHub(t *testing.T) {
 	stopped := make(chan error, 1)
 	go func() { stopped <- r.hub.Run(ctx) }()
 	eventually(t, "the hub to run", r.hub.running.Load)
-	eventually(t, "its base", func() bool { r.hub.mu.RLock(); defer r.hub.mu.RUnlock(); return r.hub.base != nil })
-	f := flight{owner: r.hub, workspace: w.ws, timeout: patience}
-	work := func(ctx context.Context) error { // the second run begins when all ends
+	eventually(t, "the hub's context", func() bool { r.hub.mu.RLock(); defer r.hub.mu.RUnlock(); return r.hub.base != nil })
+	f := flight{owner: r.hub, workspace: w.ws, timeout: testTimeout}
+	work := func(ctx context.Context) error { // The second run starts during the shutdown.
 		select {
 		case inside <- ctx:
 			<-ctx.Done()
@@ -42,22 +42,22 @@ func TestFlightBelongsToTheHub(t *testing.T) {
 	go func() { left <- f.do(caller, work) }()
 	run := <-inside
 	if u, ok := request.UserFrom(run); ok {
-		t.Errorf("it runs as %s", u.GetName())
+		t.Errorf("the run has the user %s, want none", u.GetName())
 	}
 	var heard warnings
-	warning.AddWarning(run, "", "x") // to nobody
+	warning.AddWarning(run, "", "x") // The run has no warning recorder.
 	if len(heard.all) > 0 {
-		t.Errorf("the caller heard %q", heard.all)
+		t.Errorf("the caller got the warnings %q, want none", heard.all)
 	}
 	if ws, _ := workspaces.From(run); ws != w.ws {
-		t.Errorf("it runs in workspace %q", ws)
+		t.Errorf("the run has the workspace %q, want the flight's workspace", ws)
 	}
 	leave()
 	if err := <-left; !errors.Is(err, context.Canceled) {
-		t.Errorf("the caller that left: %v", err)
+		t.Errorf("the canceled caller got %v, want context.Canceled", err)
 	}
 	if run.Err() != nil {
-		t.Error("the run ended with its caller")
+		t.Error("the run was canceled together with its caller")
 	}
 	second := make(chan error, 1)
 	go func() { second <- f.do(t.Context(), work) }()
@@ -69,18 +69,17 @@ func TestFlightBelongsToTheHub(t *testing.T) {
 	select {
 	case <-ended:
 	default:
-		t.Error("the hub ended before the run")
+		t.Error("the hub stopped before the run ended")
 	}
 	if err := <-second; !errors.Is(err, errStopping) {
-		t.Errorf("the second caller: %v", err)
+		t.Errorf("the second caller: %v, want errStopping", err)
 	}
 	if err := f.do(t.Context(), work); !errors.Is(err, errStopping) {
-		t.Errorf("after the end: %v", err)
+		t.Errorf("call after the hub stopped: %v, want errStopping", err)
 	}
 }
 
-// A barrier that hangs when the server stops ends with it, and is told as an
-// outage.
+// If the server stops while a barrier is waiting for the PDS, the read returns 503.
 func TestBarrierEndsWithTheHub(t *testing.T) {
 	w := newWorld(t)
 	r := w.replica("A")
@@ -95,7 +94,7 @@ func TestBarrierEndsWithTheHub(t *testing.T) {
 		return memFault{}
 	}
 	r.hub.mu.Lock()
-	r.hub.base = ctx // as Run does; its other goroutines would ask too
+	r.hub.base = ctx // Calling Run instead would start other goroutines that call the PDS.
 	r.hub.mu.Unlock()
 	list := start(func() (*widget, error) {
 		_, err := r.list(r.ctx())
@@ -103,8 +102,8 @@ func TestBarrierEndsWithTheHub(t *testing.T) {
 	})
 	<-asked
 	stop()
-	if res := ended(t, "the list", list); !apierrors.IsServiceUnavailable(res.err) || !strings.Contains(res.err.Error(), errStopping.Error()) {
-		t.Errorf("a list of a server that stops: %v", res.err)
+	if res := awaitResult(t, "the list", list); !apierrors.IsServiceUnavailable(res.err) || !strings.Contains(res.err.Error(), errStopping.Error()) {
+		t.Errorf("list during the shutdown: %v, want 503 with errStopping", res.err)
 	}
 	r.hub.wg.Wait()
 }

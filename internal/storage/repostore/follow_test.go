@@ -7,17 +7,16 @@ import (
 	"k8s.io/apiserver/pkg/warning"
 )
 
-// Whoever declares something and follows a record that declares something else is
-// warned that the record's declaration is the object's, at a creation and when a
-// private object is bound.
+// If an object follows a record with a different declaration, the client gets a warning that the
+// record's declaration was used. This applies to a create and to binding a private object.
 func TestFollowingWarns(t *testing.T) {
 	for text, warned := range map[string]bool{"theirs": true, "ignored": false} {
-		r := alone(t)
+		r := newReplicaWithObject(t)
 		if _, err := r.update(r.ctx(), "o", "", func(w *widget) error { w.Spec.Text = "ignored"; return unbind(w) }); err != nil {
 			t.Fatal(err)
 		}
 		for _, key := range []string{"first", "second"} {
-			r.repo.foreign(recordKey(key), widgetRecord(text))
+			r.repo.editExternally(recordKey(key), widgetRecord(text))
 		}
 		r.mount(AccessReadWrite, func(m *MountedRepo) { m.Default = false })
 		for what, f := range map[string]func(*warnings) error{
@@ -38,7 +37,7 @@ func TestFollowingWarns(t *testing.T) {
 				t.Fatalf("%s: %v", what, err)
 			}
 			if got := strings.Contains(strings.Join(heard.all, ""), "record's declaration replaced"); got != warned {
-				t.Errorf("%s of %q: warnings %q", what, text, heard.all)
+				t.Errorf("%s of %q: warnings %q, want a warning only if the declarations differ", what, text, heard.all)
 			}
 		}
 	}

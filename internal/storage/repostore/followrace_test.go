@@ -2,8 +2,8 @@ package repostore
 
 import "testing"
 
-// A record that a creation has just put is followed by its uri before its object is
-// there: it stays the creation's. One record is never two objects'.
+// A record must never have two objects. If an object tries to follow a record that a create has put
+// but not yet given a view, the record goes to the create.
 func TestFollowOfARecordThatIsBeingCreated(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.replica("A"), w.replica("B")
@@ -15,19 +15,19 @@ func TestFollowOfARecordThatIsBeingCreated(t *testing.T) {
 	first.reached(t)
 	second := b.gates.stop("pause")
 	first.release()
-	second.reached(t) // it has tried twice, and is held: it would give up after some tries
+	second.reached(t) // Pause the follower after two attempts, so that it does not exhaust its retries.
 	view.release()
-	if r := ended(t, "the creation", create); r.err != nil {
+	if r := awaitResult(t, "the creation", create); r.err != nil {
 		t.Fatal(r.err)
 	}
 	second.release()
-	if r := ended(t, "the follower", follow); r.err == nil {
-		t.Error("a record that is served was followed")
+	if r := awaitResult(t, "the follower", follow); r.err == nil {
+		t.Error("following a record that is already served succeeded, want an error")
 	}
 	if obj, _ := converged(t, "o", a, b); obj == nil || obj.UID != "uid-o" {
-		t.Errorf("served as %+v", obj)
+		t.Errorf("view = %+v, want the created object", obj)
 	}
-	if obj, _ := b.shown("f"); obj != nil {
-		t.Errorf("served twice: %+v", obj)
+	if obj, _ := b.storedView("f"); obj != nil {
+		t.Errorf("the record has a second object: %+v", obj)
 	}
 }

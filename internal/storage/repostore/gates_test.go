@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// gates stop goroutines at failpoints, so that a test says what happens in which
-// order. A pause of a retry loop is short while gates rule.
+// gates pause goroutines at failpoints, so that a test controls the order of their steps. They also
+// shorten the backoff of retry loops to a millisecond.
 type gates struct {
 	mu     sync.Mutex
 	closed map[string]*gate
@@ -46,7 +46,7 @@ func (g *gates) step(point string) bool {
 	return false
 }
 
-// stop closes a gate at a point.
+// stop returns a gate that pauses the next goroutine to reach the failpoint.
 func (g *gates) stop(point string) *gate {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -55,29 +55,29 @@ func (g *gates) stop(point string) *gate {
 	return at
 }
 
-// patience is how long a test waits for what must happen.
-const patience = 2 * time.Minute
+// testTimeout is how long a test waits for an expected event.
+const testTimeout = 2 * time.Minute
 
-// reached waits until a goroutine stands at the gate.
+// reached waits until a goroutine is paused at the gate.
 func (g *gate) reached(t testing.TB) {
 	t.Helper()
 	select {
 	case <-g.arrived:
-	case <-time.After(patience):
-		t.Fatalf("nothing came to %s", g.point)
+	case <-time.After(testTimeout):
+		t.Fatalf("timed out waiting for a goroutine to reach %s", g.point)
 	}
 }
 
 func (g *gate) release() { close(g.open) }
 
-// passed waits until a point has been passed n more times: whoever retries there
-// has looked and found nothing to do.
+// passed waits until goroutines have passed a failpoint n more times. At "pause", this shows that a
+// retry loop has run without making progress.
 func (g *gates) passed(t testing.TB, point string, n int) {
 	t.Helper()
 	g.mu.Lock()
 	want := g.seen[point] + n
 	g.mu.Unlock()
-	deadline := time.After(patience)
+	deadline := time.After(testTimeout)
 	for {
 		g.mu.Lock()
 		ok, last := g.seen[point] >= want, g.last
@@ -88,19 +88,19 @@ func (g *gates) passed(t testing.TB, point string, n int) {
 		select {
 		case <-last:
 		case <-deadline:
-			t.Fatalf("%s was not passed", point)
+			t.Fatalf("timed out waiting for goroutines to pass %s", point)
 		}
 	}
 }
 
-// ended waits for an operation.
-func ended(t testing.TB, what string, c <-chan result) result {
+// awaitResult waits for the result of an operation.
+func awaitResult(t testing.TB, what string, c <-chan result) result {
 	t.Helper()
 	select {
 	case r := <-c:
 		return r
-	case <-time.After(patience):
-		t.Fatalf("%s hangs", what)
+	case <-time.After(testTimeout):
+		t.Fatalf("timed out waiting for %s", what)
 		return result{}
 	}
 }

@@ -12,11 +12,11 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// One compare, or one condition, a test: each is the only one that stands between
-// the schedule and the loss.
+// Each test in this file covers one transaction condition or check. In its schedule, nothing else
+// prevents the error.
 
-// horizonAt is the horizon's mod revision.
-func (r *replica) horizonAt(t *testing.T) int64 {
+// watermarkRevision returns the watermark's mod revision.
+func (r *replica) watermarkRevision(t *testing.T) int64 {
 	t.Helper()
 	_, sn, err := r.store.db.ReadByRecord(r.ctx(), r.ws, objectdb.URIOf(testDID, recordKey("o")), nil)
 	if err != nil {
@@ -25,8 +25,8 @@ func (r *replica) horizonAt(t *testing.T) int64 {
 	return sn.WatermarkRevision
 }
 
-// ingestCounting delivers everything on r and tells how often the PDS was asked for
-// a record.
+// ingestCounting delivers all of r's events, and returns the number of proofs requested from the
+// PDS.
 func ingestCounting(t *testing.T, r *replica) int {
 	t.Helper()
 	r.repo.resetCounts()
@@ -34,96 +34,98 @@ func ingestCounting(t *testing.T, r *replica) int {
 	return r.repo.count("prove")
 }
 
-// An own write that comes back costs neither a question nor a transaction that
-// writes.
-func TestOwnWritesThatComeBack(t *testing.T) {
-	r := alone(t)
-	horizon := r.horizonAt(t)
+// The event for a replica's own create or update causes no PDS request. No event for its own write
+// changes the watermark.
+func TestEventsForOwnWritesAreCheap(t *testing.T) {
+	r := newReplicaWithObject(t)
+	watermark := r.watermarkRevision(t)
 	if _, err := r.create(r.ctx(), aWidget("p", "x")); err != nil {
 		t.Fatal(err)
 	}
 	if n := ingestCounting(t, r); n != 0 {
-		t.Errorf("a creation: asked %d times", n)
+		t.Errorf("got %d proofs after a create, want 0", n)
 	}
 	if _, err := r.update(r.ctx(), "p", "", public("y", "l")); err != nil {
 		t.Fatal(err)
 	}
 	if n := ingestCounting(t, r); n != 0 {
-		t.Errorf("an update: asked %d times", n)
+		t.Errorf("got %d proofs after an update, want 0", n)
 	}
 	if err := r.delete(r.ctx(), "p"); err != nil {
 		t.Fatal(err)
 	}
 	r.deliverAll()
-	if now := r.horizonAt(t); now != horizon {
-		t.Errorf("the horizon was written at revision %d", now)
+	if now := r.watermarkRevision(t); now != watermark {
+		t.Errorf("the watermark was written at revision %d, want no write", now)
 	}
 }
 
-// A record that came and went is found so by each replica; one writes it down.
-func TestCameAndWentIsWrittenOnce(t *testing.T) {
-	a, b, _ := begin(t)
-	a.repo.foreign(recordKey("p"), widgetRecord("p"))
-	a.repo.foreign(recordKey("p"), nil)
+// If a record is created and deleted, every replica sees the events, but only the first raises the
+// watermark.
+func TestShortLivedRecordRaisesTheWatermarkOnce(t *testing.T) {
+	a, b, _ := newReplicaPair(t)
+	a.repo.editExternally(recordKey("p"), widgetRecord("p"))
+	a.repo.editExternally(recordKey("p"), nil)
 	a.deliverAll()
-	horizon := a.horizonAt(t)
+	watermark := a.watermarkRevision(t)
 	b.deliverAll()
-	if now := b.horizonAt(t); now != horizon {
-		t.Errorf("the horizon was written again at revision %d", now)
+	if now := b.watermarkRevision(t); now != watermark {
+		t.Errorf("the watermark was written again at revision %d", now)
 	}
 }
 
-// An event comes when the view is past it: nothing goes back (I6).
+// An event that is older than the view does not change the view (I6).
 func TestEventBehindTheView(t *testing.T) {
-	r := alone(t)
-	r.repo.foreign(recordKey("o"), widgetRecord("edited"))
+	r := newReplicaWithObject(t)
+	r.repo.editExternally(recordKey("o"), widgetRecord("edited"))
 	if obj, err := r.get(r.ctx(), "o"); err != nil || obj.Spec.Text != "edited" {
 		t.Fatal(obj, err)
 	}
 	if _, err := r.update(r.ctx(), "o", "", public("new", "l")); err != nil {
 		t.Fatal(err)
 	}
-	_, before := r.shown("o")
-	r.src.deliver(0, false) // the edit alone
+	_, before := r.storedView("o")
+	r.src.deliver(0, false) // Deliver only the event for the external edit.
 	if err := r.m().catchUp(r.ctx()); err != nil {
 		t.Fatal(err)
 	}
-	if obj, st := r.shown("o"); obj.Spec.Text != "new" || st.Rev != before.Rev {
-		t.Errorf("text %q at rev %s, it was at %s", obj.Spec.Text, st.Rev, before.Rev)
+	if obj, st := r.storedView("o"); obj.Spec.Text != "new" || st.Rev != before.Rev {
+		t.Errorf("got text %q at rev %s, want the new text at rev %s", obj.Spec.Text, st.Rev, before.Rev)
 	}
 }
 
 // Without a full resync, the fence still keeps a late ingest from making a
 // deleted object again.
-func TestFenceAlone(t *testing.T) {
-	a, b, _ := begin(t)
-	a.repo.foreign(recordKey("p"), widgetRecord("p"))
+func TestFenceStopsALateIngestWithoutAResync(t *testing.T) {
+	a, b, _ := newReplicaPair(t)
+	a.repo.editExternally(recordKey("p"), widgetRecord("p"))
 	write := b.gates.stop("ingest.before-write")
 	late := start(func() (*widget, error) {
 		return nil, b.store.ingest(b.ctx(), b.m(), recordKey("p"), ingestOptions{wait: true})
 	})
 	write.reached(t)
-	horizon := a.horizonAt(t)
+	watermark := a.watermarkRevision(t)
 	a.deliverAll()
 	if err := a.delete(a.ctx(), "p"); err != nil {
 		t.Fatal(err)
 	}
-	if a.horizonAt(t) != horizon {
-		t.Fatal("the horizon moved, and would stop the ingest by itself")
+	if a.watermarkRevision(t) != watermark {
+		t.Fatal("the watermark changed, so the test would not exercise the fence")
 	}
 	write.release()
-	if r := ended(t, "the late ingest", late); r.err != nil {
+	if r := awaitResult(t, "the late ingest", late); r.err != nil {
 		t.Fatal(r.err)
 	}
-	if obj, _ := b.shown("p"); obj != nil {
-		t.Errorf("the late ingest made the deleted object again, with uid %s", obj.UID)
+	if obj, _ := b.storedView("p"); obj != nil {
+		t.Errorf("the late ingest recreated the deleted object with UID %s", obj.UID)
 	}
 }
 
-// The horizon is raised over a view as it was seen, and never lowered.
-func TestRaiseOver(t *testing.T) {
-	r := alone(t)
-	look := func() objectdb.Snapshot {
+// RaiseWatermarkForView fails if the view or the watermark has changed, and never lowers the
+// watermark.
+func TestRaiseWatermarkForView(t *testing.T) {
+	r := newReplicaWithObject(t)
+	read := func() objectdb.Snapshot {
 		t.Helper()
 		_, sn, err := r.store.db.ReadByRecord(r.ctx(), r.ws, objectdb.URIOf(testDID, recordKey("o")), nil)
 		if err != nil {
@@ -132,29 +134,30 @@ func TestRaiseOver(t *testing.T) {
 		return sn
 	}
 	const high, higher = "3kzzzzzzzzzzy", "3kzzzzzzzzzzz"
-	before := look()
+	before := read()
 	if err := r.hub.db.RaiseWatermark(r.ctx(), r.ws, testDID, high); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.store.db.RaiseWatermarkForView(r.ctx(), r.ref("o"), testDID, before, higher); !errors.Is(err, objectdb.ErrMoved) || look().Watermark != high {
-		t.Errorf("over a horizon that moved: %v, %q", err, look().Watermark)
+	if err := r.store.db.RaiseWatermarkForView(r.ctx(), r.ref("o"), testDID, before, higher); !errors.Is(err, objectdb.ErrMoved) || read().Watermark != high {
+		t.Errorf("after the watermark changed: %v, watermark %q, want ErrMoved and no change", err, read().Watermark)
 	}
-	if err := r.store.db.RaiseWatermarkForView(r.ctx(), r.ref("o"), testDID, look(), "3k22222222222"); err != nil || look().Watermark != high {
-		t.Errorf("to an older rev: %v, %q", err, look().Watermark)
+	if err := r.store.db.RaiseWatermarkForView(r.ctx(), r.ref("o"), testDID, read(), "3k22222222222"); err != nil || read().Watermark != high {
+		t.Errorf("with an older rev: %v, watermark %q, want success and no change", err, read().Watermark)
 	}
-	seen := look()
+	seen := read()
 	if _, err := r.label(r.ctx(), "o", "l"); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.store.db.RaiseWatermarkForView(r.ctx(), r.ref("o"), testDID, seen, higher); !errors.Is(err, objectdb.ErrMoved) || look().Watermark != high {
-		t.Errorf("over a view that moved: %v, %q", err, look().Watermark)
+	if err := r.store.db.RaiseWatermarkForView(r.ctx(), r.ref("o"), testDID, seen, higher); !errors.Is(err, objectdb.ErrMoved) || read().Watermark != high {
+		t.Errorf("after the view changed: %v, watermark %q, want ErrMoved and no change", err, read().Watermark)
 	}
 }
 
-// A record appears, and is bound by another name before its object is made.
-func TestAppearedAndBoundMeanwhile(t *testing.T) {
-	a, b, _ := begin(t)
-	a.repo.foreign(recordKey("p"), widgetRecord("p"))
+// An ingest creates no object for a new record if a user binds that record under another name
+// first.
+func TestNewRecordIsBoundDuringItsIngest(t *testing.T) {
+	a, b, _ := newReplicaPair(t)
+	a.repo.editExternally(recordKey("p"), widgetRecord("p"))
 	write := b.gates.stop("ingest.before-write")
 	late := start(func() (*widget, error) {
 		return nil, b.store.ingest(b.ctx(), b.m(), recordKey("p"), ingestOptions{wait: true})
@@ -164,32 +167,32 @@ func TestAppearedAndBoundMeanwhile(t *testing.T) {
 		t.Fatal(err)
 	}
 	write.release()
-	if r := ended(t, "the ingest", late); r.err != nil {
+	if r := awaitResult(t, "the ingest", late); r.err != nil {
 		t.Fatal(r.err)
 	}
-	if obj, _ := b.shown("p"); obj != nil {
-		t.Error("one record is two objects'")
+	if obj, _ := b.storedView("p"); obj != nil {
+		t.Error("the record has two objects")
 	}
 }
 
-// A replica that knows its AtprotoRepo to be closing makes no object of a record that
-// appears, whether or not etcd tells so any more.
+// A replica that knows that its AtprotoRepo is being deleted creates no objects for new records,
+// even without a closing key in etcd.
 func TestNothingAppearsWhileClosing(t *testing.T) {
-	r := alone(t)
+	r := newReplicaWithObject(t)
 	r.mount(AccessReadWrite, func(m *MountedRepo) { m.Closing = true })
 	r.deliverAll()
-	r.repo.foreign(recordKey("p"), widgetRecord("p"))
+	r.repo.editExternally(recordKey("p"), widgetRecord("p"))
 	r.deliverAll()
-	if obj, _ := r.shown("p"); obj != nil {
-		t.Errorf("%+v", obj)
+	if obj, _ := r.storedView("p"); obj != nil {
+		t.Errorf("view = %+v, want none", obj)
 	}
 }
 
-// I2, by the compares alone: what was decided on a view, or on no intent, is not
-// written once that has changed.
+// The transaction's conditions enforce I2: a private write fails and retries if the view has
+// changed, or an intent was taken, since it read them.
 func TestPrivateWriteComparesViewAndIntent(t *testing.T) {
 	t.Run("another private write", func(t *testing.T) {
-		a, b, _ := begin(t)
+		a, b, _ := newReplicaPair(t)
 		write := a.gates.stop("update.private.before-view")
 		w1 := start(func() (*widget, error) { return a.label(a.ctx(), "o", "w1") })
 		write.reached(t)
@@ -197,12 +200,12 @@ func TestPrivateWriteComparesViewAndIntent(t *testing.T) {
 			t.Fatal(err)
 		}
 		write.release()
-		if r := ended(t, "the write", w1); r.err != nil || !hasLabels(r.obj, "w1", "w2") {
-			t.Errorf("%+v, %v", r.obj, r.err)
+		if r := awaitResult(t, "the write", w1); r.err != nil || !hasLabels(r.obj, "w1", "w2") {
+			t.Errorf("write = %+v, %v, want both labels", r.obj, r.err)
 		}
 	})
 	t.Run("an intent", func(t *testing.T) {
-		a, b, obj := begin(t)
+		a, b, obj := newReplicaPair(t)
 		write := b.gates.stop("update.private.before-view")
 		w2 := start(func() (*widget, error) { return b.label(b.ctx(), "o", "w2") })
 		write.reached(t)
@@ -211,46 +214,45 @@ func TestPrivateWriteComparesViewAndIntent(t *testing.T) {
 		put.reached(t)
 		write.release()
 		b.gates.passed(t, "pause", 2)
-		running(b, "the private write", w2)
+		requireRunning(b, "the private write", w2)
 		put.release()
 		for what, w := range map[string]<-chan result{"the public write": w1, "the private write": w2} {
-			if r := ended(t, what, w); r.err != nil {
+			if r := awaitResult(t, what, w); r.err != nil {
 				t.Errorf("%s: %v", what, r.err)
 			}
 		}
 		if obj, _ := converged(t, "o", a, b); !hasLabels(obj, "w1", "w2") {
-			t.Errorf("labels %v", obj.Labels)
+			t.Errorf("labels = %v, want w1 and w2", obj.Labels)
 		}
 	})
 }
 
-// An event of a record whose write is in flight is not done with while the event
-// says that more happened than the view shows.
-func TestEventUnderALiveIntentStaysInLine(t *testing.T) {
-	a, b, _ := begin(t)
+// While a record has a write in flight, an event that is newer than the view stays in the queue.
+func TestEventUnderALiveIntentStaysQueued(t *testing.T) {
+	a, b, _ := newReplicaPair(t)
 	view := a.gates.stop("update.before-view")
 	w1 := start(func() (*widget, error) { return a.update(a.ctx(), "o", "", public("target", "w1")) })
 	view.reached(t)
-	a.repo.foreign(recordKey("o"), widgetRecord("base"))
+	a.repo.editExternally(recordKey("o"), widgetRecord("base"))
 	for range 2 {
 		b.src.deliver(0, false)
 	}
 	if err := b.m().catchUp(b.ctx()); !errors.Is(err, ErrBusy) || b.m().progress.Reached(a.repo.head()) {
-		t.Errorf("%v; known is %s of %s", err, b.m().progress.KnownRev(), a.repo.head())
+		t.Errorf("catchUp returned %v at rev %s, want ErrBusy before rev %s", err, b.m().progress.KnownRev(), a.repo.head())
 	}
 	view.release()
-	if r := ended(t, "the update", w1); r.err != nil {
+	if r := awaitResult(t, "the update", w1); r.err != nil {
 		t.Error(r.err)
 	}
 	if obj, _ := converged(t, "o", b, a); !hasLabels(obj, "w1") {
-		t.Errorf("labels %v", obj.Labels)
+		t.Errorf("labels = %v, want w1", obj.Labels)
 	}
 }
 
-// The views are lost while a put is on its way: nobody takes an absent view for up
-// to date, and the owner, who finds no view to finish, says so.
+// If the views are lost while a put is in flight, an ingest does not treat the missing view as up
+// to date, and the writer returns 504.
 func TestViewLostUnderALiveIntent(t *testing.T) {
-	a, b, _ := begin(t)
+	a, b, _ := newReplicaPair(t)
 	put := a.gates.stop("update.before-put")
 	w1 := start(func() (*widget, error) { return a.update(a.ctx(), "o", "", public("target", "w1")) })
 	put.reached(t)
@@ -259,20 +261,19 @@ func TestViewLostUnderALiveIntent(t *testing.T) {
 		t.Errorf("an ingest: %v, want busy", err)
 	}
 	put.release()
-	if r := ended(t, "the update", w1); !apierrors.IsTimeout(r.err) || errors.Is(r.err, context.DeadlineExceeded) || strings.Contains(r.err.Error(), "deadline") {
-		t.Errorf("the update: %v", r.err)
+	if r := awaitResult(t, "the update", w1); !apierrors.IsTimeout(r.err) || errors.Is(r.err, context.DeadlineExceeded) || strings.Contains(r.err.Error(), "deadline") {
+		t.Errorf("the update: %v, want 504 without waiting for a deadline", r.err)
 	}
 	a.clock.jump(time.Hour)
-	b.hub.sweep(b.ctx(), atOnce)
+	b.hub.sweep(b.ctx(), synchronously)
 	if obj, _ := converged(t, "o", a, b); obj == nil || obj.UID != "uid-o" || hasLabels(obj, "w1") {
-		t.Errorf("%+v", obj)
+		t.Errorf("view = %+v, want the old UID without the update's label", obj)
 	}
 }
 
-// A write that waits for another ends at the client's deadline with 504 and a
-// Retry-After.
+// A write that waits for another write returns 504 with Retry-After at the client's deadline.
 func TestWaitingWriteEndsAtItsDeadline(t *testing.T) {
-	a, b, _ := begin(t)
+	a, b, _ := newReplicaPair(t)
 	put := a.gates.stop("update.before-put")
 	w1 := start(func() (*widget, error) { return a.update(a.ctx(), "o", "", public("new", "w1")) })
 	put.reached(t)
@@ -283,33 +284,33 @@ func TestWaitingWriteEndsAtItsDeadline(t *testing.T) {
 	} {
 		err := write(b)
 		if _, hinted := apierrors.SuggestsClientDelay(err); !apierrors.IsTimeout(err) || !hinted {
-			t.Errorf("%s: %v, want a timeout that says when to try again", what, err)
+			t.Errorf("%s: %v, want 504 with Retry-After", what, err)
 		}
 	}
 	put.release()
-	if r := ended(t, "the update", w1); r.err != nil {
+	if r := awaitResult(t, "the update", w1); r.err != nil {
 		t.Error(r.err)
 	}
 }
 
-// A release says something of one intent alone.
-func TestReleaseOfAnIntentThatIsGone(t *testing.T) {
-	r := alone(t)
+// Disowning or dropping an intent that no longer exists has no effect.
+func TestDisowningADeletedIntent(t *testing.T) {
+	r := newReplicaWithObject(t)
 	ref := r.ref("o")
 	it := &objectdb.Intent{Op: objectdb.OpUpdate, Nonce: "n", URI: recordURIOf("o"), BaseRevision: 1, ModRevision: 1}
 	r.store.db.Disown(r.ctx(), ref, it)
 	if left := r.keysBelow("intents"); len(left) > 0 {
-		t.Errorf("an intent came to be: %q", left)
+		t.Errorf("Disown created an intent: %q", left)
 	}
 	if held, err := r.store.db.DropIntent(r.ctx(), ref, it); held || err != nil {
-		t.Errorf("dropped: %v, %v", held, err)
+		t.Errorf("DropIntent = %v, %v, want false", held, err)
 	}
 }
 
-// An identity is forgotten only if neither an object nor a write under way has it, and
-// it is no newer than the comparison.
+// An identity is deleted only if it has neither a view nor an intent, and is not newer than the
+// resync.
 func TestForgetIdentities(t *testing.T) {
-	r := alone(t)
+	r := newReplicaWithObject(t)
 	forget := func(before int64) int {
 		t.Helper()
 		if err := r.store.db.ForgetIdentities(r.ctx(), r.ws, testDID, nil, before); err != nil {
@@ -322,7 +323,7 @@ func TestForgetIdentities(t *testing.T) {
 		t.Fatal(err)
 	}
 	if n := forget(now); n != 1 {
-		t.Errorf("that of an object: %d left", n)
+		t.Errorf("with a view: got %d identities, want 1", n)
 	}
 	r.wipe()
 	intent := r.store.db.Keys.Intent(r.ref("o"))
@@ -330,20 +331,20 @@ func TestForgetIdentities(t *testing.T) {
 		t.Fatal(err)
 	}
 	if n := forget(now); n != 1 {
-		t.Errorf("that of a write under way: %d left", n)
+		t.Errorf("with an intent: got %d identities, want 1", n)
 	}
 	if _, err := r.etcd.Delete(t.Context(), intent); err != nil {
 		t.Fatal(err)
 	}
 	if n := forget(1); n != 1 {
-		t.Errorf("one that is newer: %d left", n)
+		t.Errorf("with an older resync: got %d identities, want 1", n)
 	}
 	if n := forget(now); n != 0 {
-		t.Errorf("one that nobody has: %d left", n)
+		t.Errorf("without a view or intent: got %d identities, want 0", n)
 	}
 }
 
-// soon is a request's context whose deadline is near.
+// soon returns a request context that expires after 50 ms.
 func (r *replica) soon(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(r.ctx(), 50*time.Millisecond)

@@ -12,13 +12,13 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// boaster is a PDS whose head is what the test says.
-type boaster struct {
+// fakeHeadRepo is a repository whose head the test can override.
+type fakeHeadRepo struct {
 	*memRepo
-	rev string // "": the truth
+	rev string // empty for the real head
 }
 
-func (b *boaster) LatestCommit(ctx context.Context) (atproto.Commit, error) {
+func (b *fakeHeadRepo) LatestCommit(ctx context.Context) (atproto.Commit, error) {
 	c, err := b.memRepo.LatestCommit(ctx)
 	if b.rev != "" {
 		c.Rev = b.rev
@@ -26,31 +26,31 @@ func (b *boaster) LatestCommit(ctx context.Context) (atproto.Commit, error) {
 	return c, err
 }
 
-// A head that can't be one is an outage that ends with the next right answer.
-func TestUnbelievableHead(t *testing.T) {
-	r := alone(t)
-	b := &boaster{memRepo: r.repo}
+// An implausible head is treated as an outage, which ends with the next valid response.
+func TestImplausibleHead(t *testing.T) {
+	r := newReplicaWithObject(t)
+	b := &fakeHeadRepo{memRepo: r.repo}
 	r.mount(AccessReadWrite, func(m *MountedRepo) { m.Repo = b })
 	if _, err := r.list(r.ctx()); err != nil {
 		t.Fatal(err)
 	}
-	truth, _ := r.hub.RepoState(r.ws, testRepo)
+	before, _ := r.hub.RepoState(r.ws, testRepo)
 	for _, rev := range []string{"zzzzzzzzzzzzz", "no TID", syntax.NewTIDFromTime(time.Now().Add(time.Hour), 1).String()} {
 		b.rev = rev
 		if _, err := r.list(r.ctx()); !apierrors.IsServiceUnavailable(err) || !strings.Contains(err.Error(), rev) {
-			t.Errorf("head %q: %v", rev, err)
+			t.Errorf("head %q: %v, want 503 that names the rev", rev, err)
 		}
 		r.hub.pollHead(r.ctx(), r.m())
 		b.rev = ""
 		if _, err := r.list(r.ctx()); err != nil {
-			t.Errorf("after head %q: %v", rev, err)
+			t.Errorf("after head %q: %v, want success", rev, err)
 		}
-		if st, _ := r.hub.RepoState(r.ws, testRepo); st.Rev != truth.Rev || !st.CaughtUp {
-			t.Errorf("after head %q: %+v", rev, st)
+		if st, _ := r.hub.RepoState(r.ws, testRepo); st.Rev != before.Rev || !st.CaughtUp {
+			t.Errorf("after head %q: %+v, want the real head and CaughtUp", rev, st)
 		}
 	}
-	b.rev = syntax.NewTIDFromTime(time.Now().Add(time.Minute), 1).String() // a clock that is a little ahead
+	b.rev = syntax.NewTIDFromTime(time.Now().Add(time.Minute), 1).String() // The PDS's clock is slightly ahead.
 	if _, err := r.m().latest(r.ctx()); err != nil {
-		t.Errorf("a clock that is ahead: %v", err)
+		t.Errorf("with a clock that is slightly ahead: %v, want success", err)
 	}
 }

@@ -36,8 +36,8 @@ func (g *allGuests) CheckAwards(context.Context, MountedRepo, runtime.Object) (A
 func rolledBack(t *testing.T, guards *allGuests) (r *replica, undo func()) {
 	t.Helper()
 	r = newWorld(t).replica("A", func(c *HubConfig) { c.Safeguards = guards })
-	r.repo.foreign(recordKey("edited"), widgetRecord("old"))
-	r.repo.foreign(recordKey("deleted"), widgetRecord("old"))
+	r.repo.editExternally(recordKey("edited"), widgetRecord("old"))
+	r.repo.editExternally(recordKey("deleted"), widgetRecord("old"))
 	r.deliverAll()
 	restore := r.repo.backup()
 	_, err := r.update(r.ctx(), "edited", "", public("new", "l"))
@@ -54,7 +54,7 @@ func rolledBack(t *testing.T, guards *allGuests) (r *replica, undo func()) {
 // commitLater moves the repository past every revision that was lost.
 func (r *replica) commitLater() {
 	r.repo.rev += 1_000_000
-	r.repo.foreign(recordKey("later"), widgetRecord("new"))
+	r.repo.editExternally(recordKey("later"), widgetRecord("new"))
 }
 
 func (r *replica) requireHolds(t *testing.T, want map[string]string) {
@@ -110,10 +110,10 @@ func TestLostAwardRevealsUnobservedRollback(t *testing.T) {
 // A read can overtake the event that shows a change to be an edit and not a rollback.
 func TestInconclusiveAwardsWaitForTheEvent(t *testing.T) {
 	r := newWorld(t).replica("A", func(c *HubConfig) { c.Safeguards = &allGuests{awards: AwardsInconclusive} })
-	r.repo.foreign(recordKey("edited"), widgetRecord("old"))
+	r.repo.editExternally(recordKey("edited"), widgetRecord("old"))
 	r.deliverAll()
-	r.repo.foreign(recordKey("edited"), widgetRecord("new"))
-	r.repo.foreign(recordKey("later"), widgetRecord("new"))
+	r.repo.editExternally(recordKey("edited"), widgetRecord("new"))
+	r.repo.editExternally(recordKey("later"), widgetRecord("new"))
 	m, store := r.m(), r.hub.storeFor(recordKey("edited").Collection)
 	err := store.ingestOnce(r.ctx(), m, objectdb.URIOf(m.Repo.DID(), recordKey("edited")), ingestOptions{}, new(*proof))
 	require.ErrorIs(t, err, errUnannounced)

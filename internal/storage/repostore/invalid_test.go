@@ -12,7 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/mapping"
 )
 
-// invalidRecords can't be served as widgets.
+// invalidRecords returns records that cannot be decoded as widgets.
 func invalidRecords() map[string]map[string]any {
 	return map[string]map[string]any{
 		"another type":  {"$type": "com.example.other", "text": "x"},
@@ -23,43 +23,43 @@ func invalidRecords() map[string]map[string]any {
 	}
 }
 
-// putBytes makes a record of any bytes, as a careless PDS would.
+// putBytes stores arbitrary bytes as a record, as a PDS without validation would.
 func (r *memRepo) putBytes(key atproto.Key, b []byte, cid string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.commitLocked(foreigner, key, b, cid, false)
+	r.commitLocked(externalActor, key, b, cid, false)
 }
 
-// An invalid record is neither hidden nor overwritten: the object keeps its last
-// valid declaration and says what is wrong; its other parts and other objects go
-// on; once the record is mended all is as before.
+// An invalid record is neither hidden nor overwritten. Its object keeps the last valid declaration
+// and reports the error in a condition. Private writes and other objects keep working, and the
+// object recovers when the record is fixed.
 func TestInvalidRecord(t *testing.T) {
 	for name, record := range invalidRecords() {
 		t.Run(name, func(t *testing.T) {
-			r := alone(t)
+			r := newReplicaWithObject(t)
 			if _, err := r.create(r.ctx(), aWidget("other", "fine")); err != nil {
 				t.Fatal(err)
 			}
-			r.repo.foreign(recordKey("o"), record)
+			r.repo.editExternally(recordKey("o"), record)
 			checkInvalid(t, r, mustCID(record))
 			commits := r.repo.commits()
 			if _, err := r.update(r.ctx(), "o", "", public("try", "l")); !apierrors.IsConflict(err) || !strings.Contains(err.Error(), recordURIOf("o")) {
-				t.Errorf("a change of the declaration: %v", err)
+				t.Errorf("a change of the declaration: %v, want 409 with the record's URI", err)
 			}
 			if _, err := r.label(r.ctx(), "o", "private"); err != nil {
-				t.Errorf("a private change: %v", err)
+				t.Errorf("a private change: %v, want success", err)
 			}
 			if err := r.setPhase(r.ctx(), "o", "Held"); err != nil {
-				t.Errorf("a status: %v", err)
+				t.Errorf("a status: %v, want success", err)
 			}
 			r.publish(t)
 			if n := r.repo.commits(); n != commits {
-				t.Errorf("%d commits over an invalid record", n-commits)
+				t.Errorf("got %d commits over an invalid record, want 0", n-commits)
 			}
-			r.repo.foreign(recordKey("o"), widgetRecord("mended"))
+			r.repo.editExternally(recordKey("o"), widgetRecord("fixed"))
 			obj, err := r.get(r.ctx(), "o")
-			if err != nil || obj.Spec.Text != "mended" || !hasLabels(obj, "private") || !meta.IsStatusConditionTrue(obj.Status.Conditions, mapping.ConditionRecordValid) {
-				t.Errorf("mended: %+v, %v", obj, err)
+			if err != nil || obj.Spec.Text != "fixed" || !hasLabels(obj, "private") || !meta.IsStatusConditionTrue(obj.Status.Conditions, mapping.ConditionRecordValid) {
+				t.Errorf("after the fix: %+v, %v, want a valid object with the new text", obj, err)
 			}
 			r.publish(t)
 			checkInSync(t, r, "Held")
@@ -69,10 +69,10 @@ func TestInvalidRecord(t *testing.T) {
 
 func checkInvalid(t *testing.T, r *replica, cid string) {
 	t.Helper()
-	for range 2 { // and it stays so
+	for range 2 { // The state must persist after the events are delivered.
 		obj, err := r.get(r.ctx(), "o")
 		if err != nil || obj.Spec.Text != "base" || obj.UID != "uid-o" || obj.Generation != 1 {
-			t.Fatalf("GET: %+v, %v", obj, err)
+			t.Fatalf("GET: %+v, %v, want the last valid object", obj, err)
 		}
 		c := meta.FindStatusCondition(obj.Status.Conditions, mapping.ConditionRecordValid)
 		if c == nil || c.Status != metav1.ConditionFalse || !strings.Contains(c.Message, cid) {
@@ -83,49 +83,49 @@ func checkInvalid(t *testing.T, r *replica, cid string) {
 		}
 		r.deliverAll()
 		if all, err := r.list(r.ctx()); err != nil || len(all) != 2 {
-			t.Errorf("LIST: %d objects, %v", len(all), err)
+			t.Errorf("LIST: %d objects, %v, want 2 objects", len(all), err)
 		}
 	}
 }
 
-// A record that is invalid when it is first seen is shown all the same, and can be
-// deleted through the API.
+// A record that is already invalid when it is first seen still gets an object, which can be deleted
+// through the API.
 func TestInvalidAtFirstSight(t *testing.T) {
 	w := newWorld(t)
 	r := w.replica("A")
 	for name, record := range invalidRecords() {
 		rkey := strings.ReplaceAll(name, " ", "-")
-		w.repo.foreign(recordKey(rkey), record)
+		w.repo.editExternally(recordKey(rkey), record)
 	}
 	float := []byte{0xa1, 0x64, 't', 'e', 'x', 't', 0xfb, 0x3f, 0xf8, 0, 0, 0, 0, 0, 0} // {"text": 1.5}
 	w.repo.putBytes(recordKey("float"), float, mustCIDOfBytes(float))
 	all, err := r.list(r.ctx())
 	if err != nil || len(all) != len(invalidRecords())+1 {
-		t.Fatalf("%d objects, %v", len(all), err)
+		t.Fatalf("got %d objects and error %v, want one object for each record", len(all), err)
 	}
 	for name, obj := range all {
 		if !meta.IsStatusConditionFalse(obj.Status.Conditions, mapping.ConditionRecordValid) || obj.UID == "" || obj.Spec.Text != "" {
-			t.Errorf("%s is %+v", name, obj)
+			t.Errorf("%s is %+v, want an empty object with RecordValid=False", name, obj)
 		}
 		if err := r.delete(r.ctx(), name); err != nil {
 			t.Errorf("delete %s: %v", name, err)
 		}
 	}
 	if held, err := r.list(r.ctx()); err != nil || len(held) > 0 || w.repo.value(recordKey("float")) != nil {
-		t.Errorf("left: %v, %v", held, err)
+		t.Errorf("list = %v, %v, want all objects and records deleted", held, err)
 	}
 }
 
-// A write that a foreign edit beat is a conflict, and the object says which edit
-// won, until a write succeeds. A dry run never writes: it stops above the storage.
+// A write that loses to an external edit returns 409. The SyncConflict condition names the winning
+// edit until a later write succeeds.
 func TestSyncConflict(t *testing.T) {
 	for what, between := range map[string]func(a, b *replica) error{
-		"its own ingest brings the edit in": nil,
-		"another ingest does": func(_, b *replica) error {
+		"the write ingests the edit": nil,
+		"another replica ingests the edit": func(_, b *replica) error {
 			_, err := b.get(b.ctx(), "o")
 			return err
 		},
-		"another ingest does, and the object is written": func(_, b *replica) error {
+		"another replica ingests the edit and sets a label": func(_, b *replica) error {
 			if _, err := b.get(b.ctx(), "o"); err != nil {
 				return err
 			}
@@ -137,15 +137,16 @@ func TestSyncConflict(t *testing.T) {
 	}
 }
 
-// syncConflict loses a write; between, where set, happens once its intent is dropped.
+// syncConflict makes a write lose to an external edit. If between is set, it runs after the write
+// has dropped its intent.
 func syncConflict(t *testing.T, between func(a, b *replica) error) {
 	t.Helper()
-	r, other, _ := begin(t)
-	before, _ := r.shown("o")
+	r, other, _ := newReplicaPair(t)
+	before, _ := r.storedView("o")
 	put := r.gates.stop("update.before-put")
 	w1 := start(func() (*widget, error) { return r.update(r.ctx(), "o", before.ResourceVersion, public("ours", "w1")) })
 	put.reached(t)
-	r.repo.foreign(recordKey("o"), widgetRecord("theirs"))
+	r.repo.editExternally(recordKey("o"), widgetRecord("theirs"))
 	dropped := r.gates.stop("update.dropped")
 	put.release()
 	dropped.reached(t)
@@ -155,16 +156,16 @@ func syncConflict(t *testing.T, between func(a, b *replica) error) {
 		}
 	}
 	dropped.release()
-	if res := ended(t, "the update", w1); !apierrors.IsConflict(res.err) {
-		t.Fatalf("%v", res.err)
+	if res := awaitResult(t, "the update", w1); !apierrors.IsConflict(res.err) {
+		t.Fatalf("update returned %v, want 409", res.err)
 	}
-	obj, st := r.shown("o")
+	obj, st := r.storedView("o")
 	c := meta.FindStatusCondition(obj.Status.Conditions, mapping.ConditionSyncConflict)
 	switch {
 	case obj.Spec.Text != "theirs" || hasLabels(obj, "w1"):
-		t.Errorf("the refused write left %+v", obj)
+		t.Errorf("view = %+v, want no effect from the refused write", obj)
 	case c == nil || c.Status != metav1.ConditionTrue || c.Reason != "RecordWon":
-		t.Errorf("condition %+v", c)
+		t.Errorf("SyncConflict = %+v, want True with reason RecordWon", c)
 	case !strings.Contains(c.Message, st.CID) || !strings.Contains(c.Message, before.ResourceVersion):
 		t.Errorf("%q does not name the winning cid %s and the losing resourceVersion %s", c.Message, st.CID, before.ResourceVersion)
 	}
@@ -172,23 +173,24 @@ func syncConflict(t *testing.T, between func(a, b *replica) error) {
 		t.Fatal(err)
 	}
 	if obj, _ := converged(t, "o", r); meta.IsStatusConditionTrue(obj.Status.Conditions, mapping.ConditionSyncConflict) {
-		t.Error("the condition outlives the next successful write")
+		t.Error("SyncConflict is still True after a successful write")
 	}
 }
 
-// An edit that declares what a write does is no conflict, though it came first.
+// An external edit with the same declaration as a concurrent write is not a conflict, even if the
+// edit is committed first.
 func TestSameEditIsNoConflict(t *testing.T) {
-	r, _, _ := begin(t)
+	r, _, _ := newReplicaPair(t)
 	put := r.gates.stop("update.before-put")
 	w := start(func() (*widget, error) { return r.update(r.ctx(), "o", "", public("ours", "w1")) })
 	put.reached(t)
-	r.repo.foreign(recordKey("o"), widgetRecord("ours"))
+	r.repo.editExternally(recordKey("o"), widgetRecord("ours"))
 	put.release()
-	if res := ended(t, "the update", w); res.err != nil {
+	if res := awaitResult(t, "the update", w); res.err != nil {
 		t.Fatal(res.err)
 	}
 	obj, _ := converged(t, "o", r)
 	if obj.Spec.Text != "ours" || !hasLabels(obj, "w1") || meta.IsStatusConditionTrue(obj.Status.Conditions, mapping.ConditionSyncConflict) {
-		t.Errorf("%+v", obj)
+		t.Errorf("view = %+v, want the write's text and label, and no SyncConflict", obj)
 	}
 }

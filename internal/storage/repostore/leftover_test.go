@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Of a workspace that went nothing is kept.
+// The hub keeps no state for a workspace after its last repository is removed.
 func TestNothingIsLeftOfAWorkspace(t *testing.T) {
 	h := NewHub(HubConfig{Replica: "A"})
 	for i := range 3 {
@@ -17,17 +17,17 @@ func TestNothingIsLeftOfAWorkspace(t *testing.T) {
 		h.RemoveRepo(ws, "main")
 	}
 	if len(h.mounts) != 0 || len(h.expected) != 0 || len(h.remounted.Take()) != 0 {
-		t.Errorf("%d workspaces, %d expected", len(h.mounts), len(h.expected))
+		t.Errorf("got %d workspaces with mounts and %d with expected repositories, want no state", len(h.mounts), len(h.expected))
 	}
-	// Who publishes is told.
+	// Remounted workspaces are recorded only while there is a publisher.
 	end := h.remounted.Begin()
 	h.remounted.Add("w")
 	if got := h.remounted.Take(); len(got) != 1 || got[0] != "w" {
-		t.Errorf("%q", got)
+		t.Errorf("remounted workspaces = %q, want w", got)
 	}
 	h.remounted.Add("w")
 	end()
 	if got := h.remounted.Take(); len(got) != 0 {
-		t.Errorf("%q after the end", got)
+		t.Errorf("remounted workspaces = %q after the publisher stopped, want none", got)
 	}
 }

@@ -15,8 +15,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testetcd"
 )
 
-// live is a replica as a server runs it: the hub's goroutines at work, the
-// storage behind the Cacher by the very decorator that the server uses.
+// live returns a replica that runs as in a server. The hub's goroutines are running, and the
+// storage is behind the Cacher, built by the server's decorator.
 func (w *world) live(name string, change ...func(*HubConfig)) *replica {
 	w.t.Helper()
 	r := w.prepareLive(name, change...)
@@ -26,7 +26,7 @@ func (w *world) live(name string, change ...func(*HubConfig)) *replica {
 	return r
 }
 
-// prepareLive makes it without a repository, and doesn't run it.
+// prepareLive is like live, but mounts no repository and does not run the hub.
 func (w *world) prepareLive(name string, change ...func(*HubConfig)) *replica {
 	w.t.Helper()
 	c := w.hubConfig(name)
@@ -39,7 +39,7 @@ func (w *world) prepareLive(name string, change ...func(*HubConfig)) *replica {
 	return r
 }
 
-// decorate makes the replica's storage.
+// decorate builds the replica's storage with the server's decorator.
 func (r *replica) decorate() {
 	r.t.Helper()
 	config := storagebackend.NewDefaultConfig("/ignored", widgetCodec)
@@ -72,17 +72,17 @@ func widgetAttrs(obj runtime.Object) (labels.Set, fields.Set, error) {
 	return w.Labels, fields.Set{"metadata.name": w.Name}, nil
 }
 
-// eventually waits for something that no call waits for.
+// eventually polls until ok returns true, and fails the test after a timeout.
 func eventually(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); !ok(); time.Sleep(2 * time.Millisecond) {
+	for end := time.Now().Add(testTimeout); !ok(); time.Sleep(2 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("waited in vain for %s", what)
+			t.Fatalf("timed out waiting for %s", what)
 		}
 	}
 }
 
-// cached reads from the cache: what a client gets with resourceVersion=0.
+// cached lists the objects from the cache, as a request with resourceVersion=0 does.
 func (r *replica) cached() (map[string]*widget, error) {
 	out := &widgetList{}
 	err := r.api().GetList(r.ctx(), testPrefix+"/"+r.ws+"/", storage.ListOptions{ResourceVersion: "0", Recursive: true, Predicate: storage.Everything}, out)

@@ -15,8 +15,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testleak"
 )
 
-// TestMain ends the shared etcd, then checks that nothing is left running. In a
-// child of the crash matrix it runs that child instead.
+// TestMain runs the tests, stops the shared etcd, and checks for leaked goroutines. In a child
+// process of the crash matrix, it runs the child's operation instead.
 func TestMain(m *testing.M) {
 	if spec := os.Getenv(crashChildEnv); spec != "" {
 		if err := runCrashChild(spec); err != nil {
@@ -25,7 +25,7 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(0)
 	}
-	wait.ForeverTestTimeout = patience // of upstream's suite: half a minute
+	wait.ForeverTestTimeout = testTimeout // The upstream suite's default is 30 seconds.
 	// Many tests mostly wait, so run more of them at once than there are cores. A -parallel flag
 	// overrides this, because m.Run parses the command line later.
 	if err := flag.Set("test.parallel", strconv.Itoa(max(6, runtime.GOMAXPROCS(0)))); err != nil {
@@ -35,24 +35,23 @@ func TestMain(m *testing.M) {
 	testetcd.Stop()
 	if code == 0 {
 		if err := testleak.Find(ignoredLeaks()...); err != nil {
-			fmt.Fprintln(os.Stderr, "goroutines left behind:", err)
+			fmt.Fprintln(os.Stderr, "leaked goroutines:", err)
 			code = 1
 		}
 	}
 	os.Exit(code)
 }
 
-// ignoredLeaks are in packages that are not ours: they run from the start of a
-// program to its end, or end by themselves within seconds of a consistent read
-// (the Cacher's timer).
+// ignoredLeaks lists goroutines of dependencies. They either run for the whole life of the process,
+// or exit within seconds, like the Cacher's timer after a consistent read.
 func ignoredLeaks() []goleak.Option {
 	return []goleak.Option{
 		goleak.IgnoreAnyFunction("github.com/ipfs/go-log/writer.(*MirrorWriter).logRoutine"),
 		goleak.IgnoreAnyFunction("k8s.io/klog/v2.(*flushDaemon).run.func1"),
 		goleak.IgnoreAnyFunction("k8s.io/apiserver/pkg/storage/cacher.(*watchCache).waitUntilFreshLocked.func2"),
 		goleak.IgnoreAnyFunction("go.opencensus.io/stats/view.(*worker).start"),
-		// A watch that ends while the stock store still reads its initial list leaves
-		// the sender behind: etcd's client sends without looking at the context.
+		// If a watch stops while the upstream store is reading its initial list, this goroutine
+		// leaks, because the etcd client sends without checking the context.
 		goleak.IgnoreAnyFunction("go.etcd.io/etcd/client/v3.(*kv).GetStream.func1"),
 	}
 }

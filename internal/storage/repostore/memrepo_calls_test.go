@@ -70,8 +70,8 @@ func (r *memRepo) LatestCommit(ctx context.Context) (atproto.Commit, error) {
 	return r.latestLocked(), nil
 }
 
-// ListRecords implements atproto.Repo: rkeys descend, and the last page has a
-// cursor too.
+// ListRecords implements atproto.Repo. It sorts record keys in descending order, and returns a
+// cursor even for the last page.
 func (r *memRepo) ListRecords(ctx context.Context, collection, cursor string, limit int) ([]atproto.ListedRecord, string, error) {
 	if _, err := r.enter(ctx, "list", atproto.Key{Collection: collection}); err != nil {
 		return nil, "", err
@@ -148,7 +148,7 @@ func (r *memRepo) putLocked(by string, key atproto.Key, b []byte, cid string, sw
 		was = rec.CID
 	}
 	if was == cid {
-		return atproto.PutResult{CID: cid}, nil // nothing to write: the swap is not even looked at
+		return atproto.PutResult{CID: cid}, nil // Like the reference PDS, skip the swap check if nothing changes.
 	}
 	if !swap.Any && swap.CID != was {
 		return atproto.PutResult{}, fmt.Errorf("put %s: %w: record was at %q", key.Path(), atproto.ErrInvalidSwap, was)

@@ -13,36 +13,34 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/recordcid"
 )
 
-// memRepo is an account's repository in memory that answers as the reference PDS
-// does: a put of the very bytes that are there writes nothing and doesn't check
-// its swap, a delete of an absent record is no commit, a record without $type gets
-// one. It keeps its whole history, and can be told to fail in every way in which
-// a PDS on a network can.
+// memRepo is an in-memory repository that behaves like the reference PDS. A put of identical bytes
+// makes no commit and skips the swap check, a delete of a missing record makes no commit, and a
+// missing $type is filled in. It keeps its whole history, and can simulate the failures of a remote
+// PDS.
 type memRepo struct {
 	did string
-	// hook, where set, is called before each call ("get", "prove", "latest",
-	// "list", "export", "put", "delete"). It may block, and decides how the call
-	// fails; the zero fault lets it pass.
+	// hook, if set, runs before each call ("get", "prove", "latest", "list", "export", "put" or
+	// "delete"). It may block. It returns the fault to inject, or the zero value for none.
 	hook func(ctx context.Context, call string, key atproto.Key) memFault
 
-	mu       sync.Mutex // guards what follows
-	down     error      // what every call answers, nil: it works
+	mu       sync.Mutex // guards the fields below
+	down     error      // if set, every call fails with this error
 	calls    map[string]int
 	records  map[atproto.Key][]byte // DAG-CBOR
 	log      []memCommit
 	late     []func() // writes that were sent and have not arrived yet
 	rev      int64
 	watchers []*memSubscription
-	dirty    bool // the next export lacks blocks
+	dirty    bool // exports fail with ErrIncomplete
 }
 
-// memFault is what goes wrong with one call.
+// memFault is a fault that is injected into one call.
 type memFault struct {
-	// err is answered instead of the call, which doesn't happen.
+	// err makes the call fail without any effect.
 	err error
-	// lost: the write happens, but its answer is lost.
+	// lost applies the write, but loses the response.
 	lost bool
-	// late: the answer is lost, and the write happens when land is called.
+	// late loses the response, and delays the write until land is called.
 	late bool
 }
 
@@ -50,7 +48,7 @@ type memFault struct {
 type memCommit struct {
 	rev, since string
 	key        atproto.Key
-	cid        string // "": deleted
+	cid        string // empty for a deletion
 	bytes      []byte
 	by         string // the actor of the context, see withActor
 	late       bool
@@ -64,7 +62,7 @@ func newMemRepo(did string) *memRepo {
 
 type actorKey struct{}
 
-// withActor names who makes the calls of a context, for the history.
+// withActor returns a context whose calls are attributed to the named actor in the history.
 func withActor(ctx context.Context, name string) context.Context {
 	return context.WithValue(ctx, actorKey{}, name)
 }
@@ -74,14 +72,14 @@ func actorFrom(ctx context.Context) string {
 	return name
 }
 
-// setDown makes every call fail with err; nil ends it.
+// setDown makes every call fail with err. A nil error ends the outage.
 func (r *memRepo) setDown(err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.down = err
 }
 
-// count is how often a call was made since the last reset.
+// count returns how often a call was made since the last reset.
 func (r *memRepo) count(call string) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -94,7 +92,7 @@ func (r *memRepo) resetCounts() {
 	clear(r.calls)
 }
 
-// land lets the oldest late write arrive; false: there is none.
+// land applies the oldest delayed write. It returns false if there is none.
 func (r *memRepo) land() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -107,21 +105,21 @@ func (r *memRepo) land() bool {
 	return true
 }
 
-// history is a copy of all commits.
+// history returns a copy of all commits.
 func (r *memRepo) history() []memCommit {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return append([]memCommit(nil), r.log...)
 }
 
-// commits is how many there are.
+// commits returns the number of commits.
 func (r *memRepo) commits() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return len(r.log)
 }
 
-// head is the newest rev.
+// head returns the newest rev.
 func (r *memRepo) head() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -130,7 +128,7 @@ func (r *memRepo) head() string {
 
 func (r *memRepo) headLocked() string { return syntax.NewTID(r.rev, 7).String() }
 
-// cidAt is the CID of a record at a rev; "" is absent.
+// cidAt returns a record's CID at a rev, or "" if the record did not exist.
 func (r *memRepo) cidAt(key atproto.Key, rev string) string {
 	cid := ""
 	for _, c := range r.history() {
@@ -144,14 +142,14 @@ func (r *memRepo) cidAt(key atproto.Key, rev string) string {
 	return cid
 }
 
-// value is a record as it is now, nil: absent.
+// value returns a record's current content, or nil if the record does not exist.
 func (r *memRepo) value(key atproto.Key) map[string]any {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return decodeRecord(r.records[key])
 }
 
-// commitLocked writes a record (nil bytes: deletes it) and announces it.
+// commitLocked writes a record, or deletes it if b is nil, and sends the event.
 func (r *memRepo) commitLocked(by string, key atproto.Key, b []byte, cid string, late bool) *atproto.Commit {
 	c := memCommit{since: r.headLocked(), key: key, cid: cid, bytes: b, by: by, late: late}
 	action := "update"
@@ -176,7 +174,7 @@ func (r *memRepo) commitLocked(by string, key atproto.Key, b []byte, cid string,
 	return &atproto.Commit{CID: commitCID(c.rev), Rev: c.rev}
 }
 
-// commitCID stands for the CID of a commit.
+// commitCID returns a fake CID for a commit.
 func commitCID(rev string) string { return mustCID(map[string]any{"rev": rev}) }
 
 func mustCID(value map[string]any) string {
@@ -217,14 +215,14 @@ func decodeRecord(b []byte) map[string]any {
 	}
 	value, err := atdata.UnmarshalCBOR(b)
 	if err != nil {
-		return nil // exists, and is no data of the atproto model
+		return nil // The record exists, but is not valid atproto data.
 	}
 	return value
 }
 
-// enter counts a call and lets the hook and the switch fail it.
+// enter counts a call, and injects the fault from the hook or from setDown.
 func (r *memRepo) enter(ctx context.Context, call string, key atproto.Key) (memFault, error) {
-	if actorFrom(ctx) == foreigner {
+	if actorFrom(ctx) == externalActor {
 		return memFault{}, nil
 	}
 	var f memFault
@@ -245,14 +243,13 @@ func (r *memRepo) enter(ctx context.Context, call string, key atproto.Key) (memF
 	return f, nil
 }
 
-// foreigner is the actor of edits made elsewhere. It reaches the PDS even where we
-// can't.
-const foreigner = "foreigner"
+// externalActor is the actor of external edits. Its calls succeed even during a simulated outage.
+const externalActor = "foreigner"
 
-// foreign edits a record as another client of the account would: unconditionally.
-// A nil value deletes it.
-func (r *memRepo) foreign(key atproto.Key, value map[string]any) atproto.Commit {
-	ctx := withActor(context.Background(), foreigner)
+// editExternally writes a record without a swap check, as another client of the account would. A
+// nil value deletes the record.
+func (r *memRepo) editExternally(key atproto.Key, value map[string]any) atproto.Commit {
+	ctx := withActor(context.Background(), externalActor)
 	if value == nil {
 		c, err := r.DeleteRecord(ctx, key, atproto.Swap{Any: true})
 		if err != nil {

@@ -7,15 +7,15 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/events"
 )
 
-// memSource delivers the events of memRepos. Live, it delivers at once; stalled,
-// it keeps them, and the test decides what arrives when: in order, twice, out of
-// order, or never. It is one replica's connection.
+// memSource is one replica's event source for memRepos. It normally delivers events immediately.
+// When it is stalled, it queues them, so that a test can deliver them in order, out of order, twice
+// or never.
 type memSource struct {
 	repos []*memRepo
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	stalled bool
-	cut     bool // not connected
+	cut     bool // true while disconnected
 	subs    []*memSubscription
 }
 
@@ -52,7 +52,7 @@ func (s *memSource) Subscribe(did string, h events.Handler) func() {
 	}
 }
 
-// Run implements events.Source; nothing needs to run.
+// Run implements events.Source. It only waits for ctx.
 func (s *memSource) Run(ctx context.Context) error {
 	<-ctx.Done()
 	return nil
@@ -65,7 +65,7 @@ func (s *memSource) Connected() bool {
 	return !s.cut
 }
 
-// push takes an event of the repository.
+// push delivers, queues or drops an event, depending on the source's state.
 func (w *memSubscription) push(e events.Event) {
 	w.source.mu.Lock()
 	defer w.source.mu.Unlock()
@@ -78,14 +78,14 @@ func (w *memSubscription) push(e events.Event) {
 	}
 }
 
-// stall keeps what comes from now on.
+// stall queues all later events instead of delivering them.
 func (s *memSource) stall() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.stalled = true
 }
 
-// disconnect loses everything from now on; reconnect begins with a Gap.
+// disconnect drops all events until reconnect is called, which sends a Gap event.
 func (s *memSource) disconnect() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -105,7 +105,7 @@ func (s *memSource) reconnect() {
 	}
 }
 
-// waiting is how many events are kept.
+// waiting returns the number of queued events.
 func (s *memSource) waiting() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -116,7 +116,8 @@ func (s *memSource) waiting() int {
 	return n
 }
 
-// deliver hands over the i-th kept event; keep leaves it in line, to come again.
+// deliver delivers the i-th queued event. If keep is true, the event stays queued and is delivered
+// again later.
 func (s *memSource) deliver(i int, keep bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -135,8 +136,8 @@ func (s *memSource) deliver(i int, keep bool) {
 	}
 }
 
-// drop loses the i-th kept event. The next one of its repository tells by its
-// since that one is missing.
+// drop discards the i-th queued event. The Since field of the repository's next event reveals the
+// gap.
 func (s *memSource) drop(i int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

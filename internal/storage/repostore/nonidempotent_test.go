@@ -15,19 +15,19 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// wantUnknown checks that a client is told that the outcome of its write is unknown, and
-// whether it is told to send it again.
-func wantUnknown(t *testing.T, what string, err error, again bool) {
+// wantUnknown checks that err is a 504 for an unknown outcome, and that it has Retry-After only if
+// retry is true.
+func wantUnknown(t *testing.T, what string, err error, retry bool) {
 	t.Helper()
-	if seconds, ok := apierrors.SuggestsClientDelay(err); !apierrors.IsTimeout(err) || ok != again || ok && seconds < 1 {
-		t.Errorf("%s: %v, again after %d s: %t", what, err, seconds, ok)
+	if seconds, ok := apierrors.SuggestsClientDelay(err); !apierrors.IsTimeout(err) || ok != retry || ok && seconds < 1 {
+		t.Errorf("%s: got %v with Retry-After %d s (set: %t), want 504 with Retry-After only for an idempotent write", what, err, seconds, ok)
 	}
 }
 
-// A write whose outcome nobody knows says when to send it again, unless that would do
-// something else.
-func TestUnknownOutcomeIsSentAgain(t *testing.T) {
-	r := alone(t)
+// The error for a write with an unknown outcome has Retry-After, unless the write is not
+// idempotent.
+func TestUnknownOutcomeIsRetriedOnlyIfIdempotent(t *testing.T) {
+	r := newReplicaWithObject(t)
 	patched := aWidget("p", "x")
 	if _, err := r.create(r.ctx(), patched); err != nil {
 		t.Fatal(err)
@@ -38,30 +38,30 @@ func TestUnknownOutcomeIsSentAgain(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		write func() error
-		again bool
+		retry bool
 	}{
 		{"a creation", func() error { _, err := r.create(r.ctx(), aWidget("c", "x")); return err }, true},
-		{"one by generateName", func() error { _, err := r.create(r.ctx(), generated); return err }, false},
-		{"an update that is sent once", func() error {
+		{"a creation with generateName", func() error { _, err := r.create(r.ctx(), generated); return err }, false},
+		{"a non-idempotent update", func() error {
 			_, err := r.update(WithNonIdempotent(r.ctx()), "p", "", func(w *widget) error { w.Spec.Text = "once"; return nil })
 			return err
 		}, false},
 	} {
-		wantUnknown(t, c.name, c.write(), c.again)
+		wantUnknown(t, c.name, c.write(), c.retry)
 	}
 }
 
-// What is refused, or can't be sent at all, is as it was.
-func TestWhatIsKnownIsSentAgain(t *testing.T) {
+// stripRetryAfter does not change the errors of writes that were refused or never sent.
+func TestDefiniteErrorsKeepRetryAfter(t *testing.T) {
 	ctx := WithNonIdempotent(context.Background())
 	for _, err := range []error{nil, unavailable(atproto.ErrUnavailable), apierrors.NewConflict(noResource, "a", ErrContended)} {
-		if got := stripRetryAfter(ctx, runtime.Object(nil), err); got != err { //nolint:errorlint // the same
-			t.Errorf("%v became %v", err, got)
+		if got := stripRetryAfter(ctx, runtime.Object(nil), err); got != err { //nolint:errorlint // the test requires the identical error
+			t.Errorf("stripRetryAfter(%v) = %v, want the same error", err, got)
 		}
 	}
 }
 
-// downKV is an etcd that isn't there.
+// downKV is an etcd client whose calls all fail.
 type downKV struct{ clientv3.KV }
 
 func (downKV) Txn(context.Context) clientv3.Txn { return downTxn{} }
@@ -76,10 +76,10 @@ func (t downTxn) Then(...clientv3.Op) clientv3.Txn     { return t }
 func (t downTxn) Else(...clientv3.Op) clientv3.Txn     { return t }
 func (downTxn) Commit() (*clientv3.TxnResponse, error) { return nil, rpctypes.ErrNoLeader }
 
-// Where etcd goes once the record was written, the write comes to be all the same: it is
-// told as unknown, never as not done, and no object by generateName is created again.
-func TestWhatStandsIsNotSentAgain(t *testing.T) {
-	r := alone(t)
+// If etcd fails after the record was written, the write is finished later. The client must get an
+// unknown outcome instead of a failure, and a create with generateName must not be retried.
+func TestEtcdFailureAfterAPutIsAnUnknownOutcome(t *testing.T) {
+	r := newReplicaWithObject(t)
 	for _, name := range []string{"updated", "deleted"} {
 		if _, err := r.create(r.ctx(), aWidget(name, "x")); err != nil {
 			t.Fatal(err)
@@ -97,8 +97,8 @@ func TestWhatStandsIsNotSentAgain(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		write func() error
-		text  any // of its record
-		again bool
+		text  any // the record's expected text
+		retry bool
 	}{
 		{"named", func() error { _, err := r.create(r.ctx(), aWidget("named", "x")); return err }, "x", true},
 		{"g-1", func() error { _, err := r.create(r.ctx(), generated); return err }, "x", false},
@@ -107,19 +107,19 @@ func TestWhatStandsIsNotSentAgain(t *testing.T) {
 	} {
 		err := c.write()
 		hub.db.Etcd = etcd
-		if wantUnknown(t, c.name, err, c.again); err != nil && !strings.Contains(err.Error(), ErrOvertaken.Error()) {
+		if wantUnknown(t, c.name, err, c.retry); err != nil && !strings.Contains(err.Error(), ErrOvertaken.Error()) {
 			t.Errorf("%s: %v, want %v", c.name, err, ErrOvertaken)
 		}
 		if text := r.repo.value(recordKey(c.name))["text"]; text != c.text {
-			t.Errorf("%s: the record has %v", c.name, text)
+			t.Errorf("%s: the record has %v, want the write's result", c.name, text)
 		}
 	}
 }
 
-// An object that is over etcd's limit is told to be that, whatever stands.
-func TestOverLimitStaysSo(t *testing.T) {
+// An object over etcd's size limit returns 413, even if its put was committed.
+func TestOverLimitAfterAPutIs413(t *testing.T) {
 	err := afterPut("put", objectdb.URI{}, fmt.Errorf("view: %w", objectdb.ErrOverLimit))
 	if err = ToAPIError(err, noResource, "a"); !apierrors.IsRequestEntityTooLargeError(err) {
-		t.Errorf("%v", err)
+		t.Errorf("got %v, want 413", err)
 	}
 }

@@ -16,31 +16,31 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// editElsewhere changes an object's record past the server.
+// editElsewhere changes an object's record directly, bypassing the server.
 func (r *replica) editElsewhere(name, text string) {
 	r.t.Helper()
-	if _, err := r.repo.PutRecord(withActor(r.t.Context(), foreigner), recordKey(name), widgetRecord(text), atproto.Swap{Any: true}); err != nil {
+	if _, err := r.repo.PutRecord(withActor(r.t.Context(), externalActor), recordKey(name), widgetRecord(text), atproto.Swap{Any: true}); err != nil {
 		r.t.Fatal(err)
 	}
 }
 
-// observed is what the hub tells of the world's repository.
+// observed returns the hub's metrics for the world's repository.
 func (r *replica) observed() metrics.Repository {
 	r.t.Helper()
 	all := r.hub.observe().Repositories
 	if len(all) != 1 || all[0].Workspace != r.ws || all[0].Name != testRepo {
-		r.t.Fatalf("repositories %+v", all)
+		r.t.Fatalf("repositories = %+v, want only the test's repository", all)
 	}
 	return all[0]
 }
 
-// TestLagIsTold: a repository lags from the moment at which a commit is known until
-// it is ingested, by as many commits as there are.
-func TestLagIsTold(t *testing.T) {
+// A repository lags from when a commit is known until it is ingested. The metrics report the
+// duration and the number of commits.
+func TestLagMetrics(t *testing.T) {
 	t.Parallel()
-	r := alone(t)
+	r := newReplicaWithObject(t)
 	if got := r.observed(); got.Lag != 0 || got.LagRevs != 0 || !got.Reachable || !got.Streaming {
-		t.Errorf("at first %+v", got)
+		t.Errorf("initial metrics = %+v, want no lag, reachable and streaming", got)
 	}
 	for i := range 3 {
 		r.editElsewhere("o", fmt.Sprint(i))
@@ -48,60 +48,59 @@ func TestLagIsTold(t *testing.T) {
 	}
 	r.clock.jump(time.Minute)
 	if got := r.observed(); got.Lag < time.Minute || got.LagRevs != 3 {
-		t.Errorf("with three commits in line %+v", got)
+		t.Errorf("metrics with three queued commits = %+v, want a lag of a minute and 3 revs", got)
 	}
 	r.deliverAll()
 	if got := r.observed(); got.Lag != 0 || got.LagRevs != 0 {
-		t.Errorf("after the ingest %+v", got)
+		t.Errorf("metrics after the ingest = %+v, want no lag", got)
 	}
-	// A head that no event announced is a lag by an unknown number.
+	// A head without an event is an unknown number of commits ahead, which is reported as one.
 	r.editElsewhere("o", "unannounced")
 	if _, err := r.m().latest(r.ctx()); err != nil {
 		t.Fatal(err)
 	}
 	r.clock.jump(time.Minute)
 	if got := r.observed(); got.Lag < time.Minute || got.LagRevs != 1 {
-		t.Errorf("behind an unannounced head %+v", got)
+		t.Errorf("metrics behind an unannounced head = %+v, want a lag of a minute and 1 rev", got)
 	}
 }
 
-// TestOutageIsTold: an outage of the PDS, and its end; a repository without access
-// is told of as little as one that is not mounted.
-func TestOutageIsTold(t *testing.T) {
+// The metrics report a PDS outage and its end. They omit repositories that have no access or are
+// not mounted.
+func TestOutageMetrics(t *testing.T) {
 	t.Parallel()
-	r := alone(t)
+	r := newReplicaWithObject(t)
 	r.repo.setDown(atproto.ErrUnavailable)
 	if _, err := r.m().latest(r.ctx()); err == nil {
-		t.Fatal("it answered")
+		t.Fatal("reading the head succeeded during the outage, want an error")
 	}
 	r.src.disconnect()
 	if got := r.observed(); got.Reachable || got.Streaming {
-		t.Errorf("during the outage %+v", got)
+		t.Errorf("metrics during the outage = %+v, want neither reachable nor streaming", got)
 	}
 	r.repo.setDown(nil)
 	r.src.reconnect()
 	r.deliverAll()
 	if got := r.observed(); !got.Reachable || !got.Streaming {
-		t.Errorf("after it %+v", got)
+		t.Errorf("metrics after the outage = %+v, want reachable and streaming", got)
 	}
 	r.mount(AccessNone)
 	if got := r.hub.observe().Repositories; len(got) != 0 {
-		t.Errorf("without access %+v", got)
+		t.Errorf("repositories with access None = %+v, want none", got)
 	}
 	r.hub.RemoveRepo(r.ws, testRepo)
 	r.hub.ExpectRepo(ExpectedRepo{Workspace: r.ws, Name: testRepo, DID: testDID})
 	if got := r.hub.observe(); len(got.Repositories) != 0 || got.Waiting != 1 {
-		t.Errorf("unmounted %+v", got)
+		t.Errorf("metrics after unmounting = %+v, want no repositories and 1 waiting", got)
 	}
 }
 
-// TestIntentsAreTold: the open intents, while their owners may be at work, once they
-// are not, and until they are settled.
-func TestIntentsAreTold(t *testing.T) {
+// The metrics count an open intent as live, and then as expired until it is settled.
+func TestIntentMetrics(t *testing.T) {
 	t.Parallel()
-	r := alone(t)
+	r := newReplicaWithObject(t)
 	counts := func() string {
-		r.hub.sweep(r.ctx(), atOnce)
+		r.hub.sweep(r.ctx(), synchronously)
 		st := r.hub.observe()
 		return fmt.Sprint(st.IntentsLive, st.IntentsExpired)
 	}
@@ -115,25 +114,25 @@ func TestIntentsAreTold(t *testing.T) {
 		t.Fatal(ok, err)
 	}
 	if got := counts(); got != "1 0" {
-		t.Errorf("in flight: %s", got)
+		t.Errorf("live and expired intents during the write = %s, want 1 0", got)
 	}
 	r.clock.jump(time.Minute)
 	r.repo.setDown(atproto.ErrUnavailable)
 	for range 2 {
 		if got := counts(); got != "0 1" {
-			t.Errorf("expired, and nobody can settle it: %s", got)
+			t.Errorf("live and expired intents during the outage = %s, want 0 1", got)
 		}
 	}
 	r.repo.setDown(nil)
-	counts() // settles it
+	counts() // This sweep settles the intent.
 	if got := counts(); got != "0 0" {
-		t.Errorf("settled: %s", got)
+		t.Errorf("live and expired intents after settlement = %s, want 0 0", got)
 	}
 }
 
-// TestSpansTellKinds: what no request caused is a trace of its own, with the steps
-// below it; and of a failure the kind is told, not what a PDS said.
-func TestSpansTellKinds(t *testing.T) {
+// Background work starts its own trace, with a child span for each step. A failed span records the
+// kind of the error, but not the PDS's message.
+func TestSpansRecordErrorKinds(t *testing.T) {
 	t.Parallel()
 	spans := tracetest.NewSpanRecorder()
 	w := newWorld(t)
@@ -153,42 +152,42 @@ func TestSpansTellKinds(t *testing.T) {
 	}
 	root := byName["repostore.publish"]
 	if root == nil || root.Parent().IsValid() {
-		t.Fatalf("spans %v", byName)
+		t.Fatalf("spans = %v, want a root span named repostore.publish", byName)
 	}
 	for _, step := range []string{"repostore.intent", "repostore.put", "repostore.finalize"} {
 		if s := byName[step]; s == nil || s.Parent().SpanID() != root.SpanContext().SpanID() {
-			t.Errorf("%s is not below the publication", step)
+			t.Errorf("%s is not a child of the publish span", step)
 		}
 	}
 	spans.Reset()
 	r.repo.setDown(fmt.Errorf("%w: it said hello", atproto.ErrRateLimited))
 	if _, err := r.update(r.ctx(), "o", "", func(w *widget) error { w.Spec.Text = "hello"; return nil }); err == nil {
-		t.Fatal("it was written")
+		t.Fatal("update succeeded during the rate limit, want an error")
 	}
-	var told []string
+	var statuses []string
 	for _, s := range spans.Ended() {
 		text := fmt.Sprint(s.Attributes(), s.Events(), s.Status())
 		if strings.Contains(text, "hello") {
-			t.Errorf("%s tells %s", s.Name(), text)
+			t.Errorf("span %s contains the PDS's message or the record's content: %s", s.Name(), text)
 		}
-		told = append(told, s.Name()+" "+s.Status().Description)
+		statuses = append(statuses, s.Name()+" "+s.Status().Description)
 	}
-	if !slices.Contains(told, "repostore.put RateLimited") {
-		t.Errorf("spans %q", told)
+	if !slices.Contains(statuses, "repostore.put RateLimited") {
+		t.Errorf("spans = %q, want a put with the status RateLimited", statuses)
 	}
 }
 
-// TestKindsOfErrors: each sentinel has a name of its own.
+// Each sentinel error has a distinct name in traces.
 func TestKindsOfErrors(t *testing.T) {
 	t.Parallel()
 	seen := map[string]bool{}
 	for _, k := range kinds {
 		if got := kindOf(fmt.Errorf("x: %w: %w", k.err, errors.New("hello"))); got != k.name || seen[got] {
-			t.Errorf("%v is %q", k.err, got)
+			t.Errorf("kindOf(%v) = %q, want its own unique name", k.err, got)
 		}
 		seen[k.name] = true
 	}
 	if got := kindOf(atproto.ErrInvalidSwap); got != "InvalidSwap" {
-		t.Errorf("a swap is %q", got)
+		t.Errorf("kindOf(ErrInvalidSwap) = %q, want InvalidSwap", got)
 	}
 }

@@ -17,10 +17,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// What a client of the API does, on one replica. The generation is counted here,
-// as the registry's strategy does it above the storage.
+// This file contains the operations of an API client on one replica. They increment the generation
+// themselves, as the registry's strategy does in a real server.
 
-// api is what the registry would talk to.
+// api returns the storage that the registry would use.
 func (r *replica) api() storage.Interface {
 	if r.front != nil {
 		return r.front
@@ -36,14 +36,14 @@ func (r *replica) create(ctx context.Context, w *widget) (*widget, error) {
 	return out, err
 }
 
-// aWidget is a new object of the default repository.
+// aWidget returns a new object for the default repository.
 func aWidget(name, text string) *widget {
 	w := &widget{}
 	w.Name, w.UID, w.Spec.Text = name, types.UID("uid-"+name), text
 	return w
 }
 
-// update changes an object; rv "" is without a precondition.
+// update changes an object. If rv is not empty, it is a resourceVersion precondition.
 func (r *replica) update(ctx context.Context, name, rv string, change func(*widget) error) (*widget, error) {
 	out := &widget{}
 	err := r.api().GuaranteedUpdate(ctx, r.key(name), out, false, nil, func(in runtime.Object, _ storage.ResponseMeta) (runtime.Object, *uint64, error) {
@@ -92,7 +92,7 @@ func (r *replica) delete(ctx context.Context, name string) error {
 	return r.api().Delete(ctx, r.key(name), &widget{}, nil, storage.ValidateAllObjectFunc, nil, storage.DeleteOptions{})
 }
 
-// deleteAt demands a resourceVersion.
+// deleteAt deletes an object with a resourceVersion precondition.
 func (r *replica) deleteAt(ctx context.Context, name, rv string) error {
 	return r.api().Delete(ctx, r.key(name), &widget{}, &storage.Preconditions{ResourceVersion: &rv}, storage.ValidateAllObjectFunc, nil, storage.DeleteOptions{})
 }
@@ -113,8 +113,8 @@ func (r *replica) list(ctx context.Context) (map[string]*widget, error) {
 	return byName, err
 }
 
-// shown is the view as it lies in etcd, nil where there is none.
-func (r *replica) shown(name string) (*widget, objectdb.Stamp) {
+// storedView reads a view directly from etcd. The object is nil if there is no view.
+func (r *replica) storedView(name string) (*widget, objectdb.Stamp) {
 	r.t.Helper()
 	sn, err := r.store.db.Read(context.Background(), r.ref(name))
 	if err != nil {
@@ -126,8 +126,7 @@ func (r *replica) shown(name string) (*widget, objectdb.Stamp) {
 	return sn.Obj.(*widget), sn.Stamp
 }
 
-// deliverAll hands over all kept events and ingests them, as the mount's
-// goroutine does, until nothing is in line.
+// deliverAll delivers all queued events and ingests them, as the mount's goroutine would.
 func (r *replica) deliverAll() {
 	r.t.Helper()
 	r.deliverAllAs(r.ctx())
@@ -150,13 +149,13 @@ func (r *replica) deliverAllAs(ctx context.Context) {
 	}
 }
 
-// result of something that runs beside the test.
+// result is the outcome of a background operation.
 type result struct {
 	obj *widget
 	err error
 }
 
-// start runs an operation beside the test.
+// start runs an operation in the background.
 func start(f func() (*widget, error)) <-chan result {
 	c := make(chan result, 1)
 	go func() {
@@ -166,12 +165,12 @@ func start(f func() (*widget, error)) <-chan result {
 	return c
 }
 
-// running fails the test if the operation has ended.
-func running(r *replica, what string, c <-chan result) {
+// requireRunning fails the test if the operation has ended.
+func requireRunning(r *replica, what string, c <-chan result) {
 	r.t.Helper()
 	select {
 	case res := <-c:
-		r.t.Fatalf("%s ended: %v", what, res.err)
+		r.t.Fatalf("%s ended with %v, want it to be still waiting", what, res.err)
 	default:
 	}
 }

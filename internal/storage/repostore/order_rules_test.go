@@ -9,10 +9,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// rules holds each object against what it was a step ago.
+// rules checks each object against its state after the previous step.
 func (o *orderRun) rules(rt *rapid.T) {
 	for _, name := range orderNames {
-		obj, st := o.replicas[0].shown(name)
+		obj, st := o.replicas[0].storedView(name)
 		was := o.seen[name]
 		if obj != nil {
 			o.rulesOf(rt, name, was, obj, st)
@@ -29,13 +29,13 @@ func (o *orderRun) rules(rt *rapid.T) {
 
 func (o *orderRun) rulesOf(rt *rapid.T, name string, was, obj *widget, st objectdb.Stamp) {
 	if o.lives[name][string(obj.UID)] {
-		rt.Fatalf("%s has a uid of an earlier object", name)
+		rt.Fatalf("%s has the UID of an earlier object", name)
 	}
 	if st.Rev < o.revs[name] {
 		rt.Fatalf("%s: rev went back from %s to %s", name, o.revs[name], st.Rev)
 	}
 	if got := o.repo.cidAt(recordKey(name), st.Rev); got != st.CID {
-		rt.Fatalf("%s says %s at %s, where the record was %q", name, st.CID, st.Rev, got)
+		rt.Fatalf("%s is stamped with CID %s at rev %s, but the record had CID %q", name, st.CID, st.Rev, got)
 	}
 	for _, l := range o.labels[string(obj.UID)] {
 		if !hasLabels(obj, l) {
@@ -49,7 +49,7 @@ func (o *orderRun) rulesOf(rt *rapid.T, name string, was, obj *widget, st object
 	switch {
 	case after < before:
 		rt.Fatalf("%s: resourceVersion fell from %d to %d", name, before, after)
-	case was.Generation == 0: // rebuilt
+	case was.Generation == 0: // The view was rebuilt.
 	case obj.Generation < was.Generation:
 		rt.Fatalf("%s: generation fell from %d to %d", name, was.Generation, obj.Generation)
 	case specChanged(was, obj) && obj.Generation == was.Generation:
@@ -59,14 +59,14 @@ func (o *orderRun) rulesOf(rt *rapid.T, name string, was, obj *widget, st object
 	}
 }
 
-// settle brings everything to rest and compares.
+// settle delivers all pending writes and events, and checks the final state.
 func (o *orderRun) settle() {
 	o.next = memFault{}
 	o.clock.jump(time.Minute)
 	for o.repo.land() {
 	}
 	for _, r := range slices.Backward(o.replicas) {
-		r.hub.sweep(r.ctx(), atOnce)
+		r.hub.sweep(r.ctx(), synchronously)
 		r.src.reconnect()
 		r.deliverAll()
 	}

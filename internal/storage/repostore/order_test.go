@@ -15,11 +15,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testetcd"
 )
 
-// TestOrder makes API writes, edits elsewhere, deletions, re-creations, restarts
-// and losses of the views in any order, while events come late, twice, out of
-// order or never, and answers of the PDS are lost. At each moment the objects
-// keep the rules of uid, generation and resourceVersion; in the end the views are
-// what the repository holds.
+// TestOrder runs API writes, external edits, deletions, re-creations, restarts and view losses in
+// random order. Events can be late, duplicated, reordered or dropped, and PDS responses can be
+// lost. After each step, every object must satisfy the rules for its UID, generation and
+// resourceVersion. At the end, the views must match the repository.
 func TestOrder(t *testing.T) {
 	t.Parallel()
 	testetcd.Client(t)
@@ -52,17 +51,17 @@ func TestOrder(t *testing.T) {
 
 var orderNames = []string{"a", "b", "c"}
 
-// orderRun is one sequence.
+// orderRun is the state of one random sequence of steps.
 type orderRun struct {
 	*world
 	rt       *rapid.T
 	replicas []*replica
 	n        int
-	next     memFault // of the next write
+	next     memFault // the fault for the next write
 	labels   map[string][]string
-	seen     map[string]*widget // as of the last step
+	seen     map[string]*widget // the objects after the previous step
 	revs     map[string]string
-	lives    map[string]map[string]bool // name → uids that are over
+	lives    map[string]map[string]bool // name → UIDs of deleted objects
 }
 
 func newOrderRun(t *testing.T, rt *rapid.T) *orderRun {
@@ -81,8 +80,8 @@ func newOrderRun(t *testing.T, rt *rapid.T) *orderRun {
 	return o
 }
 
-// start starts a replica whose pauses let the time pass: whoever waits for a lost
-// write waits for its term.
+// start returns a replica whose retry pauses advance the clock, so that waiting for an intent to
+// expire takes no real time.
 func (o *orderRun) start(name string) *replica {
 	r := o.world.replica(name)
 	r.hub.failpoint = func(point string) bool {
@@ -105,7 +104,7 @@ func (o *orderRun) id(kind string) string {
 	return fmt.Sprint(kind, o.n)
 }
 
-// expected fails the run on an error that the operation must not answer.
+// expected fails the run if err is not one of the errors that an operation may return.
 func expected(rt *rapid.T, err error) {
 	if err != nil && !storage.IsNotFound(err) && !storage.IsExist(err) && !apierrors.IsConflict(err) && !apierrors.IsTimeout(err) {
 		rt.Fatalf("unexpected error: %v", err)
@@ -121,7 +120,7 @@ func (o *orderRun) create(rt *rapid.T) {
 	expected(rt, err)
 	if err == nil {
 		if obj.UID != w.UID {
-			rt.Fatalf("created with uid %s, answered %s", w.UID, obj.UID)
+			rt.Fatalf("create with UID %s returned UID %s", w.UID, obj.UID)
 		}
 		o.labels[string(w.UID)] = []string{id}
 	}
@@ -156,7 +155,7 @@ func (o *orderRun) status(rt *rapid.T) {
 func (o *orderRun) publish(rt *rapid.T) {
 	r := o.on(rt)
 	if err := r.store.publishOne(r.ctx(), r.ref(o.name(rt)), false); err != nil {
-		rt.Logf("publish: %v", err) // it would be tried again
+		rt.Logf("publish: %v", err) // The publisher would retry.
 	}
 }
 
@@ -164,8 +163,8 @@ func (o *orderRun) delete(rt *rapid.T) {
 	r, name := o.on(rt), o.name(rt)
 	err := r.delete(r.ctx(), name)
 	expected(rt, err)
-	if obj, _ := r.shown(name); err == nil && obj != nil {
-		rt.Fatalf("%s is there after its deletion", name)
+	if obj, _ := r.storedView(name); err == nil && obj != nil {
+		rt.Fatalf("%s still exists after its deletion", name)
 	}
 }
 
@@ -176,23 +175,23 @@ func (o *orderRun) edit(rt *rapid.T) {
 			record["status"] = status
 		}
 	}
-	o.repo.foreign(recordKey(o.name(rt)), record)
+	o.repo.editExternally(recordKey(o.name(rt)), record)
 }
 
 func (o *orderRun) breakRecord(rt *rapid.T) {
-	o.repo.foreign(recordKey(o.name(rt)), map[string]any{"$type": widgetCollection})
+	o.repo.editExternally(recordKey(o.name(rt)), map[string]any{"$type": widgetCollection})
 }
 
-func (o *orderRun) erase(rt *rapid.T) { o.repo.foreign(recordKey(o.name(rt)), nil) }
+func (o *orderRun) erase(rt *rapid.T) { o.repo.editExternally(recordKey(o.name(rt)), nil) }
 
 func (o *orderRun) deliver(rt *rapid.T) { o.on(rt).src.deliver(0, false) }
 
-// disorder is what can be wrong with one event.
+// disorder delivers one event out of order, duplicates it, or drops it.
 func (o *orderRun) disorder(rt *rapid.T) {
 	src := o.on(rt).src
 	n := src.waiting()
 	if n == 0 {
-		rt.Skip("no event") // rapid draws another step in its place: no check is left out
+		rt.Skip("no event") // rapid draws another step instead, so no check is skipped.
 	}
 	i := rapid.IntRange(0, n-1).Draw(rt, "event")
 	switch rapid.SampledFrom([]string{"late", "twice", "never"}).Draw(rt, "what") {
@@ -221,7 +220,7 @@ func (o *orderRun) disconnect(rt *rapid.T) {
 	}
 }
 
-// list is consistent: it shows what the repository holds now.
+// list checks that a consistent list matches the repository.
 func (o *orderRun) list(rt *rapid.T) { o.listOn(rt, o.on(rt)) }
 
 func (o *orderRun) listOn(rt *rapid.T, r *replica) {
@@ -245,8 +244,8 @@ func (o *orderRun) restart(rt *rapid.T) {
 	o.replicas[i] = o.start(o.id("R"))
 }
 
-// wipeViews loses the views, and starts all replicas anew: labels are private and
-// go with the views.
+// wipeViews deletes the views and restarts all replicas. Labels are stored only in the views, so
+// they are lost.
 func (o *orderRun) wipeViews(*rapid.T) {
 	o.wipe()
 	clear(o.labels)
@@ -274,5 +273,5 @@ func (o *orderRun) wait(rt *rapid.T) {
 		o.repo.land()
 	}
 	r := o.on(rt)
-	r.hub.sweep(r.ctx(), atOnce)
+	r.hub.sweep(r.ctx(), synchronously)
 }

@@ -13,8 +13,8 @@ import (
 
 const holder = "test/hold"
 
-// held makes a replica with an object that a finalizer holds.
-func held(t *testing.T) *replica {
+// newReplicaWithFinalizer returns a replica with one object that has a finalizer.
+func newReplicaWithFinalizer(t *testing.T) *replica {
 	t.Helper()
 	r := newWorld(t).replica("A")
 	obj := aWidget("o", "base")
@@ -26,8 +26,8 @@ func held(t *testing.T) *replica {
 	return r
 }
 
-// letGo removes the finalizers, and the object then, as the registry does.
-func letGo(t *testing.T, r *replica) {
+// finalize removes the object's finalizers and then deletes it, as the registry does.
+func finalize(t *testing.T, r *replica) {
 	t.Helper()
 	if _, err := r.update(r.ctx(), "o", "", func(w *widget) error { w.Finalizers = nil; return nil }); err != nil {
 		t.Fatal(err)
@@ -37,52 +37,51 @@ func letGo(t *testing.T, r *replica) {
 	}
 }
 
-// A record deleted elsewhere leaves an object that terminates, with its
-// declaration frozen; its deletion then asks no PDS.
+// If a record is deleted externally, an object with finalizers starts terminating and its
+// declaration is frozen. Finishing the deletion needs no PDS.
 func TestDeletedElsewhereWithFinalizers(t *testing.T) {
-	r := held(t)
-	r.repo.foreign(recordKey("o"), nil)
+	r := newReplicaWithFinalizer(t)
+	r.repo.editExternally(recordKey("o"), nil)
 	obj, err := r.get(r.ctx(), "o")
 	if err != nil || obj.DeletionTimestamp == nil || obj.Generation != 2 || obj.Spec.Text != "base" {
-		t.Fatalf("%+v, %v", obj, err)
+		t.Fatalf("get = %+v, %v, want a terminating object with generation 2", obj, err)
 	}
 	if _, err := r.update(r.ctx(), "o", "", public("try", "l")); !apierrors.IsConflict(err) {
-		t.Errorf("a change of the frozen declaration: %v", err)
+		t.Errorf("a change of the frozen declaration: %v, want 409", err)
 	}
 	if _, err := r.label(r.ctx(), "o", "private"); err != nil {
-		t.Errorf("a private change: %v", err)
+		t.Errorf("a private change: %v, want success", err)
 	}
 	if err := r.setPhase(r.ctx(), "o", "Releasing"); err != nil {
-		t.Errorf("a status: %v", err)
+		t.Errorf("a status: %v, want success", err)
 	}
 	r.publish(t)
 	r.repo.setDown(atproto.ErrUnavailable)
 	if obj, err := r.get(r.ctx(), "o"); err != nil || !hasLabels(obj, "private") {
-		t.Errorf("a GET asks the PDS for a record that is gone: %v", err)
+		t.Errorf("get during the outage: %v, want success without the PDS", err)
 	}
 	commits := r.repo.commits()
-	letGo(t, r)
+	finalize(t, r)
 	r.repo.setDown(nil)
 	if n := r.repo.commits(); n != commits {
-		t.Errorf("%d commits", n-commits)
+		t.Errorf("got %d new commits, want 0", n-commits)
 	}
 	if obj, _ := converged(t, "o", r); obj != nil {
-		t.Errorf("left: %+v", obj)
+		t.Errorf("view = %+v, want none", obj)
 	}
 }
 
-// A record that is re-created while the old object terminates survives, and is
-// served as a new object afterwards; also by the next start, if this process
-// ends in between.
+// A record that is recreated while its old object is terminating is kept, and gets a new object
+// afterwards. This also works if the process crashes in between.
 func TestRecreatedWhileTerminating(t *testing.T) {
 	for _, crash := range []bool{false, true} {
-		r := held(t)
-		r.repo.foreign(recordKey("o"), nil)
+		r := newReplicaWithFinalizer(t)
+		r.repo.editExternally(recordKey("o"), nil)
 		r.deliverAll()
-		r.repo.foreign(recordKey("o"), widgetRecord("again"))
+		r.repo.editExternally(recordKey("o"), widgetRecord("again"))
 		r.deliverAll()
 		if obj, err := r.get(r.ctx(), "o"); err != nil || obj.UID != "uid-o" || obj.Spec.Text != "base" {
-			t.Fatalf("meanwhile: %+v, %v", obj, err)
+			t.Fatalf("get = %+v, %v, want the old object", obj, err)
 		}
 		next := r
 		if crash {
@@ -94,27 +93,27 @@ func TestRecreatedWhileTerminating(t *testing.T) {
 			}
 			func() {
 				defer func() { _ = recover() }()
-				letGo(t, r)
+				finalize(t, r)
 			}()
 			next = r.world.replica("B")
 			if all, err := next.list(next.ctx()); err != nil || all["o"] == nil {
-				t.Fatalf("the next start lists %v, %v", all, err)
+				t.Fatalf("list after the restart = %v, %v, want the new object", all, err)
 			}
 		} else {
-			letGo(t, r)
+			finalize(t, r)
 		}
-		obj, _ := next.shown("o")
+		obj, _ := next.storedView("o")
 		if obj == nil || obj.UID == "uid-o" || obj.Spec.Text != "again" || obj.DeletionTimestamp != nil {
-			t.Errorf("crash %v: served as %+v", crash, obj)
+			t.Errorf("crash %v: view = %+v, want a new object for the recreated record", crash, obj)
 		}
 		converged(t, "o", next)
 	}
 }
 
-// An edit made while the object terminates is ingested, and the record is deleted
-// last, whatever it was last.
+// An external edit is ingested while the object is terminating. The final deletion deletes the
+// record, even after an edit that was not ingested.
 func TestEditedWhileTerminating(t *testing.T) {
-	r := held(t)
+	r := newReplicaWithFinalizer(t)
 	if _, err := r.update(r.ctx(), "o", "", func(w *widget) error {
 		now := metav1.NewTime(time.Now())
 		w.DeletionTimestamp = &now
@@ -122,33 +121,32 @@ func TestEditedWhileTerminating(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	r.repo.foreign(recordKey("o"), widgetRecord("edited"))
+	r.repo.editExternally(recordKey("o"), widgetRecord("edited"))
 	r.deliverAll()
-	if obj, _ := r.shown("o"); obj.Spec.Text != "edited" || obj.DeletionTimestamp == nil {
-		t.Errorf("%+v", obj)
+	if obj, _ := r.storedView("o"); obj.Spec.Text != "edited" || obj.DeletionTimestamp == nil {
+		t.Errorf("view = %+v, want a terminating object with the edited text", obj)
 	}
-	r.repo.foreign(recordKey("o"), widgetRecord("edited unseen"))
-	letGo(t, r)
+	r.repo.editExternally(recordKey("o"), widgetRecord("edited unseen"))
+	finalize(t, r)
 	if rec := r.repo.value(recordKey("o")); rec != nil {
-		t.Errorf("the record is left: %v", rec)
+		t.Errorf("record = %v, want none", rec)
 	}
 	if obj, _ := converged(t, "o", r); obj != nil {
-		t.Errorf("left: %+v", obj)
+		t.Errorf("view = %+v, want none", obj)
 	}
 }
 
-// Without finalizers the object goes with its record, and a record that comes
-// again is another object.
+// An object without finalizers is deleted with its record. A recreated record gets a new object.
 func TestDeletedAndRecreatedElsewhere(t *testing.T) {
-	r := alone(t)
-	r.repo.foreign(recordKey("o"), nil)
+	r := newReplicaWithObject(t)
+	r.repo.editExternally(recordKey("o"), nil)
 	if _, err := r.get(r.ctx(), "o"); !storage.IsNotFound(err) {
-		t.Fatalf("GET: %v", err)
+		t.Fatalf("GET: %v, want NotFound", err)
 	}
-	r.repo.foreign(recordKey("o"), widgetRecord("base"))
+	r.repo.editExternally(recordKey("o"), widgetRecord("base"))
 	obj, err := r.get(r.ctx(), "o")
 	if err != nil || obj.UID == "uid-o" || obj.Generation != 1 {
-		t.Errorf("%+v, %v", obj, err)
+		t.Errorf("get = %+v, %v, want a new UID and generation 1", obj, err)
 	}
 	converged(t, "o", r)
 }

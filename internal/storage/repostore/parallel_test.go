@@ -13,7 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// parallelRun is some seconds of true parallelism.
+// parallelRun is the state of TestParallel, which runs unscheduled goroutines for a few seconds.
 type parallelRun struct {
 	t        *testing.T
 	w        *world
@@ -21,14 +21,14 @@ type parallelRun struct {
 	names    []string
 	begun    time.Time
 
-	mu                  sync.Mutex
-	labels, items       map[string][]string // acknowledged, by object
-	acked, refused, edn int
+	mu                    sync.Mutex
+	labels, items         map[string][]string // the acknowledged labels and items of each object
+	acked, refused, edits int
 }
 
-// Two replicas as a server runs them, with their Cachers, events, publishers, over
-// a PDS with latency: writers of both parts, a foreign editor, readers. No
-// acknowledged label and no acknowledged declaration is lost, no list is stale.
+// TestParallel runs two complete replicas against a PDS with latency, with public and private
+// writers, an external editor and readers. No acknowledged label or declaration may be lost, and no
+// list may be stale.
 func TestParallel(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -54,12 +54,13 @@ func TestParallel(t *testing.T) {
 	p.check()
 }
 
-// goesOn for some seconds, and until there was enough, a minute at most.
-func (p *parallelRun) goesOn() bool {
+// keepGoing returns true for 4 seconds, and then until there were enough writes and edits or a
+// minute has passed.
+func (p *parallelRun) keepGoing() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	since := time.Since(p.begun)
-	return since < 4*time.Second || since < time.Minute && (p.acked < 50 || p.edn < 10)
+	return since < 4*time.Second || since < time.Minute && (p.acked < 50 || p.edits < 10)
 }
 
 func (p *parallelRun) pick() (*replica, string) {
@@ -67,7 +68,7 @@ func (p *parallelRun) pick() (*replica, string) {
 }
 
 func (p *parallelRun) write(id string) {
-	for n := 0; p.goesOn(); n++ {
+	for n := 0; p.keepGoing(); n++ {
 		r, name := p.pick()
 		label, private := fmt.Sprint(id, "-", n), rand.IntN(3) == 0
 		_, err := r.update(r.ctx(), name, "", func(w *widget) error {
@@ -96,7 +97,7 @@ func (p *parallelRun) write(id string) {
 
 // writeStatus keeps the publishers busy.
 func (p *parallelRun) writeStatus() {
-	for n := 0; p.goesOn(); n++ {
+	for n := 0; p.keepGoing(); n++ {
 		r, name := p.pick()
 		if err := r.setPhase(r.ctx(), name, fmt.Sprint("Phase", n)); err != nil && !apierrors.IsConflict(err) {
 			p.t.Errorf("status: %v", err)
@@ -105,10 +106,10 @@ func (p *parallelRun) writeStatus() {
 	}
 }
 
-// edit edits elsewhere and lists right after.
+// edit makes external edits, and checks that a list immediately shows each edit.
 func (p *parallelRun) edit() {
-	ctx := withActor(p.t.Context(), foreigner)
-	for n := 0; p.goesOn(); n++ {
+	ctx := withActor(p.t.Context(), externalActor)
+	for n := 0; p.keepGoing(); n++ {
 		r, name := p.pick()
 		rec, err := p.w.repo.GetRecord(ctx, recordKey(name))
 		if err != nil {
@@ -122,15 +123,15 @@ func (p *parallelRun) edit() {
 		item := fmt.Sprint("foreign", n)
 		items[item], rec.Value["items"] = "v", items
 		if _, err := p.w.repo.PutRecord(ctx, recordKey(name), rec.Value, atproto.Swap{CID: rec.CID}); err != nil {
-			continue // raced
+			continue // Another write won the race.
 		}
 		all, err := r.list(r.ctx())
 		if err != nil || all[name] == nil || all[name].Spec.Items[item] == "" {
-			p.t.Errorf("the list after %s shows %v, %v", item, all[name], err)
+			p.t.Errorf("the list after %s shows %v, %v, want the new item", item, all[name], err)
 		}
 		p.mu.Lock()
 		p.items[name] = append(p.items[name], item)
-		p.edn++
+		p.edits++
 		p.mu.Unlock()
 		time.Sleep(10 * time.Millisecond)
 	}
@@ -146,7 +147,7 @@ func (p *parallelRun) check() {
 	for _, name := range p.names {
 		obj := all[name]
 		if !declares(obj, p.w.repo.value(recordKey(name))) {
-			p.t.Errorf("%s shows something else than its record", name)
+			p.t.Errorf("%s does not match its record", name)
 		}
 		for _, l := range p.labels[name] {
 			if obj.Labels[l] == "" {
@@ -160,19 +161,19 @@ func (p *parallelRun) check() {
 		}
 	}
 	if lost > 0 {
-		p.t.Errorf("%d acknowledged parts are lost", lost)
+		p.t.Errorf("%d acknowledged labels and items were lost", lost)
 	}
-	if p.acked < 50 || p.edn < 10 {
-		p.t.Errorf("only %d writes and %d edits", p.acked, p.edn)
+	if p.acked < 50 || p.edits < 10 {
+		p.t.Errorf("got %d writes and %d edits, want at least 50 and 10", p.acked, p.edits)
 	}
 	eventually(p.t, "the statuses to be in the records", func() bool {
 		for _, name := range p.names {
-			obj, _ := r.shown(name)
+			obj, _ := r.storedView(name)
 			if !r.inSync(name, obj.Status.Phase) {
 				return false
 			}
 		}
 		return true
 	})
-	p.t.Logf("%d acknowledged, %d refused, %d foreign edits", p.acked, p.refused, p.edn)
+	p.t.Logf("%d acknowledged, %d refused, %d foreign edits", p.acked, p.refused, p.edits)
 }

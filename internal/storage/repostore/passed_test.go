@@ -13,9 +13,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// unknown makes the next write of the repository one whose answer is lost, and the
-// PDS unreachable from then on.
-func (r *replica) unknown(f memFault) {
+// failNextWrite injects f into the repository's next write, and makes the PDS unreachable
+// afterwards.
+func (r *replica) failNextWrite(f memFault) {
 	var once bool
 	r.repo.hook = func(_ context.Context, call string, _ atproto.Key) memFault {
 		switch {
@@ -29,10 +29,10 @@ func (r *replica) unknown(f memFault) {
 	}
 }
 
-// back ends the outage.
-func (r *replica) back() { r.repo.hook = nil }
+// endOutage makes the PDS reachable again.
+func (r *replica) endOutage() { r.repo.hook = nil }
 
-// noPause fails the test if what f does waits.
+// noPause fails the test if f has to wait or retry.
 func (r *replica) noPause(f func()) {
 	r.t.Helper()
 	r.gates.mu.Lock()
@@ -42,18 +42,18 @@ func (r *replica) noPause(f func()) {
 	r.gates.mu.Lock()
 	defer r.gates.mu.Unlock()
 	if n := r.gates.seen["pause"] - before; n > 0 {
-		r.t.Errorf("it waited %d times", n)
+		r.t.Errorf("the operation paused %d times, want 0", n)
 	}
 }
 
-// A controller records a status while the outcome of a put is unknown and the PDS
-// is away, and loses it neither when the put is found to stand nor when it is not. The
-// private part of the put, which was never acknowledged, goes.
+// Private writes succeed while a put has an unknown outcome and the PDS is unavailable. They are
+// kept whether or not the put was committed. The private part of the unacknowledged put is
+// discarded.
 func TestPrivateWritesUnderAnUnknownOutcome(t *testing.T) {
-	for name, f := range map[string]memFault{"the put stands": {lost: true}, "it never came": {late: true}} {
+	for name, f := range map[string]memFault{"the put was committed": {lost: true}, "the put never arrived": {late: true}} {
 		t.Run(name, func(t *testing.T) {
-			r := alone(t)
-			r.unknown(f)
+			r := newReplicaWithObject(t)
+			r.failNextWrite(f)
 			if _, err := r.update(r.ctx(), "o", "", func(w *widget) error {
 				setLabel(w, "w1")
 				w.Spec.Text = "new"
@@ -79,23 +79,23 @@ func TestPrivateWritesUnderAnUnknownOutcome(t *testing.T) {
 					}
 				}
 			})
-			if obj, _ := r.shown("o"); obj.Status.Phase != "Released" || obj.Spec.Text != "base" || !hasLabels(obj, "w2") || hasLabels(obj, "w1") {
-				t.Errorf("meanwhile: %+v", obj)
+			if obj, _ := r.storedView("o"); obj.Status.Phase != "Released" || obj.Spec.Text != "base" || !hasLabels(obj, "w2") || hasLabels(obj, "w1") {
+				t.Errorf("view during the outage = %+v, want only the private writes", obj)
 			}
-			r.back()
+			r.endOutage()
 			r.clock.jump(time.Hour)
-			r.hub.sweep(r.ctx(), atOnce)
+			r.hub.sweep(r.ctx(), synchronously)
 			obj, _ := converged(t, "o", r)
 			if obj.Status.Phase != "Released" || obj.Spec.Secret != "s" || !hasLabels(obj, "w2") ||
 				meta.FindStatusCondition(obj.Status.Conditions, "Second") == nil || !strings.Contains(strings.Join(obj.Finalizers, " "), "test/second") {
 				t.Errorf("a private write is lost: %+v", obj)
 			}
-			generation, text := int64(2), "base" // of the secret
+			generation, text := int64(2), "base" // Changing the secret incremented the generation.
 			if f.lost {
 				generation, text = 3, "new"
 			}
 			if obj.Spec.Text != text || hasLabels(obj, "w1") || len(obj.Finalizers) != 1 || meta.FindStatusCondition(obj.Status.Conditions, "First") != nil {
-				t.Errorf("want %q, and nothing private of the put: %+v", text, obj)
+				t.Errorf("want the text %q without the put's private part, got %+v", text, obj)
 			}
 			if obj.Generation != generation {
 				t.Errorf("generation %d, want %d", obj.Generation, generation)
@@ -106,38 +106,38 @@ func TestPrivateWritesUnderAnUnknownOutcome(t *testing.T) {
 	}
 }
 
-// A declaration can't change while the outcome of another change is unknown, and a
-// no-op write answers.
+// While a put has an unknown outcome, other public writes fail, but an update without changes
+// succeeds.
 func TestPublicWriteUnderAnUnknownOutcome(t *testing.T) {
-	r := alone(t)
-	r.unknown(memFault{lost: true})
+	r := newReplicaWithObject(t)
+	r.failNextWrite(memFault{lost: true})
 	if _, err := r.update(r.ctx(), "o", "", public("new", "w1")); !apierrors.IsTimeout(err) {
 		t.Fatal(err)
 	}
 	r.clock.jump(r.hub.putTimeout + time.Second)
 	if _, err := r.update(r.ctx(), "o", "", public("newer", "w2")); !apierrors.IsServiceUnavailable(err) {
-		t.Errorf("a public write: %v", err)
+		t.Errorf("a public write: %v, want 503", err)
 	}
 	if err := r.store.publishOne(r.ctx(), r.ref("o"), false); err == nil {
 		t.Error("the publisher wrote under an open intent")
 	}
 	r.noPause(func() {
 		if _, err := r.update(r.ctx(), "o", "", func(*widget) error { return nil }); err != nil {
-			t.Errorf("no change at all: %v", err)
+			t.Errorf("an update without changes: %v, want success", err)
 		}
 	})
 }
 
-// An owner sleeps beyond its term: what passed by its intent
-// meanwhile stays, and an owner that demanded a version isn't acknowledged over
-// another.
-func TestOwnerThatWakesAfterAPrivateWritePassed(t *testing.T) {
-	for name, demand := range map[string]bool{"with a resourceVersion": true, "without": false} {
+// A private write bypasses an intent whose owner is paused beyond its term. The private write must
+// survive when the owner resumes, and an owner with a resourceVersion precondition must not
+// succeed.
+func TestOwnerResumesAfterPrivateWriteBypassedIt(t *testing.T) {
+	for name, withRV := range map[string]bool{"with a resourceVersion": true, "without": false} {
 		for _, point := range []string{"update.before-put", "update.before-view"} {
 			t.Run(name+", at "+point, func(t *testing.T) {
-				a, b, obj := begin(t)
+				a, b, obj := newReplicaPair(t)
 				rv := ""
-				if demand {
+				if withRV {
 					rv = obj.ResourceVersion
 				}
 				gate := a.gates.stop(point)
@@ -155,34 +155,34 @@ func TestOwnerThatWakesAfterAPrivateWritePassed(t *testing.T) {
 						t.Fatal(err)
 					}
 				})
-				if point == "update.before-view" { // and is rolled forward before it wakes
-					b.hub.sweep(b.ctx(), atOnce)
+				if point == "update.before-view" { // Roll the intent forward before the owner resumes.
+					b.hub.sweep(b.ctx(), synchronously)
 				}
 				gate.release()
-				r := ended(t, "the owner", w1)
-				if demand && !apierrors.IsTimeout(r.err) || !demand && r.err != nil {
-					t.Errorf("the owner: %v", r.err)
+				r := awaitResult(t, "the owner", w1)
+				if withRV && !apierrors.IsTimeout(r.err) || !withRV && r.err != nil {
+					t.Errorf("the owner: %v, want 504 with a resourceVersion and success without one", r.err)
 				}
 				after, _ := converged(t, "o", a, b)
-				secret := "w1" // written last
-				if demand {
+				secret := "w1" // The owner writes last.
+				if withRV {
 					secret = "w2"
 				}
-				if !hasLabels(after, "w2") || hasLabels(after, "w1") == demand || after.Spec.Secret != secret {
-					t.Errorf("labels %v, secret %q", after.Labels, after.Spec.Secret)
+				if !hasLabels(after, "w2") || hasLabels(after, "w1") == withRV || after.Spec.Secret != secret {
+					t.Errorf("labels %v, secret %q, want both writes applied unless the owner had a resourceVersion", after.Labels, after.Spec.Secret)
 				}
 			})
 		}
 	}
 }
 
-// Under a deletion whose outcome is unknown a status can be written, and a finalizer, which
-// is waited for.
+// While a deletion has an unknown outcome, a status and a finalizer can be written. If the deletion
+// was committed, the finalizer keeps the object.
 func TestPrivateWritesUnderADeletion(t *testing.T) {
-	for name, f := range map[string]memFault{"the deletion stands": {lost: true}, "it never came": {late: true}} {
+	for name, f := range map[string]memFault{"the deletion was committed": {lost: true}, "the deletion never arrived": {late: true}} {
 		t.Run(name, func(t *testing.T) {
-			r := alone(t)
-			r.unknown(f)
+			r := newReplicaWithObject(t)
+			r.failNextWrite(f)
 			if err := r.delete(r.ctx(), "o"); !apierrors.IsTimeout(err) {
 				t.Fatal(err)
 			}
@@ -191,21 +191,22 @@ func TestPrivateWritesUnderADeletion(t *testing.T) {
 			}
 			r.clock.jump(time.Hour)
 			if _, err := r.update(r.ctx(), "o", "", func(w *widget) error { w.Finalizers = []string{"test/late"}; return nil }); err != nil {
-				t.Errorf("a finalizer: %v", err)
+				t.Errorf("adding a finalizer: %v, want success", err)
 			}
-			r.back()
-			r.hub.sweep(r.ctx(), atOnce)
+			r.endOutage()
+			r.hub.sweep(r.ctx(), synchronously)
 			r.deliverAll()
-			if obj, _ := r.shown("o"); obj == nil || (obj.DeletionTimestamp != nil) != f.lost || obj.Status.Phase != "Released" {
-				t.Fatalf("afterwards: %+v", obj)
+			if obj, _ := r.storedView("o"); obj == nil || (obj.DeletionTimestamp != nil) != f.lost || obj.Status.Phase != "Released" {
+				t.Fatalf("view = %+v, want the new phase, and termination only if the deletion was committed", obj)
 			}
 		})
 	}
 }
 
-// A deletion that demanded a version isn't acknowledged over another.
-func TestDeletionThatWakesAfterAPrivateWritePassed(t *testing.T) {
-	a, b, obj := begin(t)
+// A deletion with a resourceVersion precondition must not succeed if a private write bypassed its
+// intent.
+func TestDeletionResumesAfterPrivateWriteBypassedIt(t *testing.T) {
+	a, b, obj := newReplicaPair(t)
 	gate := a.gates.stop("delete.before-view")
 	w1 := start(func() (*widget, error) { return nil, a.deleteAt(a.ctx(), "o", obj.ResourceVersion) })
 	gate.reached(t)
@@ -214,8 +215,8 @@ func TestDeletionThatWakesAfterAPrivateWritePassed(t *testing.T) {
 		t.Fatal(err)
 	}
 	gate.release()
-	if r := ended(t, "the deletion", w1); !apierrors.IsTimeout(r.err) {
-		t.Errorf("the deletion: %v", r.err)
+	if r := awaitResult(t, "the deletion", w1); !apierrors.IsTimeout(r.err) {
+		t.Errorf("the deletion: %v, want 504", r.err)
 	}
 	converged(t, "o", a, b)
 }

@@ -29,13 +29,13 @@ func init() {
 func newPod() runtime.Object     { return &example.Pod{} }
 func newPodList() runtime.Object { return &example.PodList{} }
 
-// podCollection is the collection of the records that are Pods.
+// podCollection is the NSID of the records that store Pods.
 const podCollection = "computer.socialweb.examplePod"
 
-// podMapper makes the example Pods of the upstream storage suite record-backed:
-// the spec is the declaration, all else is private. The namespace is the
-// workspace, and names the repository: the suite compares whole objects, so there
-// is no other place for the binding. A Pod without a namespace has no record.
+// podMapper stores the example Pods of the upstream storage suite as records. The spec is the
+// declaration, and all other fields are private. The namespace is both the workspace and the
+// repository's name, because the suite compares whole objects and no other field can hold the
+// binding. A Pod without a namespace has no record.
 type podMapper struct{}
 
 var _ mapping.Mapper = podMapper{}

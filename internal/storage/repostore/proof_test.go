@@ -6,16 +6,16 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// An edit made elsewhere comes in although private writes change the view at each try:
-// what the PDS has proved stays proved.
+// An external edit is ingested even if a private write changes the view during every attempt. The
+// ingest reuses its first proof.
 func TestIngestOfAnObjectThatIsWrittenAllTheTime(t *testing.T) {
-	a, b, _ := begin(t)
-	a.repo.foreign(recordKey("o"), widgetRecord("edited"))
+	a, b, _ := newReplicaPair(t)
+	a.repo.editExternally(recordKey("o"), widgetRecord("edited"))
 	a.repo.resetCounts()
 	write := b.gates.stop("ingest.before-write")
 	read := start(func() (*widget, error) { return b.get(b.ctx(), "o") })
 	for i, label := range []string{"one", "two", "three"} {
-		// The first try has asked the PDS by then, each further one has looked again.
+		// The first attempt calls the PDS. Later attempts only reread etcd.
 		write.reached(t)
 		if _, err := a.label(a.ctx(), "o", label); err != nil {
 			t.Fatal(err)
@@ -26,21 +26,21 @@ func TestIngestOfAnObjectThatIsWrittenAllTheTime(t *testing.T) {
 		}
 		done.release()
 	}
-	r := ended(t, "the read", read)
+	r := awaitResult(t, "the read", read)
 	if r.err != nil || r.obj.Spec.Text != "edited" || !hasLabels(r.obj, "one", "two", "three") {
-		t.Errorf("%+v, %v", r.obj, r.err)
+		t.Errorf("get = %+v, %v, want the edited text and all three labels", r.obj, r.err)
 	}
 	if n := a.repo.count("prove"); n != 1 {
-		t.Errorf("%d proofs", n)
+		t.Errorf("got %d proofs, want 1", n)
 	}
 }
 
-// What came between the proof and the write makes the ingest ask again, where it can
-// have made the proof old.
-func TestProofsThatHoldNoMore(t *testing.T) {
+// An ingest requests a new proof if a change since its first proof may have made that proof
+// outdated.
+func TestOutdatedProofIsNotReused(t *testing.T) {
 	for what, between := range map[string]func(a *replica) error{
-		"a comparison": func(a *replica) error {
-			a.repo.foreign(recordKey("o"), widgetRecord("new"))
+		"a resync": func(a *replica) error {
+			a.repo.editExternally(recordKey("o"), widgetRecord("new"))
 			return a.hub.db.RaiseWatermark(a.ctx(), a.ws, testDID, a.repo.head())
 		},
 		"a public write": func(a *replica) error {
@@ -50,8 +50,8 @@ func TestProofsThatHoldNoMore(t *testing.T) {
 		"a deletion": func(a *replica) error { return a.delete(a.ctx(), "o") },
 	} {
 		t.Run(what, func(t *testing.T) {
-			a, b, _ := begin(t)
-			a.repo.foreign(recordKey("o"), widgetRecord("edited"))
+			a, b, _ := newReplicaPair(t)
+			a.repo.editExternally(recordKey("o"), widgetRecord("edited"))
 			write := b.gates.stop("ingest.before-write")
 			late := start(func() (*widget, error) {
 				return nil, b.store.ingest(b.ctx(), b.m(), recordKey("o"), ingestOptions{wait: true})
@@ -62,21 +62,20 @@ func TestProofsThatHoldNoMore(t *testing.T) {
 			}
 			a.repo.resetCounts()
 			write.release()
-			if r := ended(t, "the ingest", late); r.err != nil {
+			if r := awaitResult(t, "the ingest", late); r.err != nil {
 				t.Fatal(r.err)
 			}
 			if a.repo.count("prove") == 0 {
-				t.Error("the PDS was not asked again")
+				t.Error("the ingest reused its outdated proof")
 			}
-			if obj, _ := b.shown("o"); what != "a deletion" && obj.Spec.Text != "new" || what == "a deletion" && obj != nil {
-				t.Errorf("%+v", obj)
+			if obj, _ := b.storedView("o"); what != "a deletion" && obj.Spec.Text != "new" || what == "a deletion" && obj != nil {
+				t.Errorf("view = %+v, want the result of the later change", obj)
 			}
 		})
 	}
 }
 
-// One condition a case: the snapshot that is read again differs from the one before the
-// proof in nothing else.
+// Each case tests one condition of proof.holds, by changing only one part of the snapshot.
 func TestProofHolds(t *testing.T) {
 	seen := func(change func(*objectdb.Snapshot)) objectdb.Snapshot {
 		sn := objectdb.Snapshot{View: objectdb.View{Obj: &widget{}, Revision: 5, Stamp: objectdb.Stamp{URI: "u", CID: "c", Rev: "2"}}, WatermarkRevision: 3, Head: 7}
@@ -95,23 +94,23 @@ func TestProofHolds(t *testing.T) {
 		"other content":       {func(sn *objectdb.Snapshot) { sn.Stamp.CID = "d" }, false},
 		"a later rev":         {func(sn *objectdb.Snapshot) { sn.Stamp.Rev = "3" }, false},
 		"an intent":           {func(sn *objectdb.Snapshot) { sn.Intent = &objectdb.Intent{} }, false},
-		"a higher horizon":    {func(sn *objectdb.Snapshot) { sn.WatermarkRevision = 8 }, false},
+		"a higher watermark":  {func(sn *objectdb.Snapshot) { sn.WatermarkRevision = 8 }, false},
 		"a view that is gone": {func(sn *objectdb.Snapshot) { sn.View = objectdb.View{} }, false},
 	} {
 		if got := p.holds(seen(c.change)); got != c.holds {
-			t.Errorf("after %s: %v", what, got)
+			t.Errorf("after %s: holds = %v, want the opposite", what, got)
 		}
 	}
 	if (*proof)(nil).holds(seen(nil)) {
-		t.Error("nothing was proved")
+		t.Error("holds = true for a nil proof, want false")
 	}
 	for what, p := range map[string]*proof{
-		"an intent was open":      {before: seen(func(sn *objectdb.Snapshot) { sn.Intent = &objectdb.Intent{} }), rev: "3"},
-		"there was no view":       {before: seen(func(sn *objectdb.Snapshot) { sn.Revision, sn.Obj = 0, nil }), rev: "3"},
-		"it says nothing of late": {before: seen(nil), rev: "2"},
+		"an intent was open":                   {before: seen(func(sn *objectdb.Snapshot) { sn.Intent = &objectdb.Intent{} }), rev: "3"},
+		"there was no view":                    {before: seen(func(sn *objectdb.Snapshot) { sn.Revision, sn.Obj = 0, nil }), rev: "3"},
+		"the proof is not newer than the view": {before: seen(nil), rev: "2"},
 	} {
 		if p.holds(seen(nil)) {
-			t.Errorf("%s, and the proof holds", what)
+			t.Errorf("%s: holds = true, want false", what)
 		}
 	}
 }

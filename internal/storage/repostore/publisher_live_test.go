@@ -12,20 +12,20 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/mapping"
 )
 
-// inSync tells whether the running publisher has nothing left to write.
+// inSync reports whether the record has the phase and the publisher has nothing left to write.
 func (r *replica) inSync(name, phase string) bool {
-	obj, st := r.shown(name)
+	obj, st := r.storedView(name)
 	return obj != nil && obj.Status.Record != nil && obj.Status.Record.Direction == mapping.InSync && r.phaseIn(name) == phase &&
 		obj.Status.Record.CID == r.repo.cidAt(recordKey(name), r.repo.head()) && st.CID == obj.Status.Record.CID
 }
 
-// Many status writes in a row are one put.
+// The publisher combines consecutive status writes into one put.
 func TestPublisherCoalesces(t *testing.T) {
 	t.Parallel()
 	const delay = 2 * time.Second
 	w := newWorld(t)
 	r := w.live("A", func(c *HubConfig) { c.PublishDelay = delay })
-	begun := time.Now() // the creation is a change too
+	begun := time.Now() // The create also starts the publisher's delay.
 	if _, err := r.create(r.ctx(), aWidget("o", "base")); err != nil {
 		t.Fatal(err)
 	}
@@ -38,14 +38,13 @@ func TestPublisherCoalesces(t *testing.T) {
 	}
 	took := time.Since(begun)
 	eventually(t, "the last status in the record", func() bool { return r.inSync("o", fmt.Sprint("Phase", n-1)) })
-	// A machine too slow for the delay may see more puts, but never one a write.
+	// A slow machine may need more than one put, but never one for each write.
 	if got := w.repo.commits() - commits; got != 1 && (took < delay/2 || got >= n) {
-		t.Errorf("%d puts for %d status writes in %s", got, n, took)
+		t.Errorf("got %d puts for %d status writes in %s, want 1", got, n, took)
 	}
 }
 
-// A status that is written while the PDS is away is accepted, and in the record
-// soon after it is back.
+// A status write succeeds during a PDS outage, and is published after the outage.
 func TestStatusDuringAnOutage(t *testing.T) {
 	w := newWorld(t)
 	r := w.live("A")
@@ -67,13 +66,13 @@ func TestStatusDuringAnOutage(t *testing.T) {
 		eventually(t, "the status to be published", func() bool { return r.inSync(fmt.Sprint("o", i), fmt.Sprint("Phase", 9+i)) })
 	}
 	if n := w.repo.commits() - commits; n != 3 {
-		t.Errorf("%d puts after the outage for 3 objects", n)
+		t.Errorf("got %d puts after the outage, want 3", n)
 	}
 }
 
-// Two deployments on one account replace each other's status for some rounds, and
-// then rest, and say so.
-func TestTwoDeploymentsDoNotFightForEver(t *testing.T) {
+// Two installations that share an account overwrite each other's status only a few times. Then one
+// of them stops and sets the StatusContested condition.
+func TestTwoInstallationsStopOverwritingEachOther(t *testing.T) {
 	t.Parallel()
 	one, two := newWorld(t), newWorld(t)
 	two.repo = one.repo
@@ -81,31 +80,31 @@ func TestTwoDeploymentsDoNotFightForEver(t *testing.T) {
 	if _, err := a.create(a.ctx(), aWidget("o", "base")); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the second deployment to serve the record", func() bool { obj, _ := b.shown("o"); return obj != nil })
+	eventually(t, "the second installation to serve the record", func() bool { obj, _ := b.storedView("o"); return obj != nil })
 	if err := a.setPhase(a.ctx(), "o", "OfA"); err != nil {
 		t.Fatal(err)
 	}
 	if err := b.setPhase(b.ctx(), "o", "OfB"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "a deployment to give up", func() bool {
-		x, _ := a.shown("o")
-		y, _ := b.shown("o")
+	eventually(t, "an installation to stop publishing", func() bool {
+		x, _ := a.storedView("o")
+		y, _ := b.storedView("o")
 		return meta.IsStatusConditionTrue(x.Status.Conditions, mapping.ConditionStatusContested) ||
 			meta.IsStatusConditionTrue(y.Status.Conditions, mapping.ConditionStatusContested)
 	})
 	commits := -1
-	eventually(t, "peace", func() bool {
+	eventually(t, "the commits to stop", func() bool {
 		was := commits
 		commits = one.repo.commits()
 		time.Sleep(300 * time.Millisecond)
 		return was == commits
 	})
 	if commits > 4*contestLimit {
-		t.Errorf("%d commits until they rested", commits)
+		t.Errorf("got %d commits, want at most 4*contestLimit", commits)
 	}
-	if x, _ := a.shown("o"); x.Status.Phase != "OfA" {
-		t.Errorf("the fight changed the observed status of A to %q", x.Status.Phase)
+	if x, _ := a.storedView("o"); x.Status.Phase != "OfA" {
+		t.Errorf("A's phase = %q, want OfA", x.Status.Phase)
 	}
 	// A changed status is published again.
 	if err := a.setPhase(a.ctx(), "o", "NewOfA"); err != nil {
@@ -122,7 +121,7 @@ func TestTwoDeploymentsDoNotFightForEver(t *testing.T) {
 	})
 }
 
-// One replica publishes; when it stops, another does.
+// Only one replica publishes. When it stops, another replica takes over.
 func TestPublisherIsElected(t *testing.T) {
 	w := newWorld(t)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -139,7 +138,7 @@ func TestPublisherIsElected(t *testing.T) {
 	if err := b.setPhase(b.ctx(), "o", "One"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "A to publish what B was told", func() bool { return b.inSync("o", "One") })
+	eventually(t, "A to publish the status that B stored", func() bool { return b.inSync("o", "One") })
 	if puts := w.repo.count("put"); puts != 2 {
 		t.Errorf("%d puts, want 2: the creation and one status", puts)
 	}
@@ -153,9 +152,8 @@ func TestPublisherIsElected(t *testing.T) {
 	eventually(t, "B to publish", func() bool { return b.inSync("o", "Two") })
 }
 
-// A publisher that is told to stop ends the put that it has begun, and leaves
-// nothing behind that others have to wait for.
-func TestPublisherEndsWhatItHasBegun(t *testing.T) {
+// A publisher that is stopped finishes the write that it has started, and leaves no open intent.
+func TestStoppingPublisherFinishesItsWrite(t *testing.T) {
 	w := newWorld(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -181,6 +179,6 @@ func TestPublisherEndsWhatItHasBegun(t *testing.T) {
 		t.Fatal(err)
 	}
 	if left := w.keysBelow("intents"); len(left) > 0 || !a.inSync("o", "One") {
-		t.Errorf("stopped with the phase %q in the record, intents %v", a.phaseIn("o"), left)
+		t.Errorf("after stopping, the record has the phase %q and the intents are %v, want One and no intents", a.phaseIn("o"), left)
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 )
 
-// A workspace whose PDS hangs, with more objects than the publisher has workers,
-// keeps no status of another workspace from being published.
+// A workspace whose PDS hangs does not block the publication of statuses in other workspaces, even
+// if it has many objects to publish.
 func TestHangingPDSOfAnotherWorkspace(t *testing.T) {
 	w := newWorld(t)
 	r := w.live("A", func(c *HubConfig) { c.PutTimeout, c.IntentTerm = time.Hour, 2*time.Hour })
@@ -39,7 +39,7 @@ func TestHangingPDSOfAnotherWorkspace(t *testing.T) {
 	}
 	hang.Store(true)
 	for i := range 12 {
-		other.foreign(recordKey(fmt.Sprint("o", i)), widgetRecord("edited, its status dropped"))
+		other.editExternally(recordKey(fmt.Sprint("o", i)), widgetRecord("edited, its status dropped"))
 	}
 	eventually(t, "the hanging puts", func() bool {
 		if err := r.hub.mountNamed("other", testRepo).barrier(ctx); err != nil {

@@ -13,8 +13,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/mapping"
 )
 
-// alone makes a replica that runs nothing by itself, with one object.
-func alone(t *testing.T) *replica {
+// newReplicaWithObject returns a replica that has one object, named "o", and no background
+// goroutines.
+func newReplicaWithObject(t *testing.T) *replica {
 	t.Helper()
 	r := newWorld(t).replica("A")
 	if _, err := r.create(r.ctx(), aWidget("o", "base")); err != nil {
@@ -36,19 +37,19 @@ func (r *replica) publish(t *testing.T) {
 	}
 }
 
-// phaseIn is the phase in the record, "" without a status.
+// phaseIn returns the phase in the record, or "" if the record has no status.
 func (w *world) phaseIn(name string) string {
 	status, _ := w.repo.value(recordKey(name))["status"].(map[string]any)
 	phase, _ := status["phase"].(string)
 	return phase
 }
 
-// checkInSync demands that nothing is left to be written, and that everything
-// tells the same CID.
+// checkInSync checks that the object and its record both have the phase, and that the status, the
+// stamp and the record have the same CID.
 func checkInSync(t *testing.T, r *replica, phase string) {
 	t.Helper()
-	obj, st := r.shown("o")
-	rec, err := r.repo.GetRecord(withActor(t.Context(), foreigner), recordKey("o"))
+	obj, st := r.storedView("o")
+	rec, err := r.repo.GetRecord(withActor(t.Context(), externalActor), recordKey("o"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,8 +63,8 @@ func checkInSync(t *testing.T, r *replica, phase string) {
 	}
 }
 
-func TestPublisherWritesWhatChangedAlone(t *testing.T) {
-	r := alone(t)
+func TestPublisherWritesOnlyChangedStatuses(t *testing.T) {
+	r := newReplicaWithObject(t)
 	want := 1
 	commits := func(what string) {
 		t.Helper()
@@ -83,7 +84,7 @@ func TestPublisherWritesWhatChangedAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	commits("a status that is not published yet")
-	before, _ := r.shown("o")
+	before, _ := r.storedView("o")
 	r.publish(t)
 	want++
 	commits("a changed status")
@@ -92,14 +93,14 @@ func TestPublisherWritesWhatChangedAlone(t *testing.T) {
 	r.deliverAll()
 	r.publish(t)
 	commits("a status that is published")
-	if after, _ := r.shown("o"); after.Generation != before.Generation || !hasLabels(after, "l") {
+	if after, _ := r.storedView("o"); after.Generation != before.Generation || !hasLabels(after, "l") {
 		t.Errorf("publishing changed the object: %+v", after.ObjectMeta)
 	}
 }
 
-// A declaration write carries the status of the moment with it.
+// A write of the declaration also publishes the current status.
 func TestDeclarationWriteCarriesTheStatus(t *testing.T) {
-	r := alone(t)
+	r := newReplicaWithObject(t)
 	if err := r.setPhase(r.ctx(), "o", "Held"); err != nil {
 		t.Fatal(err)
 	}
@@ -110,15 +111,15 @@ func TestDeclarationWriteCarriesTheStatus(t *testing.T) {
 	r.publish(t)
 	checkInSync(t, r, "Held")
 	if n := r.repo.commits(); n != commits {
-		t.Errorf("the publisher made %d commits after it", n-commits)
+		t.Errorf("the publisher made %d commits after it, want 0", n-commits)
 	}
 }
 
-// An edit made elsewhere that drops or replaces our status keeps its declaration,
-// its unknown fields, and gets our status back.
+// If an external edit removes or replaces the status, the publisher restores it, and keeps the
+// edit's declaration and unknown fields.
 func TestPublisherWritesBack(t *testing.T) {
 	for _, theirs := range []map[string]any{nil, {"phase": "Theirs"}, {"phase": "Held", "more": "x"}} {
-		r := alone(t)
+		r := newReplicaWithObject(t)
 		if err := r.setPhase(r.ctx(), "o", "Held"); err != nil {
 			t.Fatal(err)
 		}
@@ -128,10 +129,10 @@ func TestPublisherWritesBack(t *testing.T) {
 		if theirs != nil {
 			edit["status"] = theirs
 		}
-		r.repo.foreign(recordKey("o"), edit)
+		r.repo.editExternally(recordKey("o"), edit)
 		r.deliverAll()
-		if obj, _ := r.shown("o"); obj.Status.Phase != "Held" || obj.Spec.Text != "edited" || obj.Status.Record.Direction != mapping.Pulled {
-			t.Errorf("after the edit with status %v: %q, %q, %s", theirs, obj.Status.Phase, obj.Spec.Text, obj.Status.Record.Direction)
+		if obj, _ := r.storedView("o"); obj.Status.Phase != "Held" || obj.Spec.Text != "edited" || obj.Status.Record.Direction != mapping.Pulled {
+			t.Errorf("after the edit with status %v: %q, %q, %s, want Held, edited and Pulled", theirs, obj.Status.Phase, obj.Spec.Text, obj.Status.Record.Direction)
 		}
 		r.publish(t)
 		checkInSync(t, r, "Held")
@@ -141,18 +142,18 @@ func TestPublisherWritesBack(t *testing.T) {
 	}
 }
 
-// Somebody who keeps replacing our status wins after some rounds, until ours
-// changes.
+// If another writer keeps replacing the status, the publisher stops after contestLimit rounds,
+// until the object's status changes.
 func TestStatusContested(t *testing.T) {
-	r := alone(t)
+	r := newReplicaWithObject(t)
 	contested := func() bool {
-		obj, _ := r.shown("o")
+		obj, _ := r.storedView("o")
 		return meta.IsStatusConditionTrue(obj.Status.Conditions, mapping.ConditionStatusContested)
 	}
 	replace := func(i int) {
 		edit := r.repo.value(recordKey("o"))
 		edit["status"] = map[string]any{"phase": fmt.Sprint("Theirs", i)}
-		r.repo.foreign(recordKey("o"), edit)
+		r.repo.editExternally(recordKey("o"), edit)
 		r.deliverAll()
 	}
 	for _, ours := range []string{"Held", "Released"} {
@@ -161,7 +162,7 @@ func TestStatusContested(t *testing.T) {
 		}
 		r.publish(t)
 		if r.phaseIn("o") != ours || contested() {
-			t.Fatalf("a status that changed: %q in the record, contested %v", r.phaseIn("o"), contested())
+			t.Fatalf("after a status change, the record has the phase %q and contested is %v, want the new phase and false", r.phaseIn("o"), contested())
 		}
 		for i := 1; i <= contestLimit; i++ {
 			replace(i)
@@ -169,24 +170,24 @@ func TestStatusContested(t *testing.T) {
 			r.publish(t)
 			wrote := r.repo.commits() > commits
 			if giveUp := i == contestLimit; wrote == giveUp || contested() != giveUp {
-				t.Errorf("round %d: written back %v, contested %v", i, wrote, contested())
+				t.Errorf("round %d: written back %v, contested %v, want the publisher to stop only in the last round", i, wrote, contested())
 			}
 		}
 	}
 }
 
-// The publisher pauses where it can't or mustn't write, loses nothing by it, and
-// goes on afterwards.
+// The publisher pauses while it cannot or must not write. Afterwards it publishes the latest
+// status.
 func TestPublisherPauses(t *testing.T) {
 	limited := &atproto.RateLimitError{Host: "memory.test", RetryAfter: time.Minute}
 	broken := map[string]any{"$type": widgetCollection, "text": int64(5)}
 	for name, c := range map[string]struct {
 		begin, end func(r *replica)
-		want       error // of publishing meanwhile
+		want       error // the error that publishing returns during the pause
 	}{
 		"invalid record": {
-			begin: func(r *replica) { r.repo.foreign(recordKey("o"), broken); r.deliverAll() },
-			end:   func(r *replica) { r.repo.foreign(recordKey("o"), widgetRecord("mended")); r.deliverAll() },
+			begin: func(r *replica) { r.repo.editExternally(recordKey("o"), broken); r.deliverAll() },
+			end:   func(r *replica) { r.repo.editExternally(recordKey("o"), widgetRecord("fixed")); r.deliverAll() },
 		},
 		"read access": {
 			begin: func(r *replica) { r.mount(AccessRead) },
@@ -204,19 +205,19 @@ func TestPublisherPauses(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := alone(t)
+			r := newReplicaWithObject(t)
 			c.begin(r)
 			commits := r.repo.commits()
 			for i := range 5 {
 				if err := r.setPhase(r.ctx(), "o", fmt.Sprint("Phase", i)); err != nil {
-					t.Fatalf("a status write is refused meanwhile: %v", err)
+					t.Fatalf("status write during the pause: %v, want success", err)
 				}
 				if err := r.store.publishOne(r.ctx(), r.ref("o"), false); !errors.Is(err, c.want) {
-					t.Errorf("publishing meanwhile: %v, want %v", err, c.want)
+					t.Errorf("publishing during the pause: %v, want %v", err, c.want)
 				}
 			}
 			if n := r.repo.commits(); n != commits {
-				t.Errorf("%d commits meanwhile", n-commits)
+				t.Errorf("got %d commits during the pause, want 0", n-commits)
 			}
 			if left := r.keysBelow("intents"); len(left) > 0 {
 				t.Errorf("intents left: %q", left)

@@ -7,12 +7,12 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/backlog"
 )
 
-// Where none is known by name, though there are some, room makes the repository be
-// compared.
-func TestRoomForRecordsThatWereForgotten(t *testing.T) {
+// If records are waiting but their keys were not stored, free capacity triggers a resync that finds
+// them.
+func TestFreeCapacityFindsUnlistedWaitingRecords(t *testing.T) {
 	c := collecting(newWorld(t), "A", newMemRepo(sideDID), AccessReadWrite)
 	for _, name := range []string{"a", "b"} {
-		c.side.foreign(recordKey(name), widgetRecord(name))
+		c.side.editExternally(recordKey(name), widgetRecord(name))
 	}
 	c.collect(aCollection("col", 1))
 	c.shows("full", "a")
@@ -24,11 +24,11 @@ func TestRoomForRecordsThatWereForgotten(t *testing.T) {
 		forgotten.Remove(recordKey(fmt.Sprint("r", i)))
 	}
 	c.s().overLimit[widgetCollection] = forgotten
-	c.side.foreign(recordKey("a"), nil)
+	c.side.editExternally(recordKey("a"), nil)
 	c.deliverSide()
 	c.deliverSide()
-	c.shows("room", "b")
+	c.shows("after a child was deleted", "b")
 	if m := c.members(); m.Beyond != 0 {
-		t.Errorf("%+v", m)
+		t.Errorf("members = %+v, want no waiting records", m)
 	}
 }

@@ -2,4 +2,4 @@
 
 package repostore
 
-const raced = false
+const raceDetector = false

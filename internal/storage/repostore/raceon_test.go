@@ -2,6 +2,6 @@
 
 package repostore
 
-// raced: the race detector makes everything about ten times slower. Schedules are
-// deterministic, so it finds in a part of them what it would find in all.
-const raced = true
+// raceDetector is true if the race detector is enabled. It slows tests down about tenfold, so some
+// tests do fewer repetitions.
+const raceDetector = true

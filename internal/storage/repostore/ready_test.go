@@ -7,7 +7,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// silentRepo is one whose PDS takes calls and doesn't answer.
+// silentRepo returns a repository whose PDS accepts calls but never responds.
 func silentRepo(did string) *memRepo {
 	r := newMemRepo(did)
 	r.hook = func(ctx context.Context, _ string, _ atproto.Key) memFault {
@@ -17,10 +17,9 @@ func silentRepo(did string) *memRepo {
 	return r
 }
 
-// A start waits for the first read of the repositories that are there. One that comes
-// later makes no replica unready, however long its first read takes: all replicas begin
-// it at once, and nobody would be left to serve the others.
-func TestLaterRepositoryUnreadiesNobody(t *testing.T) {
+// At startup, readiness waits for the first read of each repository. A repository that is mounted
+// later does not affect readiness, because all replicas would become unready together.
+func TestLaterMountDoesNotAffectReadiness(t *testing.T) {
 	w := newWorld(t)
 	silent := MountedRepo{Workspace: "two", Name: "silent", Repo: silentRepo("did:plc:silentsilentsilentsilen"), Access: AccessRead}
 
@@ -28,13 +27,13 @@ func TestLaterRepositoryUnreadiesNobody(t *testing.T) {
 	eventually(t, "the replica to be ready", func() bool { return late.hub.Ready() == nil })
 	late.hub.SetRepo(silent)
 	if err := late.hub.Ready(); err != nil {
-		t.Errorf("after a repository has come: %v", err)
+		t.Errorf("Ready after a later mount: %v, want success", err)
 	}
 
 	early := w.prepareLive("B")
 	early.hub.SetRepo(silent)
 	early.hub.SetMountsLoaded()
 	if err := early.hub.Ready(); err == nil {
-		t.Error("at the start: ready before the repository was read")
+		t.Error("Ready succeeded at startup before the repository was read")
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// viewRevisions counts the views of each revision.
+// viewRevisions returns the number of views at each mod revision.
 func (w *world) viewRevisions() map[int64]int {
 	w.t.Helper()
 	resp, err := w.etcd.Get(w.t.Context(), w.prefix+"/views/", clientv3.WithPrefix(), clientv3.WithKeysOnly())
@@ -25,30 +25,29 @@ func (w *world) viewRevisions() map[int64]int {
 	return out
 }
 
-// A start with an empty cache makes its views from the export: no record is read by
-// itself. No two views share a revision: a cache that has seen one of them would
-// pass for as new as both, and a watch from there never tell the other (I7).
+// A start without views builds them from an export, without a request per record. Each view must
+// have its own revision. Otherwise a watch from a shared revision could miss objects (I7).
 func TestRebuildGivesEachViewARevision(t *testing.T) {
 	w := newWorld(t)
 	const records = 200
 	for i := range records {
-		w.repo.foreign(recordKey(fmt.Sprintf("r%03d", i)), widgetRecord("x"))
+		w.repo.editExternally(recordKey(fmt.Sprintf("r%03d", i)), widgetRecord("x"))
 	}
 	r := w.replica("A")
 	if all, err := r.list(r.ctx()); err != nil || len(all) != records {
-		t.Fatalf("%d objects, %v", len(all), err)
+		t.Fatalf("got %d objects and error %v, want one object for each record", len(all), err)
 	}
 	if revisions := w.viewRevisions(); len(revisions) != records {
-		t.Errorf("%d revisions of %d views", len(revisions), records)
+		t.Errorf("got %d distinct revisions, want %d", len(revisions), records)
 	}
 	if n := w.repo.count("prove"); n > 0 {
-		t.Errorf("%d records were read by themselves", n)
+		t.Errorf("got %d proofs, want 0", n)
 	}
 }
 
 func TestStartListsAFewRecords(t *testing.T) {
 	w := newWorld(t)
-	w.repo.foreign(recordKey("only"), widgetRecord("x"))
+	w.repo.editExternally(recordKey("only"), widgetRecord("x"))
 	r := w.replica("A")
 	if all, err := r.list(r.ctx()); err != nil || len(all) != 1 {
 		t.Fatalf("got %d objects and error %v, want 1 object", len(all), err)
@@ -58,57 +57,57 @@ func TestStartListsAFewRecords(t *testing.T) {
 	}
 }
 
-// An export that is older than what another replica has compared makes no view: a
-// record that it holds may be gone since.
-func TestRebuildFromAnExportBehindTheHorizon(t *testing.T) {
+// An export that is older than the watermark creates no views, because its records may have been
+// deleted since.
+func TestRebuildFromAnExportBehindTheWatermark(t *testing.T) {
 	w := newWorld(t)
 	for i := range 50 {
-		w.repo.foreign(recordKey(fmt.Sprintf("r%02d", i)), widgetRecord("x"))
+		w.repo.editExternally(recordKey(fmt.Sprintf("r%02d", i)), widgetRecord("x"))
 	}
 	a, b := w.replica("A"), w.replica("B")
 	held, commit, err := w.repo.Export(t.Context(), []string{widgetCollection})
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.repo.foreign(recordKey("r42"), nil)
+	w.repo.editExternally(recordKey("r42"), nil)
 	if all, err := b.list(b.ctx()); err != nil || len(all) != 49 {
-		t.Fatalf("%d objects, %v", len(all), err)
+		t.Fatalf("got %d objects and error %v, want 49 objects", len(all), err)
 	}
-	w.wipe() // nothing but the horizon tells A of it
+	w.wipe() // Now only the watermark shows that the export is outdated.
 	rb := &rebuilder{Store: a.store, m: a.m(), held: held, export: objectdb.Export{Rev: commit.Rev}}
 	if err := rb.all(t.Context(), slices.Collect(maps.Keys(held))); err != nil {
 		t.Fatal(err)
 	}
 	if views := w.keysBelow("views"); len(views) > 0 || len(rb.left) != 50 {
-		t.Errorf("%d views, %d left", len(views), len(rb.left))
+		t.Errorf("got %d views and %d records left to ingest, want 0 and 50", len(views), len(rb.left))
 	}
 }
 
-// Of two records that would have one name the one that is bound by it keeps it, and
-// the other waits.
-func TestRebuildOfOneNameTwice(t *testing.T) {
+// If two records map to the same name, a rebuild gives the name to the record that had it before.
+// The other record waits.
+func TestRebuildWithANameCollision(t *testing.T) {
 	w := newWorld(t)
 	a := w.replica("A")
 	for i := range 40 {
-		w.repo.foreign(recordKey(fmt.Sprintf("r%02d", i)), widgetRecord("x"))
+		w.repo.editExternally(recordKey(fmt.Sprintf("r%02d", i)), widgetRecord("x"))
 	}
-	w.repo.foreign(recordKey("followed"), widgetRecord("followed"))
+	w.repo.editExternally(recordKey("followed"), widgetRecord("followed"))
 	a.deliverAll()
 	bindUnderAnotherName(t, a, "followed", "another")
 	before := a.uids()
-	w.repo.foreign(recordKey("another"), widgetRecord("its name is taken"))
+	w.repo.editExternally(recordKey("another"), widgetRecord("its name is taken"))
 	w.wipe()
 	b := w.replica("B")
 	after := b.uids()
 	if len(after) != len(before) || after["r00"] != before["r00"] {
-		t.Errorf("before %v\nafter %v", before, after)
+		t.Errorf("UIDs changed from %v\nto %v", before, after)
 	}
 }
 
-// A gap of which the head says that nothing was missed compares nothing; one in
-// which a commit was missed does, and so does one that lost views here.
+// A gap needs no listing if the head has not moved. It needs one if a commit was missed or views
+// were lost.
 func TestGapIsClosedByTheHead(t *testing.T) {
-	r := alone(t)
+	r := newReplicaWithObject(t)
 	for what, c := range map[string]struct {
 		before func()
 		want   bool
@@ -116,7 +115,7 @@ func TestGapIsClosedByTheHead(t *testing.T) {
 		"nothing was missed": {func() {}, false},
 		"a commit was missed": {func() {
 			r.src.disconnect()
-			r.repo.foreign(recordKey("o"), widgetRecord("missed"))
+			r.repo.editExternally(recordKey("o"), widgetRecord("missed"))
 		}, true},
 		"a view was lost": {func() { r.m().progress.RequestResync("a test lost it") }, true},
 	} {
@@ -128,10 +127,10 @@ func TestGapIsClosedByTheHead(t *testing.T) {
 			t.Errorf("%s: the gap is open: %s", what, g.Reason)
 		}
 		if compared := r.repo.count("list")+r.repo.count("export") > 0; compared != c.want {
-			t.Errorf("%s: compared %v", what, compared)
+			t.Errorf("%s: listed or exported = %v, want the opposite", what, compared)
 		}
 	}
-	if w, _ := r.shown("o"); w == nil || w.Spec.Text != "missed" {
-		t.Errorf("the view shows %+v", w)
+	if w, _ := r.storedView("o"); w == nil || w.Spec.Text != "missed" {
+		t.Errorf("view = %+v, want the missed edit", w)
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// Whatever of a record or its object came to be after a rebuild had looked leaves the
-// record to ingest: one key a case.
+// A rebuild leaves a record to ingest if any of the record's etcd keys was written after the
+// rebuild's reads. Each case writes one key.
 func TestRebuildComparesEachName(t *testing.T) {
 	for what, key := range map[string]func(r *replica) string{
 		"a view":       func(r *replica) string { return r.store.db.Keys.View(r.ref("p")) },
@@ -20,8 +20,8 @@ func TestRebuildComparesEachName(t *testing.T) {
 		"nothing":      nil,
 	} {
 		t.Run(what, func(t *testing.T) {
-			r := alone(t)
-			r.repo.foreign(recordKey("p"), widgetRecord("p"))
+			r := newReplicaWithObject(t)
+			r.repo.editExternally(recordKey("p"), widgetRecord("p"))
 			held, commit, err := r.repo.Export(t.Context(), []string{widgetCollection})
 			if err != nil {
 				t.Fatal(err)
@@ -38,7 +38,7 @@ func TestRebuildComparesEachName(t *testing.T) {
 				}
 			}
 			if err := rb.one(t.Context(), recordKey("p")); err != nil || len(rb.left) != left {
-				t.Errorf("left %v, %v", rb.left, err)
+				t.Errorf("got the records %v left to ingest and error %v, want the record only if a key was written", rb.left, err)
 			}
 			resp, err := r.etcd.Get(t.Context(), r.store.db.Keys.View(r.ref("p")), clientv3.WithCountOnly())
 			if want := int64(1 - left); err != nil || what != "a view" && resp.Count != want {

@@ -7,7 +7,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// backup is the repository as a PDS keeps it; restore brings it back.
+// backup takes a snapshot of the repository, and returns a function that restores it.
 func (r *memRepo) backup() (restore func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -19,13 +19,12 @@ func (r *memRepo) backup() (restore func()) {
 	}
 }
 
-// A PDS that was restored from a backup shows less than we have seen: no read is
-// answered as if it were consistent (I7), until the repository's next commit, whose
-// rev is later than all that was seen, brings the views to what the record is.
-func TestRepositoryThatWentBack(t *testing.T) {
-	r := alone(t)
+// After a PDS is restored from a backup, consistent reads fail because the repository is older than
+// the views (I7). The next commit has a higher rev, and the views then follow the records again.
+func TestRolledBackRepository(t *testing.T) {
+	r := newReplicaWithObject(t)
 	restore := r.repo.backup()
-	r.repo.foreign(recordKey("o"), widgetRecord("lost"))
+	r.repo.editExternally(recordKey("o"), widgetRecord("lost"))
 	if _, err := r.create(r.ctx(), aWidget("n", "lost")); err != nil {
 		t.Fatal(err)
 	}
@@ -33,24 +32,24 @@ func TestRepositoryThatWentBack(t *testing.T) {
 	restore()
 	for _, name := range []string{"o", "n"} {
 		if w, err := r.get(r.ctx(), name); !apierrors.IsServiceUnavailable(err) {
-			t.Errorf("GET of %s: %+v, %v", name, w, err)
+			t.Errorf("GET of %s: %+v, %v, want 503", name, w, err)
 		}
 	}
 	if all, err := r.list(r.ctx()); !apierrors.IsServiceUnavailable(err) {
-		t.Errorf("LIST: %v, %v", all, err)
+		t.Errorf("LIST: %v, %v, want 503", all, err)
 	}
 	r.repo.resetCounts()
 	if _, err := r.update(r.ctx(), "o", "", public("x", "l")); !apierrors.IsServiceUnavailable(err) || r.repo.count("put") != 1 {
-		t.Errorf("update: %v after %d puts", err, r.repo.count("put"))
+		t.Errorf("update: %v after %d puts, want 503 after 1 put", err, r.repo.count("put"))
 	}
 	if st := r.m().state(); st.Reachable {
-		t.Error("the repository's state shows nothing")
+		t.Error("Reachable = true after the rollback, want false")
 	}
-	r.repo.rev += 1_000_000 // revs follow the clock
-	r.repo.foreign(recordKey("z"), widgetRecord("z"))
+	r.repo.rev += 1_000_000 // Revs are timestamps, so the next rev is higher than the lost ones.
+	r.repo.editExternally(recordKey("z"), widgetRecord("z"))
 	r.deliverAll()
 	all, err := r.list(r.ctx())
 	if err != nil || len(all) != 2 || all["o"] == nil || all["o"].Spec.Text != "base" || all["z"] == nil {
-		t.Errorf("after the next commit: %v, %v", all, err)
+		t.Errorf("after the next commit: %v, %v, want the restored object and the new one", all, err)
 	}
 }

@@ -19,25 +19,24 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// sched is a deterministic scheduler. Every goroutine of the system under test
-// parks before each thing that it does to the world (a transaction in etcd, a
-// call to the PDS) and at each pause of a retry loop; once all are parked or
-// blocked, the scheduler lets one go on, by the choices that it is given. Time is
-// the bubble's: it stands still until the scheduler lets it pass.
+// sched is a deterministic scheduler. Every goroutine under test parks before each etcd
+// transaction, PDS call and retry pause. Once all goroutines are parked or blocked, the scheduler
+// uses its choices to resume one of them. Time is the synctest bubble's fake time, which advances
+// only when the scheduler lets it.
 type sched struct {
 	choices *choices
 	views   string     // the etcd prefix of this schedule's views
-	commits func() int // of the repository
+	commits func() int // returns the number of commits in the repository
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	parked  []*parkedAt
 	arrived int
-	last    string // the actor that went last
-	changes int    // of the world: a retry before the next one would find nothing new
-	idle    int    // times in a row that time had to pass
+	last    string // the actor that ran last
+	changes int    // counts state changes; a retry is useless until the next one
+	idle    int    // consecutive rounds in which only time could advance
 	history []viewChange
 	trace   []string
-	taking  map[string]int // objects that have taken room and aren't made yet
+	taking  map[string]int // objects that have reserved quota but do not exist yet
 }
 
 // parkedAt is a goroutine that waits for its turn.
@@ -45,8 +44,8 @@ type parkedAt struct {
 	actor, point string
 	replica      *schedReplica
 	order        int
-	pausedAt     int         // changes when it paused; -1: it doesn't pause
-	ready        func() bool // nil: always
+	pausedAt     int         // the change count when it paused, or -1 if it is not in a retry pause
+	ready        func() bool // if set, the goroutine can resume only when this returns true
 	resume       chan struct{}
 }
 
@@ -54,7 +53,7 @@ type parkedAt struct {
 type viewChange struct {
 	revision int64
 	name     string
-	value    []byte // nil: deleted
+	value    []byte // nil for a deletion
 	by       string
 }
 
@@ -87,13 +86,14 @@ func beforeEtcd(ctx context.Context, what string) error {
 	return ctx.Err()
 }
 
-// park waits for the turn. A goroutine of a replica that has crashed ends.
+// park blocks until the scheduler resumes the goroutine. If the replica has crashed, it exits the
+// goroutine.
 func (s *sched) park(r *schedReplica, actor, point string, ready func() bool) {
 	if r.dead.Load() {
 		goruntime.Goexit()
 	}
 	if s.choices == nil {
-		return // nobody schedules (yet, or any more)
+		return // Scheduling has not started, or has ended.
 	}
 	p := &parkedAt{actor: actor, point: point, replica: r, pausedAt: -1, ready: ready, resume: make(chan struct{})}
 	s.mu.Lock()
@@ -110,11 +110,11 @@ func (s *sched) park(r *schedReplica, actor, point string, ready func() bool) {
 	}
 }
 
-// changesLocked counts what happened in the world.
+// changesLocked returns the number of state changes in etcd and the repository.
 func (s *sched) changesLocked() int { return s.changes + s.commits() }
 
-// eligible are the parked goroutines that may go on, the one that went last
-// first: choice 0 is to stay with it.
+// eligible returns the parked goroutines that can resume. The goroutine that ran last comes first,
+// so choice 0 means no context switch.
 func (s *sched) eligible() []*parkedAt {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -122,7 +122,7 @@ func (s *sched) eligible() []*parkedAt {
 	now := s.changesLocked()
 	for _, p := range s.parked {
 		if p.pausedAt >= now || p.ready != nil && !p.ready() {
-			continue // retrying before anything else happened would change nothing
+			continue // A retry cannot make progress until the state changes.
 		}
 		out = append(out, p)
 	}
@@ -140,7 +140,7 @@ func (s *sched) eligible() []*parkedAt {
 	return out
 }
 
-// step lets p go on until everything is parked or blocked again.
+// step resumes p, and waits until every goroutine is parked or blocked again.
 func (s *sched) step(p *parkedAt) {
 	s.mu.Lock()
 	s.parked = slices.DeleteFunc(s.parked, func(q *parkedAt) bool { return q == p })
@@ -160,14 +160,14 @@ func (s *sched) note(format string, args ...any) {
 	s.changes++
 }
 
-// pass lets time pass.
+// pass advances the fake time by d.
 func (s *sched) pass(d time.Duration) {
 	s.note("-- %s pass", d)
 	time.Sleep(d)
 	synctest.Wait()
 }
 
-// crash ends all that a replica does, between two steps.
+// crash kills all of a replica's goroutines between two steps.
 func (s *sched) crash(r *schedReplica) {
 	s.note("-- %s crashes", r.name)
 	r.dead.Store(true)
@@ -187,8 +187,8 @@ func (s *sched) crash(r *schedReplica) {
 	synctest.Wait()
 }
 
-// recordViews keeps what a transaction did to views, and tells whether it wrote
-// anything.
+// recordViews records a transaction's changes to views, and reports whether the transaction wrote
+// any key.
 func (s *sched) recordViews(by string, revision int64, ops []clientv3.Op) (wrote bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -211,14 +211,15 @@ func (s *sched) recordViews(by string, revision int64, ops []clientv3.Op) (wrote
 	return wrote
 }
 
-// states is how many changes of views there were.
+// states returns the number of recorded view changes.
 func (s *sched) states() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.history)
 }
 
-// pds is the hook of the repository: it parks, and decides what goes wrong.
+// pds is the repository's hook. It parks the caller, and then chooses which fault to inject, if
+// any.
 func (s *sched) pds(ctx context.Context, call string, key atproto.Key) memFault {
 	r := schedReplicaFrom(ctx)
 	if r == nil {
@@ -226,7 +227,7 @@ func (s *sched) pds(ctx context.Context, call string, key atproto.Key) memFault 
 	}
 	s.park(r, actorFrom(ctx), "pds: "+call+" "+key.RKey, nil)
 	write := call == "put" || call == "delete"
-	if r.late && !write || !r.loseAnswer(call) {
+	if r.late && !write || !r.injectFault(call) {
 		return memFault{}
 	}
 	f := memFault{err: fmt.Errorf("%w: injected", atproto.ErrUnavailable)}
@@ -236,12 +237,12 @@ func (s *sched) pds(ctx context.Context, call string, key atproto.Key) memFault 
 			f = memFault{late: true}
 		}
 	}
-	s.note("-- it is %+v", f)
+	s.note("-- the fault is %+v", f)
 	return f
 }
 
-// loseAnswer decides whether a fault strikes now.
-func (r *schedReplica) loseAnswer(call string) bool {
+// injectFault chooses whether to inject a fault into this call.
+func (r *schedReplica) injectFault(call string) bool {
 	s := r.sched
 	if s.choices == nil || r.faults == nil || *r.faults == 0 {
 		return false

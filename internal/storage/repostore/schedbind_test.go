@@ -8,10 +8,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// Bindings in schedules: object o is unbound from its record, bound to one again,
-// with a uri or without; object f follows the record of o where that is free.
+// This file adds bindings to schedules. Object o can be unbound from its record, and bound again
+// with or without a URI. Object f can follow o's record while that record is unbound.
 
-// isBinding are the kinds of operations that change a binding and nothing else.
+// isBinding is the set of operations that change only a binding.
 var isBinding = map[string]bool{"follow": true, "unfollow": true, "unbind": true, "hide": true, "bind": true, "bind to": true}
 
 // rebind changes the binding of o.
@@ -31,24 +31,25 @@ func (s *schedule) rebind(r *schedReplica, o *schedOp) (*widget, error) {
 	})
 }
 
-// checkBindings: at rest a record is one object's, by its identity and by the
-// stamp alike, or nobody's and detached, or it waits for a name that is taken.
+// checkBindings checks the final state of each record. The record is bound to exactly one object,
+// according to both its identity and the stamp, or it is detached, or it waits for its name or for
+// capacity.
 func (s *schedule) checkBindings() {
 	if s.dropped {
-		return // a list has brought the views up, but nobody waits for one
+		return // After dropped events, the final list has updated the views, but deferred records have not been retried.
 	}
 	shownBy := map[string][]string{}
 	for _, name := range []string{"o", "p", "f"} {
-		if obj, st := s.replicas[0].shown(name); obj != nil && st.Bound() {
+		if obj, st := s.replicas[0].storedView(name); obj != nil && st.Bound() {
 			shownBy[st.URI] = append(shownBy[st.URI], name)
 		}
 	}
 	for _, name := range []string{"o", "p"} {
 		key, uri := recordKey(name), recordURIOf(name)
-		id := s.kept(fmt.Sprintf("/uids/%s/%s/%s/%s", widgetResource.Resource, s.ws, testDID, name))
-		detached := s.kept(fmt.Sprintf("/detached/%s/%s/%s/%s", widgetResource.Resource, s.ws, testDID, name)) != nil
+		id := s.etcdValue(fmt.Sprintf("/uids/%s/%s/%s/%s", widgetResource.Resource, s.ws, testDID, name))
+		detached := s.etcdValue(fmt.Sprintf("/detached/%s/%s/%s/%s", widgetResource.Resource, s.ws, testDID, name)) != nil
 		by, rec := shownBy[uri], s.repo.value(key)
-		taken, st := s.replicas[0].shown(name)
+		taken, st := s.replicas[0].storedView(name)
 		switch {
 		case len(by) > 1:
 			s.violation("record %s is served by %v", name, by)
@@ -59,19 +60,19 @@ func (s *schedule) checkBindings() {
 		case len(by) == 1 && detached:
 			s.violation("record %s is served by %s and detached", name, by)
 		case len(by) == 0 && rec != nil && !detached && (taken == nil || st.URI == uri) && !s.full():
-			s.violation("record %s is served by nobody, and is not detached", name)
+			s.violation("record %s has no object and is not detached", name)
 		}
 		if len(by) != 1 {
 			continue
 		}
-		obj, st := s.replicas[0].shown(by[0])
+		obj, st := s.replicas[0].storedView(by[0])
 		switch {
 		case decoded(id).Name != by[0]:
 			s.violation("record %s is served by %s, its identity is %s", name, by, id)
 		case rec == nil && !st.Orphaned():
 			s.violation("record %s is gone and served by %s", name, by)
 		case rec != nil && !st.Orphaned() && valid(rec) && !declares(obj, rec):
-			s.violation("record %s is served by %s, which shows something else", name, by)
+			s.violation("record %s does not match its object %s", name, by)
 		}
 	}
 }
@@ -84,8 +85,9 @@ func decoded(id []byte) *objectdb.Identity {
 	return d
 }
 
-// kept is what etcd holds at a key of this schedule's prefix, nil: nothing.
-func (s *schedule) kept(key string) []byte {
+// etcdValue returns the value of a key below this schedule's prefix, or nil if the key does not
+// exist.
+func (s *schedule) etcdValue(key string) []byte {
 	resp, err := s.etcd.Get(outside, s.prefix+key, clientv3.WithLimit(1))
 	if err != nil || len(resp.Kvs) == 0 {
 		return nil

@@ -13,7 +13,7 @@ import (
 // viewState is one state of an object, decoded.
 type viewState struct {
 	revision int64
-	obj      *widget // nil: deleted
+	obj      *widget // nil after a deletion
 	stamp    objectdb.Stamp
 }
 
@@ -42,7 +42,7 @@ func (s *schedule) statesOf(name string) (out []viewState) {
 	return out
 }
 
-// check holds the whole run against the invariants.
+// check verifies the invariants against the whole run.
 func (s *schedule) check() {
 	for _, name := range []string{"o", "p"} {
 		s.checkEnd(name)
@@ -61,26 +61,26 @@ func (s *schedule) check() {
 		if err != nil {
 			s.violation("%v", err)
 		} else if len(resp.Kvs) > 0 {
-			s.violation("an intent outlives its term")
+			s.violation("an expired intent was not settled")
 		}
 	}
 }
 
-// checkEnd: at rest, without anything but the events, the view is the record; and
-// a barrier finds nothing to do.
+// checkEnd checks that the final view matches the record, first after only the events and then
+// after a barrier.
 func (s *schedule) checkEnd(name string) {
 	for _, step := range []string{"events", "a barrier"} {
 		if step == "a barrier" {
 			for _, r := range s.replicas {
 				if _, err := r.list(r.actx("end")); err != nil {
-					s.violation("a list at rest fails: %v", err)
+					s.violation("the final list failed: %v", err)
 				}
 			}
 		}
 		if step == "events" && s.dropped {
-			continue // nothing tells of the last ones
+			continue // Only a barrier can find changes whose events were dropped.
 		}
-		obj, st := s.replicas[0].shown(name)
+		obj, st := s.replicas[0].storedView(name)
 		rec := s.repo.value(recordKey(name))
 		if s.plan.bindings && (obj == nil || !st.Bound()) {
 			continue // see checkBindings
@@ -90,10 +90,10 @@ func (s *schedule) checkEnd(name string) {
 		case obj == nil && rec != nil:
 			s.violation("after %s: %s has a record and no view", step, name)
 		case obj != nil && rec == nil && !st.Orphaned():
-			s.violation("after %s: %s is a phantom, its record is gone", step, name)
-		case obj != nil && rec != nil && st.Orphaned(): // re-created, served after its finalizers
+			s.violation("after %s: %s has a view, but its record was deleted", step, name)
+		case obj != nil && rec != nil && st.Orphaned(): // The record was recreated, and gets an object after the old object's finalizers finish.
 		case obj != nil && rec != nil && st.Invalid == "" && !declares(obj, rec):
-			s.violation("after %s: %s shows something else than its record", step, name)
+			s.violation("after %s: %s does not match its record", step, name)
 		case obj != nil && rec != nil && st.Invalid != "" && valid(rec):
 			s.violation("after %s: %s is marked invalid and its record is not", step, name)
 		}
@@ -105,7 +105,7 @@ func valid(rec map[string]any) bool {
 	return err == nil
 }
 
-// declares tells whether the object's declaration is the record's.
+// declares reports whether the object and the record have the same declaration.
 func declares(w *widget, rec map[string]any) bool {
 	c := &widget{}
 	if _, err := (widgetMapper{}).Decode(rec, c); err != nil {
@@ -114,7 +114,8 @@ func declares(w *widget, rec map[string]any) bool {
 	return c.Spec.Text == w.Spec.Text && fmt.Sprint(c.Spec.Items) == fmt.Sprint(w.Spec.Items)
 }
 
-// lifetime counts the creations of a record up to a rev.
+// lifetime returns how often a record was created up to a rev, which identifies the record's
+// incarnation.
 func (s *schedule) lifetime(key atproto.Key, rev string) int {
 	n, there := 0, false
 	for _, c := range s.repo.history() {
@@ -138,11 +139,12 @@ func (s *schedule) recordWith(cid string) map[string]any {
 	return nil
 }
 
-// checkStates: every state tells the truth about the record, revs never go back,
-// the uid changes with the record's lifetime alone, the generation counts.
+// checkStates checks an object's history. Every view matches the record at its stamp's rev, revs
+// never decrease, the UID changes only when the record is recreated, and the generation counts spec
+// changes.
 func (s *schedule) checkStates(name string, states []viewState) {
 	key := recordKey(name)
-	var last *viewState // that existed
+	var last *viewState // the last state in which the object existed
 	gone := true
 	for i := range states {
 		v := &states[i]
@@ -154,7 +156,7 @@ func (s *schedule) checkStates(name string, states []viewState) {
 			s.violation("%s at revision %d is stamped %.12s at rev %s, where the record was %.12s", name, v.revision, tail(v.stamp.CID), v.stamp.Rev, tail(got))
 		}
 		if v.stamp.CID != "" && v.stamp.Invalid == "" && !declares(v.obj, s.recordWith(v.stamp.CID)) {
-			s.violation("%s at revision %d is not what its CID holds", name, v.revision)
+			s.violation("%s at revision %d does not match the record with its CID", name, v.revision)
 		}
 		if last != nil {
 			s.checkNext(name, *last, *v, gone)
@@ -169,9 +171,9 @@ func (s *schedule) checkNext(name string, a, b viewState, gone bool) {
 	case b.stamp.Rev < a.stamp.Rev && b.stamp.Bound():
 		s.violation("%s: the rev went back from %s to %s", name, a.stamp.Rev, b.stamp.Rev)
 	case gone && a.obj.UID == b.obj.UID:
-		s.violation("%s: an object came again with its old uid", name)
+		s.violation("%s: a recreated object has its old UID", name)
 	case gone && a.stamp.CID != "" && s.lifetime(key, b.stamp.Rev) <= s.lifetime(key, a.stamp.Rev):
-		s.violation("%s: a second uid in one lifetime of the record", name)
+		s.violation("%s: the UID changed although the record was not recreated", name)
 	case !gone && a.obj.UID != b.obj.UID:
 		s.violation("%s: the uid changed in place", name)
 	}
@@ -186,23 +188,23 @@ func (s *schedule) checkNext(name string, a, b viewState, gone bool) {
 		want = 1
 	}
 	got := b.obj.Generation - a.obj.Generation
-	if under(a, b) && got == 2 {
-		return // the write's, and the edit's over it
+	if combinesWriteAndEdit(a, b) && got == 2 {
+		return // The write and the external edit each incremented the generation.
 	}
 	if got != want {
-		s.violation("%s: the generation moved by %d where %d is right", name, got, want)
+		s.violation("%s: the generation increased by %d, want %d", name, got, want)
 	}
 }
 
-// under tells whether b is what a write made of a under an edit made elsewhere since,
-// in one step: see public.go.
-func under(a, b viewState) bool {
+// combinesWriteAndEdit reports whether b applies both an API write and a later external edit to a,
+// in one step.
+func combinesWriteAndEdit(a, b viewState) bool {
 	return b.stamp.Nonce == "" && len(b.stamp.Earlier) > 0 && !a.stamp.HasNonce(b.stamp.Earlier[0])
 }
 
 func tail(cid string) string { return cid[max(0, len(cid)-12):] }
 
-// checkCreates: no two creations are acknowledged in one lifetime of the record.
+// checkCreates checks that at most one create is acknowledged for each incarnation of the record.
 func (s *schedule) checkCreates(states []viewState) {
 	seen := map[int]string{}
 	for _, o := range s.ops {
@@ -223,7 +225,7 @@ func (s *schedule) checkCreates(states []viewState) {
 	}
 }
 
-// checkOwnPuts: our own puts drop nothing that the record had.
+// checkOwnPuts checks that the server's puts never remove an item from the record.
 func (s *schedule) checkOwnPuts() {
 	items := map[string]any{}
 	for _, c := range s.repo.history() {
@@ -232,7 +234,7 @@ func (s *schedule) checkOwnPuts() {
 		}
 		now, _ := decodeRecord(c.bytes)["items"].(map[string]any)
 		for k := range items {
-			if c.by != foreigner && c.cid != "" && now[k] == nil {
+			if c.by != externalActor && c.cid != "" && now[k] == nil {
 				s.violation("a put of %s lost item %q of the record", c.by, k)
 			}
 		}
@@ -240,7 +242,7 @@ func (s *schedule) checkOwnPuts() {
 	}
 }
 
-// definite tells whether an error says that nothing was written.
+// definite reports whether err guarantees that nothing was written.
 func definite(err error) bool {
 	return err != nil && !apierrors.IsTimeout(err)
 }

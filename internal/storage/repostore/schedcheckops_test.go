@@ -8,7 +8,7 @@ import (
 
 var withPrefix = clientv3.WithPrefix()
 
-// checkOp holds one request against what it was told.
+// checkOp checks that a request's effects agree with its response.
 func (s *schedule) checkOp(o *schedOp, states []viewState) {
 	switch {
 	case o.kind == "get" || o.kind == "list":
@@ -30,32 +30,32 @@ func (s *schedule) checkOp(o *schedOp, states []viewState) {
 			first = i
 		}
 		if o.public && o.labels && v.obj.Spec.Items[o.id] != "" && !has && o.kind != "create" && o.done && o.err == nil {
-			s.violation("%s is torn at revision %d: its declaration shows without its private part", o, v.revision)
+			s.violation("%s is partly applied at revision %d: the view has its declaration but not its private part", o, v.revision)
 		}
 	}
 	acked := o.done && o.err == nil
 	switch {
 	case o.done && definite(o.err) && (first >= 0 || inRecord):
 		s.violation("%s was refused and took effect", o)
-	case acked && o.public && o.kind != "create" && !inRecord && !s.plan.bindings: // it may have been private then
+	case acked && o.public && o.kind != "create" && !inRecord && !s.plan.bindings: // With bindings, the object may have been private at the time.
 		s.violation("%s was acknowledged and never reached the record", o)
 	case acked && o.labels && first < 0:
-		s.violation("%s was acknowledged and its private part never came", o)
+		s.violation("%s was acknowledged, but its private part was never stored", o)
 	}
 	if !acked || !o.labels || first < 0 {
 		return
 	}
 	if o.kind == "create" && o.id != "init" && !s.committed(o.id) {
-		s.violation("%s was acknowledged as the creation of a record that others made", o)
+		s.violation("%s was acknowledged, but another writer created the record", o)
 	}
 	if o.kind == "create" && string(states[first].obj.UID) != "uid-"+o.id {
-		s.violation("%s was acknowledged with another's uid %s", o, states[first].obj.UID)
+		s.violation("%s was acknowledged, but the object has another writer's UID %s", o, states[first].obj.UID)
 	}
 	if o.pre != 0 && (first == 0 || states[first-1].revision != o.pre) {
-		s.violation("%s was applied over another version than it demanded", o)
+		s.violation("%s was applied although its resourceVersion precondition did not match", o)
 	}
 	if o.obj != nil && o.obj.Labels[o.id] == "" {
-		s.violation("%s was answered with an object that lacks it", o)
+		s.violation("%s returned an object without its change", o)
 	}
 	uid := states[first].obj.UID
 	for _, v := range states[first:] {
@@ -66,7 +66,7 @@ func (s *schedule) checkOp(o *schedOp, states []viewState) {
 	}
 }
 
-// inRecord tells whether the record ever held the item of a write.
+// inRecord reports whether any version of the record contained the write's item.
 func (s *schedule) inRecord(o *schedOp) bool {
 	if !o.public {
 		return false
@@ -80,7 +80,7 @@ func (s *schedule) inRecord(o *schedOp) bool {
 	return false
 }
 
-// committed tells whether a writer's put was a commit.
+// committed reports whether the actor made a commit.
 func (s *schedule) committed(by string) bool {
 	for _, c := range s.repo.history() {
 		if c.by == by {
@@ -90,8 +90,8 @@ func (s *schedule) committed(by string) bool {
 	return false
 }
 
-// checkDelete: while an acknowledged deletion was made, the object was gone for a
-// moment at least, and so was the record.
+// checkDelete checks that, during an acknowledged deletion, both the object and the record were
+// absent at some point.
 func (s *schedule) checkDelete(o *schedOp) {
 	if !o.done || o.err != nil {
 		return
@@ -104,7 +104,7 @@ func (s *schedule) checkDelete(o *schedOp) {
 		}
 		gone = gone || !there && i+1 >= o.began.commits && i < o.ended.commits
 	}
-	if !gone && !s.plan.bindings { // a private object may have none
+	if !gone && !s.plan.bindings { // A private object has no record to delete.
 		s.violation("%s was acknowledged and the record was never gone", o)
 	}
 	last, shown := false, false
@@ -121,15 +121,15 @@ func (s *schedule) checkDelete(o *schedOp) {
 	}
 }
 
-// checkRead: a consistent read shows what the record was at some moment of the
-// read, never anything older, and never takes an outage for absence.
+// checkRead checks that a consistent read returns a state that the record had during the read. It
+// must never return an older state, or NotFound because of an outage.
 func (s *schedule) checkRead(o *schedOp) {
 	if !o.done {
 		return
 	}
 	if o.err != nil && !storage.IsNotFound(o.err) {
 		if s.plan.faults == 0 && !apierrors.IsTimeout(o.err) && s.restarts == 0 {
-			s.violation("%s: a read fails", o)
+			s.violation("%s: the read failed without an injected fault", o)
 		}
 		return
 	}
@@ -150,13 +150,13 @@ func (s *schedule) checkRead(o *schedOp) {
 		}
 		switch {
 		case s.plan.bindings && (obj == nil || obj.Status.Record == nil):
-			ok = true // private, or its record is detached
+			ok = true // The object is private, or its record is detached.
 		case obj == nil:
-			ok = rec == nil || s.plan.collection == 1 // there may have been no room
+			ok = rec == nil || s.plan.collection == 1 // The collection may have been full.
 		case obj.DeletionTimestamp != nil && rec == nil, obj.DeletionTimestamp != nil && s.plan.finalizer:
-			ok = true // frozen
+			ok = true // The declaration is frozen.
 		case rec != nil && !valid(rec):
-			ok = true // its last valid declaration
+			ok = true // The object keeps its last valid declaration.
 		default:
 			ok = rec != nil && declares(obj, rec)
 		}
@@ -166,7 +166,7 @@ func (s *schedule) checkRead(o *schedOp) {
 	}
 	for _, w := range s.ops {
 		if obj != nil && w.done && w.err == nil && w.labels && w.ended.states <= o.began.states && w.obj != nil && w.obj.UID == obj.UID && obj.Labels[w.id] == "" {
-			s.violation("%s lacks what %s wrote before", o, w)
+			s.violation("%s does not include the earlier write %s", o, w)
 		}
 	}
 }

@@ -12,32 +12,33 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// Collections in schedules: the repository is not the default, its records appear by
-// a collection. Object o may be created by the API too, and is no child then.
+// This file adds collections and quotas to schedules. With a collection, the repository is not the
+// default, and the collection serves its records. If object o is created through the API, it is not
+// a child.
 
-// full tells whether the collection, or the workspace, has no room now.
+// full reports whether the collection or the workspace has reached its limit.
 func (s *schedule) full() bool {
 	n := 0
 	for _, name := range []string{"o", "p"} {
-		if obj, _ := s.replicas[0].shown(name); obj != nil {
+		if obj, _ := s.replicas[0].storedView(name); obj != nil {
 			n++
 		}
 	}
-	most := s.plan.collection
-	if s.plan.room > 0 && (most == 0 || s.plan.room < most) {
-		most = s.plan.room
+	limit := s.plan.collection
+	if s.plan.quota > 0 && (limit == 0 || s.plan.quota < limit) {
+		limit = s.plan.quota
 	}
-	return most > 0 && n >= most
+	return limit > 0 && n >= limit
 }
 
-// schedRoom bounds a schedule's workspace exactly, over both replicas.
-type schedRoom struct {
+// schedQuota is a workspace quota that is exact across both replicas.
+type schedQuota struct {
 	*sched
-	most int
+	limit int
 }
 
-// usedLocked counts the objects that are there and those that are being made.
-func (r *schedRoom) usedLocked(but string) int {
+// usedLocked counts the objects that exist or are being created, other than the named one.
+func (r *schedQuota) usedLocked(except string) int {
 	there := map[string]bool{}
 	for _, c := range r.history {
 		there[c.name] = c.value != nil
@@ -45,7 +46,7 @@ func (r *schedRoom) usedLocked(but string) int {
 	for name, n := range r.taking {
 		there[name] = there[name] || n > 0
 	}
-	there[but], there[""] = false, false
+	there[except], there[""] = false, false
 	n := 0
 	for _, is := range there {
 		if is {
@@ -55,19 +56,19 @@ func (r *schedRoom) usedLocked(but string) int {
 	return n
 }
 
-// Free implements Room.
-func (r *schedRoom) Free(context.Context, string) (int, int64, bool, error) {
+// Free implements Quota.
+func (r *schedQuota) Free(context.Context, string) (int, int64, bool, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return max(0, r.most-r.usedLocked("")), math.MaxInt64, true, nil
+	return max(0, r.limit-r.usedLocked("")), math.MaxInt64, true, nil
 }
 
-// Take implements Room.
-func (r *schedRoom) Take(_ context.Context, key string, _ int) (func(int64), bool, error) {
+// Take implements Quota.
+func (r *schedQuota) Take(_ context.Context, key string, _ int) (func(int64), bool, error) {
 	name := path.Base(key)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.usedLocked(name) >= r.most {
+	if r.usedLocked(name) >= r.limit {
 		return nil, false, nil
 	}
 	if r.taking == nil {
@@ -81,8 +82,8 @@ func (r *schedRoom) Take(_ context.Context, key string, _ int) (func(int64), boo
 	}, true, nil
 }
 
-// checkChildren: what came from a record alone is the collection's, from its first
-// state on, and nothing else is; no child was made where there was no room.
+// checkChildren checks that exactly the objects that were created from records are children of the
+// collection, and that none was created over a limit.
 func (s *schedule) checkChildren() {
 	there := map[string]bool{}
 	for _, c := range s.history {
@@ -98,12 +99,12 @@ func (s *schedule) checkChildren() {
 		}
 		obj, err := runtime.Decode(widgetCodec, b)
 		if err != nil {
-			continue // checkStates tells
+			continue // checkStates reports the error.
 		}
 		w := obj.(*widget)
 		owner, created := metav1.GetControllerOf(w), strings.HasPrefix(string(w.UID), "uid-")
-		if s.plan.room > 0 && !created && len(there) > s.plan.room {
-			s.violation("%s appeared where the workspace had no room", c.name)
+		if s.plan.quota > 0 && !created && len(there) > s.plan.quota {
+			s.violation("%s was created although the workspace was full", c.name)
 		}
 		switch {
 		case s.plan.collection == 0 || created:
@@ -111,9 +112,9 @@ func (s *schedule) checkChildren() {
 				s.violation("%s was created by the API and is the child of %s", c.name, owner.Name)
 			}
 		case owner == nil || owner.UID != s.collection.Owner.UID || w.Labels[s.collection.Label] == "":
-			s.violation("%s appeared and is nobody's child", c.name)
+			s.violation("%s was created from a record but is not a child of the collection", c.name)
 		case len(there) > s.plan.collection:
-			s.violation("%s appeared where there was no room", c.name)
+			s.violation("%s was created although the collection was full", c.name)
 		}
 	}
 }

@@ -15,22 +15,22 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// schedOp is what one client of the API does, and what came of it.
+// schedOp is one API client's request and its result.
 type schedOp struct {
 	id, kind string
-	on       int // which replica
+	on       int // the index of the replica
 	withRV   bool
 
 	began, ended   moment
-	done           bool // false: its replica crashed under it
+	done           bool // false if the replica crashed during the request
 	err            error
 	obj            *widget
-	seen           map[string]*widget // of a list
-	pre            int64              // the revision that it demanded
-	public, labels bool               // what it writes
+	seen           map[string]*widget // the result of a list
+	pre            int64              // the resourceVersion precondition
+	public, labels bool               // whether the request changes the declaration, and the labels
 }
 
-// moment is a point in both histories.
+// moment is a position in the histories of the repository and the views.
 type moment struct{ commits, states int }
 
 func (s *schedule) now() moment { return moment{s.repo.commits(), s.states()} }
@@ -39,7 +39,7 @@ func (o *schedOp) String() string {
 	return fmt.Sprintf("%s %s pre=%d done=%v err=%v", o.id, o.kind, o.pre, o.done, o.err)
 }
 
-// setUp makes the object that most schedules begin with.
+// setUp creates the initial object, which most schedules have.
 func (s *schedule) setUp(c *choices) {
 	if c.pick(4) == 3 || s.plan.empty {
 		return
@@ -68,14 +68,14 @@ func (s *schedule) fresh(o *schedOp) *widget {
 	return w
 }
 
-// draw draws the clients and starts them.
+// draw chooses the clients' requests and starts the clients.
 func (s *schedule) draw() {
 	c := s.choices
 	for i := range 1 + c.pick(s.plan.writers) {
-		s.client1(&schedOp{id: fmt.Sprint("op", i), kind: s.plan.kinds[c.pick(len(s.plan.kinds))], on: c.pick(2), withRV: c.pick(2) == 1})
+		s.startClient(&schedOp{id: fmt.Sprint("op", i), kind: s.plan.kinds[c.pick(len(s.plan.kinds))], on: c.pick(2), withRV: c.pick(2) == 1})
 	}
 	for i := range c.pick(s.plan.readers + 1) {
-		s.client1(&schedOp{id: fmt.Sprint("read", i), kind: []string{"get", "list"}[c.pick(2)], on: c.pick(2)})
+		s.startClient(&schedOp{id: fmt.Sprint("read", i), kind: []string{"get", "list"}[c.pick(2)], on: c.pick(2)})
 	}
 	if n := c.pick(s.plan.edits + 1); n > 0 {
 		s.spawn("edit", func() {
@@ -87,7 +87,7 @@ func (s *schedule) draw() {
 	}
 }
 
-// spawn runs a client that a crash of a replica doesn't end.
+// spawn starts a client goroutine, which survives the crash of a replica.
 func (s *schedule) spawn(id string, f func()) {
 	s.running.Add(1)
 	go func() {
@@ -97,7 +97,7 @@ func (s *schedule) spawn(id string, f func()) {
 	}()
 }
 
-func (s *schedule) client1(o *schedOp) {
+func (s *schedule) startClient(o *schedOp) {
 	o.public = map[string]bool{"create": true, "both": true, "pub": true, "ssa": true}[o.kind]
 	o.labels = map[string]bool{"create": true, "both": true, "priv": true, "same": true, "ssa": true, "status": true, "secret": true}[o.kind]
 	s.ops = append(s.ops, o)
@@ -105,7 +105,7 @@ func (s *schedule) client1(o *schedOp) {
 		r := s.replicas[o.on]
 		o.began = s.now()
 		done := make(chan struct{})
-		go func() { // ends by Goexit if its replica crashes
+		go func() { // This goroutine exits with Goexit if its replica crashes.
 			defer close(done)
 			s.act(r, o)
 			if r.dead.Load() {
@@ -117,7 +117,7 @@ func (s *schedule) client1(o *schedOp) {
 	})
 }
 
-// act is the client's one request.
+// act sends the client's request.
 func (s *schedule) act(r *schedReplica, o *schedOp) {
 	ctx := r.actx(o.id)
 	switch o.kind {
@@ -135,7 +135,7 @@ func (s *schedule) act(r *schedReplica, o *schedOp) {
 			s.note("   %s: %v", o.id, err)
 		}
 	case "sweep":
-		r.hub.sweep(ctx, atOnce)
+		r.hub.sweep(ctx, synchronously)
 	case "follow":
 		o.obj, o.err = r.create(ctx, following("f", testRepo, recordURIOf("o")))
 	case "unfollow":
@@ -150,7 +150,7 @@ func (s *schedule) act(r *schedReplica, o *schedOp) {
 func (s *schedule) change(r *schedReplica, o *schedOp) (*widget, error) {
 	ctx, rv := r.actx(o.id), ""
 	if o.withRV && o.kind != "ssa" {
-		if obj, _ := r.shown("o"); obj != nil {
+		if obj, _ := r.storedView("o"); obj != nil {
 			rv, o.pre = obj.ResourceVersion, revision(obj)
 		}
 		s.park(r, o.id, "has read", nil)
@@ -190,7 +190,7 @@ func (s *schedule) change(r *schedReplica, o *schedOp) (*widget, error) {
 	return obj, err
 }
 
-// apply is server-side apply: an update that creates.
+// apply simulates server-side apply, which is an update that creates a missing object.
 func (s *schedule) apply(r *schedReplica, o *schedOp, change func(*widget) error) (*widget, error) {
 	out := &widget{}
 	err := r.store.GuaranteedUpdate(r.actx(o.id), r.key("o"), out, true, nil, func(in k8sruntime.Object, res storage.ResponseMeta) (k8sruntime.Object, *uint64, error) {
@@ -210,9 +210,10 @@ func (s *schedule) apply(r *schedReplica, o *schedOp, change func(*widget) error
 	return out, err
 }
 
-var errHeld = errors.New("finalizers hold it")
+var errHeld = errors.New("the object has finalizers")
 
-// remove deletes as the registry does: an object with finalizers terminates.
+// remove deletes the object as the registry does. An object with finalizers only starts
+// terminating.
 func (s *schedule) remove(r *schedReplica, o *schedOp) error {
 	ctx := r.actx(o.id)
 	held := func(_ k8sruntime.Object) error { return nil }
@@ -238,7 +239,7 @@ func (s *schedule) remove(r *schedReplica, o *schedOp) error {
 	return r.store.Delete(ctx, r.key("o"), &widget{}, nil, func(_ context.Context, obj k8sruntime.Object) error { return held(obj) }, nil, storage.DeleteOptions{})
 }
 
-// edit is one edit made elsewhere.
+// edit makes one external edit.
 func (s *schedule) edit(i int) {
 	key := recordKey("o")
 	cur := s.repo.value(key)
@@ -260,19 +261,19 @@ func (s *schedule) edit(i int) {
 	}
 	switch what {
 	case "add":
-		commit = s.repo.foreign(key, widgetRecord("base", append(items, fmt.Sprint("f", i))...))
+		commit = s.repo.editExternally(key, widgetRecord("base", append(items, fmt.Sprint("f", i))...))
 	case "delete":
-		commit = s.repo.foreign(key, nil)
+		commit = s.repo.editExternally(key, nil)
 	case "base":
-		commit = s.repo.foreign(key, widgetRecord("base", "base"))
+		commit = s.repo.editExternally(key, widgetRecord("base", "base"))
 	case "same":
-		commit = s.repo.foreign(key, widgetRecord("base", append(items, "same")...))
+		commit = s.repo.editExternally(key, widgetRecord("base", append(items, "same")...))
 	case "other":
-		commit = s.repo.foreign(recordKey("p"), widgetRecord(fmt.Sprint("p", i)))
+		commit = s.repo.editExternally(recordKey("p"), widgetRecord(fmt.Sprint("p", i)))
 	case "otherGone":
-		commit = s.repo.foreign(recordKey("p"), nil)
+		commit = s.repo.editExternally(recordKey("p"), nil)
 	case "broken":
-		commit = s.repo.foreign(key, map[string]any{"$type": widgetCollection, "text": int64(i)})
+		commit = s.repo.editExternally(key, map[string]any{"$type": widgetCollection, "text": int64(i)})
 	}
-	s.note("   [elsewhere: %s, rev %s]", what, commit.Rev)
+	s.note("   [external edit: %s, rev %s]", what, commit.Rev)
 }

@@ -7,44 +7,44 @@ import (
 	"k8s.io/apiserver/pkg/storage"
 )
 
-// A write was given up; much later its bytes are in the record again, put by
-// somebody else. Its private part must not come with them.
+// If a write is abandoned and another client later writes identical bytes to the record, the
+// abandoned write's private part must not be applied.
 func TestAbandonedIntentIsIgnoredWhenItsCIDReturns(t *testing.T) {
-	a, b, _ := begin(t)
+	a, b, _ := newReplicaPair(t)
 	put := a.gates.stop("update.before-put")
-	// The writer is gone for good: its context ends with the test.
+	// The writer stays paused beyond its intent's term.
 	w1 := start(func() (*widget, error) { return a.update(a.ctx(), "o", "", public("target", "w1")) })
 	put.reached(t)
 	a.clock.jump(time.Hour)
-	b.hub.sweep(b.ctx(), atOnce)
+	b.hub.sweep(b.ctx(), synchronously)
 	if left := b.keysBelow("intents"); len(left) > 0 {
 		t.Fatalf("the expired intent is open: %q", left)
 	}
 	if _, err := b.label(b.ctx(), "o", "w2"); err != nil {
 		t.Fatal(err)
 	}
-	b.repo.foreign(recordKey("o"), widgetRecord("between"))
+	b.repo.editExternally(recordKey("o"), widgetRecord("between"))
 	b.deliverAll()
-	b.repo.foreign(recordKey("o"), widgetRecord("target"))
+	b.repo.editExternally(recordKey("o"), widgetRecord("target"))
 	b.deliverAll()
-	if obj, _ := b.shown("o"); !hasLabels(obj, "w2") || hasLabels(obj, "w1") || obj.Spec.Text != "target" {
-		t.Errorf("labels %v, text %q", obj.Labels, obj.Spec.Text)
+	if obj, _ := b.storedView("o"); !hasLabels(obj, "w2") || hasLabels(obj, "w1") || obj.Spec.Text != "target" {
+		t.Errorf("labels %v, text %q, want the external edit without the abandoned write's label", obj.Labels, obj.Spec.Text)
 	}
-	// The owner wakes after all: its put writes nothing, for the bytes are there,
-	// and it can't take the view back to its old base.
+	// The owner now resumes. Its put makes no commit, because the record already has these bytes.
+	// It must not restore the view on which it was based.
 	put.release()
-	r := ended(t, "the writer that slept", w1)
+	r := awaitResult(t, "the paused update", w1)
 	obj, _ := converged(t, "o", b, a)
 	if !hasLabels(obj, "w2") {
-		t.Errorf("labels %v", obj.Labels)
+		t.Errorf("labels = %v, want w2", obj.Labels)
 	}
 	if r.err == nil && !hasLabels(obj, "w1") {
-		t.Error("acknowledged, and its label is lost")
+		t.Error("the update succeeded, but its label is missing")
 	}
 }
 
-// The record of a create that was given up is served as any other that
-// appears.
+// If an external client writes the same bytes as an abandoned create, the record gets a new object
+// with a new UID.
 func TestAbandonedCreateIsIgnoredWhenItsCIDReturns(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.replica("A"), w.replica("B")
@@ -52,34 +52,34 @@ func TestAbandonedCreateIsIgnoredWhenItsCIDReturns(t *testing.T) {
 	w1 := start(func() (*widget, error) { return a.create(a.ctx(), aWidget("o", "target")) })
 	put.reached(t)
 	w.clock.jump(time.Hour)
-	b.hub.sweep(b.ctx(), atOnce)
-	put.release() // late, and the record is made
-	ended(t, "the create that slept", w1)
+	b.hub.sweep(b.ctx(), synchronously)
+	put.release() // The put arrives late and creates the record.
+	awaitResult(t, "the paused create", w1)
 	for range 2 {
-		w.repo.foreign(recordKey("o"), nil)
+		w.repo.editExternally(recordKey("o"), nil)
 		converged(t, "o", b, a)
-		w.repo.foreign(recordKey("o"), widgetRecord("target"))
+		w.repo.editExternally(recordKey("o"), widgetRecord("target"))
 		if obj, _ := converged(t, "o", b, a); obj == nil || obj.UID == "uid-o" {
-			t.Fatalf("a record that came again is served as %+v", obj)
+			t.Fatalf("view of the recreated record = %+v, want a new UID", obj)
 		}
 	}
 }
 
-// The record of a create has been made elsewhere, with the very same bytes,
-// and not been ingested: that is no creation.
+// A create fails if an external client has already created a record with identical bytes, even if
+// that record was not ingested yet.
 func TestCreateFailsOverAnIdenticalUnseenRecord(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.replica("A"), w.replica("B")
 	put := a.gates.stop("create.before-put")
 	w1 := start(func() (*widget, error) { return a.create(a.ctx(), aWidget("o", "base")) })
 	put.reached(t)
-	w.repo.foreign(recordKey("o"), widgetRecord("base"))
+	w.repo.editExternally(recordKey("o"), widgetRecord("base"))
 	put.release()
-	if r := ended(t, "the create", w1); !storage.IsExist(r.err) {
-		t.Fatalf("want AlreadyExists: %v", r.err)
+	if r := awaitResult(t, "the create", w1); !storage.IsExist(r.err) {
+		t.Fatalf("create returned %v, want AlreadyExists", r.err)
 	}
 	obj, _ := converged(t, "o", b, a)
 	if obj == nil || obj.UID == "uid-o" {
-		t.Errorf("served as %v: the record is somebody else's", obj)
+		t.Errorf("view = %v, want a new UID for the external record", obj)
 	}
 }

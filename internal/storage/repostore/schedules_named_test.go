@@ -10,10 +10,11 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// The schedules that a simpler protocol loses, one a test. In each, A and B are
-// replicas of one server; a gate holds a write at the named failpoint.
+// Each test in this file is a schedule that a simpler protocol would get wrong. A and B are
+// replicas of one server, and a gate pauses a write at the named failpoint.
 
-// public is a change of the declaration with a label that tells whose it is.
+// public returns a change that sets the declaration's text, and adds a label that identifies the
+// writer.
 func public(text, label string) func(*widget) error {
 	return func(w *widget) error {
 		w.Spec.Text = text
@@ -22,8 +23,8 @@ func public(text, label string) func(*widget) error {
 	}
 }
 
-// begin makes a world of two replicas with one object.
-func begin(t *testing.T) (a, b *replica, obj *widget) {
+// newReplicaPair returns two replicas that share one object, named "o".
+func newReplicaPair(t *testing.T) (a, b *replica, obj *widget) {
 	t.Helper()
 	w := newWorld(t)
 	a, b = w.replica("A"), w.replica("B")
@@ -36,21 +37,22 @@ func begin(t *testing.T) (a, b *replica, obj *widget) {
 	return a, b, obj
 }
 
-// converged delivers everything and demands that the view is the record.
+// converged delivers all events, and checks that the view matches the record and that no intent is
+// open.
 func converged(t *testing.T, name string, replicas ...*replica) (*widget, objectdb.Stamp) {
 	t.Helper()
 	for _, r := range replicas {
 		r.deliverAll()
 	}
-	obj, st := replicas[0].shown(name)
+	obj, st := replicas[0].storedView(name)
 	rec := replicas[0].repo.value(recordKey(name))
 	switch {
 	case obj == nil && rec != nil:
-		t.Fatalf("record %s is served by no object", name)
+		t.Fatalf("record %s has no object", name)
 	case obj != nil && rec == nil:
-		t.Fatalf("%s is a phantom: its record is gone", name)
+		t.Fatalf("%s has a view, but its record was deleted", name)
 	case obj != nil && obj.Spec.Text != rec["text"]:
-		t.Fatalf("%s shows %q, its record %q", name, obj.Spec.Text, rec["text"])
+		t.Fatalf("%s has the text %q, want the record's text %q", name, obj.Spec.Text, rec["text"])
 	}
 	if left := replicas[0].keysBelow("intents"); len(left) > 0 {
 		t.Fatalf("intents left: %q", left)
@@ -58,51 +60,51 @@ func converged(t *testing.T, name string, replicas ...*replica) (*widget, object
 	return obj, st
 }
 
-// Intent · another's private update · put · ingest. The private update waits
-// for the intent, so neither part is lost.
+// A private update that arrives between another write's intent and put waits for that intent, so
+// neither write is lost.
 func TestPrivateUpdateWaitsForAnIntent(t *testing.T) {
-	a, b, _ := begin(t)
+	a, b, _ := newReplicaPair(t)
 	put := a.gates.stop("update.before-put")
 	w1 := start(func() (*widget, error) { return a.update(a.ctx(), "o", "", public("new", "w1")) })
 	put.reached(t)
 	w2 := start(func() (*widget, error) { return b.label(b.ctx(), "o", "w2") })
 	b.gates.passed(t, "pause", 3)
-	running(b, "the private update", w2)
+	requireRunning(b, "the private update", w2)
 	put.release()
-	if r := ended(t, "the public update", w1); r.err != nil {
+	if r := awaitResult(t, "the public update", w1); r.err != nil {
 		t.Fatal(r.err)
 	}
-	if r := ended(t, "the private update", w2); r.err != nil {
+	if r := awaitResult(t, "the private update", w2); r.err != nil {
 		t.Fatal(r.err)
 	}
 	if obj, _ := converged(t, "o", b, a); !hasLabels(obj, "w1", "w2") || obj.Spec.Text != "new" {
-		t.Errorf("labels %v, text %q", obj.Labels, obj.Spec.Text)
+		t.Errorf("labels %v, text %q, want both updates", obj.Labels, obj.Spec.Text)
 	}
 }
 
-// The same with a resourceVersion: a put that commits is never answered 409,
-// and one that is answered 409 was never made.
+// An update with a resourceVersion never returns 409 if its put was committed, and never commits a
+// put if it returns 409.
 func TestConflictMeansThePutDidNotCommit(t *testing.T) {
 	t.Run("private update after the intent", func(t *testing.T) {
-		a, b, obj := begin(t)
+		a, b, obj := newReplicaPair(t)
 		put := a.gates.stop("update.before-put")
 		w1 := start(func() (*widget, error) { return a.update(a.ctx(), "o", obj.ResourceVersion, public("new", "w1")) })
 		put.reached(t)
 		w2 := start(func() (*widget, error) { return b.label(b.ctx(), "o", "w2") })
 		b.gates.passed(t, "pause", 3)
 		put.release()
-		if r := ended(t, "the update with a resourceVersion", w1); r.err != nil {
+		if r := awaitResult(t, "the update with a resourceVersion", w1); r.err != nil {
 			t.Fatal(r.err)
 		}
-		if r := ended(t, "the private update", w2); r.err != nil {
+		if r := awaitResult(t, "the private update", w2); r.err != nil {
 			t.Fatal(r.err)
 		}
 		if obj, _ := converged(t, "o", b, a); !hasLabels(obj, "w1", "w2") {
-			t.Errorf("labels %v", obj.Labels)
+			t.Errorf("labels = %v, want w1 and w2", obj.Labels)
 		}
 	})
 	t.Run("private update before the intent", func(t *testing.T) {
-		a, b, obj := begin(t)
+		a, b, obj := newReplicaPair(t)
 		intent := a.gates.stop("update.before-intent")
 		w1 := start(func() (*widget, error) { return a.update(a.ctx(), "o", obj.ResourceVersion, public("new", "w1")) })
 		intent.reached(t)
@@ -111,23 +113,23 @@ func TestConflictMeansThePutDidNotCommit(t *testing.T) {
 		}
 		commits := len(a.repo.history())
 		intent.release()
-		if r := ended(t, "the update with a resourceVersion", w1); !apierrors.IsConflict(r.err) {
-			t.Fatalf("want a conflict: %v", r.err)
+		if r := awaitResult(t, "the update with a resourceVersion", w1); !apierrors.IsConflict(r.err) {
+			t.Fatalf("update returned %v, want 409", r.err)
 		}
 		if n := len(a.repo.history()); n != commits {
 			t.Errorf("a refused write made %d commits", n-commits)
 		}
 		if obj, _ := converged(t, "o", a, b); hasLabels(obj, "w1") || !hasLabels(obj, "w2") {
-			t.Errorf("labels %v", obj.Labels)
+			t.Errorf("labels = %v, want only w2", obj.Labels)
 		}
 	})
 }
 
-// Two writers of the same bytes. The PDS answers the second put without a
-// commit; each is acknowledged with its private part whole.
+// Two writers put identical bytes, so the second put makes no commit. Each API write must still
+// succeed with its private part.
 func TestIdenticalWritesKeepTheirPrivateParts(t *testing.T) {
-	t.Run("both ours", func(t *testing.T) {
-		a, b, _ := begin(t)
+	t.Run("two API writes", func(t *testing.T) {
+		a, b, _ := newReplicaPair(t)
 		intent := a.gates.stop("update.before-intent")
 		w1 := start(func() (*widget, error) { return a.update(a.ctx(), "o", "", public("same", "w1")) })
 		intent.reached(t)
@@ -136,35 +138,35 @@ func TestIdenticalWritesKeepTheirPrivateParts(t *testing.T) {
 		put.reached(t)
 		intent.release()
 		a.gates.passed(t, "pause", 2)
-		running(a, "the second writer", w1)
+		requireRunning(a, "the second writer", w1)
 		put.release()
 		for _, w := range []<-chan result{w1, w2} {
-			if r := ended(t, "a writer", w); r.err != nil {
+			if r := awaitResult(t, "a writer", w); r.err != nil {
 				t.Fatal(r.err)
 			}
 		}
 		if obj, _ := converged(t, "o", a, b); !hasLabels(obj, "w1", "w2") {
-			t.Errorf("labels %v", obj.Labels)
+			t.Errorf("labels = %v, want w1 and w2", obj.Labels)
 		}
 	})
-	t.Run("one made elsewhere", func(t *testing.T) {
-		a, b, _ := begin(t)
+	t.Run("an API write and an external edit", func(t *testing.T) {
+		a, b, _ := newReplicaPair(t)
 		put := a.gates.stop("update.before-put")
 		w1 := start(func() (*widget, error) { return a.update(a.ctx(), "o", "", public("same", "w1")) })
 		put.reached(t)
-		a.repo.foreign(recordKey("o"), widgetRecord("same"))
+		a.repo.editExternally(recordKey("o"), widgetRecord("same"))
 		put.release()
-		if r := ended(t, "the writer", w1); r.err != nil {
+		if r := awaitResult(t, "the writer", w1); r.err != nil {
 			t.Fatal(r.err)
 		}
 		if obj, _ := converged(t, "o", b, a); !hasLabels(obj, "w1") {
-			t.Errorf("labels %v", obj.Labels)
+			t.Errorf("labels = %v, want w1", obj.Labels)
 		}
 	})
 }
 
-// The put of a create · another replica's ingest · deleted elsewhere · the
-// writer goes on. No phantom stays, whoever made the view.
+// A create puts its record, another replica ingests it, the record is deleted externally, and then
+// the create continues. No view may remain, regardless of which replica wrote it.
 func TestCreateDeletedElsewhereLeavesNoView(t *testing.T) {
 	for _, expired := range []bool{false, true} {
 		w := newWorld(t)
@@ -181,45 +183,45 @@ func TestCreateDeletedElsewhereLeavesNoView(t *testing.T) {
 		} else if err := b.m().catchUp(b.ctx()); !errors.Is(err, ErrBusy) {
 			t.Fatalf("the ingest of a live create: %v, want busy", err)
 		}
-		w.repo.foreign(recordKey("o"), nil)
+		w.repo.editExternally(recordKey("o"), nil)
 		if expired {
 			b.deliverAll()
 		}
 		view.release()
-		r := ended(t, "the create", w1)
+		r := awaitResult(t, "the create", w1)
 		if !expired && r.err != nil || expired && !apierrors.IsTimeout(r.err) {
-			t.Errorf("expired %v: %v", expired, r.err)
+			t.Errorf("expired %v: create returned %v, want 504 only if its intent expired", expired, r.err)
 		}
 		if obj, _ := converged(t, "o", b, a); obj != nil {
-			t.Errorf("expired %v: phantom with uid %s", expired, obj.UID)
+			t.Errorf("expired %v: a view with UID %s remains after its record was deleted", expired, obj.UID)
 		}
 	}
 }
 
-// An ingest has read the record, then the object is deleted; the ingest must
-// not make it again, with a new uid.
+// If an object is deleted after an ingest has read its record, the ingest must not recreate the
+// object.
 func TestLateIngestDoesNotRecreateADeletedObject(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.replica("A"), w.replica("B")
-	w.repo.foreign(recordKey("o"), widgetRecord("base"))
+	w.repo.editExternally(recordKey("o"), widgetRecord("base"))
 	write := b.gates.stop("ingest.before-write")
 	late := start(func() (*widget, error) {
 		return nil, b.store.ingest(b.ctx(), b.m(), recordKey("o"), ingestOptions{wait: true})
 	})
 	write.reached(t)
 	a.deliverAll()
-	if obj, _ := a.shown("o"); obj == nil {
+	if obj, _ := a.storedView("o"); obj == nil {
 		t.Fatal("A did not ingest the record")
 	}
 	if err := a.delete(a.ctx(), "o"); err != nil {
 		t.Fatal(err)
 	}
 	write.release()
-	if r := ended(t, "the late ingest", late); r.err != nil {
+	if r := awaitResult(t, "the late ingest", late); r.err != nil {
 		t.Fatal(r.err)
 	}
-	if obj, _ := b.shown("o"); obj != nil {
-		t.Fatalf("the late ingest made the deleted object again, with uid %s", obj.UID)
+	if obj, _ := b.storedView("o"); obj != nil {
+		t.Fatalf("the late ingest recreated the deleted object with UID %s", obj.UID)
 	}
 	converged(t, "o", a, b)
 }

@@ -13,11 +13,12 @@ var (
 	scheduleSeed  = flag.Uint64("schedules.seed", 1, "the first seed of TestSchedules")
 )
 
-// TestSchedules runs two replicas, their clients, a foreign editor and crashes in
-// the order that a seed chooses, with every transaction of etcd and every call to
-// the PDS as a point where another may go first, and holds the histories of the
-// views and of the repository against the invariants of doc.go. A failure prints
-// its seed and the simplest schedule that fails too.
+// TestSchedules runs two replicas, their clients, an external editor and crashes in an order that a
+// seed determines. Every etcd transaction and PDS call is a scheduling point. It checks the
+// histories of the views and the repository against the invariants in doc.go. A failure prints its
+// seed and the simplest schedule that also fails.
+//
+// By default, the test runs a small sample of schedules. `make simulation` runs many more.
 func TestSchedules(t *testing.T) {
 	t.Parallel()
 	all := []string{"create", "delete", "both", "pub", "priv", "same", "ssa", "secret", "status", "publish"}
@@ -45,8 +46,8 @@ func TestSchedules(t *testing.T) {
 		{"bindings, crashes and lost answers", plan{writers: 4, edits: 2, kinds: []string{"unbind", "unbind", "bind", "bind to", "follow", "both", "delete", "sweep"}, crashes: 1, faults: 2, jumps: 2, bindings: true}},
 		{"a collection", plan{writers: 3, edits: 3, readers: 2, kinds: []string{"create", "both", "priv", "delete", "ssa"}, collection: 100, crashes: 1, drops: true}},
 		{"a full collection", plan{writers: 2, edits: 4, readers: 1, kinds: []string{"create", "delete", "priv"}, editKinds: []string{"add", "other", "delete", "otherGone"}, collection: 1, crashes: 1}},
-		{"a full workspace", plan{writers: 3, edits: 5, readers: 1, kinds: []string{"delete", "priv", "both", "sweep"}, editKinds: []string{"add", "other", "delete", "otherGone"}, room: 1, crashes: 1, drops: true}},
-		{"a collection in a full workspace", plan{writers: 2, edits: 5, readers: 1, kinds: []string{"delete", "priv"}, editKinds: []string{"add", "other", "delete", "otherGone"}, collection: 100, room: 1, crashes: 1}},
+		{"a full workspace", plan{writers: 3, edits: 5, readers: 1, kinds: []string{"delete", "priv", "both", "sweep"}, editKinds: []string{"add", "other", "delete", "otherGone"}, quota: 1, crashes: 1, drops: true}},
+		{"a collection in a full workspace", plan{writers: 2, edits: 5, readers: 1, kinds: []string{"delete", "priv"}, editKinds: []string{"add", "other", "delete", "otherGone"}, collection: 100, quota: 1, crashes: 1}},
 		{"delayed events", plan{writers: 2, edits: 4, readers: 3, kinds: []string{"priv", "pub", "sweep"}, editKinds: []string{"add", "base", "add", "delete"}, jumps: 1}},
 		{"everything", plan{writers: 3, edits: 3, readers: 1, kinds: append(all, "sweep", "finalize"), crashes: 1, faults: 2, jumps: 2, drops: true}},
 	}
@@ -86,7 +87,8 @@ func (e *scheduler) report(p plan, seed uint64, made []int, found, trace []strin
 	e.t.Errorf("simplest form, choices %v:\n\t%s\n\n\t%s", list, strings.Join(found, "\n\t"), strings.Join(trace, "\n\t"))
 }
 
-// ruleOf is a violation without the names and numbers in it.
+// ruleOf returns the start of a violation without its digits, so that violations of the same rule
+// compare equal.
 func ruleOf(violation string) string {
 	return strings.Map(func(r rune) rune {
 		if r >= '0' && r <= '9' {

@@ -17,11 +17,11 @@ import (
 // schedPrefix is the etcd prefix of all schedulers.
 const schedPrefix = "/test/schedules/"
 
-// schedTerm is the intents' term in schedules.
+// schedTerm is the term of intents in schedules.
 const schedTerm = 15 * time.Second
 
-// scheduler is what all schedules of a test share: an etcd prefix. Each schedule has a
-// workspace of its own.
+// scheduler holds the etcd client and prefix that all schedules of a test share. Each schedule has
+// its own workspace.
 type scheduler struct {
 	t      *testing.T
 	prefix string
@@ -43,18 +43,18 @@ type schedReplica struct {
 	cancel context.CancelFunc
 	dead   atomic.Bool
 	faults *int
-	late   bool // every fault of a write is that it arrives late
+	late   bool // if true, every injected write fault is a delayed write
 }
 
-// schedule is one run: two replicas, their clients, a foreign editor, crashes.
+// schedule is one run with two replicas, their clients, an external editor and crashes.
 type schedule struct {
 	*world
 	*sched
 	plan     plan
 	replicas []*schedReplica
-	client   *schedReplica // stands for what never crashes
+	client   *schedReplica // a placeholder replica for client goroutines, which never crash
 	ops      []*schedOp
-	running  atomic.Int32 // clients that are not done
+	running  atomic.Int32 // the number of unfinished clients
 	stopping bool
 	restarts int
 	faults   int
@@ -62,26 +62,26 @@ type schedule struct {
 	found    []string // violations
 }
 
-// plan is what a schedule may contain.
+// plan limits the operations and faults that a schedule can contain.
 type plan struct {
 	writers, edits, readers int
 	kinds, editKinds        []string
 	crashes, faults, jumps  int
-	drops, late             bool // events get lost; every fault is a late write
-	empty                   bool // begins without an object
+	drops, late             bool // events can be dropped; every fault is a delayed write
+	empty                   bool // the schedule starts without an object
 	finalizer               bool
-	bindings                bool // objects are unbound, bound, and follow records
-	collection              int  // the repository is not the default; a collection of so many records is
-	room                    int  // the workspace has room for so many objects; 0: for any number
+	bindings                bool // objects can be unbound, bound again, and follow records
+	collection              int  // if positive, a collection with this limit serves the repository, which is not the default
+	quota                   int  // the workspace's limit on objects, or 0 for no limit
 }
 
-// run makes one schedule from choices and returns what it violates.
+// run executes the schedule that the choices determine, and returns its violations and its trace.
 func (e *scheduler) run(p plan, c *choices) (found, trace []string) {
 	e.n++
 	ws := fmt.Sprintf("s%d", e.n)
 	synctest.Test(e.t, func(t *testing.T) {
 		w := &world{t: t, prefix: e.prefix, ws: ws, repo: newMemRepo(testDID), clock: &jumpClock{}, etcd: e.etcd, raw: e.raw}
-		w.repo.rev = time.Now().UnixMicro() // the bubble's time is another
+		w.repo.rev = time.Now().UnixMicro() // Revs must follow the bubble's fake time.
 		if p.finalizer {
 			w.mapper.finalizer = "test/hold"
 		}
@@ -94,25 +94,25 @@ func (e *scheduler) run(p plan, c *choices) (found, trace []string) {
 		s.play(c)
 		s.check()
 		found, trace = s.found, s.trace
-		time.Sleep(5 * time.Minute) // whatever waits with a timeout ends
+		time.Sleep(5 * time.Minute) // Let every pending timeout expire.
 	})
 	return found, trace
 }
 
-// violation notes what must not be.
+// violation records a broken invariant.
 func (s *schedule) violation(format string, args ...any) {
 	s.found = append(s.found, fmt.Sprintf(format, args...))
 }
 
-// startReplica starts, or starts anew, the i-th replica.
+// startReplica starts or restarts the i-th replica.
 func (s *schedule) startReplica(i int) {
 	name := fmt.Sprintf("%c%d", 'A'+i, s.restarts)
 	r := &schedReplica{sched: s.sched, faults: &s.faults, late: s.plan.late}
 	r.base, r.cancel = context.WithCancel(context.Background())
 	r.replica = s.replica(name, func(c *HubConfig) {
 		c.IntentTerm, c.PutTimeout = schedTerm, schedTerm*2/3
-		if s.plan.room > 0 {
-			c.Quota = &schedRoom{s.sched, s.plan.room}
+		if s.plan.quota > 0 {
+			c.Quota = &schedQuota{s.sched, s.plan.quota}
 		}
 	})
 	r.hub.keepContext = context.WithoutCancel
@@ -136,16 +136,16 @@ func (s *schedule) startReplica(i int) {
 	}
 }
 
-// actx is the context of an actor on a replica.
+// actx returns the context of an actor on this replica.
 func (r *schedReplica) actx(actor string) context.Context {
 	return withActor(context.WithValue(workspaces.With(r.base, r.ws), schedReplicaKey{}, r), actor)
 }
 
-// ingestLoop is the mount's goroutine: it takes one event at a time, and what the
-// choices make of it.
+// ingestLoop simulates the mount's goroutine. It handles one event at a time, and the choices can
+// duplicate, reorder or drop that event.
 func (s *schedule) ingestLoop(r *schedReplica) {
 	ctx := r.actx("ingest")
-	failed := true // the first gap
+	failed := true // A new mount starts with a gap, so it has work.
 	for {
 		s.park(r, "ingest", "idle", func() bool { return failed || r.src.waiting() > 0 || s.stopping })
 		if s.stopping || ctx.Err() != nil {
@@ -154,7 +154,7 @@ func (s *schedule) ingestLoop(r *schedReplica) {
 		if n := r.src.waiting(); n > 0 && s.choices != nil {
 			switch what := s.choices.pick(8); {
 			case what == 7:
-				r.src.deliver(0, true) // it will come again
+				r.src.deliver(0, true) // The event will be delivered again.
 			case what == 6:
 				r.src.deliver(s.choices.pick(n), false)
 			case what == 5 && s.plan.drops:
@@ -171,7 +171,7 @@ func (s *schedule) ingestLoop(r *schedReplica) {
 	}
 }
 
-// play draws the clients and lets the choices decide who goes on.
+// play starts the clients, and runs them in the order that the choices determine.
 func (s *schedule) play(c *choices) {
 	s.startReplica(0)
 	s.startReplica(1)
@@ -185,10 +185,10 @@ func (s *schedule) play(c *choices) {
 	}
 	s.draw()
 	synctest.Wait()
-	stay := c.pick(3) // 0: any order; else mostly without preemption
+	stay := c.pick(3) // 0 allows any order, and other values mostly avoid context switches.
 	for n := 0; s.running.Load() > 0; n++ {
 		if n > 4000 {
-			s.violation("livelock: the clients don't come to an end")
+			s.violation("livelock: the clients did not finish")
 			break
 		}
 		s.next(stay)
@@ -196,7 +196,8 @@ func (s *schedule) play(c *choices) {
 	s.finish()
 }
 
-// next does one thing.
+// next performs one step: it crashes a replica, advances time, applies a delayed write, or resumes
+// a goroutine.
 func (s *schedule) next(stay int) {
 	c, before := s.choices, s.changesLocked()
 	switch what := c.pick(32); {
@@ -232,7 +233,7 @@ func (s *schedule) next(stay int) {
 	}
 }
 
-// finish ends the replicas' loops and lets everything come to rest.
+// finish stops the replicas' loops, settles all intents, and delivers all events.
 func (s *schedule) finish() {
 	s.note("-- quiet")
 	landLast := s.choices.pick(2) == 1
@@ -254,19 +255,19 @@ func (s *schedule) finish() {
 	}
 	time.Sleep(schedTerm + time.Second)
 	for _, r := range s.replicas {
-		r.hub.sweep(r.actx("sweep"), atOnce)
+		r.hub.sweep(r.actx("sweep"), synchronously)
 	}
 	s.landAll()
 	for _, r := range s.replicas {
-		r.deliverAllAs(r.actx("ingest")) // what it does is part of the history
+		r.deliverAllAs(r.actx("ingest")) // These ingests are also recorded in the history.
 	}
 	for _, r := range s.replicas {
-		r.deliverAllAs(r.actx("ingest")) // for what has room since
+		r.deliverAllAs(r.actx("ingest")) // The first round may have freed capacity for waiting records.
 	}
 	time.Sleep(time.Second)
 }
 
-// landAll lets every write arrive that is on its way.
+// landAll applies all delayed writes.
 func (s *schedule) landAll() {
 	for s.repo.land() {
 		s.note("-- a late write lands")

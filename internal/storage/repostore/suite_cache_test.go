@@ -15,13 +15,14 @@ import (
 )
 
 func init() {
-	// The Cacher's own check, KUBE_WATCHCACHE_CONSISTENCY_CHECKER: a cache that
-	// differs from etcd ends the tests. It runs every 5 minutes otherwise.
+	// Enable the Cacher's consistency check (KUBE_WATCHCACHE_CONSISTENCY_CHECKER), which panics if
+	// the cache differs from etcd. By default it runs only every 5 minutes.
 	consistency.PanicOnCacheInconsistency = true
 	consistency.CheckPeriod = 10 * time.Millisecond
 }
 
-// withoutCheck is for cases that lead the check astray.
+// withoutCheck disables the panic of the consistency check, for cases that would trigger it
+// wrongly.
 func withoutCheck(t *testing.T) {
 	consistency.PanicOnCacheInconsistency = false
 	t.Cleanup(func() { consistency.PanicOnCacheInconsistency = true })

@@ -8,30 +8,33 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// cacheClock is the Cacher's clock: the real one, with four differences. The Cacher
-// doesn't wait 15 s before it asks what etcd has compacted; upstream's tests of
-// the Cacher reach into it instead. What waits for After ends with the test. Its time
-// of day can be put forward. And a read waits for a version that etcd has for as long as
-// it takes, and not at all for one that etcd hasn't: else one on a busy machine would be
-// refused, or go to etcd, where a case says that it doesn't.
+// cacheClock is the Cacher's clock. It differs from the real clock in four ways:
+//
+//   - The Cacher polls for etcd compactions every 20 ms instead of every 15 s. Upstream's tests
+//     access the Cacher's internals instead.
+//   - Channels from After fire when the test ends.
+//   - A test can advance the current time.
+//   - A read waits much longer for a resourceVersion that etcd has reached, and not at all for a
+//     future one. On a busy machine, a read would otherwise fail or fall back to etcd, which some
+//     cases forbid.
 type cacheClock struct {
 	jumpClock
-	made   atomic.Pointer[time.Time] // after whatever the Cacher counts from its begin
-	future atomic.Int64              // reads of a version that etcd hasn't
+	made   atomic.Pointer[time.Time] // when the Cacher was constructed; Since does not adjust earlier times
+	future atomic.Int64              // the number of running reads of a future resourceVersion
 
 	mu     sync.Mutex
 	ended  bool
 	afters []chan time.Time
 }
 
-// compactionPoll is the period of the Cacher's compactor; nothing else in it has a
-// timer of this length.
+// compactionPoll is the period of the Cacher's compactor. No other timer in the Cacher has this
+// duration.
 const compactionPoll = 15 * time.Second
 
 // readWait is how long the Cacher lets a read wait for a version.
 const readWait = 3 * time.Second
 
-// Since implements clock.PassiveClock. The Cacher asks it how long a read has waited.
+// Since implements clock.PassiveClock. The Cacher uses it to measure how long a read has waited.
 func (c *cacheClock) Since(t time.Time) time.Duration {
 	d, made := c.jumpClock.Since(t), c.made.Load()
 	switch {
@@ -39,7 +42,7 @@ func (c *cacheClock) Since(t time.Time) time.Duration {
 		return d
 	case c.future.Load() > 0:
 		return max(d, readWait)
-	case d < patience:
+	case d < testTimeout:
 		return min(d, readWait-1)
 	}
 	return d
@@ -47,14 +50,14 @@ func (c *cacheClock) Since(t time.Time) time.Duration {
 
 // NewTimer implements clock.Clock.
 func (c *cacheClock) NewTimer(d time.Duration) clock.Timer {
-	return hastyTimer{c.RealClock.NewTimer(hasty(d))}
+	return shortenedTimer{c.RealClock.NewTimer(shortened(d))}
 }
 
-type hastyTimer struct{ clock.Timer }
+type shortenedTimer struct{ clock.Timer }
 
-func (t hastyTimer) Reset(d time.Duration) bool { return t.Timer.Reset(hasty(d)) }
+func (t shortenedTimer) Reset(d time.Duration) bool { return t.Timer.Reset(shortened(d)) }
 
-func hasty(d time.Duration) time.Duration {
+func shortened(d time.Duration) time.Duration {
 	if d == compactionPoll {
 		return 20 * time.Millisecond
 	}
@@ -64,7 +67,7 @@ func hasty(d time.Duration) time.Duration {
 // After implements clock.Clock.
 func (c *cacheClock) After(d time.Duration) <-chan time.Time {
 	if d == readWait {
-		d = patience
+		d = testTimeout
 	}
 	ch := make(chan time.Time, 1)
 	time.AfterFunc(d, func() { fire(ch) })
@@ -77,7 +80,7 @@ func (c *cacheClock) After(d time.Duration) <-chan time.Time {
 	return ch
 }
 
-// end fires whatever is waited for.
+// end fires all pending channels from After.
 func (c *cacheClock) end() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

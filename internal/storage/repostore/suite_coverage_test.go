@@ -19,14 +19,15 @@ import (
 	storagetesting "k8s.io/apiserver/pkg/storage/testing"
 )
 
-// suiteDoc lists the cases; updateSuiteDoc in the environment writes it.
+// suiteDoc is the document that lists the cases. Set the environment variable updateSuiteDoc to
+// regenerate it.
 const (
 	suiteDoc       = "storage-suite.md"
 	updateSuiteDoc = "UPDATE_STORAGE_SUITE_DOC"
 )
 
-// TestStorageSuiteIsCovered fails when upstream has a function that no case of
-// ours runs, or the other way round.
+// TestStorageSuiteIsCovered checks that the cases correspond exactly to the functions of the
+// upstream suite.
 func TestStorageSuiteIsCovered(t *testing.T) {
 	upstream, ours := suiteFunctions(t), map[string]bool{}
 	var halves [2]map[string]bool
@@ -38,21 +39,21 @@ func TestStorageSuiteIsCovered(t *testing.T) {
 		halves[0][c.function] = halves[0][c.function] || c.notRaw == ""
 		halves[1][c.function] = halves[1][c.function] || c.notCached == ""
 		if c.run == nil && (c.notRaw == "" || c.notCached == "") {
-			t.Errorf("%s: neither run nor a reason", c.name())
+			t.Errorf("%s has neither a run function nor a reason to be skipped", c.name())
 		}
 	}
 	want, got := slices.Sorted(maps.Keys(upstream)), slices.Sorted(maps.Keys(ours))
 	if !slices.Equal(want, got) {
-		t.Errorf("upstream has %v\nours are %v", want, got)
+		t.Errorf("upstream has the functions %v\nbut the cases cover %v", want, got)
 	}
 	for name := range upstream {
 		if !halves[0][name] && !halves[1][name] && !strings.HasSuffix(name, "WithTTL") {
-			t.Errorf("%s runs in neither half", name)
+			t.Errorf("%s runs in neither raw nor cached mode", name)
 		}
 	}
 }
 
-// TestStorageSuiteDoc keeps the document what the cases are.
+// TestStorageSuiteDoc checks that the document matches the cases.
 func TestStorageSuiteDoc(t *testing.T) {
 	want := suiteDocument(suiteFunctions(t))
 	if os.Getenv(updateSuiteDoc) != "" {
@@ -69,8 +70,8 @@ func TestStorageSuiteDoc(t *testing.T) {
 	}
 }
 
-// suiteFunctions reads the names of the suite's test functions, with their files,
-// from its source: those that begin with Run and take a *testing.T or testing.TB.
+// suiteFunctions parses the upstream suite's source, and returns the file of each test function. A
+// test function's name begins with Run, and it takes a *testing.T or a testing.TB.
 func suiteFunctions(t *testing.T) map[string]string {
 	file, _ := runtime.FuncForPC(reflect.ValueOf(storagetesting.RunTestCreate).Pointer()).FileLine(0)
 	if !filepath.IsAbs(file) { // built with -trimpath
@@ -82,7 +83,7 @@ func suiteFunctions(t *testing.T) map[string]string {
 	}
 	sources, err := filepath.Glob(filepath.Join(filepath.Dir(file), "*.go"))
 	if err != nil || len(sources) == 0 {
-		t.Fatalf("no source of the suite beside %s (%v)", file, err)
+		t.Fatalf("found no source files of the suite next to %s (%v)", file, err)
 	}
 	names := map[string]string{}
 	for _, source := range sources {

@@ -26,18 +26,18 @@ var podResource = schema.GroupResource{Resource: "pods"}
 
 const podPrefix = "/pods/"
 
-// suiteOptions of one case.
+// suiteOptions configures the environment of one case.
 type suiteOptions struct {
-	progressNotify time.Duration // of etcd; 0: its default
-	indexed        bool          // the cache knows spec.nodeName and the namespace
+	progressNotify time.Duration // etcd's progress notification interval, or 0 for the default
+	indexed        bool          // the cache indexes spec.nodeName and the namespace
 	clusterScoped  bool          // the cache's keys have no namespace
-	stockOnly      bool          // exchanged transformers are the stock store's alone
-	bareKeys       bool          // errors name keys without our prefix
-	created        bool          // Create returns once the cache and the watches show the object
+	upstreamOnly   bool          // transformer overrides apply only to the upstream store
+	bareKeys       bool          // keys in errors omit the views prefix
+	created        bool          // Create waits until the cache and the watches have the object
 }
 
-// suiteEnv is the storage of one case: a real etcd, a real PDS, the stock store,
-// the Store over it and, for the cached half, the Cacher and its delegator.
+// suiteEnv is the environment of one case: a real etcd and PDS, the upstream store, and the Store
+// on top of it. In cached mode, it also has the Cacher and its delegator.
 type suiteEnv struct {
 	suiteOptions
 	client *kubernetes.Client
@@ -48,19 +48,19 @@ type suiteEnv struct {
 	codec  *failingCodec
 
 	failTransform atomic.Bool
-	views         *switchTransformer // the Store's
-	stock         *switchTransformer // the stock store's, so that its reads can be counted
+	views         *switchTransformer // the Store's transformer
+	upstream      *switchTransformer // the upstream store's transformer, which is separate so that its reads can be counted
 
 	store     *Store
-	delegator *cacher.CacheDelegator // nil: raw
-	clock     *cacheClock            // the Cacher's
+	delegator *cacher.CacheDelegator // nil in raw mode
+	clock     *cacheClock            // the Cacher's clock
 	watches   seenWatches
 
 	point atomic.Pointer[func(string) bool] // the hub's failpoint
 }
 
-// stockStore is what the tests need of the etcd3 store.
-type stockStore interface {
+// upstreamStore is the part of the etcd3 store that the tests use.
+type upstreamStore interface {
 	storage.Interface
 	Close()
 }
@@ -71,25 +71,26 @@ func newSuiteEnv(t *testing.T, o suiteOptions, cached bool) *suiteEnv {
 		codec: &failingCodec{Codec: apitesting.TestCodec(podCodecs, examplev1.SchemeGroupVersion)},
 	}
 	t.Cleanup(func() { _ = e.client.Close() })
-	e.views, e.stock = newSwitchTransformer(&e.failTransform), newSwitchTransformer(&e.failTransform)
+	e.views, e.upstream = newSwitchTransformer(&e.failTransform), newSwitchTransformer(&e.failTransform)
 
-	// The hub has a client of its own: the suite counts the reads of the stock
-	// store's.
+	// The hub has a separate client, because the suite counts the reads of the upstream store's
+	// client.
 	own := e.newClient(t)
 	e.lists, e.kv = recordKeys(e.client)
 	e.pds = newSuitePDS(t)
-	// Its repositories announce all by themselves. A barrier that didn't wait for that would
-	// compare them, which moves etcd's revision, and the suite counts those.
+	// These repositories announce every commit, so the barrier can wait a long time for events. A
+	// resync would advance etcd's revision, which the suite checks.
 	e.hub = NewHub(HubConfig{Etcd: own.Client, Prefix: suitePrefix, Replica: "suite", EventWait: time.Minute, PutTimeout: putTimeout, IntentTerm: intentTerm})
 	e.hub.failpoint = func(point string) bool {
 		f := e.point.Load()
 		return f != nil && (*f)(point)
 	}
 	e.store = newStore(e.hub, storeConfig{
-		raw: e.newStock(t), mapper: podMapper{}, resource: podResource, resourcePrefix: podPrefix, codec: e.codec, transformer: e.views,
+		raw: e.newUpstream(t), mapper: podMapper{}, resource: podResource, resourcePrefix: podPrefix, codec: e.codec, transformer: e.views,
 	})
 	if cached {
-		// Before anything moves etcd's revision: the suite watches from 1 on.
+		// Create the Cacher before anything advances etcd's revision, because the suite watches
+		// from revision 1.
 		e.delegator = e.newDelegator(t)
 	}
 	e.hub.SetMountsLoaded()
@@ -97,7 +98,7 @@ func newSuiteEnv(t *testing.T, o suiteOptions, cached bool) *suiteEnv {
 	return e
 }
 
-// under is the storage under test.
+// under returns the storage under test.
 func (e *suiteEnv) under() suiteStore {
 	if e.delegator != nil {
 		return suiteStore{e.delegator, e}
@@ -114,7 +115,7 @@ func (e *suiteEnv) newClient(t testing.TB) *kubernetes.Client {
 	return c
 }
 
-func (e *suiteEnv) newStock(t testing.TB) stockStore {
+func (e *suiteEnv) newUpstream(t testing.TB) upstreamStore {
 	client, prefix := e.client, e.hub.db.Keys.Views()
 	if e.bareKeys {
 		client, prefix = e.newClient(t), ""
@@ -125,7 +126,7 @@ func (e *suiteEnv) newStock(t testing.TB) stockStore {
 	compactor := etcd3.NewCompactor(client.Client, 0, clock.RealClock{}, nil)
 	t.Cleanup(compactor.Stop)
 	s, err := etcd3.New(client, compactor, e.codec, newPod, newPodList, prefix, podPrefix, podResource,
-		objectdb.WithoutStamp(e.stock), etcd3.NewDefaultLeaseManagerConfig(), etcd3.NewDefaultDecoder(e.codec, versioner), versioner)
+		objectdb.WithoutStamp(e.upstream), etcd3.NewDefaultLeaseManagerConfig(), etcd3.NewDefaultDecoder(e.codec, versioner), versioner)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -133,8 +134,8 @@ func (e *suiteEnv) newStock(t testing.TB) stockStore {
 	return s
 }
 
-// runHub runs the hub until the test ends. It returns once the publisher is
-// elected, for the election moves etcd's revision, and the suite counts those.
+// runHub runs the hub until the test ends. It waits for the publisher's election, because the
+// election advances etcd's revision, which the suite checks.
 func (e *suiteEnv) runHub(t testing.TB, etcd *clientv3.Client) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
@@ -151,7 +152,7 @@ func (e *suiteEnv) runHub(t testing.TB, etcd *clientv3.Client) {
 	})
 }
 
-// await fails the test when nothing happens for long.
+// await is like eventually, but also fails the test if done returns an error.
 func await(t testing.TB, what string, done func() (bool, error)) {
 	t.Helper()
 	eventually(t, what, func() bool {

@@ -23,11 +23,11 @@ func setGate(t testing.TB, gate featuregate.Feature, on bool) {
 	featuregatetesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, gate, on)
 }
 
-// stored checks what lies in etcd: the stamp, and an object without a version.
+// stored checks that the etcd value has a stamp, and an object without a resourceVersion.
 func (e *suiteEnv) stored(ctx context.Context, t *testing.T, key string) {
 	resp, err := e.client.KV.Get(ctx, suiteViews+key)
 	if err != nil || len(resp.Kvs) == 0 {
-		t.Fatalf("nothing at %s (%v)", key, err)
+		t.Fatalf("found no value at %s (%v)", key, err)
 	}
 	st, object, err := objectdb.OpenStamp(resp.Kvs[0].Value)
 	if err != nil {
@@ -40,8 +40,8 @@ func (e *suiteEnv) stored(ctx context.Context, t *testing.T, key string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if pod := obj.(*example.Pod); pod.ResourceVersion != "" || pod.SelfLink != "" { //nolint:staticcheck // deprecated, and not to be stored
-		t.Errorf("the stored object has resourceVersion %q and selfLink %q", pod.ResourceVersion, pod.SelfLink) //nolint:staticcheck // the same
+	if pod := obj.(*example.Pod); pod.ResourceVersion != "" || pod.SelfLink != "" { //nolint:staticcheck // SelfLink is deprecated, and must not be stored
+		t.Errorf("the stored object has resourceVersion %q and selfLink %q", pod.ResourceVersion, pod.SelfLink) //nolint:staticcheck // as above
 	}
 }
 
@@ -64,7 +64,7 @@ func (e *suiteEnv) compact(ctx context.Context, t *testing.T, resourceVersion st
 	}
 }
 
-// increaseRV moves etcd's revision.
+// increaseRV advances etcd's revision.
 func (e *suiteEnv) increaseRV(ctx context.Context, t *testing.T) int64 {
 	resp, err := e.client.KV.Put(ctx, "increaseRV", "ok")
 	if err != nil {
@@ -73,15 +73,15 @@ func (e *suiteEnv) increaseRV(ctx context.Context, t *testing.T) int64 {
 	return resp.Header.Revision
 }
 
-// calls checks what a list costs: objects read and requests to etcd, of the stock
-// store alone.
+// calls checks how many objects the upstream store read for a list, and how many etcd requests it
+// made.
 func (e *suiteEnv) calls(t *testing.T, pageSize, processed uint64) {
-	if reads := e.stock.reads(); reads != processed {
+	if reads := e.upstream.reads(); reads != processed {
 		t.Errorf("%d objects read, want %d", reads, processed)
 	}
 	requests := uint64(1)
 	if pageSize != 0 {
-		// A page that was not filled is followed by one of twice its size.
+		// If filtering leaves a page incomplete, the next request has twice the limit.
 		const maxLimit = 10000
 		limit := pageSize
 		for sum := uint64(1); sum < processed; requests++ {
@@ -94,10 +94,10 @@ func (e *suiteEnv) calls(t *testing.T, pageSize, processed uint64) {
 	}
 }
 
-// noCalls stands where the cache answers.
+// noCalls replaces calls in cached mode, where lists do not reach etcd.
 func noCalls(*testing.T, uint64, uint64) {}
 
-// keys of all objects, for the estimate of their sizes.
+// keys returns the keys of all objects, for the size estimate.
 func (e *suiteEnv) keys(ctx context.Context) ([]string, error) {
 	resp, err := e.client.KV.Get(ctx, suiteViews+podPrefix, clientv3.WithPrefix(), clientv3.WithKeysOnly())
 	if err != nil {
@@ -110,15 +110,15 @@ func (e *suiteEnv) keys(ctx context.Context) ([]string, error) {
 	return keys, nil
 }
 
-// corruptError is what the stock store reports for an object that can't be
-// transformed; its type is not exported.
+// corruptError returns the upstream store's error for an object that cannot be transformed. The
+// error's type is not exported.
 func corruptError(t *testing.T) error {
 	fail := &atomic.Bool{}
 	fail.Store(true)
 	e := newSwitchTransformer(fail)
 	_, _, err := etcd3.WithCorruptObjErrorHandlingTransformer(e).TransformFromStorage(t.Context(), nil, nil)
 	if err == nil {
-		t.Fatal("no error")
+		t.Fatal("the failing transformer returned no error")
 	}
 	return err
 }
@@ -129,8 +129,8 @@ func allowUnsafeDeletion(t *testing.T) {
 	etcd3.TestOnlySetFatalOnDecodeError(t, false)
 }
 
-// corruptLists is for the cases of lists over corrupt objects. Their keys are
-// read through etcd's namespace client, which knows no streams.
+// corruptLists prepares the cases that list corrupt objects. They use etcd's namespace client,
+// which does not support range streams.
 func corruptLists(t *testing.T) {
 	setGate(t, features.EtcdRangeStream, false)
 }

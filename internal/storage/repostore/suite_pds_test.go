@@ -17,8 +17,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 )
 
-// suitePDS is the embedded PDS of one case. It makes an account for each
-// namespace when the namespace is first named.
+// suitePDS is the embedded PDS of one case. It creates an account for each namespace on first use.
 type suitePDS struct {
 	server *testpds.Server
 	http   *http.Client
@@ -33,9 +32,8 @@ func newSuitePDS(t testing.TB) *suitePDS {
 	return p
 }
 
-// mount makes the account of a namespace and mounts its repository there. It returns
-// once that has been compared, for the comparison moves etcd's revision, and the
-// suite counts those.
+// mount creates a namespace's account and mounts its repository. It waits for the first resync,
+// because the resync advances etcd's revision, which the suite checks.
 func (p *suitePDS) mount(ctx context.Context, h *Hub, namespace string) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -93,12 +91,12 @@ func (p *suitePDS) createAccount(ctx context.Context, handle, password string) e
 	return nil
 }
 
-// announcedRepo is a repository that is its own event source: it announces what
-// is written through it, in the order of the commits, while the writer waits.
+// announcedRepo is a repository that is also its own event source. It announces each write
+// synchronously, in commit order.
 type announcedRepo struct {
 	atproto.Repo
 
-	mu       sync.Mutex // held over a write, so that events keep the commits' order
+	mu       sync.Mutex // held during a write, so that events are in commit order
 	handlers map[int]events.Handler
 	next     int
 }

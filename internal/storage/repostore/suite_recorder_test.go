@@ -9,9 +9,9 @@ import (
 	storagetesting "k8s.io/apiserver/pkg/storage/testing"
 )
 
-// The suite says which lists must reach etcd by their keys, as they are under
-// "/registry". Ours lie under "/registry/views": for the recorders, and only on
-// their way through them, "/views" is left out.
+// The suite expects the recorded etcd requests to have keys directly below "/registry", but views
+// are stored below "/registry/views". The wrappers in this file remove "/views" before a request
+// passes a recorder, and restore it afterwards.
 const (
 	suitePrefix = "/registry"
 	suiteViews  = suitePrefix + "/views"
@@ -31,7 +31,7 @@ func withViews(key string) string {
 	return key
 }
 
-// recordKeys puts the recorders of client between two renamings.
+// recordKeys wraps the client's recorders so that they see keys without "/views".
 func recordKeys(client *kubernetes.Client) (*storagetesting.KubernetesRecorder, *storagetesting.KVRecorder) {
 	lists := client.Kubernetes.(*storagetesting.KubernetesRecorder)
 	lists.Interface = renamedLists{lists.Interface, withViews}

@@ -14,14 +14,15 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testport"
 )
 
-// runStore starts an empty etcd, or a store in PostgreSQL. Its client counts what it reads.
+// runStore starts an empty etcd, or an empty store in PostgreSQL. The returned client counts its
+// reads.
 func (o suiteOptions) runStore(t *testing.T) *kubernetes.Client {
 	if testetcd.OnPostgres() {
 		return countingClient(t, testetcd.Fresh(t, o.progressNotify))
 	}
 	cfg := testserver.NewTestConfig(t)
-	cfg.TickMs, cfg.ElectionMs = 10, 100 // alone, it is soon its own leader
-	// What upstream finds free, others may have until it listens.
+	cfg.TickMs, cfg.ElectionMs = 10, 100 // Short timeouts let the single member become the leader quickly.
+	// Another process could take the ports that upstream picks before etcd listens on them.
 	cfg.ListenClientUrls, cfg.ListenPeerUrls = freeURL(t), freeURL(t)
 	cfg.AdvertiseClientUrls, cfg.AdvertisePeerUrls = cfg.ListenClientUrls, cfg.ListenPeerUrls
 	cfg.InitialCluster = cfg.InitialClusterFromName(cfg.Name)
@@ -31,9 +32,9 @@ func (o suiteOptions) runStore(t *testing.T) *kubernetes.Client {
 	return testserver.RunEtcd(t, cfg)
 }
 
-// countingClient is what upstream's RunEtcd returns.
+// countingClient returns a client with the same recorders as the client from upstream's RunEtcd.
 func countingClient(t *testing.T, endpoint string) *kubernetes.Client {
-	c, err := kubernetes.New(clientv3.Config{Endpoints: []string{endpoint}, DialTimeout: patience, Logger: zap.NewNop()})
+	c, err := kubernetes.New(clientv3.Config{Endpoints: []string{endpoint}, DialTimeout: testTimeout, Logger: zap.NewNop()})
 	if err != nil {
 		t.Fatal(err)
 	}

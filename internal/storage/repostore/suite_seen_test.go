@@ -10,24 +10,24 @@ import (
 	"k8s.io/apiserver/pkg/storage"
 )
 
-// seenWatches are the open watches of a case that takes what doesn't come within 150 ms
-// for lost.
+// seenWatches tracks the open watches of a case that treats an event as missing after 150 ms.
 type seenWatches struct {
 	mu  sync.Mutex
 	all []*seenWatch
 }
 
-// seenWatch is a watch whose events are there before anybody takes them.
+// seenWatch is a watch that buffers its events, so that their arrival can be observed before the
+// case reads them.
 type seenWatch struct {
 	watch.Interface
 	of  *seenWatches
 	key string
 	out chan watch.Event
-	rev uint64 // of the last event
+	rev uint64 // the resourceVersion of the last event
 }
 
-// of is w, whose events are seen from now on.
-func (s *seenWatches) of(key string, w watch.Interface) watch.Interface {
+// track returns a wrapper for w that records the arrival of its events.
+func (s *seenWatches) track(key string, w watch.Interface) watch.Interface {
 	out := &seenWatch{Interface: w, of: s, key: key, out: make(chan watch.Event, 1000)}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -36,7 +36,7 @@ func (s *seenWatches) of(key string, w watch.Interface) watch.Interface {
 	return out
 }
 
-// follow ends with the watch.
+// follow forwards events until the watch ends.
 func (w *seenWatch) follow() {
 	for e := range w.Interface.ResultChan() {
 		w.out <- e
@@ -57,7 +57,7 @@ func (w *seenWatch) see(obj runtime.Object) {
 	}
 	rev, err := storage.APIObjectVersioner{}.ObjectResourceVersion(obj)
 	if err != nil {
-		return // an error has none
+		return // An error event has no resourceVersion.
 	}
 	w.of.mu.Lock()
 	defer w.of.mu.Unlock()
@@ -67,7 +67,7 @@ func (w *seenWatch) see(obj runtime.Object) {
 // ResultChan implements watch.Interface.
 func (w *seenWatch) ResultChan() <-chan watch.Event { return w.out }
 
-// reached tells whether every watch of the key has come to a revision.
+// reached reports whether every watch that covers the key has reached a revision.
 func (s *seenWatches) reached(key string, rev uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

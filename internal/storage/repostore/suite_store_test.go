@@ -18,14 +18,13 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// suiteWorkspace is where a call belongs whose key names no namespace.
+// suiteWorkspace is the workspace for keys that have no namespace.
 const suiteWorkspace = "test-ns"
 
-// suiteStore is what the suite is given: the storage under test, with every call
-// made in the workspace that its key names, as a request would be, so that
-// barriers run. The workspace's repository is mounted when it is first written to: a
-// mount compares, which moves etcd's revision, and the suite counts those after its
-// writes. A workspace that nothing was written to has no repository yet.
+// suiteStore wraps the storage under test for the suite. It makes each call in the workspace that
+// the key names, as a request would, so that barriers run. It mounts a workspace's repository just
+// before the first write. Mounting at any other time would advance etcd's revision, which the suite
+// checks after its writes.
 type suiteStore struct {
 	storage.Interface
 	env *suiteEnv
@@ -41,8 +40,8 @@ func (s suiteStore) in(ctx context.Context, key string) context.Context {
 }
 
 func suiteWorkspaceOf(key string) string {
-	// "/pods/ns/…" and a list's "/pods/ns": a Pod without a namespace is looked
-	// for in a workspace that may not exist yet, which does no harm.
+	// The key is "/pods/ns/…", or "/pods/ns" for a list. For a Pod without a namespace, its name is
+	// used as a workspace that may not exist, which is harmless.
 	ws, _, _ := strings.Cut(strings.TrimPrefix(key, podPrefix), "/")
 	if !workspaces.Valid(ws) {
 		ws = suiteWorkspace
@@ -50,7 +49,7 @@ func suiteWorkspaceOf(key string) string {
 	return ws
 }
 
-// writing is in, with the workspace's repository mounted.
+// writing is like in, but also mounts the workspace's repository.
 func (s suiteStore) writing(ctx context.Context, key string) (context.Context, error) {
 	ws := suiteWorkspaceOf(key)
 	if err := s.env.pds.mount(context.WithoutCancel(ctx), s.env.hub, ws); err != nil {
@@ -71,8 +70,8 @@ func (s suiteStore) Create(ctx context.Context, key string, obj, out runtime.Obj
 	if err != nil {
 		return err
 	}
-	// The watches of some cases compare what was there when they began, and take what
-	// doesn't come at once for lost.
+	// Some cases expect a new watch to see the object, and wait only briefly for events. Wait here
+	// until the cache and all watches have the object.
 	return wait.PollUntilContextTimeout(ctx, 10*time.Millisecond, wait.ForeverTestTimeout, true, func(ctx context.Context) (bool, error) {
 		shown := newPod()
 		err := s.Get(ctx, key, storage.GetOptions{ResourceVersion: "0"}, shown)
@@ -101,7 +100,7 @@ func (s suiteStore) GetList(ctx context.Context, key string, opts storage.ListOp
 	return s.Interface.GetList(s.in(ctx, key), key, opts, list)
 }
 
-// reads tells the Cacher's clock, until done, of a read of a version that etcd hasn't.
+// reads marks a read of a future resourceVersion in the Cacher's clock, until done is called.
 func (s suiteStore) reads(ctx context.Context, version string) (done func()) {
 	rev, err := storage.APIObjectVersioner{}.ParseResourceVersion(version)
 	if s.env.delegator == nil || err != nil || rev == 0 {
@@ -129,7 +128,7 @@ func (s suiteStore) GuaranteedUpdate(ctx context.Context, key string, out runtim
 func (s suiteStore) Watch(ctx context.Context, key string, opts storage.ListOptions) (watch.Interface, error) {
 	w, err := s.Interface.Watch(s.in(ctx, key), key, opts)
 	if err == nil && s.env.created {
-		w = s.env.watches.of(key, w)
+		w = s.env.watches.track(key, w)
 	}
 	return w, err
 }
@@ -140,8 +139,8 @@ func (s suiteStore) GetCurrentResourceVersion(ctx context.Context) (uint64, erro
 
 // UpdatePrefixTransformer implements InterfaceWithPrefixTransformer.
 func (s suiteStore) UpdatePrefixTransformer(f storagetesting.PrefixTransformerModifier) func() {
-	undo := []func(){s.env.stock.updatePrefix(f)}
-	if !s.env.stockOnly {
+	undo := []func(){s.env.upstream.updatePrefix(f)}
+	if !s.env.upstreamOnly {
 		undo = append(undo, s.env.views.updatePrefix(f))
 	}
 	return all(undo)
@@ -149,11 +148,11 @@ func (s suiteStore) UpdatePrefixTransformer(f storagetesting.PrefixTransformerMo
 
 // UpdateTransformer implements InterfaceWithTransformerOverride.
 func (s suiteStore) UpdateTransformer(f storagetesting.TransformerModifier) func() {
-	return all([]func(){s.env.stock.swap(f(s.env.stock.get())), s.env.views.swap(f(s.env.views.get()))})
+	return all([]func(){s.env.upstream.swap(f(s.env.upstream.get())), s.env.views.swap(f(s.env.views.get()))})
 }
 
-// withoutNamespace mends an object that the suite puts under a key without a
-// namespace: its namespace would name a repository of another workspace.
+// withoutNamespace clears the namespace of an object that the suite stores under a key without a
+// namespace. The namespace would otherwise refer to a repository in another workspace.
 func withoutNamespace(update storage.UpdateFunc) storage.UpdateFunc {
 	return func(in runtime.Object, res storage.ResponseMeta) (runtime.Object, *uint64, error) {
 		obj, ttl, err := update(in, res)

@@ -11,7 +11,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// Why a case can't apply, or what is particular about it.
+// Reasons for skipping a case, and notes about cases.
 const (
 	noTTL          = "records cannot expire, so a TTL is refused with 422 (ErrTTL), which TestTTLIsRefused asserts"
 	cacheDecoded   = "the case corrupts values in etcd; the Cacher answers from objects that it decoded before"
@@ -19,10 +19,10 @@ const (
 	cacheHistory   = "the Cacher watches from its own history, which a compaction of etcd doesn't shorten; the earlier steps run"
 	cacheProgress  = "the Cacher turns etcd's progress into bookmarks of its own and ignores ProgressNotify"
 	misnamed       = "without the consistency check: its objects do not match their keys"
-	stockBookmarks = "the stock store sends no bookmarks of its own; the Cacher makes them"
+	noRawBookmarks = "the upstream store sends no bookmarks of its own; the Cacher makes them"
 )
 
-// storeCases are the functions of store_tests.go.
+// storeCases returns the cases for upstream's store_tests.go.
 func storeCases() []suiteCase {
 	return []suiteCase{
 		{function: "RunTestCreate", run: func(ctx context.Context, t *testing.T, r suiteRun) { st.RunTestCreate(ctx, t, r.s, r.stored) }},
@@ -86,7 +86,7 @@ func storeCases() []suiteCase {
 			st.RunTestListContinuation(ctx, t, r.s, r.validCalls())
 		}},
 		{function: "RunTestListPaginationRareObject",
-			// With it the store reads the compaction key, which would be counted.
+			// With this gate, the store also reads the compaction key, which the case would count.
 			before: func(t *testing.T) { setGate(t, features.ListFromCacheSnapshot, false) },
 			run: func(ctx context.Context, t *testing.T, r suiteRun) {
 				st.RunTestListPaginationRareObject(ctx, t, r.s, r.validCalls())
@@ -97,7 +97,7 @@ func storeCases() []suiteCase {
 		{function: "RunTestListInconsistentContinuation", notCached: cacheUnlimited, run: func(ctx context.Context, t *testing.T, r suiteRun) {
 			st.RunTestListInconsistentContinuation(ctx, t, r.s, r.compact)
 		}},
-		{function: "RunTestListResourceVersionMatch", options: suiteOptions{stockOnly: true},
+		{function: "RunTestListResourceVersionMatch", options: suiteOptions{upstreamOnly: true},
 			run: func(ctx context.Context, t *testing.T, r suiteRun) { st.RunTestListResourceVersionMatch(ctx, t, r.s) }},
 		{function: "RunTestGuaranteedUpdate", run: func(ctx context.Context, t *testing.T, r suiteRun) {
 			st.RunTestGuaranteedUpdate(ctx, t, r.s, r.stored)
@@ -113,7 +113,7 @@ func storeCases() []suiteCase {
 		}},
 		{function: "RunTestStats", variant: "counted", before: func(t *testing.T) { setGate(t, features.SizeBasedListCostEstimate, false) },
 			run: func(ctx context.Context, t *testing.T, r suiteRun) {
-				st.RunTestStats(ctx, t, r.s, r.codec, objectdb.WithoutStamp(r.stock), false)
+				st.RunTestStats(ctx, t, r.s, r.codec, objectdb.WithoutStamp(r.upstream), false)
 			}},
 		{function: "RunTestStats", variant: "sized", run: func(ctx context.Context, t *testing.T, r suiteRun) {
 			if !r.cached { // the Cacher enables it itself
@@ -121,7 +121,7 @@ func storeCases() []suiteCase {
 					t.Fatal(err)
 				}
 			}
-			st.RunTestStats(ctx, t, r.s, r.suiteEnv.codec, objectdb.WithoutStamp(r.stock), true)
+			st.RunTestStats(ctx, t, r.s, r.suiteEnv.codec, objectdb.WithoutStamp(r.upstream), true)
 		}},
 		{function: "RunTestListPaging", run: plain(st.RunTestListPaging)},
 		{function: "RunTestNamespaceScopedList", options: suiteOptions{indexed: true}, run: plain(st.RunTestNamespaceScopedList)},
@@ -132,7 +132,7 @@ func storeCases() []suiteCase {
 	}
 }
 
-// validCalls counts what a list costs where no cache answers.
+// validCalls returns the check for the cost of a list. It checks nothing in cached mode.
 func (r suiteRun) validCalls() st.CallsValidation {
 	if r.cached {
 		return noCalls

@@ -12,18 +12,19 @@ import (
 // suiteCase is one function of the upstream storage suite,
 // k8s.io/apiserver/pkg/storage/testing, or a variant of its use.
 type suiteCase struct {
-	// function of the suite, and the variant where it is used more than once.
+	// function is the name of the upstream function. variant distinguishes several cases for one
+	// function.
 	function, variant string
-	// options of the environment; before runs before anything is built, for the
-	// feature gates that decide at construction.
+	// options configures the environment. before runs first, and changes global state such as
+	// feature gates. A case with a before function runs alone.
 	options suiteOptions
 	before  func(t *testing.T)
 	run     func(ctx context.Context, t *testing.T, r suiteRun)
 	// setsGate is true if the upstream function sets a feature gate, so that it must run alone.
 	setsGate bool
-	// notRaw and notCached say why the case can't apply to that half.
+	// notRaw and notCached, if set, give the reason for skipping the case in that mode.
 	notRaw, notCached string
-	// note says what is particular about it.
+	// note is a remark for the generated document.
 	note string
 }
 
@@ -41,7 +42,7 @@ func (c suiteCase) name() string {
 	return c.function + "/" + c.variant
 }
 
-// plain is a function of the suite that needs nothing but the storage.
+// plain adapts an upstream function that needs only the storage.
 func plain(f func(context.Context, *testing.T, storage.Interface)) func(context.Context, *testing.T, suiteRun) {
 	return func(ctx context.Context, t *testing.T, r suiteRun) { f(ctx, t, r.s) }
 }
@@ -50,7 +51,7 @@ func suiteCases() []suiteCase { return append(storeCases(), watchCases()...) }
 
 // TestStorageSuiteRaw runs the suite against the Store.
 func TestStorageSuiteRaw(t *testing.T) {
-	if raced {
+	if raceDetector {
 		t.Skip("under the race detector the cached half is enough: it runs the same Store, and more at once")
 	}
 	allowUnsafeDeletion(t)
@@ -61,8 +62,8 @@ func TestStorageSuiteRaw(t *testing.T) {
 	}
 }
 
-// TestStorageSuiteCached runs it against the Store behind the real Cacher, wired
-// as Decorator wires it.
+// TestStorageSuiteCached runs the suite against the Store behind the real Cacher, as Decorator
+// assembles them.
 func TestStorageSuiteCached(t *testing.T) {
 	metrics.Register()
 	allowUnsafeDeletion(t)

@@ -12,16 +12,16 @@ import (
 	"k8s.io/apiserver/pkg/storage/value"
 )
 
-// valuePrefix begins every stored object, behind the stamp.
+// valuePrefix precedes every stored object, after the stamp.
 const valuePrefix = "test!"
 
 var errSynthetic = errors.New("synthetic error")
 
-// switchTransformer is a transformer that the suite can exchange while it runs.
+// switchTransformer is a transformer that the suite can replace at run time.
 type switchTransformer struct {
 	fail *atomic.Bool // reads fail while it is set
 
-	mu    sync.RWMutex // held for reading while inner counts a read: updatePrefix copies the count
+	mu    sync.RWMutex // read-locked while inner counts a read, because updatePrefix copies the counter
 	inner value.Transformer
 }
 
@@ -35,7 +35,7 @@ func (s *switchTransformer) get() value.Transformer {
 	return s.inner
 }
 
-// swap puts another transformer in, and answers how to undo it.
+// swap replaces the transformer, and returns a function that restores it.
 func (s *switchTransformer) swap(to value.Transformer) (undo func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -53,7 +53,7 @@ func (s *switchTransformer) updatePrefix(f storagetesting.PrefixTransformerModif
 	return func() { s.swap(from) }
 }
 
-// reads since the last call.
+// reads returns the number of reads since the last call.
 func (s *switchTransformer) reads() uint64 {
 	return s.get().(*storagetesting.PrefixTransformer).GetReadsAndReset()
 }
@@ -71,7 +71,7 @@ func (s *switchTransformer) TransformToStorage(ctx context.Context, data []byte,
 	return s.get().TransformToStorage(ctx, data, dataCtx)
 }
 
-// failingCodec decodes nothing while fail is set.
+// failingCodec fails to decode while fail is set.
 type failingCodec struct {
 	runtime.Codec
 	fail atomic.Bool

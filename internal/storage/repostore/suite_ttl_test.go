@@ -12,8 +12,8 @@ import (
 	"k8s.io/apiserver/pkg/storage"
 )
 
-// withoutTTL asks for no ttl in updates. RunTestGet asks for one, of an object
-// that it then reads at once: what it tests is the Get.
+// withoutTTL removes the TTL from updates. RunTestGet sets a TTL on an object, but only checks an
+// immediate Get of that object.
 type withoutTTL struct{ suiteStore }
 
 func (s withoutTTL) GuaranteedUpdate(ctx context.Context, key string, out runtime.Object, ignoreNotFound bool, pre *storage.Preconditions, update storage.UpdateFunc, cached runtime.Object) error {
@@ -23,8 +23,8 @@ func (s withoutTTL) GuaranteedUpdate(ctx context.Context, key string, out runtim
 	}, cached)
 }
 
-// TestTTLIsRefused stands for the cases of the suite that need a ttl: 422, and
-// nothing is written, neither here nor there.
+// TestTTLIsRefused replaces the suite's TTL cases. It checks that a write with a TTL returns 422
+// and changes nothing.
 func TestTTLIsRefused(t *testing.T) {
 	e := newSuiteEnv(t, suiteOptions{}, false)
 	ctx, s, key := t.Context(), e.under(), "/pods/test-ns/foo"

@@ -10,36 +10,36 @@ import (
 	"k8s.io/apiserver/pkg/storage"
 )
 
-// Some cases of upstream give a call, a bookmark or a buffer seconds. What comes late on
-// a busy machine isn't what they test: here they wait for it.
+// Some upstream cases allow only a few seconds for a call, a bookmark or a buffer to fill. They do
+// not test speed, so the wrappers in this file wait longer on a busy machine.
 
-// unhurried is for a case whose context ends after some seconds: its calls end with the
-// test.
-type unhurried struct {
+// withoutDeadline is for cases whose context expires after a few seconds. Its calls are canceled
+// only when the test ends.
+type withoutDeadline struct {
 	suiteStore
 	t *testing.T
 }
 
-func (s unhurried) untilEnd(ctx context.Context) context.Context {
+func (s withoutDeadline) untilEnd(ctx context.Context) context.Context {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	s.t.Cleanup(cancel)
 	return ctx
 }
 
-func (s unhurried) Create(ctx context.Context, key string, obj, out runtime.Object, ttl uint64) error {
+func (s withoutDeadline) Create(ctx context.Context, key string, obj, out runtime.Object, ttl uint64) error {
 	return s.suiteStore.Create(s.untilEnd(ctx), key, obj, out, ttl)
 }
 
-func (s unhurried) Watch(ctx context.Context, key string, opts storage.ListOptions) (watch.Interface, error) {
+func (s withoutDeadline) Watch(ctx context.Context, key string, opts storage.ListOptions) (watch.Interface, error) {
 	return s.suiteStore.Watch(s.untilEnd(ctx), key, opts)
 }
 
-// bookmarked is for a case that wants a bookmark of the Cacher before a deadline. The
-// Cacher sends one every minute of its clock, which passes with each creation; a watch
-// ends once its deadline is over and it has had one.
+// bookmarked is for cases that expect a bookmark from the Cacher before a deadline. The Cacher
+// sends a bookmark every minute, so each create advances its clock by a minute. A watch ends only
+// after its deadline has passed and it has received a bookmark.
 type bookmarked struct {
-	unhurried
-	awaited bool // a creation returns when they are there
+	withoutDeadline
+	awaited bool // if true, Create waits until every watch has a bookmark
 	watches []*bookmarkedWatch
 }
 
@@ -69,7 +69,7 @@ func (s *bookmarked) Watch(ctx context.Context, key string, opts storage.ListOpt
 	return b, nil
 }
 
-// follow ends with the watch.
+// follow forwards events until the watch ends.
 func (b *bookmarkedWatch) follow() {
 	defer close(b.out)
 	for e := range b.Interface.ResultChan() {
@@ -93,7 +93,7 @@ func (b *bookmarkedWatch) has() bool {
 func (b *bookmarkedWatch) ResultChan() <-chan watch.Event { return b.out }
 
 func (s *bookmarked) Create(ctx context.Context, key string, obj, out runtime.Object, ttl uint64) error {
-	if err := s.unhurried.Create(ctx, key, obj, out, ttl); err != nil || s.env.delegator == nil {
+	if err := s.withoutDeadline.Create(ctx, key, obj, out, ttl); err != nil || s.env.delegator == nil {
 		return err
 	}
 	s.env.clock.jump(time.Minute)
@@ -105,8 +105,8 @@ func (s *bookmarked) Create(ctx context.Context, key string, obj, out runtime.Ob
 	return nil
 }
 
-// delayed is for a case that takes nothing from its watch for a while, and then gives it
-// a second to fill its buffer.
+// delayed is for a case that does not read from its watch for a while, and allows only a second for
+// the watch's buffer to fill.
 type delayed struct {
 	suiteStore
 	t       *testing.T
@@ -114,10 +114,10 @@ type delayed struct {
 	written int
 }
 
-// heldByWatch is how many events a watch holds at least for whoever takes them later.
-const heldByWatch = 10
+// watchBuffer is the minimum number of unread events that a watch buffers.
+const watchBuffer = 10
 
-func (s *delayed) holds(n int) {
+func (s *delayed) awaitBuffered(n int) {
 	s.t.Helper()
 	eventually(s.t, "the events in the watch", func() bool { return len(s.watch.ResultChan()) >= n })
 }
@@ -133,7 +133,7 @@ func (s *delayed) GuaranteedUpdate(ctx context.Context, key string, out runtime.
 		return err
 	}
 	s.written++
-	s.holds(min(s.written, heldByWatch))
+	s.awaitBuffered(min(s.written, watchBuffer))
 	return nil
 }
 
@@ -144,6 +144,6 @@ type delayedWatch struct {
 
 // Stop implements watch.Interface.
 func (w delayedWatch) Stop() {
-	w.of.holds(heldByWatch)
+	w.of.awaitBuffered(watchBuffer)
 	w.Interface.Stop()
 }

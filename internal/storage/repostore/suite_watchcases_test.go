@@ -8,7 +8,7 @@ import (
 	st "k8s.io/apiserver/pkg/storage/testing"
 )
 
-// watchCases are the functions of watcher_tests.go.
+// watchCases returns the cases for upstream's watcher_tests.go.
 func watchCases() []suiteCase {
 	created := suiteOptions{created: true}
 	return []suiteCase{
@@ -33,7 +33,7 @@ func watchCases() []suiteCase {
 		{function: "RunTestWatcherTimeout", run: plain(st.RunTestWatcherTimeout)},
 		{function: "RunTestWatchDeleteEventObjectHaveLatestRV", run: plain(st.RunTestWatchDeleteEventObjectHaveLatestRV)},
 		{function: "RunTestWatchInitializationSignal", run: func(ctx context.Context, t *testing.T, r suiteRun) {
-			st.RunTestWatchInitializationSignal(ctx, t, unhurried{r.s, t})
+			st.RunTestWatchInitializationSignal(ctx, t, withoutDeadline{r.s, t})
 		}},
 		{function: "RunOptionalTestProgressNotify", options: suiteOptions{progressNotify: time.Second}, notCached: cacheProgress,
 			run: func(ctx context.Context, t *testing.T, r suiteRun) {
@@ -43,10 +43,10 @@ func watchCases() []suiteCase {
 		{function: "RunTestNamespaceScopedWatch", options: suiteOptions{indexed: true}, run: plain(st.RunTestNamespaceScopedWatch)},
 		{function: "RunTestWatchDispatchBookmarkEvents", options: suiteOptions{progressNotify: time.Second},
 			run: func(ctx context.Context, t *testing.T, r suiteRun) {
-				st.RunTestWatchDispatchBookmarkEvents(ctx, t, &bookmarked{unhurried: unhurried{r.s, t}, awaited: true}, r.cached)
+				st.RunTestWatchDispatchBookmarkEvents(ctx, t, &bookmarked{withoutDeadline: withoutDeadline{r.s, t}, awaited: true}, r.cached)
 			}},
-		{function: "RunTestOptionalWatchBookmarksWithCorrectResourceVersion", notRaw: stockBookmarks, run: func(ctx context.Context, t *testing.T, r suiteRun) {
-			st.RunTestOptionalWatchBookmarksWithCorrectResourceVersion(ctx, t, &bookmarked{unhurried: unhurried{r.s, t}})
+		{function: "RunTestOptionalWatchBookmarksWithCorrectResourceVersion", notRaw: noRawBookmarks, run: func(ctx context.Context, t *testing.T, r suiteRun) {
+			st.RunTestOptionalWatchBookmarksWithCorrectResourceVersion(ctx, t, &bookmarked{withoutDeadline: withoutDeadline{r.s, t}})
 		}},
 		{function: "RunSendInitialEventsBackwardCompatibility", run: plain(st.RunSendInitialEventsBackwardCompatibility)},
 		{function: "RunWatchSemantics", options: created, setsGate: true, run: plain(st.RunWatchSemantics)},

@@ -25,7 +25,7 @@ func (q *delayRecorder) AddAfter(_ item, d time.Duration) { q.delay = d }
 func (q *delayRecorder) Forget(item)                      { q.delay = 0 }
 
 func TestTransitionalPhaseIsPublishedOnlyIfItLasts(t *testing.T) {
-	r := alone(t)
+	r := newReplicaWithObject(t)
 	defer r.hub.unpublished.Begin()()
 	it, queue := item{r.store, r.ref("o")}, &delayRecorder{}
 	change := func(phase string, ago time.Duration) string {

@@ -26,7 +26,7 @@ type slowPDS struct {
 func slowDown(r *replica) *slowPDS {
 	p := &slowPDS{proceed: make(chan struct{})}
 	r.repo.hook = func(ctx context.Context, call string, key atproto.Key) memFault {
-		if (call == "put" || call == "delete") && actorFrom(ctx) != foreigner {
+		if (call == "put" || call == "delete") && actorFrom(ctx) != externalActor {
 			p.mu.Lock()
 			p.arrived = append(p.arrived, key.RKey)
 			p.mu.Unlock()
@@ -65,7 +65,7 @@ func (r *replica) enqueue(write func() (*widget, error)) <-chan result {
 func allSucceed(t *testing.T, writes []<-chan result) {
 	t.Helper()
 	for i, c := range writes {
-		if res := ended(t, "a write", c); res.err != nil {
+		if res := awaitResult(t, "a write", c); res.err != nil {
 			t.Errorf("write %d: %v", i, res.err)
 		}
 	}
@@ -82,7 +82,7 @@ func (r *replica) putMarketRecord(ctx context.Context, rkey string) error {
 // The reference PDS fails some writes with an unknown outcome if a repository gets too many at once.
 func TestBurstOfCreatesDoesNotOverloadThePDS(t *testing.T) {
 	t.Parallel()
-	a, _, _ := begin(t)
+	a, _, _ := newReplicaPair(t)
 	var inFlight atomic.Int32
 	a.repo.hook = func(_ context.Context, call string, _ atproto.Key) memFault {
 		if call != "put" {
@@ -102,7 +102,7 @@ func TestBurstOfCreatesDoesNotOverloadThePDS(t *testing.T) {
 
 func TestUsersWriteBeforeTheMarketAndThePublisher(t *testing.T) {
 	t.Parallel()
-	a, _, _ := begin(t)
+	a, _, _ := newReplicaPair(t)
 	if err := a.setPhase(a.ctx(), "o", "First"); err != nil {
 		t.Fatal(err)
 	}
@@ -134,7 +134,7 @@ func TestUsersWriteBeforeTheMarketAndThePublisher(t *testing.T) {
 
 func TestWriteThatCannotStartInTimeGets429(t *testing.T) {
 	t.Parallel()
-	a, _, _ := begin(t)
+	a, _, _ := newReplicaPair(t)
 	pds := slowDown(a)
 	creates := pds.fill(a)
 	var all sync.WaitGroup
@@ -163,22 +163,22 @@ func TestWriteThatCannotStartInTimeGets429(t *testing.T) {
 
 func TestWaitingWriteFailsIfWriteAccessIsRevoked(t *testing.T) {
 	t.Parallel()
-	a, _, _ := begin(t)
+	a, _, _ := newReplicaPair(t)
 	pds := slowDown(a)
 	creates := pds.fill(a)
 	update := a.enqueue(func() (*widget, error) { return a.update(a.ctx(), "o", "", public("new", "w")) })
 	a.mount(AccessRead)
 	close(pds.proceed)
 	allSucceed(t, creates)
-	if res := ended(t, "the update", update); !apierrors.IsServiceUnavailable(res.err) || slices.Contains(pds.writes(), "o") {
-		t.Errorf("got %v, and the PDS got %q", res.err, pds.writes())
+	if res := awaitResult(t, "the update", update); !apierrors.IsServiceUnavailable(res.err) || slices.Contains(pds.writes(), "o") {
+		t.Errorf("got %v, and the PDS got %q, want 503 and no write of the object", res.err, pds.writes())
 	}
 }
 
 // If writers raced for the intent, an unlucky one could keep losing until its request timed out.
 func TestWritersOfOneObjectSucceedInTheOrderOfTheirArrival(t *testing.T) {
 	t.Parallel()
-	a, _, _ := begin(t)
+	a, _, _ := newReplicaPair(t)
 	pds := slowDown(a)
 	writes := []<-chan result{start(func() (*widget, error) { return a.update(a.ctx(), "o", "", public("first", "first")) })}
 	eventually(t, "the first put", func() bool { return len(pds.writes()) == 1 })
@@ -193,12 +193,12 @@ func TestWritersOfOneObjectSucceedInTheOrderOfTheirArrival(t *testing.T) {
 	}
 	edit := a.repo.value(recordKey("o"))
 	edit["text"] = "edited"
-	if _, err := a.repo.PutRecord(withActor(t.Context(), foreigner), recordKey("o"), edit, atproto.Swap{Any: true}); err != nil {
+	if _, err := a.repo.PutRecord(withActor(t.Context(), externalActor), recordKey("o"), edit, atproto.Swap{Any: true}); err != nil {
 		t.Fatal(err)
 	}
 	close(pds.proceed)
 	for i, c := range writes {
-		res := ended(t, "a write", c)
+		res := awaitResult(t, "a write", c)
 		if res.err != nil {
 			t.Fatalf("write %d: %v", i, res.err)
 		}
@@ -211,7 +211,7 @@ func TestWritersOfOneObjectSucceedInTheOrderOfTheirArrival(t *testing.T) {
 
 func TestPrivateWriteBypassesWritersThatWaitForAnUnknownOutcome(t *testing.T) {
 	t.Parallel()
-	a, _, _ := begin(t)
+	a, _, _ := newReplicaPair(t)
 	var failed atomic.Bool
 	a.repo.hook = func(_ context.Context, call string, _ atproto.Key) memFault {
 		return memFault{late: call == "put" && !failed.Swap(true)}
@@ -225,11 +225,11 @@ func TestPrivateWriteBypassesWritersThatWaitForAnUnknownOutcome(t *testing.T) {
 	}
 	private := a.enqueue(func() (*widget, error) { return a.label(a.ctx(), "o", "private") })
 	put.release()
-	if res := ended(t, "the lost write", lost); !apierrors.IsTimeout(res.err) {
+	if res := awaitResult(t, "the lost write", lost); !apierrors.IsTimeout(res.err) {
 		t.Fatalf("got %v, want 504", res.err)
 	}
-	if res := ended(t, "the private write", private); res.err != nil || len(res.obj.Labels) != 1 {
-		t.Fatalf("got %v, %v", res.obj.Labels, res.err)
+	if res := awaitResult(t, "the private write", private); res.err != nil || len(res.obj.Labels) != 1 {
+		t.Fatalf("got the labels %v and error %v, want only the private write's label", res.obj.Labels, res.err)
 	}
 	a.clock.jump(time.Minute)
 	allSucceed(t, waiting)

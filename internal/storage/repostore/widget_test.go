@@ -13,8 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/mapping"
 )
 
-// widget is the kind of the protocol tests: small, and with everything that the
-// storage has rules for.
+// widget is a small test kind that has every field for which the storage has rules.
 type widget struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata"`
@@ -35,7 +34,7 @@ type widgetBinding struct {
 	Repo   string `json:"repo,omitempty"`
 	URI    string `json:"uri,omitempty"`
 	Retain bool   `json:"retain,omitempty"`
-	// Private is an object that is to have no record.
+	// Private is true if the object must not have a record.
 	Private bool `json:"private,omitempty"`
 }
 
@@ -84,7 +83,8 @@ var (
 	widgetCodec    = apitesting.TestCodec(serializer.NewCodecFactory(widgetScheme), widgetVersion)
 )
 
-// newWidgetScheme knows one Go type for the stored and the internal version.
+// newWidgetScheme returns a scheme that uses one Go type for both the stored and the internal
+// version.
 func newWidgetScheme() *runtime.Scheme {
 	s := runtime.NewScheme()
 	internal := schema.GroupVersion{Group: widgetVersion.Group, Version: runtime.APIVersionInternal}

@@ -9,12 +9,12 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/mapping"
 )
 
-// widgetCollection is the collection of the records that are widgets.
+// widgetCollection is the NSID of the records that store widgets.
 const widgetCollection = "computer.socialweb.testWidget"
 
 // widgetMapper makes widgets record-backed.
 type widgetMapper struct {
-	// finalizer that objects get at first sight, "": none.
+	// finalizer, if set, is added to each object that is created from a record.
 	finalizer string
 }
 
@@ -128,7 +128,7 @@ func (widgetMapper) Conditions(obj runtime.Object) *[]metav1.Condition {
 
 func (widgetMapper) ManagesGeneration() bool { return true }
 
-// widgetRecord is a record as another client writes it.
+// widgetRecord returns a record as an external client would write it.
 func widgetRecord(text string, items ...string) map[string]any {
 	r := map[string]any{"$type": widgetCollection, "text": text}
 	if len(items) > 0 {

@@ -14,7 +14,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// wipe loses the views, and nothing else.
+// wipe deletes all views from etcd, and keeps the other keys.
 func (w *world) wipe() {
 	w.t.Helper()
 	if _, err := w.etcd.Delete(w.t.Context(), w.prefix+"/views/", clientv3.WithPrefix()); err != nil {
@@ -35,19 +35,18 @@ func (r *replica) uids() map[string]types.UID {
 	return out
 }
 
-// With the views lost, a start serves every record again under its old name and
-// uid, with our status taken back; whether the PDS gives a consistent export or
-// not.
+// After the views are lost, a new replica serves every record under its old name and UID, and
+// restores the published status. This works whether or not the PDS's export succeeds.
 func TestWipedViewsAreRebuilt(t *testing.T) {
 	for _, export := range []bool{true, false} {
 		t.Run(fmt.Sprintf("export %v", export), func(t *testing.T) {
 			w := newWorld(t)
 			a := w.replica("A")
 			for i := range 40 {
-				w.repo.foreign(recordKey(fmt.Sprintf("foreign%02d", i)), widgetRecord(fmt.Sprint(i)))
+				w.repo.editExternally(recordKey(fmt.Sprintf("foreign%02d", i)), widgetRecord(fmt.Sprint(i)))
 			}
-			w.repo.foreign(recordKey("Not_A_Name"), widgetRecord("odd"))
-			w.repo.foreign(recordKey("followed"), widgetRecord("followed"))
+			w.repo.editExternally(recordKey("Not_A_Name"), widgetRecord("odd"))
+			w.repo.editExternally(recordKey("followed"), widgetRecord("followed"))
 			if err := a.m().barrier(a.ctx()); err != nil {
 				t.Fatal(err)
 			}
@@ -71,33 +70,32 @@ func TestWipedViewsAreRebuilt(t *testing.T) {
 			w.repo.dirty = !export
 			b := w.replica("B")
 			if after := b.uids(); !maps.Equal(before, after) {
-				t.Errorf("before %v\nafter %v", before, after)
+				t.Errorf("UIDs changed from %v\nto %v", before, after)
 			}
-			if obj, _ := b.shown("ours00"); obj.Status.Phase != "Held" || obj.Spec.Text != "x" || obj.Generation != 1 {
-				t.Errorf("ours00 is %+v", obj)
+			if obj, _ := b.storedView("ours00"); obj.Status.Phase != "Held" || obj.Spec.Text != "x" || obj.Generation != 1 {
+				t.Errorf("ours00 is %+v, want its status and text restored", obj)
 			}
-			if obj, _ := b.shown("another"); obj == nil || obj.Spec.Record.URI != recordURIOf("followed") {
-				t.Errorf("the followed record is served as %+v", obj)
+			if obj, _ := b.storedView("another"); obj == nil || obj.Spec.Record.URI != recordURIOf("followed") {
+				t.Errorf("the followed record is served as %+v, want its object under the old name", obj)
 			}
 		})
 	}
 }
 
-// What follows from the time at which a record was first seen doesn't follow anew from
-// a rebuild.
+// A rebuild does not change times that are derived from when a record was first seen.
 func TestRebuildKeepsTheTimeOfFirstSight(t *testing.T) {
 	w := newWorld(t)
 	a := w.replica("A")
-	w.repo.foreign(recordKey("undated"), widgetRecord("x"))
+	w.repo.editExternally(recordKey("undated"), widgetRecord("x"))
 	a.deliverAll()
-	before, _ := a.shown("undated")
+	before, _ := a.storedView("undated")
 	w.wipe()
 	w.clock.jump(time.Hour)
 	for _, name := range []string{"B", "C"} {
 		r := w.replica(name)
 		r.uids()
-		if after, _ := r.shown("undated"); after == nil || !after.CreationTimestamp.Equal(&before.CreationTimestamp) {
-			t.Errorf("%v, before %v", after, before.CreationTimestamp)
+		if after, _ := r.storedView("undated"); after == nil || !after.CreationTimestamp.Equal(&before.CreationTimestamp) {
+			t.Errorf("view after the rebuild = %v, want the creationTimestamp %v", after, before.CreationTimestamp)
 		}
 		w.wipe()
 	}
@@ -120,8 +118,7 @@ func bindUnderAnotherName(t *testing.T, r *replica, rkey, name string) {
 	}
 }
 
-// A record that was deleted while the views were lost, and comes again, is
-// another object.
+// A record that was deleted while the views were lost gets a new UID if it is recreated.
 func TestWipeForgetsDeletedRecords(t *testing.T) {
 	w := newWorld(t)
 	a := w.replica("A")
@@ -132,28 +129,28 @@ func TestWipeForgetsDeletedRecords(t *testing.T) {
 	}
 	before := a.uids()
 	w.wipe()
-	w.repo.foreign(recordKey("goes"), nil)
-	w.repo.foreign(recordKey("changes"), widgetRecord("y"))
+	w.repo.editExternally(recordKey("goes"), nil)
+	w.repo.editExternally(recordKey("changes"), widgetRecord("y"))
 	b := w.replica("B")
 	after := b.uids()
 	if after["stays"] != before["stays"] || after["changes"] != before["changes"] || after["goes"] != "" {
-		t.Errorf("before %v, after %v", before, after)
+		t.Errorf("UIDs changed from %v to %v, want only the deleted record's UID removed", before, after)
 	}
-	w.repo.foreign(recordKey("goes"), widgetRecord("x"))
+	w.repo.editExternally(recordKey("goes"), widgetRecord("x"))
 	if again := b.uids()["goes"]; again == "" || again == before["goes"] {
-		t.Errorf("a record that came again has uid %q; before %q", again, before["goes"])
+		t.Errorf("the recreated record has the UID %q, want one other than %q", again, before["goes"])
 	}
 }
 
-// Of a repository that is only read the status in a record is its account's: it is not
-// taken for ours once the views were lost. One that is to be written and isn't probed
-// yet has ours.
+// After the views are lost, the status in a read-only repository's record is not restored, because
+// the account's owner wrote it. It is restored if write access was requested but is not granted
+// yet.
 func TestWipeTakesNoForeignStatus(t *testing.T) {
 	for withheld, want := range map[bool]string{false: "", true: "Held"} {
 		w, side := newWorld(t), newMemRepo(sideDID)
 		record := widgetRecord("x")
 		record["status"] = map[string]any{"phase": "Held"}
-		side.foreign(recordKey("one"), record)
+		side.editExternally(recordKey("one"), record)
 		a := collecting(w, "A", side, AccessRead)
 		a.collect(aCollection("col", 10))
 		a.shows("collected", "one")
@@ -162,14 +159,14 @@ func TestWipeTakesNoForeignStatus(t *testing.T) {
 		b.mountSide(AccessRead, func(m *MountedRepo) { m.Withheld = withheld })
 		b.collect(aCollection("col", 10))
 		b.shows("built again", "one")
-		if obj, _ := b.shown("one"); obj == nil || obj.Status.Phase != want {
+		if obj, _ := b.storedView("one"); obj == nil || obj.Status.Phase != want {
 			t.Errorf("withheld %v: %+v, want phase %q", withheld, obj, want)
 		}
 	}
 }
 
-// While the repository of a lost view isn't read, its object is not said to be gone; one
-// that never was is.
+// While a repository is not being read, a GET of an object whose view was lost returns 503. A name
+// that never existed still returns NotFound.
 func TestLostViewsAreNotGone(t *testing.T) {
 	for name, unread := range map[string]func(*replica){
 		"access None": func(r *replica) { r.mount(AccessNone) },
@@ -178,22 +175,22 @@ func TestLostViewsAreNotGone(t *testing.T) {
 			r.repo.setDown(atproto.ErrUnavailable)
 		},
 	} {
-		r := alone(t)
+		r := newReplicaWithObject(t)
 		unread(r)
 		if _, err := r.get(r.ctx(), "o"); err != nil {
-			t.Errorf("%s: before: %v", name, err)
+			t.Errorf("%s: get before the loss: %v, want success", name, err)
 		}
 		r.wipe()
 		if _, err := r.get(r.ctx(), "o"); !apierrors.IsServiceUnavailable(err) {
-			t.Errorf("%s: lost: %v", name, err)
+			t.Errorf("%s: get of the lost view: %v, want 503", name, err)
 		}
 		if _, err := r.get(r.ctx(), "never"); !storage.IsNotFound(err) {
-			t.Errorf("%s: another: %v", name, err)
+			t.Errorf("%s: get of an unknown name: %v, want NotFound", name, err)
 		}
 		r.repo.setDown(nil)
 		r.mount(AccessReadWrite)
 		if _, err := r.get(r.ctx(), "o"); err != nil {
-			t.Errorf("%s: read again: %v", name, err)
+			t.Errorf("%s: get after the repository is readable again: %v, want success", name, err)
 		}
 	}
 }

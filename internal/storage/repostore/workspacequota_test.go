@@ -16,28 +16,28 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// testRoom lets a workspace have so many objects, and objects of so many bytes.
-type testRoom struct {
+// testQuota limits the number of a workspace's objects, and the size of each.
+type testQuota struct {
 	*world
 	mu     sync.Mutex
-	most   int
-	bytes  int // of one object; 0: any
+	limit  int
+	bytes  int // the maximum size of one object, or 0 for no limit
 	err    error
 	taking map[string]bool
 }
 
-func (w *world) room(most int) (*testRoom, func(*HubConfig)) {
-	r := &testRoom{world: w, most: most, taking: map[string]bool{}}
+func (w *world) quota(limit int) (*testQuota, func(*HubConfig)) {
+	r := &testQuota{world: w, limit: limit, taking: map[string]bool{}}
 	return r, func(c *HubConfig) { c.Quota = r }
 }
 
-func (r *testRoom) set(change func()) {
+func (r *testQuota) set(change func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	change()
 }
 
-func (r *testRoom) usedLocked(ctx context.Context) (int, error) {
+func (r *testQuota) usedLocked(ctx context.Context) (int, error) {
 	resp, err := r.etcd.Get(context.WithoutCancel(ctx), r.prefix+"/views"+r.key(""), clientv3.WithPrefix(), clientv3.WithKeysOnly())
 	if err != nil {
 		return 0, err
@@ -51,8 +51,8 @@ func (r *testRoom) usedLocked(ctx context.Context) (int, error) {
 	return n, r.err
 }
 
-// Free implements Room.
-func (r *testRoom) Free(ctx context.Context, ws string) (int, int64, bool, error) {
+// Free implements Quota.
+func (r *testQuota) Free(ctx context.Context, ws string) (int, int64, bool, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	n, err := r.usedLocked(ctx)
@@ -60,14 +60,14 @@ func (r *testRoom) Free(ctx context.Context, ws string) (int, int64, bool, error
 	if r.bytes > 0 {
 		bytes = int64(r.bytes)
 	}
-	return max(0, r.most-n), bytes, ws == r.ws, err
+	return max(0, r.limit-n), bytes, ws == r.ws, err
 }
 
-// Take implements Room.
-func (r *testRoom) Take(ctx context.Context, key string, size int) (func(int64), bool, error) {
+// Take implements Quota.
+func (r *testQuota) Take(ctx context.Context, key string, size int) (func(int64), bool, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if n, err := r.usedLocked(ctx); err != nil || n >= r.most || r.bytes > 0 && size > r.bytes {
+	if n, err := r.usedLocked(ctx); err != nil || n >= r.limit || r.bytes > 0 && size > r.bytes {
 		return nil, false, err
 	}
 	r.taking[key] = true
@@ -76,12 +76,12 @@ func (r *testRoom) Take(ctx context.Context, key string, size int) (func(int64),
 		defer r.mu.Unlock()
 		delete(r.taking, key)
 		if resp, err := r.etcd.Get(context.WithoutCancel(ctx), r.prefix+"/views"+key); err != nil || (revision != 0) != (len(resp.Kvs) == 1 && resp.Kvs[0].ModRevision == revision) {
-			r.t.Errorf("%s was told to be made at %d: %v %v", key, revision, resp, err)
+			r.t.Errorf("done for %s got the revision %d, which does not match etcd: %v %v", key, revision, resp, err)
 		}
 	}, true, nil
 }
 
-// names lists, with a barrier.
+// names returns the names of the objects from a consistent list.
 func (r *replica) names() (out []string) {
 	r.t.Helper()
 	all, err := r.list(r.ctx())
@@ -95,33 +95,34 @@ func (r *replica) names() (out []string) {
 	return out
 }
 
-// holds checks what is served, and how many records want room.
-func (r *replica) holds(when string, beyond int, names ...string) {
+// checkServed checks the names of the served objects, and the number of records that wait for
+// capacity.
+func (r *replica) checkServed(when string, waiting int, names ...string) {
 	r.t.Helper()
 	if got := r.names(); !slices.Equal(got, names) {
 		r.t.Errorf("%s: %q, want %q", when, got, names)
 	}
-	if st := r.m().state(); st.Beyond != beyond {
-		r.t.Errorf("%s: %d want room, want %d", when, st.Beyond, beyond)
+	if st := r.m().state(); st.Beyond != waiting {
+		r.t.Errorf("%s: got %d waiting records, want %d", when, st.Beyond, waiting)
 	}
 }
 
 func (r *replica) put(names ...string) {
 	for _, name := range names {
-		r.repo.foreign(recordKey(name), widgetRecord(name))
+		r.repo.editExternally(recordKey(name), widgetRecord(name))
 	}
 }
 
-// In a workspace without room records get no object, by whichever way they come, cost
-// no request, and hold up no read; they get it as soon as there is room.
-func TestWorkspaceRoom(t *testing.T) {
+// In a full workspace, records get no objects, cause no PDS requests and block no reads. They get
+// their objects as soon as there is capacity.
+func TestWorkspaceQuota(t *testing.T) {
 	w := newWorld(t)
-	room, with := w.room(2)
+	quota, with := w.quota(2)
 	r := w.replica("A", with)
 	r.put("a", "c", "d")
-	r.holds("compared", 1, "a", "c")
+	r.checkServed("after the first resync", 1, "a", "c")
 	r.put("b")
-	r.holds("a record came", 2, "a", "c")
+	r.checkServed("after a new record", 2, "a", "c")
 	w.repo.resetCounts()
 	for range 3 {
 		if err := r.m().catchUp(r.ctx()); err != nil {
@@ -129,97 +130,97 @@ func TestWorkspaceRoom(t *testing.T) {
 		}
 	}
 	if n := w.repo.count("prove"); n != 0 {
-		t.Errorf("%d requests for records that want room", n)
+		t.Errorf("got %d requests for waiting records, want 0", n)
 	}
 	if _, err := r.update(r.ctx(), "a", "", public("written", "l")); err != nil {
-		t.Errorf("a write of what is there: %v", err)
+		t.Errorf("update of an existing object: %v, want success", err)
 	}
-	w.repo.foreign(recordKey("d"), nil)
-	r.holds("one of those that want room is gone", 1, "a", "c")
+	w.repo.editExternally(recordKey("d"), nil)
+	r.checkServed("after a waiting record was deleted", 1, "a", "c")
 	if err := r.delete(r.ctx(), "a"); err != nil {
 		t.Fatal(err)
 	}
 	r.deliverAll()
-	r.holds("room", 0, "b", "c")
+	r.checkServed("after an object was deleted", 0, "b", "c")
 	r.put("e", "f")
-	r.holds("full again", 2, "b", "c")
+	r.checkServed("full again", 2, "b", "c")
 	r.m().progress.RequestResync("a test")
-	r.holds("compared again", 2, "b", "c")
-	// A record whose creation is under way has its room.
+	r.checkServed("after another resync", 2, "b", "c")
+	// The storage does not apply the quota to API creates, because an earlier layer checks them.
 	obj, err := r.create(r.ctx(), aWidget("g", "by the API"))
 	if err != nil {
-		t.Fatalf("the storage itself refuses nothing: %v", err)
+		t.Fatalf("create in a full workspace: %v, want success", err)
 	}
 	if obj.Name != "g" {
-		t.Errorf("%+v", obj)
+		t.Errorf("create = %+v, want the name g", obj)
 	}
-	room.set(func() { room.most = 4 })
+	quota.set(func() { quota.limit = 4 })
 	r.deliverAll()
-	r.holds("raised", 1, "b", "c", "e", "g")
+	r.checkServed("after the limit was raised", 1, "b", "c", "e", "g")
 	next := w.replica("B", with)
-	next.holds("the next start", 1, "b", "c", "e", "g")
-	// Nobody knows how much there is: nothing is made, and nothing is lost.
-	room.set(func() { room.err = errors.New("not counted yet") })
+	next.checkServed("the next start", 1, "b", "c", "e", "g")
+	// While the free capacity is unknown, no object is created and no waiting record is lost.
+	quota.set(func() { quota.err = errors.New("not counted yet") })
 	if err := r.m().catchUp(r.ctx()); err == nil {
-		t.Error("went on without knowing")
+		t.Error("catchUp succeeded although the quota returned an error")
 	}
-	room.set(func() { room.err, room.most = nil, 5 })
+	quota.set(func() { quota.err, quota.limit = nil, 5 })
 	r.deliverAll()
-	r.holds("known again", 0, "b", "c", "e", "f", "g")
+	r.checkServed("after the quota recovered", 0, "b", "c", "e", "f", "g")
 }
 
-// A record that is too large for what is left is as one for which there is none.
-func TestWorkspaceRoomOfBytes(t *testing.T) {
+// A record that is larger than the free bytes waits for capacity.
+func TestWorkspaceQuotaInBytes(t *testing.T) {
 	w := newWorld(t)
-	room, with := w.room(10)
-	room.bytes = 1
+	quota, with := w.quota(10)
+	quota.bytes = 1
 	r := w.replica("A", with)
 	r.put("a")
-	r.holds("too large", 1)
-	room.set(func() { room.bytes = 0 })
+	r.checkServed("too large", 1)
+	quota.set(func() { quota.bytes = 0 })
 	r.deliverAll()
-	r.holds("room", 0, "a")
+	r.checkServed("after the limit was removed", 0, "a")
 }
 
-// One that is too large keeps none waiting that is not, and is asked for no more until
-// there is room for it.
-func TestWorkspaceRoomForSmallerOnes(t *testing.T) {
+// A record that is too large does not block smaller records, and is not fetched again until it
+// fits.
+func TestLargeRecordDoesNotBlockSmallerOnes(t *testing.T) {
 	w := newWorld(t)
-	room, with := w.room(10)
-	room.bytes = 1
+	quota, with := w.quota(10)
+	quota.bytes = 1
 	r := w.replica("A", with)
 	for name, text := range map[string]string{"a": strings.Repeat("large ", 1000), "b": "small", "c": strings.Repeat("large ", 1000)} {
-		w.repo.foreign(recordKey(name), widgetRecord(text))
+		w.repo.editExternally(recordKey(name), widgetRecord(text))
 	}
-	r.holds("full", 3)
-	room.set(func() { room.bytes = 3000 })
+	r.checkServed("full", 3)
+	quota.set(func() { quota.bytes = 3000 })
 	r.deliverAll()
-	r.holds("room for a small one", 2, "b")
+	r.checkServed("with capacity for a small record", 2, "b")
 	w.repo.resetCounts()
 	r.deliverAll()
 	r.deliverAll()
 	if n := w.repo.count("prove"); n != 0 {
-		t.Errorf("%d requests for records that are known to be too large", n)
+		t.Errorf("got %d requests for records that are known to be too large, want 0", n)
 	}
-	w.repo.foreign(recordKey("a"), widgetRecord("small too"))
+	w.repo.editExternally(recordKey("a"), widgetRecord("small too"))
 	r.deliverAll()
-	r.holds("one became small", 1, "a", "b")
-	room.set(func() { room.bytes = 10000 })
+	r.checkServed("after a record shrank", 1, "a", "b")
+	quota.set(func() { quota.bytes = 10000 })
 	r.deliverAll()
-	r.holds("room for a large one", 0, "a", "b", "c")
+	r.checkServed("with capacity for a large record", 0, "a", "b", "c")
 }
 
-var errUnreachable = errors.New("etcd isn't to be reached")
+var errUnreachable = errors.New("etcd is unreachable")
 
-// unreachable is an etcd that nothing can be read from.
+// unreachable is an etcd client whose reads fail.
 type unreachable struct{ clientv3.KV }
 
 func (unreachable) Get(context.Context, string, ...clientv3.OpOption) (*clientv3.GetResponse, error) {
 	return nil, errUnreachable
 }
 
-// Records that want room stay known where it can't be found out how much there is.
-func TestRoomOfOneKindFails(t *testing.T) {
+// Waiting records are not lost if counting the objects of one kind fails.
+func TestWaitingRecordsSurviveACountError(t *testing.T) {
 	c := collecting(newWorld(t), "A", newMemRepo(sideDID), AccessReadWrite)
 	newStore(c.hub, storeConfig{raw: c.store.Interface, mapper: podMapper{}, resource: podResource, resourcePrefix: podPrefix, codec: widgetCodec, transformer: plaintext.NewEncryptCheckTransformer()})
 	m := c.s()
@@ -230,108 +231,108 @@ func TestRoomOfOneKindFails(t *testing.T) {
 	gone := clientv3.NewCtxClient(t.Context())
 	gone.KV, gone.Lease, gone.Watcher = unreachable{c.etcd.KV}, c.etcd.Lease, c.etcd.Watcher
 	c.hub.db.Etcd = gone
-	for range 20 { // in either order of the kinds
+	for range 20 { // Repeat, so that the map yields the kinds in both orders.
 		if _, err := m.takeAdmissible(c.ctx()); !errors.Is(err, errUnreachable) {
-			t.Fatalf("counted without etcd: %v", err)
+			t.Fatalf("got %v, want errUnreachable", err)
 		}
 	}
 	if m.overLimit[widgetCollection].Len() != 1 || m.overLimit[podCollection].Len() != 1 {
-		t.Error("one is forgotten")
+		t.Error("a waiting record was lost")
 	}
 }
 
-// A big repository is made from its export as far as there is room; with the views lost
-// all that was there is there again, with its uid, whatever the limit is by then.
-func TestWorkspaceRoomOfABigRepository(t *testing.T) {
+// A large repository's objects are built from an export, up to the quota. After the views are lost,
+// all those objects return with their UIDs, even if the quota was lowered.
+func TestWorkspaceQuotaWithALargeRepository(t *testing.T) {
 	w := newWorld(t)
-	room, with := w.room(200)
+	quota, with := w.quota(200)
 	r := w.replica("A", with)
 	for i := range 400 {
 		r.put(fmt.Sprintf("r%03d", i))
 	}
 	names := r.names()
 	if len(names) != 200 || names[199] != "r199" || r.m().state().Beyond != 200 {
-		t.Errorf("%d: %v, %+v", len(names), names, r.m().state())
+		t.Errorf("got %d objects, want r000 to r199 and 200 waiting records: %v, %+v", len(names), names, r.m().state())
 	}
 	if n := w.repo.count("prove"); n != 0 {
-		t.Errorf("%d records were read by themselves", n)
+		t.Errorf("got %d proofs, want 0", n)
 	}
 	before := r.uids()
 	if _, err := w.etcd.Delete(t.Context(), w.prefix+"/views/", clientv3.WithPrefix()); err != nil {
 		t.Fatal(err)
 	}
-	room.set(func() { room.most = 50 })
+	quota.set(func() { quota.limit = 50 })
 	next := w.replica("B", with)
 	if again := next.names(); !slices.Equal(again, names) {
-		t.Errorf("%d after the loss", len(again))
+		t.Errorf("got %d objects after the loss, want the same objects as before", len(again))
 	}
 	for name, uid := range next.uids() {
 		if before[name] != uid {
-			t.Errorf("%s has another uid", name)
+			t.Errorf("the UID of %s changed", name)
 		}
 	}
 	if st := next.m().state(); st.Beyond != 200 {
-		t.Errorf("%+v", st)
+		t.Errorf("state = %+v, want 200 waiting records", st)
 	}
 }
 
-// bytesRoom is bounded by bytes alone: for how many objects there is room isn't known.
-type bytesRoom struct{ *testRoom }
+// bytesQuota limits only bytes, so the number of objects that fit is not known in advance.
+type bytesQuota struct{ *testQuota }
 
-// Free implements Room.
-func (r bytesRoom) Free(ctx context.Context, ws string) (int, int64, bool, error) {
-	n, _, limited, err := r.testRoom.Free(ctx, ws)
+// Free implements Quota.
+func (r bytesQuota) Free(ctx context.Context, ws string) (int, int64, bool, error) {
+	n, _, limited, err := r.testQuota.Free(ctx, ws)
 	return math.MaxInt, int64(n) * 1200, limited, err // a little more than the size of a widget
 }
 
-// What a big repository has beyond the room of its workspace costs no request, also
-// where it turns out only by the size of each that there is none.
-func TestWorkspaceRoomOfABigRepositoryInBytes(t *testing.T) {
+// A large repository's records that exceed the quota cause no requests, even if only their sizes
+// show that they do not fit.
+func TestWorkspaceQuotaInBytesWithALargeRepository(t *testing.T) {
 	w := newWorld(t)
-	room, _ := w.room(100)
-	r := w.replica("A", func(c *HubConfig) { c.Quota = bytesRoom{room} })
+	quota, _ := w.quota(100)
+	r := w.replica("A", func(c *HubConfig) { c.Quota = bytesQuota{quota} })
 	for i := range 300 {
 		r.put(fmt.Sprintf("r%03d", i))
 	}
-	shows := func(when string, served, beyond int) {
+	shows := func(when string, served, waiting int) {
 		t.Helper()
-		if n, st := len(r.names()), r.m().state(); n != served || st.Beyond != beyond {
-			t.Errorf("%s: %d, and %d want room", when, n, st.Beyond)
+		if n, st := len(r.names()), r.m().state(); n != served || st.Beyond != waiting {
+			t.Errorf("%s: got %d objects and %d waiting records, want other counts", when, n, st.Beyond)
 		}
 	}
-	shows("compared", 100, 200)
+	shows("after the first resync", 100, 200)
 	if n := w.repo.count("prove"); n != 0 {
-		t.Errorf("%d requests for records that want room", n)
+		t.Errorf("got %d requests for waiting records, want 0", n)
 	}
-	room.set(func() { room.most = 150 })
+	quota.set(func() { quota.limit = 150 })
 	r.deliverAll()
-	shows("room", 150, 150)
+	shows("after the limit was raised", 150, 150)
 }
 
-// A collection says whose bound its records are beyond.
+// A collection reports whether its records wait because of the workspace's quota or its own limit.
 func TestCollectionInAFullWorkspace(t *testing.T) {
 	w := newWorld(t)
-	room, with := w.room(1)
+	quota, with := w.quota(1)
 	side := newMemRepo(sideDID)
 	c := &collector{replica: w.replica("A", with), side: side, src2: newMemSource(side)}
 	c.src2.stall()
 	c.mountSide(AccessRead)
 	for _, name := range []string{"a", "b", "c"} {
-		side.foreign(recordKey(name), widgetRecord(name))
+		side.editExternally(recordKey(name), widgetRecord(name))
 	}
 	c.collect(aCollection("col", 2))
 	c.shows("full", "a")
 	if m := c.members(); m.Beyond != 2 || !m.WorkspaceFull {
-		t.Errorf("%+v", m)
+		t.Errorf("members = %+v, want 2 waiting records and WorkspaceFull", m)
 	}
 	if st := c.s().state(); st.Beyond != 0 {
-		t.Errorf("counted twice: %+v", st)
+		t.Errorf("state = %+v, want no waiting records, because the collection counts them", st)
 	}
-	room.set(func() { room.most = 9 })
+	quota.set(func() { quota.limit = 9 })
 	c.deliverSide()
-	c.shows("room in the workspace", "a", "b")
+	c.shows("after the quota was raised", "a", "b")
 	if m := c.members(); m.Beyond != 1 || m.WorkspaceFull {
-		t.Errorf("%+v", m)
+		t.Errorf("members = %+v, want 1 waiting record without WorkspaceFull", m)
 	}
 	c.collect(nil)
 	c.deliverSide()

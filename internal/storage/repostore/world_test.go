@@ -25,8 +25,7 @@ const (
 	testPrefix = "/widgets"
 )
 
-// jumpClock is the real clock, whose time of day can be put forward: deadlines
-// pass when a test says so.
+// jumpClock is a real clock that a test can advance, so that deadlines pass immediately.
 type jumpClock struct {
 	clock.RealClock
 	ahead atomic.Int64
@@ -36,8 +35,7 @@ func (c *jumpClock) Now() time.Time                  { return time.Now().Add(tim
 func (c *jumpClock) Since(t time.Time) time.Duration { return c.Now().Sub(t) }
 func (c *jumpClock) jump(d time.Duration)            { c.ahead.Add(int64(d)) }
 
-// world is one workspace, with one repository, on the shared etcd, and the
-// replicas that serve it.
+// world is one workspace with one repository on the shared etcd. Several replicas can serve it.
 type world struct {
 	t      testing.TB
 	prefix string
@@ -46,9 +44,8 @@ type world struct {
 	clock  *jumpClock
 	etcd   *clientv3.Client
 	mapper widgetMapper
-	raw    storage.Interface // nil: each replica makes its own
-	// collection, where not nil, makes the records appear: the repository is not the
-	// default then.
+	raw    storage.Interface // if nil, each replica creates its own upstream store
+	// collection, if set, serves the repository's records. The repository is then not the default.
 	collection *Collection
 }
 
@@ -61,7 +58,7 @@ func newWorld(t testing.TB) *world {
 	return &world{t: t, prefix: fmt.Sprintf("/test/w%d", n), ws: "one", etcd: etcd, repo: newMemRepo(testDID), clock: &jumpClock{}}
 }
 
-// replica is one process: a hub, its store, its connection to the events.
+// replica simulates one server process, with a hub, a store and an event source.
 type replica struct {
 	*world
 	name  string
@@ -69,11 +66,11 @@ type replica struct {
 	store *Store
 	src   *memSource
 	gates *gates
-	front storage.Interface // behind the Cacher; nil: the store itself
+	front storage.Interface // the storage behind the Cacher, or nil to use the store directly
 }
 
-// The times of a write, which the real clock counts while a test holds its owner at a
-// gate: longer than any machine stalls, and over when a test lets a minute pass.
+// These timeouts run in real time while a test pauses a write at a gate. They are long enough for a
+// stalled machine, and expire when a test advances the clock by a minute.
 const (
 	putTimeout = 50 * time.Second
 	intentTerm = 55 * time.Second
@@ -83,8 +80,8 @@ func (w *world) hubConfig(name string) HubConfig {
 	return HubConfig{Etcd: w.etcd, Prefix: w.prefix, Clock: w.clock, Replica: name, PutTimeout: putTimeout, IntentTerm: intentTerm}
 }
 
-// replica starts none of the hub's goroutines: the test does what they would do,
-// when it wants. Events are kept until it delivers them.
+// replica returns a replica without background goroutines, so the test decides when to ingest,
+// sweep and publish. Events are queued until the test delivers them.
 func (w *world) replica(name string, change ...func(*HubConfig)) *replica {
 	w.t.Helper()
 	c := w.hubConfig(name)
@@ -108,24 +105,24 @@ func (w *world) replica(name string, change ...func(*HubConfig)) *replica {
 	return r
 }
 
-// mount mounts, or mounts anew, the world's repository.
+// mount mounts or remounts the world's repository.
 func (r *replica) mount(a Access, change ...func(*MountedRepo)) {
 	m := MountedRepo{Workspace: r.ws, Name: testRepo, Repo: r.repo, Source: r.src, Default: r.collection == nil, Access: a}
 	for _, f := range change {
 		f(&m)
 	}
 	r.hub.SetRepo(m)
-	r.src.Subscribe(r.repo.did, r.m().receive) // what the mount's goroutine does first
+	r.src.Subscribe(r.repo.did, r.m().receive) // The mount's goroutine would do this first.
 }
 
 func (r *replica) m() *mount { return r.hub.mountNamed(r.ws, testRepo) }
 
-// newRawWidgets is the stock store that lies under ours.
+// newRawWidgets returns the upstream etcd3 store that a Store wraps.
 func newRawWidgets(t testing.TB, etcd *clientv3.Client, prefix string) storage.Interface {
 	t.Helper()
 	s, err := rawWidgets(etcd, prefix)
 	if err != nil {
-		t.Fatalf("stock store: %v", err)
+		t.Fatalf("upstream store: %v", err)
 	}
 	return s
 }
@@ -138,7 +135,7 @@ func rawWidgets(etcd *clientv3.Client, prefix string) (storage.Interface, error)
 		objectdb.WithoutStamp(plaintext.NewEncryptCheckTransformer()), etcd3.NewDefaultLeaseManagerConfig(), etcd3.NewDefaultDecoder(widgetCodec, v), v)
 }
 
-// key of a widget in the storage, and of its record.
+// key returns a widget's storage key.
 func (w *world) key(name string) string { return testPrefix + "/" + w.ws + "/" + name }
 
 func (w *world) ref(name string) objectdb.Ref { return objectdb.RefOf(testPrefix, w.ws, name) }
@@ -147,7 +144,7 @@ func recordKey(name string) atproto.Key { return atproto.Key{Collection: widgetC
 
 func recordURIOf(name string) string { return objectdb.URIOf(testDID, recordKey(name)).String() }
 
-// keysBelow lists what is in etcd under a part of the world's prefix.
+// keysBelow lists the etcd keys below one segment of the world's prefix, such as "intents".
 func (w *world) keysBelow(part string) []string {
 	w.t.Helper()
 	prefix := w.prefix + "/" + part + "/"
@@ -162,5 +159,5 @@ func (w *world) keysBelow(part string) []string {
 	return out
 }
 
-// atOnce runs what a sweep starts before the sweep returns.
-func atOnce(f func()) { f() }
+// synchronously makes a sweep finish its work before it returns.
+func synchronously(f func()) { f() }

@@ -7,9 +7,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/events"
 )
 
-// A gap stays open until a comparison that began after it closes it, and events
-// prove nothing meanwhile; an event that comes again opens none.
-func TestGapsOfTheLine(t *testing.T) {
+// A gap stays open until a resync that started after it ends. During a gap, events do not advance
+// the known rev. A late event does not open a gap.
+func TestGaps(t *testing.T) {
 	const r1, r2, r3 = "3k22222222223", "3k22222222224", "3k22222222225"
 	all := func(string) bool { return true }
 	p := NewProgress(nil)
@@ -19,18 +19,18 @@ func TestGapsOfTheLine(t *testing.T) {
 	p.RequestResync("views were lost")
 	p.Resynced(r2, began, nil)
 	if _, g := p.Tasks(); !g.Open() {
-		t.Error("a comparison closed the gap that opened under it")
+		t.Error("a resync closed a gap that opened after the resync started")
 	}
 	p = NewProgress(nil)
 	p.Resynced(r1, p.gap, nil)
 	p.RequestResync("views were lost")
 	p.Add(anEdit(r1, r2, "o"), time.Now(), func(string) bool { return false })
 	if p.Reached(r2) {
-		t.Error("an event moved the line across a gap")
+		t.Error("an event advanced the known rev during a gap")
 	}
 	p.Add(anEdit(r2, r3, "o"), time.Now(), all)
 	if todo, g := p.Tasks(); len(todo) != 1 || !g.Open() {
-		t.Errorf("in a gap: %+v, %+v", todo, g)
+		t.Errorf("Tasks = %+v, %+v, want 1 task and an open gap", todo, g)
 	}
 	p = NewProgress(nil)
 	p.Resynced(r1, p.gap, nil)
@@ -38,7 +38,7 @@ func TestGapsOfTheLine(t *testing.T) {
 	p.Add(anEdit(r1, r2, "o"), time.Now(), all)
 	todo, g := p.Tasks()
 	if len(todo) != 2 || g.Open() {
-		t.Errorf("%+v, gap %+v", todo, g)
+		t.Errorf("Tasks = %+v, %+v, want 2 tasks and no gap", todo, g)
 	}
 }
 

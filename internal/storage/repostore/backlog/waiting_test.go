@@ -10,9 +10,9 @@ import (
 
 func recordNamed(name string) atproto.Key { return atproto.Key{Collection: "c", RKey: name} }
 
-// What an ingest learns while a comparison is under way stands against what the
-// comparison had read before; and only so many are remembered by name.
-func TestBeyond(t *testing.T) {
+// Changes during a resync take precedence over the resync's older listing. At most WaitingBound
+// keys are stored.
+func TestWaiting(t *testing.T) {
 	keys := func(names ...string) []atproto.Key {
 		var out []atproto.Key
 		for _, n := range names {
@@ -29,19 +29,19 @@ func TestBeyond(t *testing.T) {
 	b.Add(recordNamed("new"), 7)
 	b.Replace(keys("found", "kept", "served"))
 	if got, want := b.First(10), keys("found", "kept", "new"); !slices.Equal(got, want) || b.touched != nil {
-		t.Errorf("%v, want %v", got, want)
+		t.Errorf("First(10) = %v, want %v", got, want)
 	}
 	if b.keys[recordNamed("new")] != 7 {
-		t.Error("its size is forgotten")
+		t.Error("Replace lost the size of a record that was added during the resync")
 	}
 	if got := b.First(2); !slices.Equal(got, keys("found", "kept")) {
-		t.Errorf("the first two: %v", got)
+		t.Errorf("First(2) = %v, want found and kept", got)
 	}
 	b = Waiting{}
 	for i := range WaitingBound + 5 {
 		b.Add(recordNamed(fmt.Sprint("r", i)), 0)
 	}
 	if len(b.keys) != WaitingBound || b.more != 5 {
-		t.Errorf("%d by name and %d more", len(b.keys), b.more)
+		t.Errorf("got %d stored keys and %d more, want WaitingBound and 5", len(b.keys), b.more)
 	}
 }

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// An intent whose owner's clock is far ahead expires all the same: once this process
-// has seen it for a whole term.
+// An intent expires after this process has observed it for a full term, even if its owner's clock
+// is far ahead.
 func TestExpiryByOurOwnClock(t *testing.T) {
 	e := newExpiry(time.Minute)
 	now := time.Now()
@@ -16,10 +16,10 @@ func TestExpiryByOurOwnClock(t *testing.T) {
 		want  bool
 	}{{0, false}, {time.Minute, false}, {time.Minute + 1, true}} {
 		if got := e.expired("k", it, now.Add(c.after)); got != c.want {
-			t.Errorf("after %s: %v", c.after, got)
+			t.Errorf("after %s: expired = %v, want the opposite", c.after, got)
 		}
 	}
 	if e.expired("k", &Intent{Nonce: "m", Deadline: it.Deadline}, now.Add(time.Hour)) {
-		t.Error("another intent inherits the time")
+		t.Error("a new intent at the same key is already expired")
 	}
 }

@@ -9,9 +9,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 )
 
-// FuzzKeys: whatever an object or a record is called, what is kept of it is kept under
-// keys of its workspace alone, no two of which are the same, and a key of an object
-// reads as what it was made of.
+// FuzzKeys checks that, for any object or record name, the etcd keys stay within their workspace
+// and never collide, and that ParseRef reverses RefOf.
 func FuzzKeys(f *testing.F) {
 	for _, s := range [][6]string{
 		{"w1", "a", "did:plc:x", "w2", "a", "did:plc:x"}, {"w1", "a", "did:plc:x", "w1", "a", "did:plc:y"}, {"w1", "a", "did:web:x%3A1", "w1", "b", "did:web:x"}, {"w1", "w2", "w2", "w2", "w1", "w1"},
@@ -27,7 +26,7 @@ func FuzzKeys(f *testing.F) {
 			return
 		}
 		if uri1.RKey != name1 || uri1.DID != did1 || (uri1 == uri2) != (name1 == name2 && did1 == did2) {
-			t.Fatalf("%q and %q read as %+v and %+v", did1+"/"+name1, did2+"/"+name2, uri1, uri2)
+			t.Fatalf("%q and %q were parsed as %+v and %+v", did1+"/"+name1, did2+"/"+name2, uri1, uri2)
 		}
 		seen := map[string]string{}
 		for _, o := range []struct {
@@ -36,7 +35,7 @@ func FuzzKeys(f *testing.F) {
 		}{{ws1, name1, uri1}, {ws2, name2, uri2}} {
 			ref := RefOf("/infras", o.ws, o.name)
 			if got := ParseRef("/infras", ref.Key); got != ref {
-				t.Fatalf("%+v reads as %+v", ref, got)
+				t.Fatalf("%+v was parsed as %+v", ref, got)
 			}
 			of := keysOf(k, ref, o.uri)
 			for what, key := range of {
@@ -47,15 +46,16 @@ func FuzzKeys(f *testing.F) {
 					who = strings.Join([]string{what, o.ws, o.name}, "\x00")
 				}
 				if before, ok := seen[key]; ok && before != who {
-					t.Fatalf("%q is of %q and of %q", key, before, who)
+					t.Fatalf("the key %q belongs to both %q and %q", key, before, who)
 				}
 				seen[key] = who
 				if !strings.HasPrefix(key, "/registry/x/") || !strings.Contains(key, "/"+o.ws+"/") {
-					t.Fatalf("%s of %q in %q is %q", what, o.name, o.ws, key)
+					t.Fatalf("the %s key of %q in %q is %q, want a key in that workspace", what, o.name, o.ws, key)
 				}
 			}
 		}
-		// What is listed and watched of one workspace holds nothing of another.
+		// The prefixes that one workspace lists and watches must not match another workspace's
+		// keys.
 		if ws1 == ws2 {
 			return
 		}
@@ -69,11 +69,11 @@ func FuzzKeys(f *testing.F) {
 	})
 }
 
-// keysOf is where everything of an object and its record is kept.
+// keysOf returns all etcd keys of an object and its record.
 func keysOf(k Keyspace, ref Ref, u URI) map[string]string {
 	return map[string]string{
 		"object view": k.View(ref), "object intent": k.Intent(ref), "object closing": k.Closing(ref.Workspace, ref.Name, types.UID("u")),
 		"record uid": k.UID("infras", ref.Workspace, u.DID, u.RKey), "record detached": k.Detached("infras", ref.Workspace, u.DID, u.RKey),
-		"repository fence": k.Fence(ref.Workspace, u.DID), "repository horizon": k.Watermark(ref.Workspace, u.DID),
+		"repository fence": k.Fence(ref.Workspace, u.DID), "repository watermark": k.Watermark(ref.Workspace, u.DID),
 	}
 }

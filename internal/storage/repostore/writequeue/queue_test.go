@@ -119,11 +119,11 @@ func TestWaitingEndsAfterHalfOfTheTimeOrOnCancellation(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		begin := time.Now()
 		if _, err := q.NewTicket(ctx, User).Acquire(ctx, Request{"a", "r", 1}); !errors.Is(err, ErrTimeout) || time.Since(begin) != 30*time.Second {
-			t.Errorf("got %v after %s", err, time.Since(begin))
+			t.Errorf("got %v after %s, want ErrTimeout after 30s", err, time.Since(begin))
 		}
 		time.AfterFunc(time.Second, cancel)
 		if _, err := q.NewTicket(ctx, User).Acquire(ctx, Request{"a", "r", 1}); !errors.Is(err, context.Canceled) {
-			t.Errorf("got %v after the cancellation", err)
+			t.Errorf("got %v after the cancellation, want context.Canceled", err)
 		}
 		running.Release()
 		if len(q.accounts) != 0 {
