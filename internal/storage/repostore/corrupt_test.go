@@ -87,6 +87,7 @@ func TestCorruptViewIsReported(t *testing.T) {
 
 // An unsafe deletion also deletes the record, even if an ingest runs between any two of its steps.
 func TestUnsafeDeletionDeletesTheRecord(t *testing.T) {
+	t.Parallel()
 	c := newCorruptible(t)
 	c.codec.fail.Store(true)
 	m := c.hub.mountNamed("test-ns", "test-ns")
@@ -117,6 +118,7 @@ func TestUnsafeDeletionDeletesTheRecord(t *testing.T) {
 
 // An unsafe deletion deletes the record even if it was edited after the view became corrupt.
 func TestUnsafeDeletionOfAnEditedRecord(t *testing.T) {
+	t.Parallel()
 	c := newCorruptible(t)
 	c.failTransform.Store(true)
 	record, err := podMapper{}.Encode(&example.Pod{Spec: example.PodSpec{NodeName: "elsewhere"}}, nil)
