@@ -69,7 +69,7 @@ func TestCreationWhileTheRepoCloses(t *testing.T) {
 		gate.reached(t)
 		r.closing()
 		if w := writing(); w != done {
-			t.Errorf("%s: Writing = %t, want the opposite", point, w)
+			t.Errorf("%s: Writing = %t, want %t", point, w, done)
 		}
 		gate.release()
 		if res := awaitResult(t, point, c); (res.err == nil) != done {

@@ -114,7 +114,7 @@ func (c *collector) isChild(name string, of *Collection) {
 
 func uri(rkey string) string { return objectdb.URIOf(sideDID, recordKey(rkey)).String() }
 
-// A collection creates children for existing and new records. It leaves alone records that are
+// A collection creates children for existing and new records. It skips records that are
 // bound or detached, and names that are in use. Deleting a record deletes its child, and a
 // recreated record gets a new child.
 func TestCollection(t *testing.T) {
@@ -203,7 +203,7 @@ func TestCollectionBound(t *testing.T) {
 		t.Helper()
 		c.shows(when, names...)
 		if m := c.members(); m.Beyond != beyond || len(m.Items) != len(names) {
-			t.Errorf("%s: members = %+v, want other counts of items and waiting records", when, m)
+			t.Errorf("%s: members = %+v, want %d items and %d waiting records", when, m, len(names), beyond)
 		}
 	}
 	full("after the first resync", 1, "a", "c")

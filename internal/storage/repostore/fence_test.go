@@ -66,7 +66,7 @@ func TestCreationComparesTheFence(t *testing.T) {
 		}
 		resp, err := r.store.db.Txn(r.ctx(), "make", r.store.db.Creation(r.ws, uri, sn, proved), nil)
 		if err != nil || resp.Succeeded != c.makes {
-			t.Errorf("%s: the transaction succeeded: %v, error %v, want the opposite result", what, resp.Succeeded, err)
+			t.Errorf("%s: the transaction succeeded: %v, error %v, want %v", what, resp.Succeeded, err, c.makes)
 		}
 	}
 }

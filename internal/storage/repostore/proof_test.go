@@ -98,7 +98,7 @@ func TestProofHolds(t *testing.T) {
 		"a view that is gone": {func(sn *objectdb.Snapshot) { sn.View = objectdb.View{} }, false},
 	} {
 		if got := p.holds(seen(c.change)); got != c.holds {
-			t.Errorf("after %s: holds = %v, want the opposite", what, got)
+			t.Errorf("after %s: holds = %v, want %v", what, got, c.holds)
 		}
 	}
 	if (*proof)(nil).holds(seen(nil)) {

@@ -171,7 +171,8 @@ func (s *Store) remove(ctx context.Context, m *mount, uri objectdb.URI, base str
 	if err := s.refuseIndex(ctx, m, uri); err != nil {
 		return nil, err
 	}
-	// The finalizer has released the guests by now, which freed the points for this deletion.
+	// The finalizer has already released the guests, so this deletion can use the part of the PDS's
+	// rate limit that was reserved for releasing them.
 	return m.writer(reserve.Progress).DeleteRecord(ctx, uri.Key, atproto.Swap{CID: base})
 }
 

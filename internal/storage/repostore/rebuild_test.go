@@ -127,7 +127,7 @@ func TestGapIsClosedByTheHead(t *testing.T) {
 			t.Errorf("%s: the gap is open: %s", what, g.Reason)
 		}
 		if compared := r.repo.count("list")+r.repo.count("export") > 0; compared != c.want {
-			t.Errorf("%s: listed or exported = %v, want the opposite", what, compared)
+			t.Errorf("%s: listed or exported = %v, want %v", what, compared, c.want)
 		}
 	}
 	if w, _ := r.storedView("o"); w == nil || w.Spec.Text != "missed" {

@@ -297,7 +297,7 @@ func TestWorkspaceQuotaInBytesWithALargeRepository(t *testing.T) {
 	shows := func(when string, served, waiting int) {
 		t.Helper()
 		if n, st := len(r.names()), r.m().state(); n != served || st.Beyond != waiting {
-			t.Errorf("%s: got %d objects and %d waiting records, want other counts", when, n, st.Beyond)
+			t.Errorf("%s: got %d objects and %d waiting records, want %d and %d", when, n, st.Beyond, served, waiting)
 		}
 	}
 	shows("after the first resync", 100, 200)

@@ -16,7 +16,7 @@ func TestExpiryByOurOwnClock(t *testing.T) {
 		want  bool
 	}{{0, false}, {time.Minute, false}, {time.Minute + 1, true}} {
 		if got := e.expired("k", it, now.Add(c.after)); got != c.want {
-			t.Errorf("after %s: expired = %v, want the opposite", c.after, got)
+			t.Errorf("after %s: expired = %v, want %v", c.after, got, c.want)
 		}
 	}
 	if e.expired("k", &Intent{Nonce: "m", Deadline: it.Deadline}, now.Add(time.Hour)) {

@@ -48,8 +48,9 @@ func (t *Table) RaiseWatermarkForView(ctx context.Context, ref Ref, did string, 
 // For an existing view, its mod revision proves that it was not deleted. Comparing the fence as well would
 // serialize concurrent deletions, because each would force all others to call the PDS again.
 
-// BumpFence returns the operation that restarts running ingests that would create an object. Deletions
-// finish in any order, so the value never decreases, but the mod revision increases every time.
+// BumpFence returns the operation that records a deletion at rev in the fence. It makes any running
+// ingest that is about to create an object retry. Deletions can finish in any order, so the fence
+// keeps the highest rev. Its mod revision increases with every deletion.
 func (t *Table) BumpFence(ws, did, rev string) clientv3.Op {
 	key := t.Keys.Fence(ws, did)
 	put := []clientv3.Op{clientv3.OpPut(key, rev)}
