@@ -43,7 +43,7 @@ func progressOf(d *Deployment) (Progress, error) {
 		return Progress{Step: "The guest is ready", ready: true}, nil
 	case strings.HasPrefix(obstacle, "no bidders are allowed"):
 		return Progress{}, errors.New("no bidders are allowed: specify --bidder HANDLE, or allow a host with infra-apiserver standalone request-from " +
-			"or with the --bidders flag of infra-controller")
+			"(the key request.bidders) or with the --bidders flag of infra-controller")
 	case obstacle != "":
 		return Progress{Obstacle: strings.TrimSuffix(obstacle, ")")}, nil
 	case status.Winner != "":
