@@ -35,7 +35,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// fakeKCP is a fake kcp. Of the APIs that a server uses in its host cluster, it serves only
+// fakeKCP acts as the host cluster. Of the APIs that the server uses there, it serves only
 // reviews and namespaces. Like kcp, it has no kube-system objects, flowcontrol or
 // admissionregistration.
 func fakeKCP(w http.ResponseWriter, r *http.Request) {

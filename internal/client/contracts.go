@@ -38,12 +38,13 @@ type ContractChange struct {
 	// DryRun is "client" or "server" for a dry run, as in kubectl. Any other value saves the change.
 	DryRun       string
 	FieldManager string
-	// Confirm is called before each attempt to patch the deployment. An error cancels the change.
+	// Confirm is called before each attempt to patch the deployment. It must not be nil. An error
+	// cancels the change.
 	Confirm func(ctx context.Context, d *Deployment, changed []string) error
 }
 
 // ChangeResult is the outcome of a ContractChange.
-type changeResult struct {
+type ChangeResult struct {
 	// Deployment includes the change, even after a dry run.
 	Deployment *Deployment
 	// Selected names the selected contracts, and Changed names those that required a change.
@@ -56,7 +57,7 @@ var conflicts = wait.Backoff{Steps: 9, Duration: 10 * time.Millisecond, Factor: 
 
 // ChangeContracts edits contracts of a deployment. If another client changes the deployment at the
 // same time, it reads the deployment again and retries.
-func (c *Client) ChangeContracts(ctx context.Context, t Target, change *ContractChange) (*changeResult, error) {
+func (c *Client) ChangeContracts(ctx context.Context, t Target, change *ContractChange) (*ChangeResult, error) {
 	var d *Deployment
 	var changed []string
 	contracts := change.Contracts
@@ -87,7 +88,7 @@ func (c *Client) ChangeContracts(ctx context.Context, t Target, change *Contract
 	if err != nil {
 		return nil, err
 	}
-	return &changeResult{Deployment: d, Selected: contracts, Changed: changed}, nil
+	return &ChangeResult{Deployment: d, Selected: contracts, Changed: changed}, nil
 }
 
 // toChange returns the named contracts that require a change. It fails if a name is unknown.

@@ -17,33 +17,33 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// hostedDisk is a kept disk with the offer that lists it.
-type hostedDisk struct {
+// HostedDisk is a kept disk with the offer that lists it.
+type HostedDisk struct {
 	*v1alpha1.KeptDisk
 	offer *v1alpha1.ComputeOffer
 }
 
 // HostedDisks returns the disks that the workspace's offers list. Offers with the same provider list the same disks.
-func (c *Client) HostedDisks(ctx context.Context) ([]hostedDisk, error) {
+func (c *Client) HostedDisks(ctx context.Context) ([]HostedDisk, error) {
 	offers, err := c.hosting.ComputeOffers().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, err
 	}
-	var disks []hostedDisk
+	var disks []HostedDisk
 	for i := range offers.Items {
 		offer := &offers.Items[i]
 		items := cmp.Or(offer.Status.KeptDisks, &v1alpha1.KeptDisksStatus{}).Items
 		for j := range items {
 			if !slices.ContainsFunc(disks, isDisk(items[j].Name)) {
-				disks = append(disks, hostedDisk{&items[j], offer})
+				disks = append(disks, HostedDisk{&items[j], offer})
 			}
 		}
 	}
 	return disks, nil
 }
 
-func isDisk(name string) func(hostedDisk) bool {
-	return func(d hostedDisk) bool { return d.Name == name }
+func isDisk(name string) func(HostedDisk) bool {
+	return func(d HostedDisk) bool { return d.Name == name }
 }
 
 // DeleteKeptDisk annotates an offer so that the hosting controller deletes a disk, and waits until

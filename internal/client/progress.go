@@ -13,7 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Progress describes how far the request for a guest has come. Either step or obstacle is set.
+// Progress describes how far the request for a guest has come. Either Step or Obstacle is set.
 type Progress struct {
 	// Step is a message such as "Waiting for bids".
 	Step string
