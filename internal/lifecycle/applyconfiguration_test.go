@@ -11,8 +11,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// What a contract declares reaches its ComputeContract, whole.
-func TestApplicationHasWhatIsDeclared(t *testing.T) {
+// The apply configuration contains every field that a contract declares.
+func TestApplyConfigurationHasEveryField(t *testing.T) {
 	t.Parallel()
 	d := &Deployment{Kind: KindInfra}
 	d.Spec.Contracts = []v1alpha1.Contract{{
@@ -34,9 +34,9 @@ func TestApplicationHasWhatIsDeclared(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !equality.Semantic.DeepEqual(&got, want) {
-		t.Errorf("applied %s", raw)
+		t.Errorf("applied spec = %s, want %+v", raw, want)
 	}
-	// A field that is new must be declared here.
+	// Fail if the spec has a new field that this test does not set.
 	for i, v := 0, reflect.ValueOf(*want); i < v.NumField(); i++ {
 		name := v.Type().Field(i).Name
 		if v.Field(i).IsZero() && name != "Release" && name != "TTLSecondsAfterFinished" {

@@ -48,7 +48,7 @@ func (o *Observed) conditions(m mode, results []result, next *Decision) []metav1
 	default:
 		meta.RemoveStatusCondition(&out, v1alpha1.ConditionContractsCurrent)
 	}
-	applies := func(r result) bool { // one without user data has nothing to wait for
+	applies := func(r result) bool { // A contract without user data has nothing to wait for.
 		c := o.Deployment.contract(r.name)
 		return c != nil && c.UserData != "" && m.want(c) == wantRequested
 	}

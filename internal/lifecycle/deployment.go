@@ -6,7 +6,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Kinds of deployments.
+// These are the kinds of deployments.
 const (
 	KindInfra          = "Infra"
 	KindEphemeralInfra = "EphemeralInfra"

@@ -22,7 +22,7 @@ type Verdict struct {
 
 // Collection holds the fields of an InfraCollection or EphemeralInfraCollection that affect execution.
 type Collection struct {
-	// Name is the name of the ComputeContract.
+	// Name is the name of the collection.
 	Name string
 	// Repo is the AtprotoRepo whose records it serves. It is empty if the collection does not exist.
 	Repo string

@@ -51,8 +51,8 @@ func guestsOf(results []result) []v1alpha1.ContractGuest {
 	return guests
 }
 
-// mirror is a condition that a deployment has while one of its ComputeContracts does.
-// The first reason stands in for any unknown one.
+// mirror describes a condition that is copied to a deployment while any of its ComputeContracts has
+// it. An unknown reason is replaced with the first entry of reasons.
 type mirror struct {
 	kind    string
 	status  metav1.ConditionStatus

@@ -12,8 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// This file computes the conditions Reconciling and Stalled. Unlike Ready, which tells whether the guests
-// can be used, they tell whether the current spec has been carried out completely.
+// This file computes the conditions Reconciling and Stalled. They report whether the current spec
+// has been applied completely, whereas Ready reports whether the guests can be used.
 
 // health returns the deployment's health. A stalled contract takes precedence over one that is in progress.
 func (o *Observed) health(m mode, results []result, status *v1alpha1.EphemeralInfraStatus) health.Verdict {
@@ -73,7 +73,7 @@ func (o *Observed) contractHealth(r result) health.Verdict {
 	case !requested:
 		return health.Reconciling("InProgress", cmp.Or(r.why(), "the guest is being released"))
 	case o.observer() && asAsked && r.live == nil:
-		return health.Verdict{} // The record shows that the executor has carried it out.
+		return health.Verdict{} // The record shows that the executor has already applied the contract.
 	case phase == v1alpha1.ContractPhaseFailed && !o.renewed(r):
 		return health.Stalled(v1alpha1.ReasonFailed, "failed, and is not retried until you stage and request it again: "+r.why())
 	case r.blocked && o.Gate.final():

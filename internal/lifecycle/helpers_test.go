@@ -18,7 +18,8 @@ func at(after time.Duration) *metav1.Time {
 	return &t
 }
 
-// infra web of uid 1 with the one contract front in a state; "": with none.
+// infra returns an Infra named web with UID 1. It has one contract named front in the given state,
+// or no contracts if state is empty.
 func infra(state v1alpha1.ContractState) *Deployment {
 	d := &Deployment{Kind: KindInfra}
 	d.Name, d.UID, d.Generation, d.Finalizers = "web", "1", 3, []string{v1alpha1.FinalizerRelease}
@@ -28,7 +29,8 @@ func infra(state v1alpha1.ContractState) *Deployment {
 	return d
 }
 
-// entry of front in the notation name/uid, with ! in front where it is superseded.
+// withEntry adds a status.requests entry for the contract front. The notation is "name/uid", and a
+// leading "!" marks the entry as superseded.
 func (d *Deployment) withEntry(s string) *Deployment {
 	if s == "" {
 		return d
@@ -48,9 +50,12 @@ func (d *Deployment) withPhase(p v1alpha1.ContractPhase) *Deployment {
 	return d
 }
 
-// contract owned by the deployment of uid 1, in the notation uid:phase, followed by
-// R where release is set, D where it is being deleted, X where another owns it, N where
-// nobody does.
+// contract returns a ComputeContract that the deployment with UID 1 owns, or nil if s is empty. The
+// notation is "uid:phase,flags", with these optional flags:
+//   - R: spec.release is set.
+//   - D: it is being deleted.
+//   - X: another deployment owns it.
+//   - N: it has no owner.
 func contract(s string) *v1alpha1.ComputeContract {
 	if s == "" {
 		return nil
@@ -76,8 +81,9 @@ func contract(s string) *v1alpha1.ComputeContract {
 	return cc
 }
 
-// told is a decision in words: phase of the deployment; of front; its entry; acts.
-func told(d Decision) string {
+// summarize formats a decision as "deployment phase; contract phase; entry; actions". A "?" marks
+// an action that has Confirm set.
+func summarize(d Decision) string {
 	phase, entry := "-", "-"
 	if len(d.Status.Contracts) > 0 {
 		phase = string(d.Status.Contracts[0].Phase)

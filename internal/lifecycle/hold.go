@@ -25,7 +25,7 @@ import (
 // recheckHold is how often a deployment on hold reads the awards again without being prompted.
 const recheckHold = time.Hour
 
-// Messages that are published in the record.
+// These messages are published in the record.
 const (
 	messageUnknownGuest = "the executor has no stored state for this contract's guest"
 	messageAlreadyRan   = "the repository shows that this contract has already run"
@@ -158,7 +158,7 @@ func (o *Observed) dropDiverged(contract string) {
 		d.Status.Replacements = slices.DeleteFunc(d.Status.Replacements, func(r v1alpha1.ContractRequest) bool { return r.Contract == contract })
 		o.dropDiverged(contract)
 	case reason == v1alpha1.ReasonOtherExecutor && !o.observer():
-		entry.Superseded = true // The claim has returned. The next request needs this one's name.
+		entry.Superseded = true // This installation is the executor again. Delete the ComputeContract, because the next request needs its name.
 	case reason == v1alpha1.ReasonOtherExecutor:
 		o.reset(contract, nil)
 	default:
@@ -205,7 +205,7 @@ func (o *Observed) awardsOf(contract string) (unknown, finished *recovery.Award)
 	return unknown, finished
 }
 
-// applyAwards shows what the awards say about a contract that has no ComputeContract.
+// applyAwards derives the status of a contract that has no ComputeContract from its awards.
 func (o *Observed) applyAwards(c *v1alpha1.Contract) {
 	last := o.Deployment.lastPhase(c.Name)
 	if o.Evidence == nil || terminal(last) || !o.unaccounted(c.Name) {

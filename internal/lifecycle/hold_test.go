@@ -43,7 +43,7 @@ func TestEvidenceDecidesWhetherToRequest(t *testing.T) {
 
 		o.Evidence, o.EvidenceErr = c.evidence, c.err
 		decision := Decide(o)
-		expect(t, name, told(decision), c.want)
+		expect(t, name, summarize(decision), c.want)
 		require.Equal(t, c.hold, meta.IsStatusConditionTrue(decision.Status.Conditions, v1alpha1.ConditionOnHold), name)
 	}
 }

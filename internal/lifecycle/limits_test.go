@@ -14,8 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
 )
 
-// taken fails where the API would refuse a status.
-func taken(t *testing.T, what string, d *Deployment, next v1alpha1.EphemeralInfraStatus) {
+// requireValid fails the test if the API server would reject the status.
+func requireValid(t *testing.T, what string, d *Deployment, next v1alpha1.EphemeralInfraStatus) {
 	t.Helper()
 	scheme := runtime.NewScheme()
 	install.Install(scheme)
@@ -32,11 +32,11 @@ func taken(t *testing.T, what string, d *Deployment, next v1alpha1.EphemeralInfr
 	}
 }
 
-// However often an account declares other contracts, while none comes to its end: its
-// status can be written, what was dropped is released, and the others wait for room.
+// A user repeatedly replaces all contracts, and no ComputeContract finishes. The status must stay
+// valid, the removed contracts are released, and the new contracts wait for free entries.
 func TestManyDroppedContracts(t *testing.T) {
 	d := infra("")
-	standing := map[string]*v1alpha1.ComputeContract{}
+	existing := map[string]*v1alpha1.ComputeContract{}
 	for set := range 4 {
 		d.Spec.Contracts = nil
 		for i := range maxRequests {
@@ -45,61 +45,61 @@ func TestManyDroppedContracts(t *testing.T) {
 		for range 3 {
 			o := &Observed{Deployment: d, Now: now, Gate: Verdict{Allowed: true}, Found: map[string]*v1alpha1.ComputeContract{}}
 			for _, q := range Lookups(d, o.Gate) {
-				o.Found[q.Contract] = standing[q.Name]
+				o.Found[q.Contract] = existing[q.Name]
 			}
 			got := Decide(o)
 			if len(got.Status.Requests) > maxRequests {
 				t.Fatalf("set %d: %d ComputeContracts at once", set, len(got.Status.Requests))
 			}
-			taken(t, fmt.Sprintf("set %d", set), d, got.Status)
+			requireValid(t, fmt.Sprintf("set %d", set), d, got.Status)
 			for _, a := range got.Actions {
 				switch a.Do {
 				case Create:
 					cc := contract(a.Name + ":Pending")
 					cc.Name, cc.UID, cc.Status.Phase = a.Name, types.UID(a.Name), v1alpha1.ComputeHeld
-					standing[a.Name] = cc
+					existing[a.Name] = cc
 				case Release:
-					standing[a.Name].Spec.Release = true
+					existing[a.Name].Spec.Release = true
 				default:
-					t.Errorf("set %d: %s", set, a.Do)
+					t.Errorf("set %d: action = %s, want Create or Release", set, a.Do)
 				}
 			}
 			d.Status = got.Status
 		}
 	}
-	for name, cc := range standing {
+	for name, cc := range existing {
 		if !cc.Spec.Release {
 			t.Errorf("%s is not released", name)
 		}
 	}
-	if c := d.last("s3-c0"); len(standing) != maxRequests || c == nil || c.Phase != v1alpha1.ContractPhaseStaged || c.Message != messageFull {
-		t.Errorf("%d ComputeContracts, and one that waits is %+v", len(standing), c)
+	if c := d.last("s3-c0"); len(existing) != maxRequests || c == nil || c.Phase != v1alpha1.ContractPhaseStaged || c.Message != messageFull {
+		t.Errorf("got %d ComputeContracts and waiting contract %+v, want maxRequests and Staged", len(existing), c)
 	}
-	// One is gone: there is room for one.
+	// Deleting one ComputeContract frees one entry.
 	first := d.Status.Requests[0].ComputeContract
-	delete(standing, first)
+	delete(existing, first)
 	o := &Observed{Deployment: d, Now: now, Gate: Verdict{Allowed: true}, Found: map[string]*v1alpha1.ComputeContract{}}
 	for range 2 {
 		for _, q := range Lookups(d, o.Gate) {
-			o.Found[q.Contract] = standing[q.Name]
+			o.Found[q.Contract] = existing[q.Name]
 		}
 		d.Status = Decide(o).Status
 	}
 	if len(d.Status.Requests) != maxRequests || d.request("s3-c0") == nil {
-		t.Errorf("%d ComputeContracts, %v for the first that waited", len(d.Status.Requests), d.request("s3-c0"))
+		t.Errorf("got %d entries and entry %v for the first waiting contract, want maxRequests and an entry", len(d.Status.Requests), d.request("s3-c0"))
 	}
 }
 
-// What a fulfiller says of a ComputeContract that another server has taken unchecked,
-// or what is too long together, keeps no status from being written.
-func TestWhatTheAPIWouldNotTake(t *testing.T) {
+// The deployment's status stays valid even if its ComputeContracts report invalid values, which
+// another server may accept, or values whose total size is too large.
+func TestStatusStaysValidWithInvalidInput(t *testing.T) {
 	for name, status := range map[string]v1alpha1.ComputeContractStatus{
-		"no DID":       {Winner: "somebody", Message: strings.Repeat("é", 1000)},
-		"a handle's":   {Receipt: &v1alpha1.ContractReceipt{URI: "at://alice.example.com/com.example.thing/1"}},
-		"no record":    {Receipt: &v1alpha1.ContractReceipt{URI: "at://did:web:a.example"}},
-		"no uri":       {Receipt: &v1alpha1.ContractReceipt{URI: "?"}},
-		"long, as one": {Winner: "did:web:" + strings.Repeat("a", 3000)},
-		"long together": {
+		"no DID":            {Winner: "somebody", Message: strings.Repeat("é", 1000)},
+		"URI with a handle": {Receipt: &v1alpha1.ContractReceipt{URI: "at://alice.example.com/com.example.thing/1"}},
+		"no record":         {Receipt: &v1alpha1.ContractReceipt{URI: "at://did:web:a.example"}},
+		"no uri":            {Receipt: &v1alpha1.ContractReceipt{URI: "?"}},
+		"one long value":    {Winner: "did:web:" + strings.Repeat("a", 3000)},
+		"large total size": {
 			Winner: "did:web:" + strings.Repeat("a", 1000), Message: strings.Repeat("<", 1024),
 			Receipt: &v1alpha1.ContractReceipt{URI: "at://did:web:" + strings.Repeat("a", 1000) + "/com.example.thing/" + strings.Repeat("b", 500)},
 		},
@@ -116,23 +116,23 @@ func TestWhatTheAPIWouldNotTake(t *testing.T) {
 			o.Found[c] = cc
 		}
 		got := Decide(o)
-		taken(t, name, d, got.Status)
+		requireValid(t, name, d, got.Status)
 		if c := got.Status.Contracts[maxRequests-1]; c.Phase != v1alpha1.ContractPhaseDeployed {
-			t.Errorf("%s: %+v", name, c)
+			t.Errorf("%s: contract = %+v, want Deployed", name, c)
 		}
 	}
 	if maxRequests != validation.MaxContracts || maxStatusBytes != validation.MaxStatusBytes || maxDID != validation.MaxDID || maxURI != validation.MaxATURI {
-		t.Error("the bounds aren't the API's")
+		t.Error("the limits differ from the limits in the API's validation")
 	}
 	good := v1alpha1.ContractStatus{Name: "c", Winner: "did:web:a.example", Receipt: "at://did:web:a.example/com.example.thing/1", Message: "m"}
 	if got := admissible(good); got != good {
-		t.Errorf("%+v", got)
+		t.Errorf("admissible changed a valid status to %+v", got)
 	}
 }
 
-// A ComputeContract whose label names nothing that a contract can be called is sent
-// away, and a status of such a contract is dropped.
-func TestNamesThatNoContractHas(t *testing.T) {
+// A ComputeContract whose label is not a valid contract name is released, and the status for that
+// name is dropped.
+func TestInvalidContractNames(t *testing.T) {
 	d := infra("")
 	d.Status.Contracts = []v1alpha1.ContractStatus{{Name: "A_b", Phase: v1alpha1.ContractPhaseDeployed}}
 	cc := contract("7:Held")
@@ -142,9 +142,9 @@ func TestNamesThatNoContractHas(t *testing.T) {
 			d.DeletionTimestamp = at(0)
 		}
 		got := Decide(&Observed{Deployment: d, Now: now, Untracked: []*v1alpha1.ComputeContract{cc}, Listed: true})
-		taken(t, "a name", d, got.Status)
+		requireValid(t, "a name", d, got.Status)
 		if len(got.Actions) != 1 || got.Actions[0].Do != Release || len(got.Status.Requests) > 0 {
-			t.Errorf("deleted %t: %+v", deleted, got.Actions)
+			t.Errorf("deleted = %t: actions = %+v, want one Release and no entries", deleted, got.Actions)
 		}
 	}
 }

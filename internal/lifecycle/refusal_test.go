@@ -16,7 +16,7 @@ func (d *Deployment) admitted() *metav1.Condition {
 	return meta.FindStatusCondition(d.Status.Conditions, v1alpha1.ConditionContractsAdmitted)
 }
 
-// refuse tells whether the status has to be written to say that contracts are refused.
+// refuse records a refusal for each of the contracts, and reports whether the status has changed.
 func (d *Deployment) refuse(do Verb, reason, text string, after time.Duration, contracts ...string) bool {
 	var all []Refusal
 	for _, c := range contracts {
@@ -31,9 +31,9 @@ func quota(used int) string {
 	return fmt.Sprintf(`computecontracts.socialweb.computer "infra-web-front" is forbidden: exceeded quota: workspace one, requested: bytes=%d, used: bytes=%d`, used%7, used)
 }
 
-// A refusal is said once, whatever figures are in it; another one not more often than it
-// may change.
-func TestRefusalIsSaidOnce(t *testing.T) {
+// A repeated refusal is written once, even if the numbers in its message change. Writes for
+// different refusals are rate limited.
+func TestRefusalIsReportedOnce(t *testing.T) {
 	d := infra(requested)
 	before := d.Status.Conditions
 	for _, step := range []struct {
@@ -45,35 +45,35 @@ func TestRefusalIsSaidOnce(t *testing.T) {
 		names  []string
 		want   bool
 	}{
-		{"the first", 0, nil, v1alpha1.ReasonQuotaExceeded, quota(99), []string{"front"}, true},
-		{"other figures", time.Hour, nil, v1alpha1.ReasonQuotaExceeded, quota(1000), []string{"front"}, false},
-		{"other words, at once after a change", time.Hour, nil, v1alpha1.ReasonQuotaExceeded, "other words", []string{"front"}, true},
-		{"again others, soon", time.Hour + time.Second, nil, v1alpha1.ReasonDenied, "no", []string{"front"}, false},
-		{"others of another generation", time.Hour + time.Second, func() { d.Generation++ }, v1alpha1.ReasonDenied, "no", []string{"front"}, true},
+		{"first refusal", 0, nil, v1alpha1.ReasonQuotaExceeded, quota(99), []string{"front"}, true},
+		{"different numbers", time.Hour, nil, v1alpha1.ReasonQuotaExceeded, quota(1000), []string{"front"}, false},
+		{"different message", time.Hour, nil, v1alpha1.ReasonQuotaExceeded, "other words", []string{"front"}, true},
+		{"different message a second later", time.Hour + time.Second, nil, v1alpha1.ReasonDenied, "no", []string{"front"}, false},
+		{"different message for a new generation", time.Hour + time.Second, func() { d.Generation++ }, v1alpha1.ReasonDenied, "no", []string{"front"}, true},
 		{"one more contract, later", time.Hour + time.Minute, nil, v1alpha1.ReasonDenied, "no", []string{"front", "back"}, true},
-		{"another contract with a figure", 2 * time.Hour, nil, v1alpha1.ReasonDenied, "no", []string{"c1"}, true},
-		{"and one that differs by it", 3 * time.Hour, nil, v1alpha1.ReasonDenied, "no", []string{"c2"}, true},
+		{"a contract name with a digit", 2 * time.Hour, nil, v1alpha1.ReasonDenied, "no", []string{"c1"}, true},
+		{"a name that differs only in the digit", 3 * time.Hour, nil, v1alpha1.ReasonDenied, "no", []string{"c2"}, true},
 		{"none", 4 * time.Hour, nil, "", "", nil, false},
 	} {
 		if step.change != nil {
 			step.change()
 		}
 		if got := d.refuse(Create, step.reason, step.text, step.after, step.names...); got != step.want {
-			t.Errorf("%s: written %t", step.what, got)
+			t.Errorf("%s: changed = %t, want %t", step.what, got, step.want)
 		}
-		taken(t, step.what, d, d.Status)
+		requireValid(t, step.what, d, d.Status)
 		c := d.admitted()
 		if step.want && (c.Status != metav1.ConditionFalse || c.Reason != step.reason || c.ObservedGeneration != d.Generation ||
 			c.Message != "creation refused: "+strings.Join(step.names, ", ")+": "+step.text || !c.LastTransitionTime.Equal(at(step.after))) {
-			t.Errorf("%s: %+v", step.what, c)
+			t.Errorf("%s: condition = %+v, want it to describe this refusal", step.what, c)
 		}
 	}
 	if len(before) != 0 || len(d.Status.Conditions) != 2 { // ContractsAdmitted, and Reconciling or Stalled
-		t.Errorf("%+v", d.Status.Conditions)
+		t.Errorf("conditions = %+v, want 2", d.Status.Conditions)
 	}
 }
 
-// What is refused alike is said together, in bounds.
+// Contracts with the same refusal share one message, whose length is limited.
 func TestRefusalsOfManyContracts(t *testing.T) {
 	d := infra(requested)
 	all := []Refusal{{Do: Release, Contract: "r", Reason: v1alpha1.ReasonDenied, Text: "no"}}
@@ -85,22 +85,22 @@ func TestRefusalsOfManyContracts(t *testing.T) {
 		refusals []Refusal
 		want     string
 	}{
-		"of several the first":     {all, "release refused: r: no"},
-		"those that are alike":     {all[1:], "creation refused: c0, c1, c2, c3, c4, and 4 more: éé"},
-		"the deployment's own":     {[]Refusal{{Do: AddFinalizer, Reason: v1alpha1.ReasonForbidden, Text: "no"}}, "the deployment's finalizer refused: no"},
-		"the end, which is no end": {[]Refusal{{Do: End, Reason: v1alpha1.ReasonDenied, Text: "no"}}, "deletion of the deployment refused: no"},
+		"only the first kind of refusal": {all, "release refused: r: no"},
+		"equal refusals are grouped":     {all[1:], "creation refused: c0, c1, c2, c3, c4, and 4 more: éé"},
+		"the deployment's finalizer":     {[]Refusal{{Do: AddFinalizer, Reason: v1alpha1.ReasonForbidden, Text: "no"}}, "the deployment's finalizer refused: no"},
+		"the deployment's deletion":      {[]Refusal{{Do: End, Reason: v1alpha1.ReasonDenied, Text: "no"}}, "deletion of the deployment refused: no"},
 	} {
 		status, changed := Refuse(d, c.refusals, now)
 		got := *d
 		got.Status = status
 		if m := got.admitted().Message; !changed || !strings.HasPrefix(m, c.want) || len(m) > maxMessage {
-			t.Errorf("%s: %q", what, m)
+			t.Errorf("%s: message = %q, want the prefix %q and a limited length", what, m, c.want)
 		}
-		taken(t, what, d, status)
+		requireValid(t, what, d, status)
 	}
 }
 
-// What is said lasts as long as the like of it is to be done.
+// The condition for a refusal remains as long as an action of the refused kind is pending.
 func TestRefusalLasts(t *testing.T) {
 	refusedOne := func(state v1alpha1.ContractState, entry string) *Deployment {
 		d := infra(state).withEntry(entry).withPhase(v1alpha1.ContractPhaseRequesting)
@@ -126,9 +126,9 @@ func TestRefusalLasts(t *testing.T) {
 		{"created", refusedOne(requested, "infra-web-front/"), map[string]*v1alpha1.ComputeContract{"front": contract("7:Pending")}, ""},
 		{"not wanted any more", refusedOne(staged, "infra-web-front/"), nil, ""},
 		{"without its finalizer", unheld, nil, v1alpha1.ReasonForbidden},
-		{"the name is another's", hashed, map[string]*v1alpha1.ComputeContract{"front": others}, v1alpha1.ReasonNameTaken},
-		{"so, beside one that is refused", both, map[string]*v1alpha1.ComputeContract{"back": others}, v1alpha1.ReasonDenied},
-		{"and that alone", both, map[string]*v1alpha1.ComputeContract{"front": contract("7:Pending"), "back": others}, v1alpha1.ReasonNameTaken},
+		{"the name is taken", hashed, map[string]*v1alpha1.ComputeContract{"front": others}, v1alpha1.ReasonNameTaken},
+		{"one name is taken, and another contract is refused", both, map[string]*v1alpha1.ComputeContract{"back": others}, v1alpha1.ReasonDenied},
+		{"one name is taken, and the other contract is created", both, map[string]*v1alpha1.ComputeContract{"front": contract("7:Pending"), "back": others}, v1alpha1.ReasonNameTaken},
 	} {
 		o := &Observed{Deployment: c.d, Now: now, Gate: Verdict{Allowed: true}, Found: map[string]*v1alpha1.ComputeContract{}}
 		for _, q := range Lookups(c.d, o.Gate) {
@@ -136,19 +136,19 @@ func TestRefusalLasts(t *testing.T) {
 		}
 		next := *c.d
 		next.Status = Decide(o).Status
-		taken(t, c.what, c.d, next.Status)
+		requireValid(t, c.what, c.d, next.Status)
 		got := next.admitted()
 		if (got == nil) != (c.want == "") || got != nil && got.Reason != c.want {
-			t.Errorf("%s: %+v", c.what, got)
+			t.Errorf("%s: condition = %+v, want reason %q", c.what, got, c.want)
 		}
 		if got != nil && c.want == v1alpha1.ReasonNameTaken && !strings.Contains(got.Message, "refused: ") {
-			t.Errorf("%s: %q", c.what, got.Message)
+			t.Errorf("%s: message = %q, want it to mention the refusal", c.what, got.Message)
 		}
 	}
 }
 
-// Nobody reads of a Secret in a condition, nor what a field has.
-func TestRefusalTellsNoSecret(t *testing.T) {
+// A condition's message contains neither Secret names nor field values.
+func TestRefusalHidesSecrets(t *testing.T) {
 	d := infra(requested)
 	d.Spec.Secrets = []v1alpha1.ContractSecret{{Contract: "front", SecretRef: v1alpha1.SecretReference{Name: "front-tls", Namespace: "vault"}}}
 	for text, want := range map[string]string{
@@ -161,7 +161,7 @@ func TestRefusalTellsNoSecret(t *testing.T) {
 		`spec.policy: Unsupported value: "x": supported values: "y"`: `spec.policy: Unsupported value: (hidden): supported values: "y"`,
 	} {
 		if got := d.hideSecrets(text); got != want {
-			t.Errorf("%s: %s", text, got)
+			t.Errorf("hideSecrets(%q) = %q, want %q", text, got, want)
 		}
 	}
 }

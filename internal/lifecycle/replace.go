@@ -28,7 +28,8 @@ func (d *Deployment) replaces(contract string) bool {
 // replaced reports whether to replace a failed contract now. The failure is recorded first, so that
 // users can see it. With OnChange, an edit skips the delay, because it may fix the failure.
 func (s step) replaced() bool {
-	// After an exchange last is nil, because the recorded failure is that of the previous guest.
+	// s.last is nil after the entries were swapped, because the recorded failure belongs to the
+	// previous guest.
 	if !s.known || s.paused || s.last == nil || !s.Deployment.replaces(s.name) {
 		return false
 	}

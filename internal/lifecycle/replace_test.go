@@ -10,8 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A contract that is to be replaced is requested anew once it has failed, at most once in ten
-// minutes; any other stays as it is.
+// A failed contract with a replace policy is requested again, at most once every ten minutes. Other
+// failed contracts stay Failed.
 func TestReplace(t *testing.T) {
 	failed := func(d *Deployment) *Deployment {
 		return d.withEntry("infra-web-front/7").withPhase(v1alpha1.ContractPhaseFailed)
@@ -29,13 +29,13 @@ func TestReplace(t *testing.T) {
 		cc    string
 		want  string
 	}{
-		"never":                {never, time.Hour, "7:Failed", "Degraded; Failed; infra-web-front/7"},
-		"absent":               {failed(infra(requested)), time.Hour, "7:Failed", "Degraded; Failed; infra-web-front/7"},
-		"given back":           {replaced(v1alpha1.ContractReleased), time.Hour, "7:Failed", "Degraded; Failed; infra-web-front/7"},
-		"a moment ago":         {replaced(requested), time.Minute, "7:Failed", "Degraded; Failed; infra-web-front/7"},
-		"seen as it was":       {replaced(requested), time.Minute, "7:Requesting", "Degraded; Failed; infra-web-front/7"},
-		"on failure":           {replaced(requested), replaceAfter, "7:Failed", "Releasing; Releasing; !infra-web-front/7; Delete"},
-		"it is gone by itself": {replaced(requested), 0, "", "Deploying; Requesting; infra-web-front/"},
+		"never":           {never, time.Hour, "7:Failed", "Degraded; Failed; infra-web-front/7"},
+		"absent":          {failed(infra(requested)), time.Hour, "7:Failed", "Degraded; Failed; infra-web-front/7"},
+		"released":        {replaced(v1alpha1.ContractReleased), time.Hour, "7:Failed", "Degraded; Failed; infra-web-front/7"},
+		"a moment ago":    {replaced(requested), time.Minute, "7:Failed", "Degraded; Failed; infra-web-front/7"},
+		"seen as it was":  {replaced(requested), time.Minute, "7:Requesting", "Degraded; Failed; infra-web-front/7"},
+		"on failure":      {replaced(requested), replaceAfter, "7:Failed", "Releasing; Releasing; !infra-web-front/7; Delete"},
+		"already deleted": {replaced(requested), 0, "", "Deploying; Requesting; infra-web-front/"},
 	} {
 		cc := contract(c.cc)
 		if cc != nil {
@@ -46,16 +46,17 @@ func TestReplace(t *testing.T) {
 			o.Found[q.Contract] = cc
 		}
 		got := Decide(o)
-		expect(t, name, told(got), c.want)
+		expect(t, name, summarize(got), c.want)
 		ready := meta.FindStatusCondition(got.Status.Conditions, v1alpha1.ConditionReady)
 		if waits := name == "a moment ago" || name == "seen as it was"; waits == got.RequeueAt.IsZero() || waits != strings.Contains(ready.Message, "requested again within 10 minutes: front") {
-			t.Errorf("%s: it looks again at %s, and says %s", name, got.RequeueAt, ready.Message)
+			t.Errorf("%s: requeued at %s with message %q, want a requeue and a notice only while the replacement waits", name, got.RequeueAt, ready.Message)
 		}
 	}
 }
 
-// A fulfiller that refuses all without taking it on is asked every ten minutes, too.
-func TestReplaceOneThatNobodyTookOn(t *testing.T) {
+// The ten-minute limit also applies if a fulfiller fails a ComputeContract without ever setting
+// requestedAt.
+func TestReplaceUnclaimedContract(t *testing.T) {
 	for since, want := range map[time.Duration]string{
 		time.Minute:  "Degraded; Failed; infra-web-front/7",
 		replaceAfter: "Releasing; Releasing; !infra-web-front/7; Delete",
@@ -65,11 +66,11 @@ func TestReplaceOneThatNobodyTookOn(t *testing.T) {
 		cc := contract("7:Failed")
 		cc.CreationTimestamp = *at(-since)
 		o := &Observed{Deployment: d, Now: now, Gate: Verdict{Allowed: true}, Found: map[string]*v1alpha1.ComputeContract{"front": cc}}
-		expect(t, since.String(), told(Decide(o)), want)
+		expect(t, since.String(), summarize(Decide(o)), want)
 	}
 }
 
-// A job that is replaced isn't complete because one of its guests has failed.
+// An EphemeralInfra is not complete if its failed contract has a replace policy.
 func TestReplaceInAnEphemeralInfra(t *testing.T) {
 	for policy, want := range map[v1alpha1.ReplacePolicy]bool{"": true, v1alpha1.ReplaceOnFailure: false} {
 		d := infra(requested).withEntry("infra-web-front/7").withPhase(v1alpha1.ContractPhaseFailed)
@@ -81,7 +82,7 @@ func TestReplaceInAnEphemeralInfra(t *testing.T) {
 			o.Found[q.Contract] = cc
 		}
 		if got := Decide(o).Status.EndedAt != nil; got != want {
-			t.Errorf("replace %q: it ends %t", policy, got)
+			t.Errorf("replace %q: ended = %t, want %t", policy, got, want)
 		}
 	}
 }

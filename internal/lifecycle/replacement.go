@@ -12,7 +12,8 @@ import (
 // until it is deleted.
 
 // exchanged swaps the two entries if the replacement is ready or the current ComputeContract has
-// ended. An end that was not yet recorded does not finish the contract.
+// ended. If that end was not recorded in the status yet, the contract continues with the
+// replacement instead of finishing.
 func (s step) exchanged() step {
 	if s.other == nil || s.other.Superseded || s.entry == nil || s.entry.Superseded || s.want != wantRequested || !s.known || s.paused {
 		return s

@@ -11,24 +11,26 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// withOther is withEntry for the ComputeContract beside.
-func (d *Deployment) withOther(s string) *Deployment {
+// withReplacement is like withEntry, but adds the entry to status.replacements.
+func (d *Deployment) withReplacement(s string) *Deployment {
 	if s != "" {
 		d.Status.Replacements = append(d.Status.Replacements, (&Deployment{}).withEntry(s).Status.Requests...)
 	}
 	return d
 }
 
-// asks changes what a ComputeContract was asked for: "vm" is what infra declares.
-func asks(cc *v1alpha1.ComputeContract, vmName, name string) *v1alpha1.ComputeContract {
+// requestedAs sets the vmName and the name of a ComputeContract. The vmName "vm" matches the
+// contract that infra declares.
+func requestedAs(cc *v1alpha1.ComputeContract, vmName, name string) *v1alpha1.ComputeContract {
 	if cc != nil {
 		cc.Spec.VMName, cc.Name = vmName, name
 	}
 	return cc
 }
 
-// toldBeside is a decision in words, with the entry beside. NEXT is the name of the next one.
-func toldBeside(d Decision) string {
+// summarizeReplacement is like summarize, but appends the status.replacements entry and the reason
+// of ContractsCurrent. NEXT is the name of the new ComputeContract.
+func summarizeReplacement(d Decision) string {
 	other := "-"
 	for _, r := range d.Status.Replacements {
 		other = r.ComputeContract + "/" + string(r.UID)
@@ -40,83 +42,84 @@ func toldBeside(d Decision) string {
 	if c := meta.FindStatusCondition(d.Status.Conditions, v1alpha1.ConditionContractsCurrent); c != nil {
 		reason = c.Reason
 	}
-	return strings.NewReplacer(hashed, "NEXT", "infra-web-", "").Replace(told(d) + "; beside " + other + "; " + reason)
+	return strings.NewReplacer(hashed, "NEXT", "infra-web-", "").Replace(summarize(d) + "; beside " + other + "; " + reason)
 }
 
-// Every step of an exchange: 7 is the contract's own, of another declaration unless it says
-// so, and 8 the next.
-func TestExchange(t *testing.T) {
+// TestReplacementSteps checks each step of a replacement. UID 7 is the current ComputeContract, and
+// UID 8 is its replacement.
+func TestReplacementSteps(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		policy v1alpha1.ReplacePolicy
 		state  v1alpha1.ContractState
-		was    string // what 7 was asked for
+		was    string // was is the vmName of ComputeContract 7.
 		found  string
 		other  string
 		beside string
-		is     string // what 8 was asked for
+		is     string // is is the vmName of ComputeContract 8.
 		want   string
 	}{
 		{"never", v1alpha1.ReplaceNever, requested, "old", "7:Held", "", "", "", "Deployed; Deployed; front/7; beside -; Changed"},
-		{"on failure alone", v1alpha1.ReplaceOnFailure, requested, "old", "7:Held", "", "", "", "Deployed; Deployed; front/7; beside -; Changed"},
+		{"only on failure", v1alpha1.ReplaceOnFailure, requested, "old", "7:Held", "", "", "", "Deployed; Deployed; front/7; beside -; Changed"},
 		{"as it was requested", "", requested, "vm", "7:Held", "", "", "", "Deployed; Deployed; front/7; beside -; AsRequested"},
 		{"changed", "", requested, "old", "7:Held", "", "", "", "Deployed; Deployed; front/7; beside NEXT/; Replacing"},
 		{"changed, and it ends by itself", "", requested, "old", "7:Releasing", "", "", "", "Releasing; Releasing; front/7; beside -; Replacing"},
 		{"the next one is created", "", requested, "old", "7:Held", "NEXT/", "", "", "Deployed; Deployed; front/7; Create?; beside NEXT/; Replacing"},
 		{"its uid is noted", "", requested, "old", "7:Held", "NEXT/", "8:Pending", "vm", "Deployed; Deployed; front/7; beside NEXT/8; Replacing"},
 		{"it is ready", "", requested, "old", "7:Held", "NEXT/8", "8:Held", "vm", "Deployed; Deployed; NEXT/8; Release; beside !front/7; AsRequested"},
-		{"it is given back by somebody", "", requested, "old", "7:Held", "NEXT/8", "8:Held,R", "vm", "Deployed; Deployed; front/7; beside NEXT/8; Replacing"},
+		{"the replacement is released externally", "", requested, "old", "7:Held", "NEXT/8", "8:Held,R", "vm", "Deployed; Deployed; front/7; beside NEXT/8; Replacing"},
 		{"the next one has failed", "", requested, "old", "7:Held", "NEXT/8", "8:Failed", "vm", "Deployed; Deployed; front/7; beside NEXT/8; ReplacementFailed"},
-		{"somebody took it away", "", requested, "old", "7:Held", "NEXT/8", "", "", "Deployed; Deployed; front/7; beside -; Replacing"},
+		{"the replacement is deleted externally", "", requested, "old", "7:Held", "NEXT/8", "", "", "Deployed; Deployed; front/7; beside -; Replacing"},
 		{"changed again", "", requested, "old", "7:Held", "NEXT/8", "8:Held", "older", "Deployed; Deployed; front/7; Release; beside !NEXT/8; Replacing"},
 		{"changed again before it was created", "", requested, "old", "7:Held", "NEXT/", "", "", "Deployed; Deployed; front/7; Create?; beside NEXT/; Replacing"},
 		{"changed back", "", requested, "vm", "7:Held", "NEXT/8", "8:Held", "new", "Deployed; Deployed; front/7; Release; beside !NEXT/8; AsRequested"},
 		{"changed back before it was created", "", requested, "vm", "7:Held", "NEXT/", "", "", "Deployed; Deployed; front/7; beside -; AsRequested"},
 		{"there is no third", "", requested, "old", "7:Held", "!NEXT/8", "8:Releasing,R", "older", "Deployed; Deployed; front/7; beside !NEXT/8; Replacing"},
-		{"that of before has failed", "", requested, "old", "7:Failed", "NEXT/8", "8:Requesting", "vm", "Deploying; Requesting; NEXT/8; Delete; beside !front/7; AsRequested"},
-		{"that of before has failed, and there is none yet", "", requested, "old", "7:Failed", "NEXT/", "", "", "Deploying; Requesting; NEXT/; Create?; Delete; beside !front/7; AsRequested"},
+		{"the old guest has failed", "", requested, "old", "7:Failed", "NEXT/8", "8:Requesting", "vm", "Deploying; Requesting; NEXT/8; Delete; beside !front/7; AsRequested"},
+		{"the old guest has failed before the replacement is created", "", requested, "old", "7:Failed", "NEXT/", "", "", "Deploying; Requesting; NEXT/; Create?; Delete; beside !front/7; AsRequested"},
 		{"both have failed", "", requested, "old", "7:Failed", "NEXT/8", "8:Failed", "vm", "Degraded; Failed; NEXT/8; Delete; beside !front/7; AsRequested"},
-		{"that of before vanished", "", requested, "old", "", "NEXT/8", "8:Requesting", "vm", "Deploying; Requesting; NEXT/8; beside -; AsRequested"},
-		{"never after all", v1alpha1.ReplaceNever, requested, "old", "7:Held", "NEXT/8", "8:Held", "vm", "Deployed; Deployed; front/7; Release; beside !NEXT/8; Changed"},
+		{"the old guest vanished", "", requested, "old", "", "NEXT/8", "8:Requesting", "vm", "Deploying; Requesting; NEXT/8; beside -; AsRequested"},
+		{"the policy changes to Never", v1alpha1.ReplaceNever, requested, "old", "7:Held", "NEXT/8", "8:Held", "vm", "Deployed; Deployed; front/7; Release; beside !NEXT/8; Changed"},
 		{"staged", "", staged, "old", "7:Held", "NEXT/8", "8:Held", "vm", "Releasing; Releasing; !front/7; Release; Release; beside !NEXT/8; AsRequested"},
 		{"released", "", released, "old", "7:Held", "NEXT/8", "8:Requesting", "vm", "Deployed; Deployed; front/7; Release?; Release; beside !NEXT/8; Changed"},
 		{"dropped", "", "", "old", "7:Held", "NEXT/8", "8:Requesting", "vm", "Releasing; Releasing; !front/7; Release; Release; beside !NEXT/8; AsRequested"},
 	} {
-		d := infra(c.state).withEntry("infra-web-front/7").withOther(strings.ReplaceAll(c.other, "NEXT", hashed)).withPhase("Deployed")
+		d := infra(c.state).withEntry("infra-web-front/7").withReplacement(strings.ReplaceAll(c.other, "NEXT", hashed)).withPhase("Deployed")
 		if c.state != "" {
 			d.Spec.Contracts[0].Replace = v1alpha1.ReplaceOnChange
 			if c.policy != "" {
 				d.Spec.Contracts[0].Replace = c.policy
 			}
 		}
-		next8 := asks(contract(c.beside), c.is, hashed)
+		next8 := requestedAs(contract(c.beside), c.is, hashed)
 		if next8 != nil {
 			next8.Status.RequestedAt = at(-time.Minute)
 		}
 		o := &Observed{
 			Deployment: d, Now: now, Gate: Verdict{Allowed: true},
-			Found:        map[string]*v1alpha1.ComputeContract{"front": asks(contract(c.found), c.was, "infra-web-front")},
+			Found:        map[string]*v1alpha1.ComputeContract{"front": requestedAs(contract(c.found), c.was, "infra-web-front")},
 			Replacements: map[string]*v1alpha1.ComputeContract{"front": next8},
 		}
-		expect(t, c.name, toldBeside(Decide(o)), c.want)
+		expect(t, c.name, summarizeReplacement(Decide(o)), c.want)
 	}
 }
 
-// exchanging is front with 7, which runs, and 8, which is to replace it. Both are as they are
-// given; front asks for what 8 was asked for.
-func exchanging(seven, eight string) *Observed {
-	d := infra(requested).withEntry("infra-web-front/7").withOther(hashed + "/8").withPhase("Deployed")
+// replacing returns a state in which the contract front has the outdated ComputeContract 7 and its
+// replacement 8. The arguments use the notation of contract.
+func replacing(seven, eight string) *Observed {
+	d := infra(requested).withEntry("infra-web-front/7").withReplacement(hashed + "/8").withPhase("Deployed")
 	d.Spec.Contracts[0].Replace = v1alpha1.ReplaceOnChange
 	return &Observed{
 		Deployment: d, Now: now, Gate: Verdict{Allowed: true},
-		Found:        map[string]*v1alpha1.ComputeContract{"front": asks(contract(seven), "old", "infra-web-front")},
-		Replacements: map[string]*v1alpha1.ComputeContract{"front": asks(contract(eight), "vm", hashed)},
+		Found:        map[string]*v1alpha1.ComputeContract{"front": requestedAs(contract(seven), "old", "infra-web-front")},
+		Replacements: map[string]*v1alpha1.ComputeContract{"front": requestedAs(contract(eight), "vm", hashed)},
 	}
 }
 
-// A guest takes over once it has applied its user data. One that runs on in that, as a server
-// in the foreground does, takes over after 10 minutes; one that has failed in it is given back.
-func TestExchangeWaitsForTheUserData(t *testing.T) {
+// A replacement takes over once it has applied its user data. If the user data keeps running, as a
+// foreground server does, the replacement takes over after 10 minutes. If the user data fails, the
+// replacement is released.
+func TestReplacementWaitsForUserData(t *testing.T) {
 	for _, c := range []struct {
 		status metav1.ConditionStatus
 		held   time.Duration
@@ -127,94 +130,95 @@ func TestExchangeWaitsForTheUserData(t *testing.T) {
 		{metav1.ConditionUnknown, replaceAfter, "Release; beside !front/7; AsRequested"},
 		{metav1.ConditionFalse, time.Second, "Release?; beside NEXT/8; ReplacementFailed"},
 	} {
-		o := exchanging("7:Held", "8:Held")
+		o := replacing("7:Held", "8:Held")
 		next := o.Replacements["front"]
 		next.Status.HeldAt, next.Status.RequestedAt = at(-c.held), at(-c.held)
 		next.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionConfigured, Status: c.status, Reason: "Said", Message: "so"}}
 		got := Decide(o)
-		_, is, _ := strings.Cut(toldBeside(got), "/")
+		_, is, _ := strings.Cut(summarizeReplacement(got), "/")
 		_, is, _ = strings.Cut(is, "; ")
 		expect(t, string(c.status)+" for "+c.held.String(), is, c.want)
 		if waits := strings.Contains(c.want, "NEXT"); waits == got.RequeueAt.IsZero() {
-			t.Errorf("%s for %s: it looks again at %s", c.status, c.held, got.RequeueAt)
+			t.Errorf("%s for %s: requeued at %s, want a requeue only while the old guest is current", c.status, c.held, got.RequeueAt)
 		}
 		current := meta.FindStatusCondition(got.Status.Conditions, v1alpha1.ConditionContractsCurrent)
 		if failed := c.status == metav1.ConditionFalse; failed != strings.Contains(current.Message, "front (Said: so)") {
-			t.Errorf("%s for %s: it says %q", c.status, c.held, current.Message)
+			t.Errorf("%s for %s: message = %q, want it to include the cause only after a failure", c.status, c.held, current.Message)
 		}
 	}
 }
 
-// One that has failed is followed by another, ten minutes after it was requested: at once, no
-// fulfiller that refuses all would ever be left alone.
-func TestExchangeFails(t *testing.T) {
+// A failed replacement is retried ten minutes after it was requested. Without the delay, a
+// fulfiller that refuses every request would cause a hot loop.
+func TestFailedReplacementIsRetried(t *testing.T) {
 	for since, want := range map[time.Duration]string{
 		time.Minute:  "Deployed; Deployed; front/7; beside NEXT/8; ReplacementFailed",
 		replaceAfter: "Deployed; Deployed; front/7; Delete; beside !NEXT/8; Replacing",
 	} {
 		for _, taken := range []bool{true, false} {
-			o := exchanging("7:Held", "8:Failed")
+			o := replacing("7:Held", "8:Failed")
 			next := o.Replacements["front"]
 			next.CreationTimestamp = *at(-since)
 			if taken {
 				next.Status.RequestedAt, next.CreationTimestamp = at(-since), *at(-time.Hour)
 			}
-			expect(t, since.String(), toldBeside(Decide(o)), want)
+			expect(t, since.String(), summarizeReplacement(Decide(o)), want)
 		}
 	}
 }
 
-// What a webhook makes of a ComputeContract is no change: it would be replaced for ever.
-func TestExchangeKnowsWhatWasAskedFor(t *testing.T) {
+// A webhook's mutation of a ComputeContract does not count as a change. Otherwise the guest would
+// be replaced endlessly.
+func TestWebhookMutationCausesNoReplacement(t *testing.T) {
 	d := infra(requested).withEntry("infra-web-front/7").withPhase("Deployed")
 	d.Spec.Contracts[0].Replace = v1alpha1.ReplaceOnChange
 	asked := contractSpec(d, &d.Spec.Contracts[0])
-	cc := asks(contract("7:Held"), "mutated", "infra-web-front")
+	cc := requestedAs(contract("7:Held"), "mutated", "infra-web-front")
 	cc.Annotations = ApplyConfiguration(d, &Action{Name: cc.Name, Contract: "front", Spec: asked}, false).Annotations
 	o := &Observed{Deployment: d, Now: now, Gate: Verdict{Allowed: true}, Found: map[string]*v1alpha1.ComputeContract{"front": cc}}
-	expect(t, "as it was asked for", toldBeside(Decide(o)), "Deployed; Deployed; front/7; SetBaseline; beside -; AsRequested")
+	expect(t, "unchanged", summarizeReplacement(Decide(o)), "Deployed; Deployed; front/7; SetBaseline; beside -; AsRequested")
 	d.Spec.Contracts[0].UserData = "new"
-	expect(t, "changed", toldBeside(Decide(o)), "Deployed; Deployed; front/7; beside NEXT/; Replacing")
+	expect(t, "changed", summarizeReplacement(Decide(o)), "Deployed; Deployed; front/7; beside NEXT/; Replacing")
 }
 
-// The next one is requested only where the first would be.
-func TestExchangeIsHeldBack(t *testing.T) {
+// The conditions that block a first request also block a replacement.
+func TestReplacementIsBlocked(t *testing.T) {
 	const alone = "Deployed; Deployed; front/7; beside -; Replacing"
-	o := exchanging("7:Held", "")
+	o := replacing("7:Held", "")
 	o.Deployment.Status.Replacements = nil
 	o.Gate = Verdict{Reason: "ObserveOnly", Message: "no"}
 	got := Decide(o)
-	expect(t, "by the gate", toldBeside(got), alone)
+	expect(t, "by the gate", summarizeReplacement(got), alone)
 	if !meta.IsStatusConditionFalse(got.Status.Conditions, v1alpha1.ConditionExecuting) {
-		t.Errorf("the gate: %+v", got.Status.Conditions)
+		t.Errorf("conditions = %+v, want Executing=False", got.Status.Conditions)
 	}
 	o.Gate = Verdict{Allowed: true}
 	o.Deployment.Spec.Secrets = []v1alpha1.ContractSecret{{Contract: "front", SecretRef: v1alpha1.SecretReference{Name: "s"}, Recipient: "another"}}
 	got = Decide(o)
-	expect(t, "by its Secret", toldBeside(got), alone)
+	expect(t, "by its Secret", summarizeReplacement(got), alone)
 	if !meta.IsStatusConditionFalse(got.Status.Conditions, v1alpha1.ConditionSecretsAgreed) {
-		t.Errorf("its Secret: %+v", got.Status.Conditions)
+		t.Errorf("conditions = %+v, want SecretsAgreed=False", got.Status.Conditions)
 	}
 }
 
-// Where both entries are lost, the guest that runs stands for the contract, and the other goes
-// before there is a next one.
-func TestExchangeIsForgotten(t *testing.T) {
-	o := exchanging("7:Held", "8:Requesting")
+// If both status entries are lost, the contract adopts the running guest. The other ComputeContract
+// is released before a new replacement starts.
+func TestReplacementAfterLostEntries(t *testing.T) {
+	o := replacing("7:Held", "8:Requesting")
 	o.Deployment.Status.Requests, o.Deployment.Status.Replacements = nil, nil
 	o.Untracked, o.Listed = []*v1alpha1.ComputeContract{o.Replacements["front"], o.Found["front"]}, true
 	o.Found, o.Replacements = nil, nil
-	expect(t, "forgotten", toldBeside(Decide(o)), "Deployed; Deployed; front/7; Release?; beside -; Replacing")
+	expect(t, "forgotten", summarizeReplacement(Decide(o)), "Deployed; Deployed; front/7; Release?; beside -; Replacing")
 }
 
 // The user data may have failed while the machine slept, and the requester has yet to read that.
-func TestExchangeDoesNotCountSleep(t *testing.T) {
-	o := exchanging("7:Held", "8:Held")
+func TestReplacementDoesNotCountSleep(t *testing.T) {
+	o := replacing("7:Held", "8:Held")
 	next := o.Replacements["front"]
 	next.Status.HeldAt, next.Status.RequestedAt = at(-9*time.Hour), at(-9*time.Hour)
 	next.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionConfigured, Status: metav1.ConditionUnknown}}
 	o.AwakeSince = now
-	expect(t, "after the wake-up", toldBeside(Decide(o)), "Deployed; Deployed; front/7; beside NEXT/8; Replacing")
+	expect(t, "after the wake-up", summarizeReplacement(Decide(o)), "Deployed; Deployed; front/7; beside NEXT/8; Replacing")
 	o.Now = now.Add(replaceAfter)
-	expect(t, "later", toldBeside(Decide(o)), "Deployed; Deployed; NEXT/8; Release; beside !front/7; AsRequested")
+	expect(t, "later", summarizeReplacement(Decide(o)), "Deployed; Deployed; NEXT/8; Release; beside !front/7; AsRequested")
 }

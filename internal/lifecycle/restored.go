@@ -24,7 +24,8 @@ const messageRecordHidden = "the account has a guest or a finished job for a rec
 func checkAnnotations(d *Deployment, contract string) map[string]string {
 	restored, private := origin.Restored(d), d.Spec.Record == nil
 	byAccident := private && d.Annotations[origin.AnnotationNoDefaultRepo] != ""
-	// Staging and requesting a finished contract runs it again, so only the initial spec is checked against the past.
+	// Only the initial spec is checked against earlier runs, because a user who stages and requests
+	// a finished contract wants to run it again.
 	initial := d.Generation == 1
 	var checks []string
 	if byAccident || restored && private {

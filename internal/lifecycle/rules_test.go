@@ -16,18 +16,18 @@ import (
 func TestNames(t *testing.T) {
 	d := infra("")
 	if got := ContractName(d, "front"); got != "infra-web-front" {
-		t.Error(got)
+		t.Errorf("ContractName = %q, want infra-web-front", got)
 	}
 	d.Kind = KindEphemeralInfra
 	if got := ContractName(d, "front"); got != "einfra-web-front" {
-		t.Error(got)
+		t.Errorf("ContractName = %q, want einfra-web-front", got)
 	}
 	a, b := infra(""), infra("")
 	a.Name, b.Name, b.UID = "a-b", "a", "2"
 	if ContractName(a, "c") != ContractName(b, "b-c") || HashedName(a, "c") == HashedName(b, "b-c") {
-		t.Error("the plain names must meet, the hashed ones must not")
+		t.Error("the plain names must collide, and the hashed names must not")
 	}
-	// A cut in the middle of dots and dashes leaves a name.
+	// A truncated name is valid even if the cut is next to a dot or a dash.
 	for n := 150; n <= 253; n++ {
 		d.Name = strings.Repeat("ab.", n)[:n-1] + "c"
 		for _, name := range []string{ContractName(d, "front-1"), HashedName(d, "front-1")} {
@@ -40,7 +40,7 @@ func TestNames(t *testing.T) {
 		}
 	}
 	if v1alpha1.LabelValue("web") != "web" || v1alpha1.LabelValue(strings.Repeat("a", 64)) == v1alpha1.LabelValue(strings.Repeat("a", 65)) {
-		t.Error("labels")
+		t.Error("LabelValue must keep short names, and keep long names distinct")
 	}
 }
 
@@ -53,21 +53,21 @@ func TestGate(t *testing.T) {
 		collection *Collection
 		want       string
 	}{
-		{"ours runs", v1alpha1.AccessReadWrite, "", false, nil, ""},
-		{"ours runs, explicitly", v1alpha1.AccessReadWrite, v1alpha1.ExecutionFollow, false, nil, ""},
-		{"ours is observed", v1alpha1.AccessReadWrite, v1alpha1.ExecutionObserveOnly, false, nil, "ObserveOnly"},
-		{"foreign doesn't run", v1alpha1.AccessRead, "", false, nil, "NotWritable"},
-		{"nor by a flag of before", v1alpha1.AccessRead, "", true, nil, "NotWritable"},
-		{"nor by an ungranted wish", v1alpha1.AccessRead, v1alpha1.ExecutionFollow, false, nil, "NotGranted"},
-		{"foreign runs by grant", v1alpha1.AccessRead, v1alpha1.ExecutionFollow, true, nil, ""},
+		{"a writable repository runs", v1alpha1.AccessReadWrite, "", false, nil, ""},
+		{"a writable repository runs with Follow", v1alpha1.AccessReadWrite, v1alpha1.ExecutionFollow, false, nil, ""},
+		{"a writable repository with ObserveOnly does not run", v1alpha1.AccessReadWrite, v1alpha1.ExecutionObserveOnly, false, nil, "ObserveOnly"},
+		{"a read-only repository does not run", v1alpha1.AccessRead, "", false, nil, "NotWritable"},
+		{"a stale grant is not enough", v1alpha1.AccessRead, "", true, nil, "NotWritable"},
+		{"Follow without a grant is not enough", v1alpha1.AccessRead, v1alpha1.ExecutionFollow, false, nil, "NotGranted"},
+		{"a read-only repository runs with a grant", v1alpha1.AccessRead, v1alpha1.ExecutionFollow, true, nil, ""},
 		{"without access nothing runs", v1alpha1.AccessNone, "", false, nil, "NotWritable"},
-		{"nor before access is known", "", "", false, nil, "NotWritable"},
-		{"a silent collection leaves it to the repo", v1alpha1.AccessRead, v1alpha1.ExecutionFollow, true, &Collection{Name: "c", Repo: "r", Granted: false}, ""},
-		{"the collection's word counts", v1alpha1.AccessReadWrite, v1alpha1.ExecutionFollow, true, &Collection{Name: "c", Repo: "r", Execution: v1alpha1.ExecutionObserveOnly}, "ObserveOnly"},
+		{"nothing runs while access is unknown", "", "", false, nil, "NotWritable"},
+		{"a collection without a policy uses the repo's policy", v1alpha1.AccessRead, v1alpha1.ExecutionFollow, true, &Collection{Name: "c", Repo: "r", Granted: false}, ""},
+		{"the collection's policy takes precedence", v1alpha1.AccessReadWrite, v1alpha1.ExecutionFollow, true, &Collection{Name: "c", Repo: "r", Execution: v1alpha1.ExecutionObserveOnly}, "ObserveOnly"},
 		{"the repo's grant isn't the collection's", v1alpha1.AccessRead, v1alpha1.ExecutionFollow, true, &Collection{Name: "c", Repo: "r", Execution: v1alpha1.ExecutionFollow}, "NotGranted"},
 		{"the collection's grant", v1alpha1.AccessRead, v1alpha1.ExecutionObserveOnly, false, &Collection{Name: "c", Repo: "r", Execution: v1alpha1.ExecutionFollow, Granted: true}, ""},
-		{"another repository's collection has no word", v1alpha1.AccessRead, "", false, &Collection{Name: "c", Repo: "other", Execution: v1alpha1.ExecutionFollow, Granted: true}, "NotWritable"},
-		{"nor against ours", v1alpha1.AccessReadWrite, "", false, &Collection{Name: "c", Repo: "other", Execution: v1alpha1.ExecutionObserveOnly}, ""},
+		{"another repository's collection cannot allow execution", v1alpha1.AccessRead, "", false, &Collection{Name: "c", Repo: "other", Execution: v1alpha1.ExecutionFollow, Granted: true}, "NotWritable"},
+		{"another repository's collection cannot forbid execution", v1alpha1.AccessReadWrite, "", false, &Collection{Name: "c", Repo: "other", Execution: v1alpha1.ExecutionObserveOnly}, ""},
 		{"a collection that wasn't seen yet may forbid it", v1alpha1.AccessReadWrite, "", false, &Collection{Name: "c"}, "CollectionMissing"},
 	} {
 		repo := &v1alpha1.AtprotoRepo{ObjectMeta: metav1.ObjectMeta{Name: "r"}}
@@ -76,38 +76,38 @@ func TestGate(t *testing.T) {
 		d.Spec.Record = &v1alpha1.RecordBinding{RepoRef: v1alpha1.RepoReference{Name: "r"}}
 		v := Gate(d, WorkspaceStatic, repo, c.collection)
 		if v.Reason != c.want || v.Allowed != (c.want == "") || (v.Message == "") != v.Allowed {
-			t.Errorf("%s: %+v", c.name, v)
+			t.Errorf("%s: verdict = %+v, want reason %q", c.name, v, c.want)
 		}
 	}
 	d := infra(requested)
 	if v := Gate(d, WorkspaceStatic, nil, nil); !v.Allowed {
-		t.Errorf("unbound: %+v", v)
+		t.Errorf("verdict without a record = %+v, want Allowed", v)
 	}
 	d.Spec.Record = &v1alpha1.RecordBinding{}
 	if v := Gate(d, WorkspaceStatic, nil, nil); v.Allowed {
-		t.Errorf("bound to nothing: %+v", v)
+		t.Errorf("verdict without an AtprotoRepo = %+v, want a denial", v)
 	}
 }
 
-// The gate holds what isn't requested yet. What runs goes on.
+// A closed gate blocks new requests. It does not affect requests that have already started.
 func TestGateHolds(t *testing.T) {
 	shut := Verdict{Reason: "ObserveOnly", Message: "AtprotoRepo r has execution ObserveOnly"}
 	d := infra(requested)
 	got := Decide(&Observed{Deployment: d, Now: now, Gate: shut})
-	expect(t, "held back", told(got), "Staged; Staged; -")
+	expect(t, "held back", summarize(got), "Staged; Staged; -")
 	if m := got.Status.Contracts[0].Message; m != messageWaiting+shut.Message {
-		t.Errorf("message %q", m)
+		t.Errorf("message = %q, want the gate's message", m)
 	}
 	c := meta.FindStatusCondition(got.Status.Conditions, v1alpha1.ConditionExecuting)
 	if c == nil || c.Status != metav1.ConditionFalse || c.Reason != "ObserveOnly" || !strings.Contains(c.Message, "front") {
-		t.Errorf("condition %+v", c)
+		t.Errorf("Executing = %+v, want False with ObserveOnly and the contract's name", c)
 	}
 	d = infra(requested).withEntry("infra-web-front/7").withPhase("Deployed")
 	got = Decide(&Observed{Deployment: d, Now: now, Gate: shut, Found: map[string]*v1alpha1.ComputeContract{"front": contract("7:Held")}})
-	expect(t, "goes on", told(got), "Deployed; Deployed; infra-web-front/7")
+	expect(t, "running", summarize(got), "Deployed; Deployed; infra-web-front/7")
 	d = infra(requested).withEntry("infra-web-front/").withPhase("Requesting")
 	got = Decide(&Observed{Deployment: d, Now: now, Gate: shut, Found: map[string]*v1alpha1.ComputeContract{"front": nil}})
-	expect(t, "begun", told(got), "Deploying; Requesting; infra-web-front/; Create?")
+	expect(t, "begun", summarize(got), "Deploying; Requesting; infra-web-front/; Create?")
 }
 
 func TestConditions(t *testing.T) {
@@ -118,7 +118,7 @@ func TestConditions(t *testing.T) {
 		t.Helper()
 		c := meta.FindStatusCondition(Decide(o).Status.Conditions, kind)
 		if c == nil || c.Status != want || c.Reason != reason || c.ObservedGeneration != 3 || !c.LastTransitionTime.Equal(at(0)) {
-			t.Errorf("%s: %+v", kind, c)
+			t.Errorf("%s = %+v, want %s with reason %s", kind, c, want, reason)
 		}
 	}
 	is(v1alpha1.ConditionReady, metav1.ConditionTrue, "AsAsked")
@@ -130,7 +130,7 @@ func TestConditions(t *testing.T) {
 	o.Found["front"] = contract("7:Failed")
 	is(v1alpha1.ConditionReady, metav1.ConditionFalse, "Failed")
 	if c := meta.FindStatusCondition(Decide(o).Status.Conditions, v1alpha1.ConditionReady); !strings.HasSuffix(c.Message, "; these have finished, so stage and request them again to get new guests: front") {
-		t.Errorf("of what is over: %q", c.Message)
+		t.Errorf("message = %q, want the remedy for finished contracts", c.Message)
 	}
 	o.Found["front"] = contract("7:Released")
 	is(v1alpha1.ConditionReady, metav1.ConditionFalse, "Over")
@@ -140,11 +140,11 @@ func TestConditions(t *testing.T) {
 	}
 }
 
-// Whether the user data was applied is told of all guests together.
+// One condition reports whether all guests have applied their user data.
 func TestConfigured(t *testing.T) {
 	for _, c := range []struct {
-		says metav1.ConditionStatus // the ComputeContract; "": nothing
-		want metav1.ConditionStatus // "": there is no condition
+		reported metav1.ConditionStatus // reported is the status of the ComputeContract's condition, or empty if it has none.
+		want     metav1.ConditionStatus // want is empty if the deployment must not have the condition.
 	}{
 		{"", ""},
 		{metav1.ConditionUnknown, ""},
@@ -152,8 +152,8 @@ func TestConfigured(t *testing.T) {
 		{metav1.ConditionFalse, metav1.ConditionFalse},
 	} {
 		cc := contract("7:Held")
-		if c.says != "" {
-			cc.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionConfigured, Status: c.says, Reason: "UserData", Message: "exit code 3"}}
+		if c.reported != "" {
+			cc.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionConfigured, Status: c.reported, Reason: "UserData", Message: "exit code 3"}}
 		}
 		d := infra(requested).withEntry("infra-web-front/7").withPhase("Deployed")
 		d.Spec.Contracts[0].UserData = "#!/bin/sh\n"
@@ -161,23 +161,23 @@ func TestConfigured(t *testing.T) {
 		got := Decide(o)
 		is := meta.FindStatusCondition(got.Status.Conditions, v1alpha1.ConditionContractsConfigured)
 		if (is == nil) != (c.want == "") || is != nil && (is.Status != c.want || c.want == metav1.ConditionFalse && !strings.Contains(is.Message, "front (UserData: exit code 3)")) {
-			t.Errorf("%q: %+v", c.says, is)
+			t.Errorf("%q: condition = %+v, want status %q", c.reported, is, c.want)
 		}
 		if c.want == metav1.ConditionTrue && is.Message != "front (exit code 3)" {
 			t.Errorf("got message %q, want the guest's, which names the user data that it ignored", is.Message)
 		}
-		// Beside one whose guest is still to come nothing is done.
+		// The condition is not True while another contract has no guest yet.
 		back := d.Spec.Contracts[0]
 		back.Name = "back"
 		d.Spec.Contracts = append(d.Spec.Contracts, back)
 		o.Found["back"] = nil
 		if meta.IsStatusConditionTrue(Decide(o).Status.Conditions, v1alpha1.ConditionContractsConfigured) {
-			t.Errorf("%q: all is applied, and a guest isn't there yet", c.says)
+			t.Errorf("%q: ContractsConfigured is True although a guest does not exist yet", c.reported)
 		}
 	}
 }
 
-// Views that were built again from their records have no entries.
+// A deployment that was rebuilt from its record has no entries in status.requests.
 func TestLostEntries(t *testing.T) {
 	for _, c := range []struct {
 		state v1alpha1.ContractState
@@ -202,9 +202,9 @@ func TestLostEntries(t *testing.T) {
 			o.Untracked = []*v1alpha1.ComputeContract{cc}
 		}
 		if needs := NeedsList(d); needs != active(c.last) {
-			t.Errorf("%s: NeedsList %t", c.last, needs)
+			t.Errorf("%s: NeedsList = %t, want %t", c.last, needs, !needs)
 		}
-		expect(t, string(c.state)+" "+string(c.last)+" "+c.one, told(Decide(o)), c.want)
+		expect(t, string(c.state)+" "+string(c.last)+" "+c.one, summarize(Decide(o)), c.want)
 	}
 }
 
@@ -233,20 +233,20 @@ func TestComputeContract(t *testing.T) {
 		{"7:Failed,D", HolderUnaware, Leave},
 	} {
 		if got, at := DecideContract(contract(c.cc), c.holder, now); got != c.want || !at.IsZero() {
-			t.Errorf("%s, holder %d: %s, want %s; again %s", c.cc, c.holder, got, c.want, at)
+			t.Errorf("%s, holder %d: got %s, want %s; requeued at %s, want no requeue", c.cc, c.holder, got, c.want, at)
 		}
 	}
 	cc := contract("7:Released")
 	cc.Spec.TTLSecondsAfterFinished, cc.Status.FinishedAt = ptr.To[int32](60), at(-59*time.Second)
 	if got, when := DecideContract(cc, HolderKnows, now); got != Leave || !when.Equal(now.Add(time.Second)) {
-		t.Errorf("before its time: %s, again %s", got, when)
+		t.Errorf("before the TTL: got %s with a requeue at %s, want Leave and a requeue in 1s", got, when)
 	}
 	if got, _ := DecideContract(cc, HolderUnaware, now.Add(time.Second)); got != Remove {
-		t.Errorf("at its time: %s", got)
+		t.Errorf("at the TTL: got %s, want Remove", got)
 	}
 }
 
-// Whether a deployment knows how its ComputeContract ended.
+// HolderOf reports whether a deployment has recorded the outcome of its ComputeContract.
 func TestHolder(t *testing.T) {
 	cc := contract("7:Released")
 	for _, c := range []struct {
@@ -269,14 +269,14 @@ func TestHolder(t *testing.T) {
 			d.DeletionTimestamp = at(0)
 		}
 		if got := HolderOf(d, cc); got != c.want {
-			t.Errorf("%+v: %d", c, got)
+			t.Errorf("%+v: HolderOf = %d, want %d", c, got, c.want)
 		}
 	}
 	if OwnerOf(cc).UID != "1" || !infra("").Owns(cc) || infra("").Owns(contract("7:Held,X")) {
-		t.Error("owner")
+		t.Error("want the ComputeContract to be owned only by the deployment in its owner reference")
 	}
 	cc.OwnerReferences[0].Kind = "Pod"
 	if OwnerOf(cc) != nil || HolderUID(cc) != "" {
-		t.Error("a Pod is no deployment")
+		t.Error("a Pod was accepted as the owning deployment")
 	}
 }

@@ -54,8 +54,9 @@ func comparedSpec(d *Deployment, c *v1alpha1.Contract, cc *v1alpha1.ComputeContr
 	return contractSpec(d, c)
 }
 
-// current reports whether a ComputeContract still satisfies its contract. While there is no guest to
-// lose, any edit to the request outdates it, because the edit may be what finds a host.
+// current reports whether a ComputeContract still satisfies its contract. While the ComputeContract
+// has no guest, any edit to the request makes it outdated, because the edited request may find a
+// host.
 func current(d *Deployment, c *v1alpha1.Contract, cc *v1alpha1.ComputeContract) bool {
 	now := comparedSpec(d, c, cc)
 	// The fingerprint comes first, because a webhook or a schema may have changed the applied object.
@@ -74,8 +75,9 @@ func current(d *Deployment, c *v1alpha1.Contract, cc *v1alpha1.ComputeContract) 
 // or "". That is the case if its spec is not what the contract declared, because an earlier release
 // adopted the guest or a webhook changed the spec.
 //
-// Only the fingerprint of the declaration remains then. It is matched against the contract's spec, also
-// without the fields that choose a host, which may have been added since.
+// In that case, only the fingerprint records the original declaration. It is compared with the
+// contract's spec, both with and without the fields that choose a host, because those fields may
+// have been added since.
 func missingBaseline(now *v1alpha1.ComputeContractSpec, cc *v1alpha1.ComputeContract) string {
 	requested := cc.Annotations[v1alpha1.AnnotationRequested]
 	if requested == "" || cc.Annotations[v1alpha1.AnnotationBaseline] != "" || requested == fingerprint(&cc.Spec) {

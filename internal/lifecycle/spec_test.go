@@ -56,7 +56,8 @@ func adoptionAnnotations(t *testing.T, d *Deployment) map[string]string {
 	return object.Annotations
 }
 
-// startsReplacement decides, stores any baseline as the controller does, and reports whether a second guest is requested.
+// startsReplacement calls Decide, stores any baseline as the controller does, and reports whether a
+// second guest is requested.
 func startsReplacement(o *Observed) bool {
 	got := Decide(o)
 	for _, a := range got.Actions {
@@ -77,7 +78,7 @@ func TestStoredFingerprintsStillMatch(t *testing.T) {
 	expect(t, "fingerprint of an adoption", adopted[v1alpha1.AnnotationRequested], releasedAdoptedFingerprint)
 	expect(t, "baseline of an adoption", adopted[v1alpha1.AnnotationBaseline], "a9be856b06b464800fb14c4fe6b2a0a7.e31e1f32753cb90ff4b2f0e41cf7aa18.971efbb0d812b6d02f8625783d476873")
 	expect(t, "recipient", c.Recipient(), releasedRecipient)
-	expect(t, "decision", toldBeside(Decide(o)), "Deployed; Deployed; front/7; beside -; AsRequested")
+	expect(t, "decision", summarizeReplacement(Decide(o)), "Deployed; Deployed; front/7; beside -; AsRequested")
 }
 
 func TestEditsThatReplaceAGuest(t *testing.T) {
@@ -186,5 +187,5 @@ func TestEditOfTheBiddersRenewsARequestWithoutAGuest(t *testing.T) {
 		t.Error("a guest that may have received its user data is replaced")
 	}
 	cc.Status.Phase, o.Deployment.Status.Contracts[0].Phase = v1alpha1.ComputeFailed, v1alpha1.ContractPhaseFailed
-	expect(t, "after a failure", told(Decide(o)), "Releasing; Releasing; !infra-web-front/7; Delete")
+	expect(t, "after a failure", summarize(Decide(o)), "Releasing; Releasing; !infra-web-front/7; Delete")
 }

@@ -9,7 +9,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Messages of contracts, which are published in the record. Do not reword messageVanished: it is
+// These contract messages are published in the record. Do not reword messageVanished: it is
 // compared with stored statuses to prevent a second guest.
 const (
 	messageVanished = "its ComputeContract vanished before it was Released or Failed; stage the contract to be able to request it again"
@@ -87,7 +87,7 @@ func (s step) decide() result {
 	entry.Superseded = entry.Superseded || s.want == wantStaged || s.want == wantDropped || s.replaced() || s.replacesUnreachable()
 	s.entry = &entry
 	switch cc := s.found; {
-	case !s.known: // its outcome is recorded
+	case !s.known: // The ComputeContract was not looked up, because its outcome is already recorded.
 		return s.keep()
 	case cc != nil && s.Deployment.Owns(cc) && (entry.UID == "" || entry.UID == cc.UID):
 		entry.UID = cc.UID
@@ -220,7 +220,8 @@ func (s step) existing(cc *v1alpha1.ComputeContract) result {
 	r.requeue, r.acts = !s.unreachableDeadline().IsZero(), s.requestProbe(cc)
 	r.stale = c != nil && !current(s.Deployment, c, cc)
 	if s.want == wantReleased && !cc.Spec.Release {
-		// A declared state may have changed since it was read, so confirm it. The end of a deployment is irreversible.
+		// The declared state may have changed since it was read, so the release requires
+		// confirmation. A deployment that has ended needs none, because its end is irreversible.
 		r.acts = []Action{{Do: Release, Contract: s.name, Name: cc.Name, UID: cc.UID, Confirm: s.mode == modeLive}}
 	}
 	return r

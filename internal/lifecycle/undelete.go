@@ -13,9 +13,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A contract that undelete has recreated from an rfp lacks the user data and the keys of the original. Its first
-// edit is likely to restore them, so it must not replace the guest. Until that edit, the ComputeContract has a
-// provisional baseline, against which no spec needs a new guest.
+// The undelete command recreates a contract from an rfp, so the contract lacks the user data and
+// the keys of the original. The first edit is likely to restore them, and must not replace the
+// guest. Until that edit, the ComputeContract has a provisional baseline, which matches every spec.
 const provisionalPrefix = "provisional-"
 
 // Undeletion returns the ComputeContract that binds a kept disk to a contract, or an error if the contract cannot

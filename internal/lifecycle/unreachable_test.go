@@ -50,7 +50,7 @@ func TestReplacingAnUnreachableGuestIsOptIn(t *testing.T) {
 		o := &Observed{Deployment: d, Now: now, Gate: Verdict{Allowed: true}, Found: map[string]*v1alpha1.ComputeContract{"front": cc}}
 		c.change(o, &cc.Status)
 		got := Decide(o)
-		expect(t, name, told(got), c.want)
+		expect(t, name, summarize(got), c.want)
 		if c.want == asks && (!meta.IsStatusConditionPresentAndEqual(got.Actions[0].Conditions, v1alpha1.ConditionFailureConfirmed, metav1.ConditionUnknown) ||
 			!meta.IsStatusConditionFalse(got.Actions[0].Conditions, v1alpha1.ConditionGuestReachable)) {
 			t.Errorf("%s: the conditions are %+v, want a request for a probe of an unreachable guest", name, got.Actions[0].Conditions)

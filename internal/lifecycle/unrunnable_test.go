@@ -29,7 +29,7 @@ func TestUnrunnableContracts(t *testing.T) {
 			block(d)
 			got := decide(d, "")
 			if len(got.Actions)+len(got.Status.Requests) > 0 || !meta.IsStatusConditionFalse(got.Status.Conditions, condition) {
-				t.Errorf("%s, entry %q: %+v", condition, entry, got)
+				t.Errorf("%s, entry %q: decision = %+v, want no request and a False condition", condition, entry, got)
 			}
 		}
 
@@ -50,6 +50,6 @@ func TestUnrunnableContracts(t *testing.T) {
 	d.Kind, d.Status.ExpiresAt, d.Status.EndedAt = KindEphemeralInfra, at(-time.Hour), at(-time.Hour)
 	d.Status = decide(d, "").Status
 	if got := decide(d, ""); got.Changed || len(got.Actions) > 0 {
-		t.Errorf("an ended record past its deadline: %+v", got)
+		t.Errorf("an ended record past its deadline: decision = %+v, want no change", got)
 	}
 }

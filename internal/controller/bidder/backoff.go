@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Limits of the backoff for an unreadable requester. The maximum can be long, because the requester's
-// events also signal its recovery.
+// These constants limit the backoff for an unreadable requester. The maximum can be long, because
+// the requester's events also signal its recovery.
 const retryFirst, retryLast = 100 * time.Millisecond, time.Hour
 
 // outageBackoff computes retry times from the duration of each key's outage.
@@ -20,7 +20,7 @@ func (s *outageBackoff) next(k Key, now time.Time) time.Time {
 	return s.between(k, now, retryFirst, retryLast)
 }
 
-// between is next with a given minimum and maximum delay.
+// between is like next, but uses the given minimum and maximum delay.
 func (s *outageBackoff) between(k Key, now time.Time, shortest, longest time.Duration) time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()

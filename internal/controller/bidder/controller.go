@@ -37,12 +37,13 @@ type Config struct {
 	Network *market.Network
 	// Clock defaults to the real clock.
 	Clock clock.WithTicker
-	// Workers is the number of workers. It defaults to reconcile.DefaultWorkers.
+	// Workers is the number of workers. It defaults to framework.DefaultWorkers.
 	Workers int
-	// Warnings are those of the providers in this process, by name. They become conditions of the offers.
+	// Warnings maps the name of each provider in this process to its warning. The warnings become
+	// conditions of the offers.
 	Warnings map[string]Warning
-	// Unreachable, if set, returns why requesters cannot reach this host's guests, or nil. Meanwhile, no offer
-	// bids. Call Controller.Refresh when the result changes.
+	// Unreachable, if set, returns why requesters cannot reach this host's guests, or nil. No offer
+	// bids while it returns an error. Call Controller.Refresh when the result changes.
 	Unreachable func() *Warning
 }
 
@@ -181,7 +182,7 @@ func (c *Controller) changed(o any) {
 	case *v1alpha1.ManagedDeployment:
 		k := Key{Workspace: framework.WorkspaceOf(o), Offer: o.Labels[v1alpha1.LabelOffer]}
 		if k.Offer == "" {
-			if len(o.Name) == len(market.BidKey("")) { // an operator may have recreated a guest of the market
+			if len(o.Name) == len(market.BidKey("")) { // An operator may have recreated a rented guest's deployment.
 				for _, offer := range c.api.Offers(k.Workspace) {
 					c.runner.Queue.Add(Key{Workspace: k.Workspace, Offer: offer.Name, Requester: o.Spec.Tenant})
 				}
@@ -230,7 +231,7 @@ func (c *Controller) follow(offer Key, dids []string) {
 					c.reconciler.heartbeatChanged(k)
 				}
 				if changed.RKey != "" && changed.Collection != lexicons.MarketRFP && changed.Collection != lexicons.MarketAward {
-					return // a heartbeat, or a record that the account wrote as a bidder
+					return // The record is a heartbeat, or the account wrote it as a bidder.
 				}
 				k := k
 				k.RKey = changed.RKey // an empty key resyncs the account

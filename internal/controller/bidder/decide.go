@@ -158,8 +158,8 @@ func (s *Observed) bid() Decision {
 	}
 	switch {
 	case h.undeletes() && h.Disk == nil:
-		return Decision{Declined: admits(h.RFP.Value, s.DID)} // Any bid belongs to another installation.
-	case h.undeletes(): // No other bidder can answer, so the claim gives the reason for a refusal.
+		return Decision{Declined: admits(h.RFP.Value, s.DID)} // If a bid exists, another installation of the account wrote it.
+	case h.undeletes(): // Only this host has the disk, so it always bids, and reports any refusal in the receipt.
 	case Unfit(s.Offer, s.DID, s.Requester, h.RFP.Value) != "" || h.Full != "":
 		return Decision{Withdraw: s.Bid != nil, Declined: admits(h.RFP.Value, s.DID)}
 	}

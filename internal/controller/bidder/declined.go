@@ -21,7 +21,7 @@ type declinedByOffer struct {
 	requests map[Key]bool
 	// changes counts the events that may have made a bid possible.
 	changes int
-	// generation, paused and guests are from the offer's last reconcile.
+	// generation, paused and guests are the values that the offer's last reconcile observed.
 	generation int64
 	paused     bool
 	guests     map[string]bool

@@ -13,7 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// requesters have the same records, whoever is asked for.
+// requesters is a fake network that returns the same records for every DID.
 type requesters struct{ records }
 
 func (r requesters) Read(ctx context.Context, _ string, key atproto.Key) (*atproto.Record, error) {
@@ -28,12 +28,13 @@ func (r requesters) List(ctx context.Context, _, collection string) (map[string]
 	return r.records.List(ctx, collection)
 }
 
-// A request that found no room gets its bid once a guest has gone, or the offer allows more.
-func TestRoomThatBecomesFree(t *testing.T) {
+// A request that was declined for lack of capacity gets a bid once a guest is deleted or the
+// offer's limit is raised.
+func TestDeclinedRequestGetsABidWhenCapacityIsFree(t *testing.T) {
 	offer, request := Key{Offer: "offer"}, Key{Offer: "offer", Requester: alice, RKey: "x-1"}
 	bid := atproto.Key{Collection: lexicons.MarketBid, RKey: market.BidKey(rfpURI)}
 	for name, free := range map[string]func(*provider, *v1alpha1.ComputeOffer){
-		"a guest has gone": func(p *provider, _ *v1alpha1.ComputeOffer) { p.guests = nil },
+		"a guest is deleted": func(p *provider, _ *v1alpha1.ComputeOffer) { p.guests = nil },
 		"the offer allows more": func(_ *provider, o *v1alpha1.ComputeOffer) {
 			o.Generation, o.Spec.GuestsPerRequester = 2, new(int32(2))
 		},
@@ -46,11 +47,11 @@ func TestRoomThatBecomesFree(t *testing.T) {
 		if _, err := market.Put(t.Context(), others, alice, atproto.Key{Collection: lexicons.MarketRFP, RKey: request.RKey}, aRequest(), ""); err != nil {
 			t.Fatal(err)
 		}
-		var woken []Key
+		var enqueued []Key
 		r := NewReconciler(&Environment{
-			API: p, Remote: others, Clock: clocktesting.NewFakePassiveClock(start), Enqueue: func(k Key) { woken = append(woken, k) }, Follow: func(Key, []string) {},
+			API: p, Remote: others, Clock: clocktesting.NewFakePassiveClock(start), Enqueue: func(k Key) { enqueued = append(enqueued, k) }, Follow: func(Key, []string) {},
 		})
-		look := func(keys ...Key) {
+		reconcile := func(keys ...Key) {
 			t.Helper()
 			for _, k := range keys {
 				if _, err := r.Reconcile(t.Context(), k); err != nil {
@@ -58,44 +59,46 @@ func TestRoomThatBecomesFree(t *testing.T) {
 				}
 			}
 		}
-		look(offer, request, offer)
-		if p.own[bid] != nil || len(woken) > 0 {
-			t.Fatalf("%s: woken are %v, and there is a bid: %v", name, woken, p.own[bid])
+		reconcile(offer, request, offer)
+		if p.own[bid] != nil || len(enqueued) > 0 {
+			t.Fatalf("%s: enqueued %v with bid %v, want no keys and no bid", name, enqueued, p.own[bid])
 		}
 		free(p, p.offers[o.Name])
-		look(offer)
-		if !slices.Equal(woken, []Key{request}) {
-			t.Errorf("%s: woken are %v", name, woken)
+		reconcile(offer)
+		if !slices.Equal(enqueued, []Key{request}) {
+			t.Errorf("%s: enqueued %v, want the declined request", name, enqueued)
 		}
-		if look(request); p.own[bid] == nil {
+		if reconcile(request); p.own[bid] == nil {
 			t.Errorf("%s: there is no bid", name)
 		}
 	}
 }
 
-// A request that names other bidders takes no place among those that wait: anybody may write one.
-func TestRequestsOfOthersDoNotWait(t *testing.T) {
+// A request that names only other bidders is not tracked as declined. Anyone can publish such
+// requests, and they must not fill the list.
+func TestRequestForOtherBiddersIsNotTracked(t *testing.T) {
 	s := request()
 	s.Remote.Full = "no room"
 	if n := Decide(s); !n.Declined {
-		t.Errorf("one that finds no room: %+v", n)
+		t.Errorf("decision without capacity = %+v, want Declined", n)
 	}
 	s.Remote.RFP.Value.BidderDids = []string{bob}
 	if n := Decide(s); n.Declined {
-		t.Errorf("one for others: %+v", n)
+		t.Errorf("decision for other bidders = %+v, want Declined to be false", n)
 	}
 }
 
-// A request is looked at again at once where there may be more room since it was looked at.
-func TestRoomWhileLooking(t *testing.T) {
-	var turned declinedRequests
+// If capacity may have become free while a request was being reconciled, the request is retried at
+// once instead of waiting for the next change.
+func TestCapacityFreedDuringReconcile(t *testing.T) {
+	var declined declinedRequests
 	k := Key{Offer: "offer", Requester: alice, RKey: "x-1"}
-	since := turned.version(k)
-	turned.changed(k)
-	if turned.add(k, since) {
-		t.Error("it waits for the next change")
+	since := declined.version(k)
+	declined.changed(k)
+	if declined.add(k, since) {
+		t.Error("add accepted a request with a stale version")
 	}
-	if !turned.add(k, turned.version(k)) || !slices.Equal(turned.changed(k), []Key{k}) || len(turned.changed(k)) > 0 {
-		t.Error("it doesn't wait, or is told twice")
+	if !declined.add(k, declined.version(k)) || !slices.Equal(declined.changed(k), []Key{k}) || len(declined.changed(k)) > 0 {
+		t.Error("want the request to be tracked, and to be returned by exactly one change")
 	}
 }

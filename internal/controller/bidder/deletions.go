@@ -17,8 +17,9 @@ import (
 )
 
 // deletions remembers the requests whose deployment was deleted, until their receipt is final. It
-// distinguishes a deletion from a store that has lost the deployment. After a restart a
-// placeholder gets the same answer from the ledger. The zero value is ready to use.
+// distinguishes a deletion from a store that has lost the deployment. After a restart, the bidder
+// instead creates a placeholder deployment, which reads the same information from the provider's
+// ledger. The zero value is ready to use.
 type deletions struct {
 	mu sync.Mutex
 	of map[Key]deletion

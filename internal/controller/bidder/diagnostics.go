@@ -12,7 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// Diagnostic codes that affect how long a new guest is awaited.
+// These diagnostic codes affect how long the bidder waits for a new guest.
 const (
 	codeImageDownloading = "ImageDownloading"
 	codeHostDiskFull     = "HostDiskFull"

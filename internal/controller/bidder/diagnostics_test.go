@@ -13,7 +13,7 @@ import (
 func TestOnlyAClaimExplainsWhyItsGuestIsLate(t *testing.T) {
 	stuck := []metav1.Condition{{Type: v1alpha1.ConditionBooted, Status: metav1.ConditionFalse, Message: "console"}}
 	s := request().withBid(t)
-	s.award(&s.Bid.Ref).stand(t)
+	s.award(&s.Bid.Ref).withReceipt(t)
 	s.Deployment = Decide(s).Create
 	status := &s.Deployment.Status
 	for _, step := range []struct {
@@ -22,15 +22,15 @@ func TestOnlyAClaimExplainsWhyItsGuestIsLate(t *testing.T) {
 	}{
 		{func() { status.DiagnosticCode = codeImageDownloading }, "claimed: the host is downloading the image"},
 		{func() { status.DiagnosticCode, status.Conditions = "", stuck }, "claimed: console"},
-		{func() { status.Guests = runs(t).Deployment.Status.Guests }, "held"},
+		{func() { status.Guests = runningGuest(t).Deployment.Status.Guests }, "held"},
 	} {
 		status.Phase = v1alpha1.DeploymentProvisioning
 		before := s.Deployment.DeepCopy()
 		if step.change(); step.want != "held" && !isRelevantUpdate(before, s.Deployment) {
 			t.Errorf("%s: the update is ignored", step.want)
 		}
-		check(t, []wanted{{"a change", s, step.want}})
-		check(t, []wanted{{"no change", s.stand(t), "nothing"}})
+		checkDecisions(t, []decisionCase{{"a change", s, step.want}})
+		checkDecisions(t, []decisionCase{{"no change", s.withReceipt(t), "nothing"}})
 	}
 }
 
@@ -58,7 +58,7 @@ func TestAnOfferShowsTheWarningOfItsProvider(t *testing.T) {
 func TestClaimFailsWhenItsGuestCannotStart(t *testing.T) {
 	claimed := func(phase v1alpha1.DeploymentPhase, code string, age time.Duration, hostKeys ...string) *Observed {
 		s := request().withBid(t)
-		s.award(&s.Bid.Ref).stand(t)
+		s.award(&s.Bid.Ref).withReceipt(t)
 		s.Deployment = Decide(s).Create
 		s.Deployment.CreationTimestamp = metav1.NewTime(start.Add(-age))
 		s.Deployment.Status = v1alpha1.ManagedDeploymentStatus{
@@ -69,7 +69,7 @@ func TestClaimFailsWhenItsGuestCannotStart(t *testing.T) {
 	}
 	const starting = v1alpha1.DeploymentProvisioning
 	failed := func(code string) string { return "failed: the guest can't be run: " + code + " (" + causes[code] + ")" }
-	check(t, []wanted{
+	checkDecisions(t, []decisionCase{
 		{"the provider refuses", claimed(v1alpha1.DeploymentFailed, "SandboxUnavailable", 0), failed("SandboxUnavailable")},
 		{"the guest keeps stopping", claimed(starting, codeStopsAtOnce, 0), failed(codeStopsAtOnce)},
 		{"a guest that has booted keeps stopping", claimed(starting, codeStopsAtOnce, 0, "k"), "claimed: " + causes[codeStopsAtOnce]},
@@ -78,7 +78,7 @@ func TestClaimFailsWhenItsGuestCannotStart(t *testing.T) {
 		{"the provider keeps failing", claimed(starting, codeProviderFailed, providerRetryTimeout), failed(codeProviderFailed)},
 		{"the storage is missing", claimed(starting, "LedgerMissing", time.Minute), "claimed: " + causes["LedgerMissing"]},
 	})
-	if got, want := Decide(claimed(starting, codeProviderFailed, 0).stand(t)).RequeueAt, start.Add(providerRetryTimeout); !got.Equal(want) {
+	if got, want := Decide(claimed(starting, codeProviderFailed, 0).withReceipt(t)).RequeueAt, start.Add(providerRetryTimeout); !got.Equal(want) {
 		t.Errorf("the claim is requeued at %v, want %v", got, want)
 	}
 }

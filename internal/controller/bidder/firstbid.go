@@ -11,9 +11,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// bidOnNew is a shortcut for the usual first step of a request: it bids after one round of reads. It does not
-// read the bidder's own records, because the swap of the bid proves that no bid exists, and a receipt is
-// only written for a bid. It reports whether it has bid. Otherwise the caller observes everything.
+// bidOnNew is a shortcut for the usual first step of a request: it bids after one round of reads.
+// It does not read the bidder's own records, because the bid's compare-and-swap write fails if a
+// bid exists, and a receipt cannot exist without a bid. It reports whether it has bid. If it has
+// not, the caller observes the full state.
 func (r *requestReconciler) bidOnNew(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, own *market.CachedRecords) (bool, error) {
 	ours := market.BidKey(k.rfpURI())
 	if r.rfps.contains(k) || !serves(o, k.Requester) || named(r.API.Guests(k), ours) != nil || named(r.API.Guests(Key{Workspace: k.Workspace}), ours) != nil {
@@ -38,7 +39,8 @@ func (r *requestReconciler) bidOnNew(ctx context.Context, k Key, o *v1alpha1.Com
 	}
 	s := &Observed{Offer: o, Now: r.Clock.Now(), DID: o.Status.DID, Requester: k.Requester, Remote: h}
 	r.checkCapacity(k, s, h)
-	// An earlier process may have bid on an older rfp, and a failed swap costs write points.
+	// An earlier process may already have bid on an older rfp, and a failed write counts against
+	// the PDS's rate limit.
 	created, _ := time.Parse(time.RFC3339, h.RFP.Value.CreatedAt) // an invalid time counts as old
 	n := Decide(s)
 	if n.Bid == nil || created.Before(r.started.Truncate(time.Second)) {

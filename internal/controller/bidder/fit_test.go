@@ -15,58 +15,59 @@ func TestUnfit(t *testing.T) {
 		change func(*v1alpha1.ComputeOffer, *socialweb.MarketRfp)
 		want   string
 	}{
-		"as it is":      {func(*v1alpha1.ComputeOffer, *socialweb.MarketRfp) {}, ""},
+		"unchanged":     {func(*v1alpha1.ComputeOffer, *socialweb.MarketRfp) {}, ""},
 		"anyone":        {func(o *v1alpha1.ComputeOffer, _ *socialweb.MarketRfp) { o.Spec.Requesters = []string{Anyone} }, ""},
 		"nobody":        {func(o *v1alpha1.ComputeOffer, _ *socialweb.MarketRfp) { o.Spec.Requesters = nil }, "the offer does not admit the requester"},
 		"others wanted": {func(_ *v1alpha1.ComputeOffer, r *socialweb.MarketRfp) { r.BidderDids = []string{bob} }, "the request excludes this bidder"},
 		"denied":        {func(_ *v1alpha1.ComputeOffer, r *socialweb.MarketRfp) { r.DenyBidderDids = []string{us} }, "the request excludes this bidder"},
 		"no image":      {func(_ *v1alpha1.ComputeOffer, r *socialweb.MarketRfp) { r.Image = new("plan9") }, "there is no such image"},
-		"the second":    {func(_ *v1alpha1.ComputeOffer, r *socialweb.MarketRfp) { r.Image = new("alpine") }, ""},
+		"second image":  {func(_ *v1alpha1.ComputeOffer, r *socialweb.MarketRfp) { r.Image = new("alpine") }, ""},
 		"too large": {func(o *v1alpha1.ComputeOffer, r *socialweb.MarketRfp) {
 			o.Spec.LargestGuest, r.Size = &v1alpha1.GuestSize{CPU: quantity("2")}, &socialweb.MarketRfp_Size{CpuMillis: new(int64(2001))}
 		}, "its largest guest has cpu 2, but 3 was requested"},
 		"too large by default": {func(o *v1alpha1.ComputeOffer, _ *socialweb.MarketRfp) {
 			o.Spec.LargestGuest = &v1alpha1.GuestSize{Memory: quantity("512Mi")}
 		}, "its largest guest has memory 512Mi, but 1Gi was requested"},
-		"the end": {func(o *v1alpha1.ComputeOffer, _ *socialweb.MarketRfp) { o.DeletionTimestamp = &metav1.Time{} }, "the offer is being withdrawn"},
+		"deleted offer": {func(o *v1alpha1.ComputeOffer, _ *socialweb.MarketRfp) { o.DeletionTimestamp = &metav1.Time{} }, "the offer is being withdrawn"},
 	} {
 		o, r := anOffer(), aRequest()
 		c.change(o, r)
 		if got := Unfit(o, us, alice, r); got != c.want {
-			t.Errorf("%s: %q, want %q", name, got, c.want)
+			t.Errorf("%s: Unfit = %q, want %q", name, got, c.want)
 		}
 	}
 }
 
-// The room that claims have taken counts until their guests are seen, once.
-func TestRooms(t *testing.T) {
+// A claim reserves capacity until its guest appears in the cache. The claim and its guest are never
+// counted twice.
+func TestReservations(t *testing.T) {
 	o := anOffer()
 	o.Spec.Capacity = &v1alpha1.OfferedCapacity{CPU: quantity("3"), Guests: new(int32(3))}
 	o.Spec.GuestsPerRequester = new(int32(2))
 	one := &socialweb.MarketRfp_Size{CpuMillis: new(int64(1000))}
 	key := func(did, rkey string) Key { return Key{"w", "offer", did, rkey} }
 	var r reservations
-	take := func(k Key, size *socialweb.MarketRfp_Size, want bool, guests ...*v1alpha1.ManagedDeployment) {
+	reserve := func(k Key, size *socialweb.MarketRfp_Size, want bool, guests ...*v1alpha1.ManagedDeployment) {
 		t.Helper()
 		if got := r.reserve(k, o, size, guests); got != want {
-			t.Errorf("%s gets room: %t", k.GetName(), got)
+			t.Errorf("reserve(%s) = %t, want %t", k.GetName(), got, want)
 		}
 	}
-	take(key(alice, "1"), one, true)
-	take(key(alice, "1"), one, true) // again: it has it already
-	take(key(alice, "2"), one, true)
-	take(key(alice, "3"), one, false) // two are as many as each gets
-	take(key(bob, "1"), &socialweb.MarketRfp_Size{CpuMillis: new(int64(1001))}, false)
-	take(Key{"w", "another offer", bob, "1"}, one, true)
+	reserve(key(alice, "1"), one, true)
+	reserve(key(alice, "1"), one, true) // Reserving twice has no effect.
+	reserve(key(alice, "2"), one, true)
+	reserve(key(alice, "3"), one, false) // Each requester is limited to two guests.
+	reserve(key(bob, "1"), &socialweb.MarketRfp_Size{CpuMillis: new(int64(1001))}, false)
+	reserve(Key{"w", "another offer", bob, "1"}, one, true)
 	r.release(key(alice, "2"))
-	take(key(bob, "2"), one, true)
-	// The guest of the first claim is seen: it is the same room.
+	reserve(key(bob, "2"), one, true)
+	// The guest of the first claim appears in the cache, and replaces that claim's reservation.
 	seen := &v1alpha1.ManagedDeployment{Spec: v1alpha1.ManagedDeploymentSpec{Tenant: alice, Workloads: []v1alpha1.Workload{{CPU: quantity("1")}}}}
 	seen.Name = r.taken[key(alice, "1")].Name
-	take(key(bob, "3"), one, true, seen)
-	take(key(bob, "4"), one, false, seen)
+	reserve(key(bob, "3"), one, true, seen)
+	reserve(key(bob, "4"), one, false, seen)
 	if full := r.full(key(alice, "5"), o, one, []*v1alpha1.ManagedDeployment{seen}); full != "the offer does not have enough capacity for the guest" {
-		t.Errorf("full: %q", full)
+		t.Errorf("full = %q, want a message about the capacity", full)
 	}
 }
 

@@ -26,7 +26,7 @@ type gcSchedule struct {
 
 type gcEntry struct {
 	generation int64
-	// The offering depends on these parts of the status.
+	// keeps and unavailable are the parts of the offer's status that the offering depends on.
 	keeps       bool
 	unavailable string
 	due         time.Time

@@ -22,8 +22,8 @@ const (
 )
 
 var (
-	start   = time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)
-	errAway = errors.New("the PDS is away")
+	start          = time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)
+	errUnavailable = errors.New("the PDS is unavailable")
 )
 
 func anOffer() *v1alpha1.ComputeOffer {
@@ -40,7 +40,7 @@ func aRequest() *socialweb.MarketRfp {
 	return &socialweb.MarketRfp{AuthorizedKey: "ssh-ed25519 AAAA", ReadyWithinSeconds: 600, CreatedAt: "2026-12-01T00:00:00Z"}
 }
 
-// request as it is seen, before anybody has bid.
+// request returns the observed state of a request that has no bids yet.
 func request() *Observed {
 	return &Observed{
 		Offer: anOffer(), Now: start, DID: us, Requester: alice, cids: map[string]string{},
@@ -48,13 +48,13 @@ func request() *Observed {
 	}
 }
 
-// bid of ours, as Decide makes it.
+// withBid adds the bid that Decide produces.
 func (s *Observed) withBid(t *testing.T) *Observed {
 	n := Decide(s)
 	if n.Bid == nil {
 		t.Fatalf("no bid: %+v", n)
 	}
-	n.Bid.Rfp = new(*n.Bid.Rfp) // what is read isn't what was written
+	n.Bid.Rfp = new(*n.Bid.Rfp) // Copy the reference, as reading the record back would.
 	key := atproto.Key{Collection: lexicons.MarketBid, RKey: market.BidKey(rfpURI)}
 	s.Bid = &Record[socialweb.MarketBid]{market.Ref{Uri: market.URI(us, key), Cid: someCID}, n.Bid}
 	return s
@@ -66,8 +66,8 @@ func (s *Observed) award(bid *market.Ref) *Observed {
 	return s
 }
 
-// stand writes the receipt that Decide wants.
-func (s *Observed) stand(t *testing.T) *Observed {
+// withReceipt adds the receipt that Decide produces.
+func (s *Observed) withReceipt(t *testing.T) *Observed {
 	n := Decide(s)
 	if n.Receipt == nil {
 		t.Fatalf("no receipt: %+v", n)
@@ -80,19 +80,20 @@ func (s *Observed) stand(t *testing.T) *Observed {
 	return s
 }
 
-// runs has the guest of a claim, which answers, and a receipt that says so.
-func runs(t *testing.T) *Observed {
+// runningGuest returns the observed state of a claim whose guest is ready and whose receipt is in
+// the state held.
+func runningGuest(t *testing.T) *Observed {
 	s := request().withBid(t)
-	s.award(&s.Bid.Ref).stand(t)
+	s.award(&s.Bid.Ref).withReceipt(t)
 	s.Deployment = Decide(s).Create
 	if s.Deployment == nil {
-		t.Fatal("no guest is made")
+		t.Fatal("Decide did not create a guest")
 	}
 	s.Deployment.Status.Phase = v1alpha1.DeploymentReady
 	s.Deployment.Status.Guests = []v1alpha1.GuestStatus{{
 		Phase: v1alpha1.GuestRunning, SSHHostKeys: []string{"k"}, Endpoints: []v1alpha1.GuestEndpoint{{Name: "ssh", Address: "10.0.0.1", Port: 22}},
 	}}
-	return s.stand(t)
+	return s.withReceipt(t)
 }
 
 func quantity(s string) *resource.Quantity { return new(resource.MustParse(s)) }

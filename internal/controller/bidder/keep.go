@@ -48,7 +48,8 @@ func (s *Observed) period(d *v1alpha1.ManagedDeployment) (seconds int64, known b
 	case d.Annotations[v1alpha1.AnnotationRebuild] != "":
 		return 0, false
 	}
-	// An earlier release created the guest. If it was undeleted, a period of 0 must not cut an earlier promise short.
+	// An earlier release created the guest. A period of 0 is reported as unknown, because the guest
+	// may have been undeleted, and the disk must then be kept for as long as was promised before.
 	offered := int64(ptr.Deref(s.Offer.Spec.KeepEndedSeconds, 0))
 	return offered, offered > 0
 }

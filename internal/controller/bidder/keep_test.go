@@ -16,7 +16,8 @@ func TestPeriodOfAReleasedGuest(t *testing.T) {
 	const offered, agreed = 7200, 3600
 	for name, c := range map[string]struct {
 		change func(*Observed)
-		// override is the period that the bidder sets for the deletion, and kept the one in the final receipt.
+		// override is the retention period that the bidder sets for the deletion. kept is the
+		// period in the final receipt.
 		override *int64
 		kept     time.Duration
 	}{
@@ -30,7 +31,7 @@ func TestPeriodOfAReleasedGuest(t *testing.T) {
 		}, new(int64(0)), 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := runs(t)
+			s := runningGuest(t)
 			s.Offer.Spec.KeepEndedSeconds, s.Offer.Status.KeptDisks = new(int32(offered)), &v1alpha1.KeptDisksStatus{Provider: "local"}
 			s.Deployment.Spec.KeepSeconds, s.Receipt.Value.KeepSeconds = new(int32(agreed)), nil
 			c.change(s)

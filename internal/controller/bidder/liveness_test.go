@@ -14,7 +14,7 @@ import (
 // An error, a timeout or an empty repository is not a release. The bidder keeps the guest for the
 // offer's keepUnreachableSeconds, and deletes it only then.
 func TestUnreadableRequesterKeepsItsGuest(t *testing.T) {
-	for name, readErr := range map[string]error{"error": errAway, "timeout": context.DeadlineExceeded, "empty repository": nil} {
+	for name, readErr := range map[string]error{"error": errUnavailable, "timeout": context.DeadlineExceeded, "empty repository": nil} {
 		t.Run(name, func(t *testing.T) {
 			in := newInstallation(t, false)
 			in.requester = flakyAccount{records: records{}, readErr: readErr}
@@ -36,15 +36,15 @@ func TestUnreadableRequesterKeepsItsGuest(t *testing.T) {
 func TestNoticeOfEarlierReleaseKeepsItsDeadline(t *testing.T) {
 	const stale = "2026-11-20T00:00:00Z"
 	for reason, change := range map[string]func(*Observed){
-		"the requester can't be read":                        func(s *Observed) { s.Remote.Err = errAway },
+		"the requester can't be read":                        func(s *Observed) { s.Remote.Err = errUnavailable },
 		"the requester has no award for it":                  func(s *Observed) { s.Remote.Award = nil },
 		"the requester has no sign of life":                  func(s *Observed) { s.Remote.Heartbeat = nil },
 		"the requester gives no sign of life since " + stale: func(s *Observed) { s.Remote.Heartbeat.Value.RefreshedAt = stale },
 	} {
-		s := runs(t).but(change)
+		s := runningGuest(t).with(change)
 		s.Now = start.Add(livenessGrace)
 		s.Receipt.Value.Reason, s.Receipt.Value.EndsAt = &reason, new(start.Add(noticePeriod).Format(time.RFC3339))
-		if got := did(s.checkLiveness()); got != "nothing" {
+		if got := actionOf(s.checkLiveness()); got != "nothing" {
 			t.Errorf("%s: got %s, want no change", reason, got)
 		}
 	}
@@ -54,7 +54,7 @@ func TestNoticeOfEarlierReleaseKeepsItsDeadline(t *testing.T) {
 // host's network is not up yet.
 func TestSleepDoesNotCountAsObservedAbsence(t *testing.T) {
 	in := newInstallation(t, false)
-	in.requester.readErr = errAway
+	in.requester.readErr = errUnavailable
 	keep := time.Duration(*in.offers["offer"].Spec.KeepUnreachableSeconds) * time.Second
 	woke := start
 	in.r.AwakeSince = func() time.Time { return woke }

@@ -93,7 +93,7 @@ func (r *requestReconciler) observeRequester(ctx context.Context, k Key, s *Obse
 	}
 	if r.AwakeSince != nil {
 		if woke := r.AwakeSince(); woke.After(h.Since) {
-			h.Since = woke // nothing is observed during sleep
+			h.Since = woke // The time that the machine slept does not count as observation.
 		}
 	}
 	return h
@@ -112,7 +112,8 @@ func (r *requestReconciler) readRequester(ctx context.Context, k Key, s *Observe
 		return h
 	}
 	if h.Award != nil && h.Award.Value.Bid == nil && s.Deployment != nil && s.Receipt != nil && s.Receipt.Value.State == market.ReceiptHeld {
-		// The requester has lost the guest's award, and has closed what looked like an abandoned rfp.
+		// The requester lost the guest's award, and then closed the rfp because it appeared to be
+		// abandoned. That is not a release.
 		h.Award = nil
 	}
 	switch {

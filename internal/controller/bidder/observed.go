@@ -23,8 +23,8 @@ type Observed struct {
 	// Unlinked is a deployment with the request's name that belongs to no offer, because an
 	// operator has recreated it. Deployment is then nil.
 	Unlinked *v1alpha1.ManagedDeployment
-	// Deleted means that this process has seen the deployment being deleted, and Released that
-	// it deleted the deployment because the award was released.
+	// Deleted is true if this process has seen the deployment being deleted. Released is true if
+	// this process deleted the deployment because the award was released.
 	Deleted, Released bool
 	// LastDeployment is the deployment at the time of its deletion. It is set if Deleted is true.
 	LastDeployment *v1alpha1.ManagedDeployment

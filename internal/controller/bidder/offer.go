@@ -32,7 +32,7 @@ const (
 
 var offeringKey = atproto.Key{Collection: lexicons.MarketOffering, RKey: "self"}
 
-// Reasons of an offer's condition Ready.
+// These are the reasons of an offer's Ready condition.
 const (
 	reasonPublished      = "Published"
 	reasonNoAccount      = "NoAccount"
@@ -161,8 +161,8 @@ func (r *offerReconciler) syncPublished(ctx context.Context, k Key, o *v1alpha1.
 	return due.Round(0), err // the offering also ages during sleep
 }
 
-// followed returns the accounts whose events an offer needs: those that it admits, and those that
-// still have guests to release.
+// followed returns the accounts whose events an offer needs: the accounts that it admits, and the
+// accounts that still have guests to release.
 func (r *Environment) followed(k Key, o *v1alpha1.ComputeOffer) []string {
 	dids := slices.DeleteFunc(r.requesters(o), func(did string) bool { return did == market.Vouched })
 	if r.NamedOnly || !slices.Contains(dids, Anyone) {

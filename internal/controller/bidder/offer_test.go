@@ -20,7 +20,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// records of an account.
+// records is an in-memory repository of one account.
 type records map[atproto.Key]*atproto.Record
 
 func (r records) Get(_ context.Context, key atproto.Key) (*atproto.Record, error) { return r[key], nil }
@@ -46,13 +46,13 @@ func (r records) List(_ context.Context, collection string) (map[string]*atproto
 	return out, nil
 }
 
-// provider is a server with offers of one account.
+// provider is a fake API server whose offers all belong to one account.
 type provider struct {
-	API    // what offers don't need
-	offers map[string]*v1alpha1.ComputeOffer
-	guests map[string][]*v1alpha1.ManagedDeployment
-	own    records
-	away   bool // the account
+	API       // API is nil, and supplies the methods that offers do not use.
+	offers    map[string]*v1alpha1.ComputeOffer
+	guests    map[string][]*v1alpha1.ManagedDeployment
+	own       records
+	noAccount bool // noAccount makes Account return NotFound.
 }
 
 func (p *provider) Offer(k Key) *v1alpha1.ComputeOffer { return p.offers[k.Offer] }
@@ -67,7 +67,7 @@ func (p *provider) Offers(string) (out []*v1alpha1.ComputeOffer) {
 func (p *provider) Guests(k Key) []*v1alpha1.ManagedDeployment { return p.guests[k.Offer] }
 
 func (p *provider) Account(context.Context, string, string) (did, reason string, err error) {
-	if p.away {
+	if p.noAccount {
 		return "", "", apierrors.NewNotFound(schema.GroupResource{Resource: "atprotorepos"}, "provider")
 	}
 	return us, "", nil
@@ -85,16 +85,16 @@ func (p *provider) RemoveOfferFinalizer(_ context.Context, _ string, o *v1alpha1
 
 func (p *provider) Own(string, string) (market.Own, error) { return p.own, nil }
 
-// An account has one offering, and bids once for a request. So a second offer of it waits until
-// the first is gone, and leaves the first's records alone.
+// An account has one offering and bids once per request. A second offer of the same account
+// therefore waits until the first offer is deleted, and does not change the first offer's records.
 func TestSecondOfferOfAnAccount(t *testing.T) {
 	p := &provider{offers: map[string]*v1alpha1.ComputeOffer{}, guests: map[string][]*v1alpha1.ManagedDeployment{}, own: records{}}
-	var woken []Key
+	var enqueued []Key
 	r := NewReconciler(&Environment{
 		API: p, Clock: clocktesting.NewFakePassiveClock(start),
-		Enqueue: func(k Key) { woken = append(woken, k) }, Follow: func(Key, []string) {},
+		Enqueue: func(k Key) { enqueued = append(enqueued, k) }, Follow: func(Key, []string) {},
 	})
-	look := func(names ...string) {
+	reconcile := func(names ...string) {
 		t.Helper()
 		for _, name := range names {
 			if _, err := r.Reconcile(t.Context(), Key{Offer: name}); err != nil {
@@ -106,7 +106,7 @@ func TestSecondOfferOfAnAccount(t *testing.T) {
 		t.Helper()
 		c := meta.FindStatusCondition(p.offers[name].Status.Conditions, v1alpha1.ConditionReady)
 		if c == nil || c.Reason != reason || (p.offers[name].Status.DID == us) != (reason == reasonPublished) {
-			t.Errorf("%s: %+v, want %s", name, p.offers[name].Status, reason)
+			t.Errorf("%s: status = %+v, want reason %s", name, p.offers[name].Status, reason)
 		}
 	}
 	add := func(name string, age time.Duration) {
@@ -116,62 +116,63 @@ func TestSecondOfferOfAnAccount(t *testing.T) {
 	}
 	add("first", time.Hour)
 	add("a-second", time.Minute)
-	look("a-second", "first", "a-second")
+	reconcile("a-second", "first", "a-second")
 	want("first", reasonPublished)
 	want("a-second", reasonAlreadyOffered)
 
 	p.offers["a-second"].DeletionTimestamp = new(metav1.NewTime(start))
-	look("a-second")
+	reconcile("a-second")
 	if p.offers["a-second"] != nil || p.own[offeringKey] == nil {
-		t.Errorf("deleted, the second offer leaves %v, and the account has %v", p.offers, p.own)
+		t.Errorf("after deleting the second offer: offers = %v, records = %v, want the first offer and its offering", p.offers, p.own)
 	}
 
 	add("b-second", time.Minute)
-	look("b-second")
+	reconcile("b-second")
 	p.offers["first"].DeletionTimestamp = new(metav1.NewTime(start))
-	look("first", "first")
-	if p.offers["first"] != nil || len(p.own) > 0 || fmt.Sprint(woken) != fmt.Sprint([]Key{{Offer: "b-second"}}) {
-		t.Fatalf("deleted, the first offer leaves %v, the account has %v, and %v are woken", p.offers, p.own, woken)
+	reconcile("first", "first")
+	if p.offers["first"] != nil || len(p.own) > 0 || fmt.Sprint(enqueued) != fmt.Sprint([]Key{{Offer: "b-second"}}) {
+		t.Fatalf("after deleting the first offer: offers = %v, records = %v, enqueued %v, want no records and b-second enqueued", p.offers, p.own, enqueued)
 	}
-	look("b-second")
+	reconcile("b-second")
 	want("b-second", reasonPublished)
 
-	// One that has guests already, whatever made them, keeps them and the account.
+	// An offer that already has guests keeps the account, even if another offer is older.
 	add("older", time.Hour)
 	p.guests["b-second"] = []*v1alpha1.ManagedDeployment{{}}
-	look("older", "b-second")
+	reconcile("older", "b-second")
 	want("older", reasonAlreadyOffered)
 	want("b-second", reasonPublished)
-	woken, p.guests = nil, nil
-	look("b-second")
+	enqueued, p.guests = nil, nil
+	reconcile("b-second")
 	want("b-second", reasonAlreadyOffered)
-	if fmt.Sprint(woken) != fmt.Sprint([]Key{{Offer: "older"}}) {
-		t.Errorf("once the guests are gone, %v are woken", woken)
+	if fmt.Sprint(enqueued) != fmt.Sprint([]Key{{Offer: "older"}}) {
+		t.Errorf("enqueued %v after the guests were deleted, want the older offer", enqueued)
 	}
-	look("older")
+	reconcile("older")
 	want("older", reasonPublished)
 }
 
-// An offer whose account isn't there goes when it is deleted, published before or not.
+// An offer whose AtprotoRepo does not exist can be deleted, whether or not the offer was published.
 func TestOfferWithoutAnAccount(t *testing.T) {
 	for _, published := range []string{"", us} {
 		o := anOffer()
 		o.Status.DID = published
-		p := &provider{offers: map[string]*v1alpha1.ComputeOffer{o.Name: o}, away: true}
+		p := &provider{offers: map[string]*v1alpha1.ComputeOffer{o.Name: o}, noAccount: true}
 		r := NewReconciler(&Environment{API: p, Clock: clocktesting.NewFakePassiveClock(start), Enqueue: func(Key) {}, Follow: func(Key, []string) {}})
 		for _, deleted := range []bool{false, true} {
 			if deleted {
 				p.offers[o.Name].DeletionTimestamp = new(metav1.NewTime(start))
 			}
 			if _, err := r.Reconcile(t.Context(), Key{Offer: o.Name}); err != nil || (p.offers[o.Name] == nil) != deleted {
-				t.Errorf("deleted %t: %v, offers %v", deleted, err, p.offers)
+				t.Errorf("deleted = %t: got error %v and offers %v, want only a deleted offer to be removed", deleted, err, p.offers)
 			}
 		}
 	}
 }
 
-// An offer to anybody says so where nobody but the named requesters is heard.
-func TestOfferToAnybodyNobodyHears(t *testing.T) {
+// An offer that admits anyone gets a condition if the bidder can only discover the requests of
+// named requesters.
+func TestOpenOfferReportsMissingDiscovery(t *testing.T) {
 	for named, want := range map[bool]string{true: reasonUnheard, false: reasonPublished} {
 		o := anOffer()
 		o.Spec.Requesters = []string{us, Anyone}
@@ -186,21 +187,22 @@ func TestOfferToAnybodyNobodyHears(t *testing.T) {
 	}
 }
 
-// A guest that no hosting controller looks at is told, and keeps others from asking for theirs.
-func TestOfferOfAProviderThatIsNotThere(t *testing.T) {
+// If no hosting controller picks up a guest, the offer reports the missing provider and declines
+// new requests until the problem is resolved.
+func TestOfferReportsAMissingProvider(t *testing.T) {
 	o, guest := anOffer(), &v1alpha1.ManagedDeployment{}
 	guest.Name, guest.CreationTimestamp, guest.Spec.Provider = "guest", metav1.NewTime(start), o.Spec.Provider
 	p := &provider{offers: map[string]*v1alpha1.ComputeOffer{o.Name: o}, guests: map[string][]*v1alpha1.ManagedDeployment{o.Name: {guest}}, own: records{}}
 	clock := clocktesting.NewFakePassiveClock(start)
-	var woken []Key
-	r := NewReconciler(&Environment{API: p, Clock: clock, Enqueue: func(k Key) { woken = append(woken, k) }, Follow: func(Key, []string) {}})
+	var enqueued []Key
+	r := NewReconciler(&Environment{API: p, Clock: clock, Enqueue: func(k Key) { enqueued = append(enqueued, k) }, Follow: func(Key, []string) {}})
 	request := Key{Offer: o.Name, Requester: alice, RKey: "x-1"}
 	for _, step := range []struct {
 		after  time.Duration
-		offers string // the provider
+		offers string // offers is the provider in the offer's spec.
 		phase  v1alpha1.DeploymentPhase
 		reason string
-		again  time.Duration // at most
+		again  time.Duration // again is the longest allowed requeue delay.
 	}{
 		{0, "local", v1alpha1.DeploymentPending, reasonPublished, pickupTimeout},
 		{pickupTimeout, "local", v1alpha1.DeploymentPending, reasonNoProvider, pickupTimeout},
@@ -213,14 +215,14 @@ func TestOfferOfAProviderThatIsNotThere(t *testing.T) {
 		guest.Status.Phase = step.phase
 		again, err := r.Reconcile(t.Context(), Key{Offer: o.Name})
 		if err != nil || again.IsZero() || again.Sub(clock.Now()) > step.again {
-			t.Errorf("%s: again at %s, %v", step.phase, again, err)
+			t.Errorf("%s: requeued at %s with error %v, want an earlier requeue and no error", step.phase, again, err)
 		}
 		if c := readyCondition(p.offers[o.Name]); c.Reason != step.reason {
 			t.Errorf("%s: %+v, want %s", step.phase, c, step.reason)
 		}
 		r.declined.add(request, r.declined.version(request))
 	}
-	if !slices.Equal(woken, []Key{request, request}) {
-		t.Errorf("woken are %v", woken)
+	if !slices.Equal(enqueued, []Key{request, request}) {
+		t.Errorf("enqueued %v, want the declined request twice", enqueued)
 	}
 }

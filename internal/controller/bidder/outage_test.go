@@ -53,7 +53,7 @@ type installation struct {
 var guestKey = Key{Offer: "offer", Requester: alice, RKey: "x-1"}
 
 func newInstallation(t *testing.T, isReleased bool) *installation {
-	s := runs(t)
+	s := runningGuest(t)
 	s.Offer.Status.DID = us
 	in := &installation{
 		t: t, guest: s.Deployment, clock: clocktesting.NewFakePassiveClock(start),
@@ -95,7 +95,7 @@ func (in *installation) List(ctx context.Context, _, collection string) (map[str
 // ready reconciles the given keys and then the offer, and returns its Ready condition.
 func (in *installation) ready(keys ...Key) metav1.Condition {
 	for _, k := range append(keys, guestKey.offerKey()) {
-		if _, err := in.r.Reconcile(in.t.Context(), k); err != nil && !apierrors.IsTooManyRequests(err) && !errors.Is(err, errAway) {
+		if _, err := in.r.Reconcile(in.t.Context(), k); err != nil && !apierrors.IsTooManyRequests(err) && !errors.Is(err, errUnavailable) {
 			in.t.Fatal(err)
 		}
 	}
@@ -107,8 +107,8 @@ var errLimited = apierrors.NewTooManyRequests("no write points", 3000)
 func TestReleaseNeedsNothingOfTheOffer(t *testing.T) {
 	for name, fault := range map[string]func(*installation){
 		"rate limited":         func(in *installation) { in.account.writeErr, in.offers["offer"].Spec.Address = errLimited, "new.test" },
-		"own PDS unavailable":  func(in *installation) { in.account.readErr = errAway },
-		"AtprotoRepo missing":  func(in *installation) { in.away, in.account.readErr = true, errAway },
+		"own PDS unavailable":  func(in *installation) { in.account.readErr = errUnavailable },
+		"AtprotoRepo missing":  func(in *installation) { in.noAccount, in.account.readErr = true, errUnavailable },
 		"offer deleted":        func(in *installation) { in.offers["offer"].DeletionTimestamp = new(metav1.NewTime(start)) },
 		"requester not listed": func(in *installation) { in.offers["offer"].Spec.Requesters = nil },
 	} {
@@ -133,7 +133,7 @@ func TestRateLimitBecomesACondition(t *testing.T) {
 		}
 		in.account.writeErr = nil
 		if c := in.ready(keys...); c.Reason != reasonPublished {
-			t.Errorf("%v: after the limit: %+v", keys, c)
+			t.Errorf("%v: condition after the rate limit = %+v, want Published", keys, c)
 		}
 	}
 }
@@ -144,9 +144,9 @@ func TestBackoff(t *testing.T) {
 		fault func(*installation)
 		last  time.Duration
 	}{
-		"requester unavailable": {guestKey, func(in *installation) { in.requester.readErr = errAway }, maxOutageBackoff},
-		"and rate limited":      {guestKey, func(in *installation) { in.requester.readErr, in.account.readErr = errAway, errLimited }, maxOutageBackoff},
-		"AtprotoRepo missing":   {guestKey.offerKey(), func(in *installation) { in.away = true }, accountWait},
+		"requester unavailable": {guestKey, func(in *installation) { in.requester.readErr = errUnavailable }, maxOutageBackoff},
+		"and rate limited":      {guestKey, func(in *installation) { in.requester.readErr, in.account.readErr = errUnavailable, errLimited }, maxOutageBackoff},
+		"AtprotoRepo missing":   {guestKey.offerKey(), func(in *installation) { in.noAccount = true }, accountWait},
 	} {
 		in := newInstallation(t, true)
 		c.fault(in)
@@ -160,7 +160,7 @@ func TestBackoff(t *testing.T) {
 			in.clock.SetTime(at)
 		}
 		if delays[0] > time.Second || delays[len(delays)-1] != c.last {
-			t.Errorf("%s: delays %v", name, delays)
+			t.Errorf("%s: delays = %v, want them to grow from at most 1s to %s", name, delays, c.last)
 		}
 	}
 }
@@ -177,16 +177,16 @@ func TestPrivateRequesterIsReported(t *testing.T) {
 	}
 	in.offers["offer"].Spec.Requesters = []string{did}
 	if c := in.ready(k); c.Reason != reasonPrivatePDS || !strings.Contains(c.Message, "--allow-private-pds") {
-		t.Errorf("got %+v", c)
+		t.Errorf("condition = %+v, want one that names --allow-private-pds", c)
 	}
 }
 
 func TestMalformedKeysAreDropped(t *testing.T) {
 	in := newInstallation(t, false)
-	in.account.readErr = errAway // the queue would log this error with the key
+	in.account.readErr = errUnavailable // the queue would log this error with the key
 	for _, k := range []Key{{"", "offer", alice, "a/b"}, {"", "offer", alice, strings.Repeat("a", 513)}, {"", "offer", "did:web:\x1b[2J", "a"}} {
 		if again, err := in.r.Reconcile(t.Context(), k); err != nil || !again.IsZero() {
-			t.Errorf("%q: requeued at %v, %v", k, again, err)
+			t.Errorf("%q: requeued at %v with error %v, want the key to be dropped", k, again, err)
 		}
 	}
 }

@@ -13,7 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// Reasons that requests report on their offer: two for Ready, the others for RecoveryNeeded.
+// Requests report these reasons on their offer. The first two are reasons of the Ready condition,
+// and the others are reasons of RecoveryNeeded.
 const (
 	reasonRateLimited       = "RateLimited"
 	reasonPrivatePDS        = "PrivatePDS"
@@ -93,7 +94,7 @@ func (r *offerReconciler) setProblems(k Key, o *v1alpha1.ComputeOffer, s *v1alph
 		setReady(s, o, false, reasonPrivatePDS, fmt.Sprintf(
 			"cannot read requester %.256q because its PDS or DID document has a private address: "+
 				"start the controller with --allow-private-pds, or remove the requester from spec.requesters (standalone: allowPrivateAddresses, offer.requesters)", private.Requester))
-	case found[reasonRequestersUnreachable] != nil && r.hearsNobody(k, o) && meta.IsStatusConditionTrue(s.Conditions, v1alpha1.ConditionReady):
+	case found[reasonRequestersUnreachable] != nil && r.allRequestersUnreachable(k, o) && meta.IsStatusConditionTrue(s.Conditions, v1alpha1.ConditionReady):
 		setReady(s, o, false, reasonRequestersUnreachable, messageRequestersUnreachable)
 	}
 	c := metav1.Condition{Type: v1alpha1.ConditionRecoveryNeeded, Status: metav1.ConditionTrue, ObservedGeneration: o.Generation}

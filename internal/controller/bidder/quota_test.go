@@ -12,7 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// refusing is a server that takes no deployment.
+// refusing is a fake API server that rejects every new ManagedDeployment.
 type refusing struct {
 	API
 	err error
@@ -20,31 +20,33 @@ type refusing struct {
 
 func (r refusing) Create(context.Context, string, *v1alpha1.ManagedDeployment) error { return r.err }
 
-// A requester whose quota is used up is told at once. Any other refusal may be over soon.
+// A claim fails at once if the requester's quota is exhausted. Any other rejection may be
+// temporary, so it is retried.
 func TestOverQuota(t *testing.T) {
 	claim := request().withBid(t)
-	claim = claim.award(&claim.Bid.Ref).stand(t)
+	claim = claim.award(&claim.Bid.Ref).withReceipt(t)
 	act := func(err error) (bool, error) {
 		return NewReconciler(&Environment{API: refusing{err: err}, Clock: clock.RealClock{}}).requestReconciler.apply(t.Context(), Key{}, claim, Decide(claim), nil)
 	}
 	forbidden := apierrors.NewForbidden(v1alpha1.Resource("manageddeployments"), "x", errors.New("no right"))
 	if more, err := act(forbidden); more || err == nil {
-		t.Errorf("without a right: %t, %v", more, err)
+		t.Errorf("without permission: apply = %t, %v, want false and an error", more, err)
 	}
 	forbidden.ErrStatus.Details.Causes = []metav1.StatusCause{{Type: "quota-guests-exceeded"}}
 	if more, err := act(forbidden); !more || err != nil {
-		t.Errorf("over the quota: %t, %v", more, err)
+		t.Errorf("over the quota: apply = %t, %v, want true and no error", more, err)
 	}
-	if got := did(Decide(claim)); got != "failed: the requester's quota is used up" {
-		t.Errorf("then: %s", got)
+	if got := actionOf(Decide(claim)); got != "failed: the requester's quota is used up" {
+		t.Errorf("next action = %s, want a failed receipt", got)
 	}
 }
 
-// A request that doesn't say how large the guest is, where that is bounded, is told so.
-func TestQuotaOfWhatIsNotSaid(t *testing.T) {
+// If a quota limits a resource that the request does not specify, the failure reason names that
+// resource.
+func TestQuotaRequiresAnExplicitSize(t *testing.T) {
 	err := apierrors.NewForbidden(v1alpha1.Resource("manageddeployments"), "x", errors.New("quota"))
 	err.ErrStatus.Details.Causes = []metav1.StatusCause{{Type: "quota-guests-exceeded"}, {Type: "quota-cpu-unstated"}}
 	if got := overQuota(err); got != "the requester has a quota of cpu: the request must specify how much the guest needs" {
-		t.Error(got)
+		t.Errorf("overQuota = %q, want a message that asks for the cpu", got)
 	}
 }

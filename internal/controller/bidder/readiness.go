@@ -15,9 +15,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// This file decides whether a published offer is Ready. None of its problems affects existing guests.
+// This file decides whether a published offer is Ready. The problems that it reports do not affect
+// existing guests.
 
-// Reasons for Ready=False when the host has no network.
+// These are the reasons for Ready=False when the host has no network.
 const (
 	reasonPDSUnreachable        = "PDSUnreachable"
 	reasonRequestersUnreachable = "RequestersUnreachable"
@@ -102,9 +103,9 @@ func (r *offerReconciler) reportOutage(ctx context.Context, k Key, o *v1alpha1.C
 	})
 }
 
-// hearsNobody reports whether the PDSes of all accounts that an offer follows are unreachable. The outage of only
-// some of them is not the host's problem.
-func (r *offerReconciler) hearsNobody(k Key, o *v1alpha1.ComputeOffer) bool {
+// allRequestersUnreachable reports whether the PDSes of all accounts that an offer follows are
+// unreachable. If only some are unreachable, the host's network is not the cause.
+func (r *offerReconciler) allRequestersUnreachable(k Key, o *v1alpha1.ComputeOffer) bool {
 	dids := r.followed(k, o)
 	return len(dids) > 0 && !slices.ContainsFunc(dids, func(did string) bool {
 		return r.problems.get(Key{Workspace: k.Workspace, Offer: k.Offer, Requester: did}) != reasonRequestersUnreachable

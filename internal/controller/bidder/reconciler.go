@@ -56,7 +56,7 @@ func (k Key) rfpURI() string {
 type RemoteRecords interface {
 	// Read returns a record, or nil if the PDS proves that it does not exist.
 	Read(ctx context.Context, did string, key atproto.Key) (*atproto.Record, error)
-	// ReadFresh is like Read, but bypasses all caches, including that of the account's DID.
+	// ReadFresh is like Read, but bypasses all caches, including the cache of resolved DIDs.
 	ReadFresh(ctx context.Context, did string, key atproto.Key) (*atproto.Record, error)
 	// List returns the records of a collection by record key.
 	List(ctx context.Context, did, collection string) (map[string]*atproto.Record, error)
@@ -68,14 +68,14 @@ type API interface {
 	Offer(k Key) *v1alpha1.ComputeOffer
 	// Offers returns the cached offers of a workspace.
 	Offers(workspace string) []*v1alpha1.ComputeOffer
-	// Guests returns the cached deployments of an offer. A key without an offer selects the deployments
-	// that belong to none.
+	// Guests returns the cached deployments of an offer. If the key names no offer, it returns the
+	// deployments that belong to no offer.
 	Guests(k Key) []*v1alpha1.ManagedDeployment
 	// Deployment reads a deployment from the server, bypassing the cache.
 	Deployment(ctx context.Context, workspace, name string) (*v1alpha1.ManagedDeployment, error)
 	// Create creates a deployment.
 	Create(ctx context.Context, workspace string, d *v1alpha1.ManagedDeployment) error
-	// Link writes the labels and annotations of a deployment of the given resourceVersion.
+	// Link writes the labels and annotations of a deployment if the resourceVersion is current.
 	Link(ctx context.Context, workspace string, d *v1alpha1.ManagedDeployment) error
 	// SetPower writes the power request of a deployment if the resourceVersion is current.
 	SetPower(ctx context.Context, workspace string, d *v1alpha1.ManagedDeployment) error

@@ -12,7 +12,7 @@ import (
 
 // This file decides what to do when the receipts and the store disagree, as after a restore.
 
-// Diagnostic codes of a ManagedDeployment that the bidder acts on.
+// The bidder acts on these diagnostic codes of a ManagedDeployment.
 const (
 	codeIdentityUsed    = "IdentityUsed"
 	codeDiskLost        = "DiskLost"
@@ -23,7 +23,8 @@ const (
 )
 
 // recreate handles a held receipt whose deployment is missing. Only the provider's ledger shows
-// whether the guest exists, so the receipt stays held while a placeholder retrieves the answer.
+// whether the guest exists, so the receipt stays held while a placeholder deployment is rebuilt
+// from the ledger.
 func (s *Observed) recreate() Decision {
 	if s.Refused != "" {
 		return Decision{Problem: reasonDeploymentMissing, Retry: true}

@@ -39,7 +39,8 @@ func (r *requestReconciler) Reconcile(ctx context.Context, k Key, o *v1alpha1.Co
 		r.report(k, reasonRateLimited)
 	}
 	if stopped := r.stopIfReleased(ctx, k, o) == nil; !stopped && limited {
-		// The delay of the 429 can be an hour, which is too long to miss a release.
+		// The Retry-After delay of a 429 can be an hour. Retry sooner, so that a release is not
+		// missed for that long.
 		return r.backoff.between(k, r.Clock.Now(), time.Second, maxOutageBackoff), nil
 	}
 	return time.Time{}, err
@@ -87,7 +88,8 @@ func (r *requestReconciler) converge(ctx context.Context, k Key, o *v1alpha1.Com
 		case n.Retry:
 			return r.backoff.next(k, s.Now), nil
 		case s.Deployment != nil && s.Remote != nil && s.Remote.Err != nil:
-			// The event that caused this reconcile may have been the release, and is not repeated.
+			// The event that caused this reconcile may have been the release. It is not delivered
+			// again, so retry soon.
 			if retry := r.backoff.between(k, s.Now, time.Second, maxOutageBackoff); n.RequeueAt.IsZero() || retry.Before(n.RequeueAt) {
 				return retry, nil
 			}
@@ -124,7 +126,7 @@ func (r *requestReconciler) apply(ctx context.Context, k Key, s *Observed, n Dec
 	case n.Receipt != nil:
 		claims := s.Receipt == nil && s.Deployment == nil && n.Receipt.State == market.ReceiptClaimed
 		if claims && !r.reservations.reserve(k, s.Offer, s.Remote.RFP.Value.Size, r.API.Guests(k)) {
-			s.Remote = nil // another request was faster
+			s.Remote = nil // Another request has reserved the capacity first.
 			return true, nil
 		}
 		ref, err := market.Put(ctx, own, s.DID, key(lexicons.MarketReceipt), n.Receipt, s.cids[lexicons.MarketReceipt])

@@ -31,7 +31,8 @@ func setSize(w *v1alpha1.Workload, providerName string, s *socialweb.MarketRfp_S
 	size := guestsize.Effective(providerName, requested)
 	w.CPU, w.Memory, w.Storage = size.CPU, size.Memory, size.Storage
 	if providerName == guestsize.ProviderKubernetes {
-		// Without cpu a pod may use one core but reserves only a tenth of it on its node.
+		// A pod that specifies no cpu may use one core, but reserves only a tenth of a core on its
+		// node.
 		w.CPU = requested.CPU
 	}
 }

@@ -52,7 +52,8 @@ func (r *requestReconciler) readKeptDisk(ctx context.Context, k Key, s *Observed
 	}
 	v := ended.Value
 	requester, _ := market.SplitURI(v.Rfp.Uri)
-	// A recreated offer has another claimant, but its provider still has the disk.
+	// A recreated offer has a different claimant ID, so a disk that its provider lists also counts
+	// as its own.
 	ours := v.Claimant == claimant(s.Offer) || listedDisk(s.Offer, v.Disk) != nil
 	if requester != k.Requester || !market.IsFinal(v.State) || !ours {
 		return nil, nil
@@ -75,8 +76,8 @@ func listedDisk(o *v1alpha1.ComputeOffer, disk *socialweb.MarketReceipt_Disk) *v
 // undeletes reports whether the request asks for a kept disk.
 func (h *RequesterState) undeletes() bool { return h.RFP != nil && h.RFP.Value.Undeletes != nil }
 
-// withdrawnReason returns why a drained or deleted offer refuses a request. The requester of a kept disk cannot
-// turn to another host, so it learns of the drain.
+// withdrawnReason returns why a drained or deleted offer refuses a request. If the request is for a
+// kept disk, the reason mentions the drain, because the requester cannot use another host.
 func (s *Observed) withdrawnReason() string {
 	if drain := s.Offer.Spec.Drain; drain != nil && s.Remote.undeletes() {
 		return strings.TrimSuffix("the offer is being drained: "+drain.Reason, ": ")

@@ -27,14 +27,16 @@ type Activity struct {
 
 type activityKey struct{ workspace, deployment string }
 
-// progress is the last progress of a deployment with size contracts.
+// progress records the latest progress of a deployment. size is the deployment's number of
+// contracts.
 type progress struct {
 	size int
 	at   time.Time
 }
 
-// Stretch records progress of a deployment with size contracts. It returns batch divided by the deployment's
-// share of the workspace's active contracts. Deployments that only wait do not count.
+// Stretch records that a deployment has made progress. size is the deployment's number of
+// contracts. It returns batch divided by the deployment's share of the workspace's active
+// contracts. Deployments that only wait do not count.
 func (a *Activity) Stretch(workspace, deployment string, size int, batch time.Duration) time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -7,9 +7,9 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// TestClientsOfWorkspacesThatAreGone: one client serves a workspace as long as something
-// is done there, and none is kept of those in which nothing is.
-func TestClientsOfWorkspacesThatAreGone(t *testing.T) {
+// The client cache is bounded. It evicts the clients of idle workspaces, and keeps the client of a
+// workspace that is in use.
+func TestClientCacheEvictsIdleWorkspaces(t *testing.T) {
 	t.Parallel()
 	c, err := NewClients(&rest.Config{Host: "https://127.0.0.1:1"}, true)
 	if err != nil {
@@ -24,7 +24,7 @@ func TestClientsOfWorkspacesThatAreGone(t *testing.T) {
 			t.Fatal(err)
 		}
 		if again, err := c.Socialweb("busy"); err != nil || again != busy {
-			t.Fatalf("another client of a workspace in use: %v", err)
+			t.Fatalf("the client of a busy workspace was replaced (error: %v)", err)
 		}
 	}
 	if n := c.byWorkspace.Len(); n != maxCachedClients {

@@ -1,4 +1,4 @@
-// Package framework is the framework that all controllers share. It provides clients and informer
+// Package framework contains the code that all controllers share. It provides clients and informer
 // options that support workspaces, a work queue that is fair to workspaces, and the [Runner] that
 // starts and stops a controller.
 //

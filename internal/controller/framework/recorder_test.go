@@ -10,6 +10,6 @@ func TestRecorderFor(t *testing.T) {
 	t.Parallel()
 	r := events.NewFakeRecorder(1)
 	if RecorderFor(DefaultWorkspace, r) != r || RecorderFor("2hfmzjr2n6xk1pwf", r) != nil {
-		t.Error("Events of a tenant are recorded, or those of the cluster aren't")
+		t.Error("want the recorder for the default workspace, and nil for a tenant's workspace")
 	}
 }

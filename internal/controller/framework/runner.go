@@ -48,7 +48,7 @@ type Loop[K Key] struct {
 type Runner[K Key] struct {
 	// Queue holds the keys that are waiting to be reconciled.
 	Queue *Queue[K]
-	// Awake reports since when the controller has run without an interruption.
+	// Awake reports when the controller started or its machine last woke up.
 	Awake *awake.Tracker
 
 	workers int

@@ -23,7 +23,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// table of a resource as kubectl asks for it: the heads and the first row.
+// table requests a resource as a Table, as kubectl does, and returns the column headers and the
+// first row.
 func (w world) table(resource string) (heads, cells []string) {
 	w.Helper()
 	client, err := rest.HTTPClientFor(w.dev.Config)
@@ -39,10 +40,10 @@ func (w world) table(resource string) (heads, cells []string) {
 	if err != nil {
 		w.Fatal(err)
 	}
-	defer answer.Body.Close() //nolint:errcheck // it was read
+	defer answer.Body.Close() //nolint:errcheck // the body is only read
 	var t metav1.Table
 	if err := json.NewDecoder(answer.Body).Decode(&t); err != nil || len(t.Rows) != 1 {
-		w.Fatalf("table %+v, %v", t, err)
+		w.Fatalf("table = %+v, %v, want one row", t, err)
 	}
 	for i, c := range t.ColumnDefinitions {
 		if c.Priority == 0 && c.Name != "Age" {
@@ -52,9 +53,9 @@ func (w world) table(resource string) (heads, cells []string) {
 	return heads, cells
 }
 
-// What a user sees of the kinds: short names, defaults, columns, and errors that say what to
-// do.
-func TestTheGroupAsAUserSeesIt(t *testing.T) {
+// The hosting kinds have short names, defaults, table columns, and validation errors that name a
+// remedy.
+func TestDiscoveryTablesAndValidation(t *testing.T) {
 	w := newWorld(t)
 	served, err := w.dev.Client.Discovery().ServerResourcesForGroupVersion(v1alpha1.SchemeGroupVersion.String())
 	if err != nil {
@@ -65,7 +66,7 @@ func TestTheGroupAsAUserSeesIt(t *testing.T) {
 		r := &served.APIResources[i]
 		names = append(names, r.Name)
 		if !strings.Contains(r.Name, "/") && (r.Namespaced || len(r.ShortNames) != 1 || !slices.Equal(r.Categories, []string{"socialweb"})) {
-			t.Errorf("resource %+v", r)
+			t.Errorf("resource = %+v, want it cluster-scoped, with one short name, in the category socialweb", r)
 		}
 	}
 	slices.Sort(names)
@@ -73,7 +74,7 @@ func TestTheGroupAsAUserSeesIt(t *testing.T) {
 		t.Errorf("resources %v, want %v", names, want)
 	}
 
-	w.control("here", &fake.Provider{})
+	w.startController("here", &fake.Provider{})
 	w.create(newDeployment("web"))
 	w.phase("web", v1alpha1.DeploymentReady)
 	heads, cells := w.table("manageddeployments")
@@ -88,7 +89,7 @@ func TestTheGroupAsAUserSeesIt(t *testing.T) {
 	if _, err := w.dev.Hosting.TenantQuotas().Create(t.Context(), bound, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	testwait.Until(t, "what the tenant uses", func() error {
+	testwait.Until(t, "the tenant's usage", func() error {
 		heads, cells = w.table("tenantquotas")
 		if got, want := fmt.Sprint(heads, cells), "[Name Guests CPU Memory Storage] ["+tenant+" 1/5 0 0 0]"; got != want {
 			return fmt.Errorf("got %s, want %s", got, want)
@@ -100,7 +101,7 @@ func TestTheGroupAsAUserSeesIt(t *testing.T) {
 	offer := &v1alpha1.ComputeOffer{ObjectMeta: metav1.ObjectMeta{Name: "small"}}
 	_, err = offers.Create(t.Context(), offer, metav1.CreateOptions{})
 	if !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), "spec.images: Required value: specify at least one image") {
-		t.Errorf("an empty offer: %v", err)
+		t.Errorf("creating an empty offer returned %v, want Invalid for spec.images", err)
 	}
 	offer.Spec = v1alpha1.ComputeOfferSpec{
 		RepoRef: v1alpha1.RepoReference{Name: "default"}, Provider: "local", Images: []v1alpha1.OfferedImage{{Name: "debian"}},
@@ -108,16 +109,16 @@ func TestTheGroupAsAUserSeesIt(t *testing.T) {
 	}
 	made, err := offers.Create(t.Context(), offer, metav1.CreateOptions{})
 	if err != nil || *made.Spec.GuestsPerRequester != 10 || !slices.Equal(made.Finalizers, []string{v1alpha1.FinalizerGuests}) {
-		t.Fatalf("offer %+v, %v", made, err)
+		t.Fatalf("offer = %+v, %v, want the default limit and the finalizer", made, err)
 	}
 	if _, cells = w.table("computeoffers"); strings.Join(cells, " ") != "small default debian 0.05 EUR/hour 0 Unknown" {
-		t.Errorf("row %v", cells)
+		t.Errorf("row = %v, want the offer's name, repository, image and price", cells)
 	}
 }
 
-// Each workspace has deployments of its own, behind its own door, also where they have one
-// name and identity.
-func TestWorkspacesHaveTheirOwn(t *testing.T) {
+// Each workspace serves its own ManagedDeployments at its own endpoint. They are independent even
+// if they have the same name and identity.
+func TestWorkspacesHaveSeparateDeployments(t *testing.T) {
 	d := testdev.Start(t, testdev.Options{Workspaces: true})
 	p := &fake.Provider{}
 	c, err := hosting.New(hosting.Config{Server: d.Config, Workspaces: true, Host: "here", Providers: map[string]provider.Provider{"local": p}})
@@ -151,11 +152,11 @@ func TestWorkspacesHaveTheirOwn(t *testing.T) {
 		seen[o.Ref.Workspace] = true
 	}
 	if len(seen) != 2 {
-		t.Errorf("orders %+v", p.Orders())
+		t.Errorf("provider calls = %+v, want calls for two workspaces", p.Orders())
 	}
 	worlds[0].delete("web")
 	if left := p.Guests(); len(left) != 1 {
-		t.Errorf("left: %v", left)
+		t.Errorf("remaining guests = %v, want 1", left)
 	}
 	worlds[1].delete("web")
 }

@@ -19,10 +19,11 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// childVariable of the environment makes the test binary a controller, as it says.
+// childVariable is the environment variable that makes the test binary run as a controller. Its
+// value is a child in JSON.
 const childVariable = "HOSTING_TEST_CHILD"
 
-// Points at which a child comes to a halt.
+// These are the points at which a child process can halt.
 const (
 	beforeApply  = "before-apply"
 	afterApply   = "after-apply"
@@ -30,14 +31,14 @@ const (
 	afterDelete  = "after-delete"
 )
 
-// child is a controller in a process of its own, with the local provider.
+// child configures a controller that runs in a separate process and uses the local provider.
 type child struct {
 	Kubeconfig, Dir, Agent string
-	// Point at which it says so and does nothing more.
+	// Point is where the child halts. The child first prints the point's name.
 	Point string
 }
 
-// crash a controller at a point: it is killed there, and its lease runs out.
+// crash starts a controller, kills it when it reaches the given point, and expires its lease.
 func (w world) crash(dir, point string) {
 	w.Helper()
 	spec, err := json.Marshal(child{w.dev.Kubeconfig, dir, testguest.Program(w), point})
@@ -55,16 +56,16 @@ func (w world) crash(dir, point string) {
 	}
 	line, err := bufio.NewReader(out).ReadString('\n')
 	if err != nil || strings.TrimSpace(line) != point {
-		w.Errorf("the child says %q, %v", line, err)
+		w.Errorf("the child printed %q (%v), want %q", line, err, point)
 	}
 	if err := cmd.Process.Kill(); err != nil {
 		w.Error(err)
 	}
-	_ = cmd.Wait() // it was killed
+	_ = cmd.Wait() // Wait reports the kill as an error.
 	expire(w.T, w.dev)
 }
 
-// runChild doesn't return.
+// runChild runs the controller of a child process. It does not return.
 func runChild(spec string) {
 	var c child
 	fail := func(err error) {
@@ -83,7 +84,7 @@ func runChild(spec string) {
 	fail(made.Run(context.Background()))
 }
 
-// halting is a provider that comes to a halt at a point.
+// halting is a provider that blocks forever at the given point.
 type halting struct {
 	provider.Provider
 	point string
@@ -108,8 +109,8 @@ func (p halting) Delete(ctx context.Context, r provider.Ref, token int64) error 
 	return p.Provider.Delete(ctx, r, token)
 }
 
-// disks of the guests below the directory of a local provider: each has a seed before its guest
-// is started.
+// disks returns one path for each guest disk under a local provider's directory. It finds the seed
+// files, which the provider writes before it starts a guest.
 func (w world) disks(dir string) []string {
 	w.Helper()
 	found, err := filepath.Glob(filepath.Join(dir, "deployments", "*", "*", "guests", "*", "seed"))

@@ -46,7 +46,7 @@ func TestFaultSecondControllerWaitsForTheLease(t *testing.T) {
 	paused, resume := context.WithCancel(t.Context())
 	defer resume()
 	entered := make(chan struct{})
-	w.control("here", hookedProvider{w.local(dir), sync.OnceFunc(func() {
+	w.startController("here", hookedProvider{w.local(dir), sync.OnceFunc(func() {
 		close(entered)
 		<-paused.Done()
 	})})
@@ -55,7 +55,7 @@ func TestFaultSecondControllerWaitsForTheLease(t *testing.T) {
 
 	var status atomic.Int64
 	w.transport = func(next http.RoundTripper) http.RoundTripper { return leaseSpy{next, &status} }
-	w.control("here", hookedProvider{w.local(dir), func() {
+	w.startController("here", hookedProvider{w.local(dir), func() {
 		if paused.Err() == nil {
 			t.Error("the second controller called the provider while the first held the lease")
 		}

@@ -29,7 +29,7 @@ type Config struct {
 	Host string
 	// Clock is used for everything except leases. It defaults to the real clock.
 	Clock clock.WithTicker
-	// Workers is the number of workers. It defaults to reconcile.DefaultWorkers.
+	// Workers is the number of workers. It defaults to framework.DefaultWorkers.
 	Workers int
 }
 

@@ -12,7 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// supervisors are the processes of guests below dir.
+// supervisors returns the /proc paths of the supervisor processes of the guests under dir.
 func supervisors(t *testing.T, dir string) []string {
 	t.Helper()
 	all, err := filepath.Glob("/proc/[0-9]*/cmdline")
@@ -25,41 +25,41 @@ func supervisors(t *testing.T, dir string) []string {
 	})
 }
 
-// A controller is killed after the guest was made and before that is written down. The
-// next one finds the same guest.
+// A controller is killed after it created the guest and before it recorded the guest in the status.
+// The next controller adopts the same guest.
 func TestFaultCrashAfterApplyAdoptsTheGuest(t *testing.T) {
 	w, dir := newWorld(t), t.TempDir()
 	w.create(newDeployment("web"))
 	w.crash(dir, afterApply)
 	before := supervisors(t, dir)
 	if d := w.get("web"); len(before) != 1 || len(d.Status.Guests) > 0 || d.Status.PlanFingerprint == "" {
-		t.Fatalf("processes %v, status %+v", before, d.Status)
+		t.Fatalf("processes = %v, status = %+v, want one process and only the intent in the status", before, d.Status)
 	}
-	w.control("here", w.local(dir))
+	w.startController("here", w.local(dir))
 	w.phase("web", v1alpha1.DeploymentReady)
 	if after := supervisors(t, dir); !slices.Equal(after, before) || len(w.disks(dir)) != 1 {
-		t.Errorf("processes %v, before %v; disks %v", after, before, w.disks(dir))
+		t.Errorf("processes = %v, want %v; disks = %v, want one", after, before, w.disks(dir))
 	}
 }
 
-// A controller is killed after the intent was written and before the provider was told.
-// The next one goes on without anybody's help.
+// A controller is killed after it wrote the intent and before it called the provider. The next
+// controller creates the guest without manual intervention.
 func TestFaultCrashBeforeApplyStillCreatesTheGuest(t *testing.T) {
 	w, dir := newWorld(t), t.TempDir()
 	w.create(newDeployment("web"))
 	w.crash(dir, beforeApply)
 	if d := w.get("web"); len(w.disks(dir)) > 0 || d.Status.PlanFingerprint == "" || d.Status.Host != "here" {
-		t.Fatalf("disks %v, status %+v", w.disks(dir), d.Status)
+		t.Fatalf("disks = %v, status = %+v, want no disks and the intent in the status", w.disks(dir), d.Status)
 	}
-	w.control("here", w.local(dir))
+	w.startController("here", w.local(dir))
 	w.phase("web", v1alpha1.DeploymentReady)
 	if found := supervisors(t, dir); len(found) != 1 {
-		t.Errorf("processes %v", found)
+		t.Errorf("processes = %v, want one", found)
 	}
 }
 
-// A deployment is deleted before it was written down that it has a guest. That is found
-// by its identity, and nothing is left.
+// A deployment is deleted before its guest is recorded in the status. The controller finds the
+// guest by the deployment's identity and deletes it.
 func TestFaultDeletionFindsAnUnrecordedGuest(t *testing.T) {
 	w, dir := newWorld(t), t.TempDir()
 	w.create(newDeployment("web"))
@@ -67,15 +67,15 @@ func TestFaultDeletionFindsAnUnrecordedGuest(t *testing.T) {
 	if err := w.api.Delete(t.Context(), "web", metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	w.control("here", w.local(dir))
+	w.startController("here", w.local(dir))
 	w.gone("web")
 	if found := supervisors(t, dir); len(found)+len(w.disks(dir)) > 0 {
-		t.Errorf("processes %v, disks %v", found, w.disks(dir))
+		t.Errorf("processes = %v, disks = %v, want none", found, w.disks(dir))
 	}
 }
 
-// A controller is killed while it deletes. The next ones delete, and never make the
-// guest again. The steps within a deletion are killed in the tests of package supervisor.
+// A controller is killed during a deletion. Later controllers finish the deletion and never
+// recreate the guest. The tests of package supervisor cover crashes inside the provider's Delete.
 func TestFaultCrashDuringDeletionNeverRecreatesTheGuest(t *testing.T) {
 	w, dir := newWorld(t), t.TempDir()
 	w.create(newDeployment("web"))
@@ -85,19 +85,19 @@ func TestFaultCrashDuringDeletionNeverRecreatesTheGuest(t *testing.T) {
 	}
 	w.crash(dir, beforeDelete)
 	if len(w.disks(dir)) != 1 {
-		t.Fatalf("disks %v", w.disks(dir))
+		t.Fatalf("disks = %v, want one", w.disks(dir))
 	}
 	w.crash(dir, afterDelete)
 	if found := supervisors(t, dir); len(found)+len(w.disks(dir)) > 0 {
-		t.Errorf("processes %v, disks %v", found, w.disks(dir))
+		t.Errorf("processes = %v, disks = %v, want none", found, w.disks(dir))
 	}
 	p := w.local(dir)
-	w.control("here", p)
+	w.startController("here", p)
 	w.gone("web")
-	// The identity never gets another guest, whoever asks.
+	// A new deployment with the same identity does not get a guest.
 	w.create(newDeployment("web"))
 	again := w.until("web", "the refusal", func(d *v1alpha1.ManagedDeployment) bool { return d.Status.Phase == v1alpha1.DeploymentFailed })
 	if again.Status.DiagnosticCode != "IdentityUsed" || len(w.disks(dir)) > 0 {
-		t.Errorf("status %+v, disks %v", again.Status, w.disks(dir))
+		t.Errorf("status = %+v, disks = %v, want IdentityUsed and no disks", again.Status, w.disks(dir))
 	}
 }

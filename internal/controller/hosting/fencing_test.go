@@ -17,8 +17,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// A controller that was held up until another had taken over gets nothing done with its
-// old token, though it doesn't notice by itself.
+// A controller stalls until another controller has taken over, and does not notice that it lost the
+// lease. The provider rejects its stale fencing token.
 func TestFaultStaleLeaseHolderIsRefused(t *testing.T) {
 	w := newWorld(t)
 	held, resume := make(chan struct{}), make(chan struct{})
@@ -27,15 +27,15 @@ func TestFaultStaleLeaseHolderIsRefused(t *testing.T) {
 		<-resume
 	})
 	p := &fake.Provider{}
-	w.control("a", &overtaken{p, hold})
+	w.startController("a", &stalledProvider{p, hold})
 	w.create(newDeployment("web"))
 	<-held
 	expire(t, w.dev)
-	w.control("b", p)
+	w.startController("b", p)
 	w.phase("web", v1alpha1.DeploymentReady)
 	before := p.Orders()
 	close(resume)
-	testwait.Until(t, "the late order", func() error {
+	testwait.Until(t, "the delayed provider call", func() error {
 		if len(p.Orders()) == len(before) {
 			return errors.New("not yet")
 		}
@@ -43,26 +43,27 @@ func TestFaultStaleLeaseHolderIsRefused(t *testing.T) {
 	})
 	late := p.Orders()[len(before)]
 	if !errors.Is(late.Answer, provider.ErrStaleToken) || late.Token >= before[0].Token {
-		t.Errorf("the late order %+v after %+v", late, before)
+		t.Errorf("delayed call = %+v after %+v, want a lower token and ErrStaleToken", late, before)
 	}
 	if made := p.Made(); made["web-main-0"] != 1 || len(made) != 1 {
-		t.Errorf("guests were made: %v", made)
+		t.Errorf("created guests = %v, want web-main-0 once", made)
 	}
 }
 
-// overtaken is a provider whose caller is held up once before an order, and has lost its
-// sense of time: the order is given though its context has ended.
-type overtaken struct {
+// stalledProvider simulates a stalled controller. It blocks in hold before Apply, and then calls
+// Apply even if the context has been canceled.
+type stalledProvider struct {
 	*fake.Provider
 	hold func()
 }
 
-func (p *overtaken) Apply(ctx context.Context, d *provider.Deployment, plan *provider.Plan, token int64) error {
+func (p *stalledProvider) Apply(ctx context.Context, d *provider.Deployment, plan *provider.Plan, token int64) error {
 	p.hold()
 	return p.Provider.Apply(context.WithoutCancel(ctx), d, plan, token)
 }
 
-// What was made of one generation is never written down as the next one, which follows.
+// If the spec is edited during Apply, the result is recorded for the old generation, and the new
+// generation is applied next.
 func TestFaultEditDuringApplyIsAppliedNext(t *testing.T) {
 	w := newWorld(t)
 	var once sync.Once
@@ -83,14 +84,14 @@ func TestFaultEditDuringApplyIsAppliedNext(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer seen.Stop()
-	w.control("a", p)
+	w.startController("a", p)
 	w.create(created)
 	w.phase("web", v1alpha1.DeploymentReady)
-	var guests []int // by the observed generation
+	var guests []int // guests contains the number of guests of each observed generation.
 	for e := range seen.ResultChan() {
 		s := e.Object.(*v1alpha1.ManagedDeployment).Status
 		if s.ObservedGeneration > 0 && len(s.Guests) != int(s.ObservedGeneration) {
-			t.Errorf("generation %d is said to have %d guests", s.ObservedGeneration, len(s.Guests))
+			t.Errorf("the status of generation %d lists %d guests, want the two numbers to be equal", s.ObservedGeneration, len(s.Guests))
 		}
 		if s.ObservedGeneration > 0 && !slices.Contains(guests, len(s.Guests)) {
 			guests = append(guests, len(s.Guests))
@@ -100,11 +101,12 @@ func TestFaultEditDuringApplyIsAppliedNext(t *testing.T) {
 		}
 	}
 	if !slices.Equal(guests, []int{1, 2}) {
-		t.Errorf("guests by generation: %v", guests)
+		t.Errorf("guests by generation = %v, want [1 2]", guests)
 	}
 }
 
-// What a provider can't say, or has no word of, destroys nothing and makes nothing anew.
+// If the provider does not respond, or has lost its ledger, the controller neither deletes nor
+// recreates guests.
 func TestFaultUnavailableProviderKeepsItsGuests(t *testing.T) {
 	w := newWorld(t)
 	var silent atomic.Bool
@@ -119,7 +121,7 @@ func TestFaultUnavailableProviderKeepsItsGuests(t *testing.T) {
 		}
 		return errors.New("no answer")
 	}}
-	w.control("a", p)
+	w.startController("a", p)
 	w.create(newDeployment("web"))
 	is := w.phase("web", v1alpha1.DeploymentReady)
 	orders := len(p.Orders())
@@ -127,23 +129,23 @@ func TestFaultUnavailableProviderKeepsItsGuests(t *testing.T) {
 	silent.Store(true)
 	w.touch("web", "1")
 	<-asked
-	<-asked // it was decided what to do without an answer: to ask again
+	<-asked // The second call shows that the controller handled the first error by retrying.
 	silent.Store(false)
 	restore := p.Forget()
 	w.touch("web", "2")
 	lost := w.phase("web", v1alpha1.DeploymentDegraded)
 	if lost.Status.DiagnosticCode != provider.CodeLedgerMissing || lost.Status.Guests[0].Phase != v1alpha1.GuestLost {
-		t.Errorf("a provider that knows nothing of its guests: %+v", lost.Status)
+		t.Errorf("status = %+v, want LedgerMissing and a lost guest", lost.Status)
 	}
 	restore()
 	w.touch("web", "3")
 	back := w.phase("web", v1alpha1.DeploymentReady)
 	if len(p.Orders()) != orders || back.Status.FencingToken != is.Status.FencingToken {
-		t.Errorf("orders %v", p.Orders())
+		t.Errorf("provider calls = %v, want no new call and no new fencing token", p.Orders())
 	}
 }
 
-// touch a deployment, so that it is looked at.
+// touch changes a label of a deployment to trigger a reconcile.
 func (w world) touch(name, label string) {
 	w.Helper()
 	testwait.Until(w, "label", func() error {
@@ -154,7 +156,8 @@ func (w world) touch(name, label string) {
 	})
 }
 
-// An order whose answer is lost is found to be carried out, and nothing is made twice.
+// If the response to a provider call is lost, the controller observes that the call succeeded and
+// creates no second guest.
 func TestFaultLostProviderResponseCreatesNoDuplicate(t *testing.T) {
 	w := newWorld(t)
 	var once sync.Once
@@ -162,14 +165,14 @@ func TestFaultLostProviderResponseCreatesNoDuplicate(t *testing.T) {
 		once.Do(func() { err = context.DeadlineExceeded })
 		return err
 	}}
-	w.control("a", p)
+	w.startController("a", p)
 	w.create(newDeployment("web"))
 	is := w.phase("web", v1alpha1.DeploymentReady)
 	if made := p.Made(); made["web-main-0"] != 1 || is.Status.DiagnosticCode != "" {
-		t.Errorf("guests were made: %v, and the status is %+v", made, is.Status)
+		t.Errorf("created guests = %v, status = %+v, want one guest and no diagnostic code", made, is.Status)
 	}
 	w.delete("web")
 	if left := p.Guests(); len(left) > 0 {
-		t.Errorf("left: %v", left)
+		t.Errorf("remaining guests = %v, want none", left)
 	}
 }

@@ -17,7 +17,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// run a command in the first guest of a deployment, as one who knows nothing but its status.
+// run runs a command over SSH in the first guest of a deployment. It takes the address and the host
+// key from the status.
 func (w world) run(d *v1alpha1.ManagedDeployment, key ssh.Signer, command string) (string, error) {
 	w.Helper()
 	g := d.Status.Guests[0]
@@ -42,7 +43,7 @@ func sshOf(g *v1alpha1.GuestStatus) string {
 	return net.JoinHostPort(g.Endpoints[0].Address, strconv.Itoa(int(g.Endpoints[0].Port)))
 }
 
-// withKey is a deployment that lets a new key in.
+// withKey returns a deployment that authorizes a new SSH key, and that key.
 func withKey(t *testing.T, name string) (*v1alpha1.ManagedDeployment, ssh.Signer) {
 	t.Helper()
 	key, d := testguest.NewKey(t), newDeployment(name)
@@ -50,37 +51,38 @@ func withKey(t *testing.T, name string) (*v1alpha1.ManagedDeployment, ssh.Signer
 	return d, key
 }
 
-// A deployment becomes a guest that its status tells how to reach, and goes with it.
-func TestADeploymentIsAGuest(t *testing.T) {
+// A deployment gets a guest that is reachable at the endpoint in its status. Deleting the
+// deployment deletes the guest.
+func TestDeploymentRunsAReachableGuest(t *testing.T) {
 	w := newWorld(t)
 	p := w.local(t.TempDir())
-	w.control("here", p)
+	w.startController("here", p)
 	web, key := withKey(t, "web")
 	web.Spec.Workloads[0].Ports = []v1alpha1.WorkloadPort{{Name: "http", Port: 8080}}
 	w.create(web)
 	got := w.phase("web", v1alpha1.DeploymentReady)
 	if got.Status.Host != "here" || len(got.Status.Guests) != 1 {
-		t.Fatalf("status %+v", got.Status)
+		t.Fatalf("status = %+v, want one guest on host here", got.Status)
 	}
 	g := got.Status.Guests[0]
 	if g.Name != "web-main-0" || len(g.Endpoints) != 2 || g.Endpoints[1].Port != 8080 {
-		t.Errorf("guest %+v", g)
+		t.Errorf("guest = %+v, want web-main-0 with a second endpoint on port 8080", g)
 	}
 	if out, err := w.run(got, key, "hostname"); err != nil || out != "web-main-0" {
-		t.Errorf("hostname %q, %v", out, err)
+		t.Errorf("hostname = %q, %v, want web-main-0", out, err)
 	}
 	w.delete("web")
 	if conn, err := net.Dial("tcp", sshOf(&g)); err == nil {
-		t.Error("the guest answers after its end", conn.Close())
+		t.Error("the guest accepts connections after its deletion", conn.Close())
 	}
 }
 
-// A guest that powers itself off has ended, for good. One whose process or host ended
-// otherwise is started again: with its disk, its host key and its port.
+// A guest that powers itself off is never restarted. A guest whose process or host dies is
+// restarted with the same disk, host key and port.
 func TestFaultPowerOffIsNotAFailure(t *testing.T) {
 	w, dir := newWorld(t), t.TempDir()
 	p := w.local(dir)
-	stop := w.control("here", p)
+	stop := w.startController("here", p)
 	web, key := withKey(t, "web")
 	w.create(web)
 	first := w.phase("web", v1alpha1.DeploymentReady)
@@ -89,7 +91,7 @@ func TestFaultPowerOffIsNotAFailure(t *testing.T) {
 	}
 
 	killed := kill(t, dir)
-	testwait.Until(t, "another process", func() error { // that it is Degraded is written before
+	testwait.Until(t, "another process", func() error { // The phase Degraded is written before the restart.
 		if found := supervisors(t, dir); len(found) != 1 || found[0] == killed {
 			return fmt.Errorf("processes %v", found)
 		}
@@ -98,33 +100,33 @@ func TestFaultPowerOffIsNotAFailure(t *testing.T) {
 	back := w.phase("web", v1alpha1.DeploymentReady)
 	was, is := &first.Status.Guests[0], &back.Status.Guests[0]
 	if sshOf(is) != sshOf(was) || !slices.Equal(is.SSHHostKeys, was.SSHHostKeys) {
-		t.Errorf("guest %+v, was %+v", is, was)
+		t.Errorf("guest = %+v, want the endpoint and host keys of %+v", is, was)
 	}
 	if out, err := w.run(back, key, "cat /root/file"); err != nil || out != "kept" {
-		t.Errorf("its disk has %q, %v", out, err)
+		t.Errorf("file content = %q, %v, want kept", out, err)
 	}
 
-	_, _ = w.run(back, key, "poweroff") // how the session ends is nothing to us
+	_, _ = w.run(back, key, "poweroff") // The power-off may break the session.
 	ended := w.phase("web", v1alpha1.DeploymentEnded)
 	if g := ended.Status.Guests[0]; g.Phase != v1alpha1.GuestEnded || g.Reason != "PoweredOff" {
-		t.Errorf("guest %+v", g)
+		t.Errorf("guest = %+v, want Ended with the reason PoweredOff", g)
 	}
 	stop()
-	w.control("here", p)
+	w.startController("here", p)
 	w.touch("web", "1")
-	w.create(newDeployment("next")) // made after web was looked at, by one that begins anew
+	w.create(newDeployment("next")) // The new controller reconciles web before next.
 	w.phase("next", v1alpha1.DeploymentReady)
 	if is := w.get("web"); is.Status.Phase != v1alpha1.DeploymentEnded || is.Status.FencingToken != ended.Status.FencingToken {
-		t.Errorf("it was started again: %+v", is.Status)
+		t.Errorf("the ended guest was restarted: %+v", is.Status)
 	}
 }
 
-// kill the one guest below dir, as the end of its host would.
+// kill kills the only guest under dir, as a crash of its host would.
 func kill(t *testing.T, dir string) (killed string) {
 	t.Helper()
 	found := supervisors(t, dir)
 	if len(found) != 1 {
-		t.Fatalf("processes %v", found)
+		t.Fatalf("processes = %v, want one", found)
 	}
 	pid, err := strconv.Atoi(filepath.Base(filepath.Dir(found[0])))
 	if err != nil {

@@ -74,7 +74,8 @@ func (r *healthReconciler) Reconcile(ctx context.Context, k poolKey) (requeueAt 
 	return requeueAt, framework.IgnoreGone(r.updateStatus(ctx, k, next))
 }
 
-// problemsOf returns the most severe problem of an offer's provider by the type of the condition that reports it.
+// problemsOf returns the most severe problems of an offer's provider, keyed by the type of the
+// condition that reports each problem.
 func problemsOf(ctx context.Context, checker provider.HealthChecker, o *v1alpha1.ComputeOffer) map[string]*provider.Problem {
 	var images []string
 	for _, i := range o.Spec.Images {

@@ -13,7 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// checkedProvider is a provider on a host's own disk that reports the given problems.
+// checkedProvider is a provider that stores guests on the host's own disk and reports the given
+// problems.
 type checkedProvider struct {
 	provider.Provider
 	problems []provider.Problem

@@ -46,7 +46,7 @@ type KeptReconciler struct {
 	Offers func() []*v1alpha1.ComputeOffer
 	// UpdateOffer writes the status of an offer from the cache if the resourceVersion is current.
 	UpdateOffer func(ctx context.Context, workspace string, o *v1alpha1.ComputeOffer) error
-	// Providers, Host and Clock are those of the Config.
+	// Providers, Host and Clock have the same meaning as in Config.
 	Providers map[string]provider.Provider
 	Host      string
 	Clock     clock.PassiveClock
@@ -109,7 +109,8 @@ func (r *KeptReconciler) report(ctx context.Context, o *v1alpha1.ComputeOffer, d
 	disks = slices.Clone(disks)
 	if last := o.Status.KeptDisks; last != nil && last.Provider == o.Spec.Provider {
 		for i := range last.Items {
-			// The controller of a lost host no longer removes its entries.
+			// Keep the entries of other hosts only until they expire, because a lost host never
+			// removes its own entries.
 			if disk := &last.Items[i]; disk.Host != host && disk.KeptUntil.After(r.Clock.Now()) {
 				disks = append(disks, *disk)
 			}

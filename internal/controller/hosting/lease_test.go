@@ -27,7 +27,7 @@ func newDeployment(name string) *v1alpha1.ManagedDeployment {
 	}
 }
 
-// expire ends every lease, as their time does.
+// expire revokes every lease, as if it had expired.
 func expire(t *testing.T, d *testdev.Dev) {
 	t.Helper()
 	etcd := d.Store(t)
@@ -48,7 +48,7 @@ type leases struct {
 	api typed.ManagedDeploymentInterface
 }
 
-func (l leases) ask(name string, spec v1alpha1.ManagedDeploymentLeaseSpec) (int64, error) {
+func (l leases) request(name string, spec v1alpha1.ManagedDeploymentLeaseSpec) (int64, error) {
 	l.Helper()
 	if spec.Holder == "" {
 		spec.Holder = "the same"
@@ -60,41 +60,41 @@ func (l leases) ask(name string, spec v1alpha1.ManagedDeploymentLeaseSpec) (int6
 	return got.Status.FencingToken, nil
 }
 
-// The operations of a lease that has ended do nothing to the next one, of whoever has
-// the same name.
+// Renewing or releasing an expired lease does not affect the next lease, even if both leases have
+// the same holder name.
 func TestFaultExpiredLeaseIsFenced(t *testing.T) {
 	d := testdev.Start(t, testdev.Options{})
 	l := leases{t, d.Hosting.ManagedDeployments()}
 	if _, err := l.api.Create(t.Context(), newDeployment("web"), metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	first, err := l.ask("web", v1alpha1.ManagedDeploymentLeaseSpec{})
+	first, err := l.request("web", v1alpha1.ManagedDeploymentLeaseSpec{})
 	if err != nil || first != 1 {
-		t.Fatalf("the first lease: token %d, %v", first, err)
+		t.Fatalf("the first lease: token = %d, %v, want 1", first, err)
 	}
-	if _, err := l.ask("web", v1alpha1.ManagedDeploymentLeaseSpec{}); !apierrors.IsConflict(err) {
-		t.Fatalf("a second lease beside the first: %v", err)
+	if _, err := l.request("web", v1alpha1.ManagedDeploymentLeaseSpec{}); !apierrors.IsConflict(err) {
+		t.Fatalf("requesting a held lease returned %v, want Conflict", err)
 	}
 	expire(t, d)
-	second, err := l.ask("web", v1alpha1.ManagedDeploymentLeaseSpec{LedgerToken: 7})
+	second, err := l.request("web", v1alpha1.ManagedDeploymentLeaseSpec{LedgerToken: 7})
 	if err != nil || second != 8 {
-		t.Fatalf("after a provider that has seen token 7: token %d, %v", second, err)
+		t.Fatalf("with ledger token 7: token = %d, %v, want 8", second, err)
 	}
 	for name, spec := range map[string]v1alpha1.ManagedDeploymentLeaseSpec{
 		"renewal": {FencingToken: first}, "release": {FencingToken: first, Release: true},
 	} {
-		if _, err := l.ask("web", spec); !apierrors.IsResourceExpired(err) {
-			t.Errorf("%s of the old term: %v", name, err)
+		if _, err := l.request("web", spec); !apierrors.IsResourceExpired(err) {
+			t.Errorf("%s of the expired lease returned %v, want Expired", name, err)
 		}
 	}
-	if _, err := l.ask("web", v1alpha1.ManagedDeploymentLeaseSpec{FencingToken: second}); err != nil {
-		t.Errorf("the new lease was harmed: %v", err)
+	if _, err := l.request("web", v1alpha1.ManagedDeploymentLeaseSpec{FencingToken: second}); err != nil {
+		t.Errorf("renewing the new lease: %v", err)
 	}
-	if _, err := l.ask("web", v1alpha1.ManagedDeploymentLeaseSpec{FencingToken: second, Release: true}); err != nil {
+	if _, err := l.request("web", v1alpha1.ManagedDeploymentLeaseSpec{FencingToken: second, Release: true}); err != nil {
 		t.Errorf("release: %v", err)
 	}
-	if third, err := l.ask("web", v1alpha1.ManagedDeploymentLeaseSpec{}); err != nil || third != 9 {
-		t.Errorf("after the release: token %d, %v", third, err)
+	if third, err := l.request("web", v1alpha1.ManagedDeploymentLeaseSpec{}); err != nil || third != 9 {
+		t.Errorf("after the release: token = %d, %v, want 9", third, err)
 	}
 }
 
@@ -103,11 +103,11 @@ func TestInvalidTokensAndGenerationsAreRefused(t *testing.T) {
 	w.create(newDeployment("web"))
 	l := leases{t, w.api}
 	for _, token := range []int64{math.MaxInt64, math.MaxInt64 - 1} {
-		if _, err := l.ask("web", v1alpha1.ManagedDeploymentLeaseSpec{LedgerToken: token}); !apierrors.IsInvalid(err) {
-			t.Errorf("ledgerToken %d: %v", token, err)
+		if _, err := l.request("web", v1alpha1.ManagedDeploymentLeaseSpec{LedgerToken: token}); !apierrors.IsInvalid(err) {
+			t.Errorf("ledgerToken %d: got %v, want Invalid", token, err)
 		}
 	}
-	if _, err := l.ask("web", v1alpha1.ManagedDeploymentLeaseSpec{}); err != nil {
+	if _, err := l.request("web", v1alpha1.ManagedDeploymentLeaseSpec{}); err != nil {
 		t.Fatal(err)
 	}
 	const object = `{"apiVersion":"hosting.socialweb.computer/v1alpha1","kind":"ManagedDeployment","metadata":{"name":"web"},`

@@ -11,7 +11,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// slow is a store whose renewals a test holds up.
+// slow is a store that lets a test delay the responses to lease renewals.
 type slow struct {
 	*store
 	renewal func(ctx context.Context) error
@@ -30,34 +30,36 @@ func blackhole(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// A renewal that gets no answer ends the trust in the lease before the server's clock
-// does.
+// If a renewal gets no response, the controller cancels its work before the lease expires on the
+// server.
 func TestFaultHungRenewalCancelsTheWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, begun := newStore(), time.Now()
-		ctx, term, err := (&leaseManager{api: unheard{s}, holder: "a"}).acquire(t.Context(), web, 0)
+		ctx, term, err := (&leaseManager{api: hungRenewals{s}, holder: "a"}).acquire(t.Context(), web, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
 		<-ctx.Done()
 		if !errors.Is(context.Cause(ctx), errLeaseLost) || !time.Now().Before(s.expiry) {
-			t.Errorf("ended after %s by %v, and the lease after %s", time.Since(begun), context.Cause(ctx), s.expiry.Sub(begun))
+			t.Errorf("work canceled after %s by %v, want errLeaseLost before the lease expires after %s", time.Since(begun), context.Cause(ctx), s.expiry.Sub(begun))
 		}
 		term.release(t.Context())
 	})
 }
 
-// unheard is a server that renewals don't reach.
-type unheard struct{ *store }
+// hungRenewals is a store that never receives lease renewals. They block until their context is
+// canceled.
+type hungRenewals struct{ *store }
 
-func (s unheard) Lease(ctx context.Context, k Key, spec v1alpha1.ManagedDeploymentLeaseSpec) (v1alpha1.ManagedDeploymentLeaseStatus, error) {
+func (s hungRenewals) Lease(ctx context.Context, k Key, spec v1alpha1.ManagedDeploymentLeaseSpec) (v1alpha1.ManagedDeploymentLeaseStatus, error) {
 	if spec.FencingToken != 0 && !spec.Release {
 		return v1alpha1.ManagedDeploymentLeaseStatus{}, blackhole(ctx)
 	}
 	return s.store.Lease(ctx, k, spec)
 }
 
-// A lease is trusted from when its renewal was asked for, not from when the answer came.
+// The controller measures a lease's validity from the time it sent the renewal, not from the time
+// the response arrived.
 func TestFaultLeaseCountsFromTheRenewalRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const late = 4 * time.Second
@@ -78,29 +80,29 @@ func TestFaultLeaseCountsFromTheRenewalRequest(t *testing.T) {
 		ended := time.Now()
 		term.release(t.Context())
 		if want := asked[0].Add(leaseLasts - trustMargin); !ended.Equal(want) {
-			t.Errorf("trusted until %s after the question, want %s", ended.Sub(asked[0]), want.Sub(asked[0]))
+			t.Errorf("trusted until %s after the renewal request, want %s", ended.Sub(asked[0]), want.Sub(asked[0]))
 		}
 	})
 }
 
-// Once the lease is lost, nothing more is asked of the provider nor written, also where
-// the provider has taken no notice.
+// After the lease is lost, the controller makes no more provider calls or writes, even if the
+// current provider call succeeds.
 func TestFaultWorkStopsWhenTheLeaseIsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStore()
 		writes, p := 0, &fake.Provider{}
 		p.After = func(ctx context.Context, _ fake.Order) error {
 			s.expire()
-			<-ctx.Done() // the next renewal tells
+			<-ctx.Done() // The next renewal detects the loss.
 			writes = s.writes
 			return nil
 		}
 		_, err := newReconciler(s, s, p).Reconcile(t.Context(), web)
 		if !errors.Is(err, errLeaseLost) {
-			t.Errorf("the work ended with %v", err)
+			t.Errorf("Reconcile = %v, want errLeaseLost", err)
 		}
 		if n := len(p.Orders()); n != 1 || s.writes != writes {
-			t.Errorf("%d orders, and %d writes after the loss", n, s.writes-writes)
+			t.Errorf("got %d provider calls and %d writes after the loss, want 1 and 0", n, s.writes-writes)
 		}
 	})
 }

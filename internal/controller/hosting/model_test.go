@@ -16,11 +16,11 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// errDead is what a controller hears that has ended.
+// errDead is returned for every call of a crashed controller.
 var errDead = errors.New("dead")
 
-// model is two controllers with caches that are behind, which end between any two calls, and
-// whose last order may reach the provider later than anything else.
+// model simulates two controllers with stale caches. A controller can crash between any two calls,
+// and its last provider call can arrive arbitrarily late.
 type model struct {
 	*rapid.T
 	store    *store
@@ -34,8 +34,8 @@ type model struct {
 // actor is one controller.
 type actor struct {
 	*model
-	calls int // left until its end; negative: no end
-	cache int // which state it has seen
+	calls int // calls is the number of calls until the crash. It is negative if there is no crash.
+	cache int // cache is the index in seen of the state that the cache shows.
 	*Reconciler
 }
 
@@ -81,22 +81,23 @@ func (a *actor) Lease(ctx context.Context, k Key, spec v1alpha1.ManagedDeploymen
 	return a.store.Lease(ctx, k, spec)
 }
 
-// mortal is the provider as an actor reaches it.
-type mortal struct {
+// crashingProvider is an actor's connection to the provider.
+type crashingProvider struct {
 	*fake.Provider
 	a *actor
 }
 
-func (m mortal) Apply(ctx context.Context, d *provider.Deployment, plan *provider.Plan, token int64) error {
+func (m crashingProvider) Apply(ctx context.Context, d *provider.Deployment, plan *provider.Plan, token int64) error {
 	return m.order(func() error { return m.Provider.Apply(context.WithoutCancel(ctx), d, plan, token) })
 }
 
-func (m mortal) Delete(ctx context.Context, r provider.Ref, token int64) error {
+func (m crashingProvider) Delete(ctx context.Context, r provider.Ref, token int64) error {
 	return m.order(func() error { return m.Provider.Delete(context.WithoutCancel(ctx), r, token) })
 }
 
-// order is on its way when its sender ends.
-func (m mortal) order(carryOut func() error) error {
+// order runs a provider call. If the actor crashes at this point, the call stays in flight and is
+// delivered later.
+func (m crashingProvider) order(carryOut func() error) error {
 	if !m.a.alive() {
 		m.a.late = append(m.a.late, carryOut)
 		return errDead
@@ -112,21 +113,21 @@ func newModel(t *rapid.T) *model {
 	return m
 }
 
-// begin an actor anew. What it remembered is lost.
+// begin replaces an actor with a new one that has no in-memory state.
 func (m *model) begin(i int) {
 	a := &actor{model: m, calls: -1}
 	if was := m.actors[i]; was != nil {
 		a.cache = was.cache
 	}
 	a.Reconciler = newReconciler(a, m.store, m.provider)
-	a.Reconciler.providers = map[string]provider.Provider{"fake": mortal{m.provider, a}}
+	a.Reconciler.providers = map[string]provider.Provider{"fake": crashingProvider{m.provider, a}}
 	a.Reconciler.clock = m.clock
 	a.cached = func(Key) *v1alpha1.ManagedDeployment { return m.seen[a.cache] }
 	m.actors[i] = a
 }
 
-// work of an actor, whose cache gets on by any number of states, and which ends after so many
-// calls.
+// work runs one reconcile of actor i, which crashes after the given number of calls. Unless current
+// is set, the actor's cache shows a random earlier state.
 func (m *model) work(i, calls int, current bool) {
 	a := m.actors[i]
 	m.seen = append(m.seen, m.store.now())
@@ -134,15 +135,15 @@ func (m *model) work(i, calls int, current bool) {
 		a.cache = rapid.IntRange(a.cache/2, a.cache).Draw(m.T, "cache")
 	}
 	a.calls = calls
-	_, _ = a.Reconcile(context.Background(), web) // whatever comes of it is tried again
+	_, _ = a.Reconcile(context.Background(), web) // A later step retries after an error.
 	if a.calls == 0 {
 		m.begin(i)
 	}
-	m.clock.SetTime(m.clock.Now().Add(time.Hour)) // nobody rests so long
+	m.clock.SetTime(m.clock.Now().Add(time.Hour)) // One hour is longer than any backoff.
 	m.check()
 }
 
-// check the laws that hold at any time.
+// check verifies the invariants that must hold at all times.
 func (m *model) check() {
 	deleted, highest := false, int64(0)
 	for _, o := range m.provider.Orders() {
@@ -150,17 +151,17 @@ func (m *model) check() {
 			continue
 		}
 		if o.Token < highest {
-			m.Fatalf("an order with token %d was carried out after %d", o.Token, highest)
+			m.Fatalf("a provider call with token %d succeeded after token %d", o.Token, highest)
 		}
 		highest = o.Token
 		if deleted && o.Do == fake.Apply {
-			m.Fatalf("guests were made after their deletion")
+			m.Fatalf("guests were created after their deletion")
 		}
 		deleted = deleted || o.Do == fake.Delete
 	}
 	for name, n := range m.provider.Made() {
 		if n > 1 {
-			m.Fatalf("%s was made %d times", name, n)
+			m.Fatalf("%s was created %d times, want once", name, n)
 		}
 	}
 	if m.store.now() == nil && len(m.provider.Guests()) > 0 {
@@ -168,9 +169,9 @@ func (m *model) check() {
 	}
 }
 
-// Faults occur in any order. Whatever happens to two controllers, there is
-// one guest, an old order changes nothing, a deletion is final, and all comes to rest.
-func TestWhateverHappensThereIsOneGuest(t *testing.T) {
+// Faults are injected in random order into two controllers. The guest is created at most once, a
+// stale provider call changes nothing, a deletion is final, and the system converges.
+func TestRandomFaultsNeverDuplicateAGuest(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newModel(t)
 		change := func(f func(*v1alpha1.ManagedDeployment)) func(*rapid.T) {
@@ -194,7 +195,7 @@ func TestWhateverHappensThereIsOneGuest(t *testing.T) {
 			},
 			"late": func(*rapid.T) {
 				if len(m.late) > 0 {
-					_ = m.late[0]() // nobody hears the answer
+					_ = m.late[0]() // The caller has crashed.
 					m.late = m.late[1:]
 					m.check()
 				}
@@ -214,25 +215,25 @@ func TestWhateverHappensThereIsOneGuest(t *testing.T) {
 	})
 }
 
-// settle once nothing happens any more.
+// settle reconciles without faults, and checks that the system converges and then stays idle.
 func (m *model) settle() {
 	m.store.expire()
 	for i := range 6 {
 		m.work(i%2, -1, true)
 	}
 	for _, order := range m.late {
-		_ = order() // nobody hears the answer
+		_ = order() // The caller has crashed.
 	}
 	m.check()
 	writes, orders, is := m.store.writes, len(m.provider.Orders()), m.store.now()
 	if is != nil {
 		if s := is.Status; is.DeletionTimestamp != nil || s.ObservedGeneration != is.Generation || (s.Phase != v1alpha1.DeploymentReady && s.Phase != v1alpha1.DeploymentEnded) {
-			m.Fatalf("it doesn't come to rest: %+v", is)
+			m.Fatalf("the deployment does not converge: %+v", is)
 		}
 	}
 	m.work(0, -1, true)
 	m.work(1, -1, true)
 	if m.store.writes != writes || len(m.provider.Orders()) != orders {
-		m.Fatalf("at rest it writes %d times, and orders %v", m.store.writes-writes, m.provider.Orders()[orders:])
+		m.Fatalf("after convergence: got %d writes and provider calls %v, want none", m.store.writes-writes, m.provider.Orders()[orders:])
 	}
 }

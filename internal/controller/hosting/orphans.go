@@ -46,8 +46,9 @@ func (h hostedKey) rebuildCommand() string {
 	return command
 }
 
-// orphanReconciler reports guests that have no ManagedDeployment, for example after a restore or the manual
-// removal of a finalizer. It never deletes them, because a missing object is not an instruction.
+// orphanReconciler reports guests that have no ManagedDeployment, for example after a restore or
+// the manual removal of a finalizer. It never deletes them, because a missing object does not mean
+// that a user wants them deleted.
 type orphanReconciler struct {
 	cached    func(Key) *v1alpha1.ManagedDeployment
 	providers map[string]provider.Provider

@@ -16,7 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// orphans waits until the metric says that there are so many.
+// orphans waits until the metric reports n orphans.
 func (w world) orphans(n int) {
 	w.Helper()
 	want := fmt.Sprintf(`# HELP infra_hosting_orphans [ALPHA] Number of deployments that have guests at a provider but no ManagedDeployment.
@@ -28,7 +28,7 @@ infra_hosting_orphans %d
 	})
 }
 
-// force a deployment out of the store while no controller runs.
+// force deletes a deployment and removes its finalizers. Call it while no controller runs.
 func (w world) force(name string) {
 	w.Helper()
 	if err := w.api.Delete(w.Context(), name, metav1.DeleteOptions{}); err != nil {
@@ -40,13 +40,13 @@ func (w world) force(name string) {
 	w.gone(name)
 }
 
-// Guests that have lost their ManagedDeployment are reported, also where another has its name, and run
-// on. One that names them again has them as they are.
+// Guests whose ManagedDeployment is lost keep running and are reported as orphans, even if another
+// deployment has the same name. A new deployment with their identity adopts them unchanged.
 func TestOrphans(t *testing.T) {
 	var log testbinary.Buffer
 	w, p := newWorld(t), &fake.Provider{}
 	w.log = &log
-	stop := w.control("a", p)
+	stop := w.startController("a", p)
 	w.create(newDeployment("web"))
 	guest := w.phase("web", v1alpha1.DeploymentReady).Status.Guests[0].Name
 	stop()
@@ -55,7 +55,7 @@ func TestOrphans(t *testing.T) {
 	other.Spec.Identity = "other"
 	w.create(other)
 
-	stop = w.control("a", p)
+	stop = w.startController("a", p)
 	w.orphans(1)
 	w.phase("web", v1alpha1.DeploymentReady)
 	w.delete("web")
@@ -66,9 +66,9 @@ func TestOrphans(t *testing.T) {
 	w.delete("web")
 	stop()
 	if made := p.Made()[guest]; made != 1 || len(p.Guests()) > 0 {
-		t.Errorf("it was made %d times, and left are %v", made, p.Guests())
+		t.Errorf("the guest was created %d times and %v remain, want once and none", made, p.Guests())
 	}
 	if said := log.String(); strings.Count(said, "Found orphaned guests") != 1 || !strings.Contains(said, `provider="local" tenant="`+tenant+`" region="" identity="web"`) {
-		t.Errorf("the log has\n%s", said)
+		t.Errorf("want one report of the orphan, but the log is\n%s", said)
 	}
 }

@@ -33,7 +33,8 @@ func (poolKey) GetKind() string { return "ComputeOffer" }
 
 // poolReconciler keeps the warm pools of ComputeOffers at their desired size, and reports their state.
 //
-// It requires no lease, because pooled guests contain no data. A hand-over is part of an Apply call.
+// It requires no lease, because pooled guests contain no data. A pooled guest is assigned to a
+// deployment during an Apply call.
 type poolReconciler struct {
 	// offer and deployments read caches. offer returns nil if the offer does not exist.
 	offer       func(poolKey) *v1alpha1.ComputeOffer
@@ -57,12 +58,14 @@ func (r *poolReconciler) Reconcile(ctx context.Context, k poolKey) (time.Time, e
 	var requeueAt time.Time
 	switch p, pool := r.providers[name], o.Status.WarmPool; {
 	case p != nil && p.OwnDisk() && (pool == nil || pool.Host == ""):
-		// Several hosts can have the provider. The first to write its name runs the pool.
+		// Several hosts can have the provider. The first host that writes its name to the status
+		// runs the pool.
 		next.Status.WarmPool = &v1alpha1.WarmPoolStatus{Host: r.host}
 	case p != nil:
 		requeueAt = r.setPool(ctx, k, p, next)
 	case len(o.Spec.WarmPool) == 0, pool != nil && pool.Host == r.host && o.Generation > poolGeneration(o):
-		// The second case releases the pool after a change to a provider that this host does not have.
+		// Either the offer has no pool, or this host ran the pool and the offer has changed to a
+		// provider that this host does not have.
 		next.Status.WarmPool = nil
 		meta.RemoveStatusCondition(&next.Status.Conditions, v1alpha1.ConditionWarmPoolReady)
 	}

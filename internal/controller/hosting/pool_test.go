@@ -18,7 +18,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// instantPools adds pools whose guests are ready at once to a provider.
+// instantPools wraps a provider and adds warm pools whose guests are ready immediately.
 type instantPools struct {
 	provider.Provider
 	mu    sync.Mutex
@@ -94,7 +94,7 @@ func (w world) awaitPool(want string) {
 func TestThePoolFollowsTheOfferAndItsGuests(t *testing.T) {
 	w := newWorld(t)
 	p := w.instantPools()
-	stop := w.control("a", p)
+	stop := w.startController("a", p)
 	w.createPooledOffer()
 	w.awaitPool("a 2/2 Filled")
 
@@ -118,17 +118,17 @@ func TestThePoolFollowsTheOfferAndItsGuests(t *testing.T) {
 	w.patchOffer(`{"metadata":{"finalizers":null}}`)
 	require.NoError(t, w.dev.Hosting.ComputeOffers().Delete(t.Context(), "offer", metav1.DeleteOptions{}))
 	w.awaitPools(p, 1)
-	w.control("a", p)
+	w.startController("a", p)
 	w.awaitPools(p, 0)
 }
 
 func TestOnlyOneHostRunsAPool(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.instantPools(), w.instantPools()
-	stop := w.control("a", a)
+	stop := w.startController("a", a)
 	w.createPooledOffer()
 	w.awaitPool("a 2/2 Filled")
-	w.control("b", b)
+	w.startController("b", b)
 	w.patchOffer(`{"spec":{"warmPool":[{"guests":1}]}}`)
 	w.awaitPool("a 1/1 Filled")
 	w.awaitPools(b, 0)
@@ -138,13 +138,13 @@ func TestOnlyOneHostRunsAPool(t *testing.T) {
 	w.awaitPool("")
 	w.patchOffer(`{"spec":{"warmPool":[{"guests":1}]}}`)
 	w.awaitPool("b 1/1 Filled")
-	w.control("a", a)
+	w.startController("a", a)
 	w.awaitPools(a, 0)
 }
 
 func TestAProviderWithoutPoolsIsReported(t *testing.T) {
 	w := newWorld(t)
-	w.control("a", struct{ provider.Provider }{w.local(t.TempDir())})
+	w.startController("a", struct{ provider.Provider }{w.local(t.TempDir())})
 	w.createPooledOffer()
 	w.awaitPool("a 0/2 Unsupported")
 }

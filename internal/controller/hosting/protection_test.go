@@ -11,8 +11,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// A deletion of a protected deployment, or of another state than it has, is refused before
-// anything is marked.
+// Deleting a protected deployment, or deleting with a stale precondition, is rejected and does not
+// set the deletion timestamp.
 func TestFaultRefusedDeletionsMarkNothing(t *testing.T) {
 	w := newWorld(t)
 	d := newDeployment("web")
@@ -22,7 +22,7 @@ func TestFaultRefusedDeletionsMarkNothing(t *testing.T) {
 	unmarked := func(what string) {
 		t.Helper()
 		if w.get("web").DeletionTimestamp != nil {
-			t.Fatalf("%s: it is being deleted", what)
+			t.Fatalf("%s: the deletion timestamp is set", what)
 		}
 	}
 	for what, err := range map[string]error{
@@ -31,13 +31,13 @@ func TestFaultRefusedDeletionsMarkNothing(t *testing.T) {
 		"all":     w.api.DeleteCollection(t.Context(), metav1.DeleteOptions{}, metav1.ListOptions{}),
 	} {
 		if !apierrors.IsForbidden(err) || !strings.Contains(err.Error(), "spec.deleteProtection is true: set it to false first") {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: got %v, want Forbidden", what, err)
 		}
 	}
 	unmarked("protected")
-	w.annotate("web", "2") // it has 1
+	w.annotate("web", "2") // The actual generation is 1.
 	if err := w.api.Delete(t.Context(), "web", metav1.DeleteOptions{}); !apierrors.IsConflict(err) || !strings.Contains(err.Error(), `delete-generation is "2", but metadata.generation is 1`) {
-		t.Errorf("another generation: %v", err)
+		t.Errorf("another generation: got %v, want Conflict", err)
 	}
 	unmarked("another generation")
 	if _, err := w.api.Patch(t.Context(), "web", types.MergePatchType, []byte(`{"spec":{"deleteProtection":false}}`), metav1.PatchOptions{}); err != nil {
@@ -45,21 +45,21 @@ func TestFaultRefusedDeletionsMarkNothing(t *testing.T) {
 	}
 	old := metav1.DeleteOptions{Preconditions: &metav1.Preconditions{ResourceVersion: &protected.ResourceVersion}}
 	if err := w.api.Delete(t.Context(), "web", old); !apierrors.IsConflict(err) {
-		t.Errorf("a deletion of the state before: %v", err)
+		t.Errorf("stale resourceVersion: got %v, want Conflict", err)
 	}
 	unmarked("another state")
 	if err := w.api.Delete(t.Context(), "web", metav1.DeleteOptions{}); err != nil || w.get("web").DeletionTimestamp == nil {
-		t.Errorf("unprotected: %v", err)
+		t.Errorf("the unprotected deployment was not deleted (error: %v)", err)
 	}
 	d.Name, d.Spec.Identity = "named", "named"
 	w.create(d)
 	w.annotate("named", "1")
 	if err := w.api.Delete(t.Context(), "named", metav1.DeleteOptions{}); err != nil || w.get("named").DeletionTimestamp == nil {
-		t.Errorf("protected, and its generation is named: %v", err)
+		t.Errorf("the protected deployment with a matching delete-generation was not deleted (error: %v)", err)
 	}
 }
 
-// annotate a deployment with the generation that may be deleted.
+// annotate sets the annotation that allows one generation of a deployment to be deleted.
 func (w world) annotate(name, generation string) {
 	w.Helper()
 	patch := `{"metadata":{"annotations":{"` + v1alpha1.AnnotationDeleteGeneration + `":"` + generation + `"}}}`

@@ -20,7 +20,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// dump everything that the server has stored.
+// dump returns all keys and values in the server's store.
 func (w world) dump() []byte {
 	w.Helper()
 	r, err := w.dev.Store(w).Get(w.Context(), "/registry/", clientv3.WithPrefix())
@@ -34,13 +34,13 @@ func (w world) dump() []byte {
 	return out.Bytes()
 }
 
-// A thousand guests at rest cost the store nothing, also while another controller looks at
-// them all.
-func TestAThousandGuestsAtRestWriteNothing(t *testing.T) {
+// A thousand idle guests cause no writes to the store, even when a new controller reconciles all of
+// them.
+func TestAThousandIdleGuestsCauseNoWrites(t *testing.T) {
 	const deployments, guests = 10, 100
 	w := newWorld(t)
 	p := &fake.Provider{}
-	stop := w.control("a", p)
+	stop := w.startController("a", p)
 	for i := range deployments {
 		d := newDeployment(fmt.Sprint("web-", i))
 		n := int32(guests)
@@ -64,21 +64,21 @@ func TestAThousandGuestsAtRestWriteNothing(t *testing.T) {
 	stop()
 	before, orders := versions(), len(p.Orders())
 	if n := len(p.Guests()); n != deployments*guests {
-		t.Fatalf("%d guests", n)
+		t.Fatalf("got %d guests, want %d", n, deployments*guests)
 	}
 
 	var mu sync.Mutex
-	looked := 0
-	w.control("b", &looking{p, func() {
+	observed := 0
+	w.startController("b", &observeSpy{p, func() {
 		mu.Lock()
-		looked++
+		observed++
 		mu.Unlock()
 	}})
-	testwait.Until(t, "a look at all", func() error {
+	testwait.Until(t, "a reconcile of every deployment", func() error {
 		mu.Lock()
 		defer mu.Unlock()
-		if looked < deployments {
-			return fmt.Errorf("%d looks", looked)
+		if observed < deployments {
+			return fmt.Errorf("%d Observe calls", observed)
 		}
 		return nil
 	})
@@ -88,25 +88,26 @@ func TestAThousandGuestsAtRestWriteNothing(t *testing.T) {
 		}
 	}
 	if len(p.Orders()) != orders {
-		t.Errorf("orders to guests at rest: %v", p.Orders()[orders:])
+		t.Errorf("provider calls for idle guests = %v, want none", p.Orders()[orders:])
 	}
 	if bytes.Contains(w.dump(), []byte("/leases/")) {
-		t.Error("somebody has a lease")
+		t.Error("the store contains a lease, want none")
 	}
 }
 
-// looking counts looks.
-type looking struct {
+// observeSpy calls onObserve after each Observe.
+type observeSpy struct {
 	*fake.Provider
-	look func()
+	onObserve func()
 }
 
-func (p *looking) Observe(ctx context.Context, r provider.Ref) (*provider.Observed, error) {
-	defer p.look()
+func (p *observeSpy) Observe(ctx context.Context, r provider.Ref) (*provider.Observed, error) {
+	defer p.onObserve()
 	return p.Provider.Observe(ctx, r)
 }
 
-// What a provider says in an error stands nowhere but in the controller's detailed log.
+// The text of a provider's error appears only in the controller's verbose log, and never in the
+// store or the default log.
 func TestFaultProviderErrorsAppearOnlyInTheVerboseLog(t *testing.T) {
 	const canary = "hunter2-canary"
 	var log testbinary.Buffer
@@ -127,28 +128,28 @@ func TestFaultProviderErrorsAppearOnlyInTheVerboseLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer seen.Stop()
-	w.control("a", p)
+	w.startController("a", p)
 	w.create(newDeployment("web"))
 	is := w.until("web", "the refusal", func(d *v1alpha1.ManagedDeployment) bool { return d.Status.DiagnosticCode == provider.CodeNoRoom })
 	if is.Status.Phase != v1alpha1.DeploymentFailed {
-		t.Errorf("status %+v", is.Status)
+		t.Errorf("status = %+v, want Failed", is.Status)
 	}
 	codes := map[string]bool{}
 	for e := range seen.ResultChan() {
 		d := e.Object.(*v1alpha1.ManagedDeployment)
 		codes[d.Status.DiagnosticCode] = true
 		if raw, err := json.Marshal(d); err != nil || bytes.Contains(raw, []byte(canary)) {
-			t.Errorf("%s, %v", raw, err)
+			t.Errorf("got %s, %v, want an object without the provider's error", raw, err)
 		}
 		if d.ResourceVersion == is.ResourceVersion {
 			break
 		}
 	}
 	if !codes[provider.CodeFailed] {
-		t.Errorf("codes %v", codes)
+		t.Errorf("codes = %v, want them to include %s", codes, provider.CodeFailed)
 	}
 	if bytes.Contains(w.dump(), []byte(canary)) || strings.Contains(log.String(), canary) {
-		t.Errorf("it is in the store or the log:\n%s", log.String())
+		t.Errorf("the provider's error is in the store or the log:\n%s", log.String())
 	}
 	if !strings.Contains(log.String(), provider.CodeFailed) {
 		t.Errorf("the log lacks the code:\n%s", log.String())

@@ -8,8 +8,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// A store that is restored to one guest of three removes none, however often the spec is edited.
-// After a rebuild, edits apply again.
+// The store is restored from a backup that has one guest, while the provider runs three. No guest
+// is removed, however often the spec is edited. After a rebuild, edits are applied again.
 func TestRestoredStoreRemovesNothing(t *testing.T) {
 	s, p := newStore(), &fake.Provider{}
 	r := newReconciler(s, s, p)

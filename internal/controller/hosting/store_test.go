@@ -19,14 +19,14 @@ import (
 
 var web = Key{"default", "web"}
 
-// store is the API of a server that has one deployment, and gives leases of 15 seconds.
+// store is a fake API that contains one deployment and grants 15-second leases.
 type store struct {
-	mu     sync.Mutex
-	is     *v1alpha1.ManagedDeployment // nil: gone
-	rev    int
-	writes int
+	mu         sync.Mutex
+	deployment *v1alpha1.ManagedDeployment // deployment is nil after the deletion.
+	rev        int
+	writes     int
 
-	token  int64 // of the lease; 0: nobody has it
+	token  int64 // token is the fencing token of the current lease, or 0 if the lease is free.
 	expiry time.Time
 }
 
@@ -34,7 +34,7 @@ const leaseLasts = 15 * time.Second
 
 func newStore() *store {
 	s := &store{rev: 1}
-	s.is = &v1alpha1.ManagedDeployment{
+	s.deployment = &v1alpha1.ManagedDeployment{
 		ObjectMeta: metav1.ObjectMeta{Name: "web", UID: "1", Generation: 1, ResourceVersion: "1", Finalizers: []string{v1alpha1.FinalizerGuests}},
 		Spec:       v1alpha1.ManagedDeploymentSpec{Provider: "fake", Identity: "web", Workloads: []v1alpha1.Workload{{Name: "main"}}},
 		Status:     v1alpha1.ManagedDeploymentStatus{Phase: v1alpha1.DeploymentPending},
@@ -50,23 +50,23 @@ var (
 func (s *store) now() *v1alpha1.ManagedDeployment {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.is.DeepCopy()
+	return s.deployment.DeepCopy()
 }
 
-// change what is wanted, as a user does.
+// change edits the deployment, as a user would.
 func (s *store) change(f func(*v1alpha1.ManagedDeployment)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.is != nil {
-		s.is = s.is.DeepCopy()
-		f(s.is)
+	if s.deployment != nil {
+		s.deployment = s.deployment.DeepCopy()
+		f(s.deployment)
 		s.written()
 	}
 }
 
 func (s *store) written() {
 	s.rev++
-	s.is.ResourceVersion = strconv.Itoa(s.rev)
+	s.deployment.ResourceVersion = strconv.Itoa(s.rev)
 	s.writes++
 }
 
@@ -79,11 +79,11 @@ func (s *store) Get(context.Context, Key) (*v1alpha1.ManagedDeployment, error) {
 
 func (s *store) check(d *v1alpha1.ManagedDeployment) error {
 	switch {
-	case s.is == nil:
+	case s.deployment == nil:
 		return apierrors.NewNotFound(resource, web.Name)
-	case s.is.ResourceVersion != d.ResourceVersion:
+	case s.deployment.ResourceVersion != d.ResourceVersion:
 		return apierrors.NewConflict(resource, web.Name, errStale)
-	case s.is.Status.FencingToken != d.Status.FencingToken:
+	case s.deployment.Status.FencingToken != d.Status.FencingToken:
 		return apierrors.NewInvalid(v1alpha1.Kind("ManagedDeployment"), web.Name, nil)
 	}
 	return nil
@@ -95,10 +95,10 @@ func (s *store) UpdateStatus(_ context.Context, d *v1alpha1.ManagedDeployment) (
 	if err := s.check(d); err != nil {
 		return nil, err
 	}
-	s.is = s.is.DeepCopy()
-	s.is.Status = *d.Status.DeepCopy()
+	s.deployment = s.deployment.DeepCopy()
+	s.deployment.Status = *d.Status.DeepCopy()
 	s.written()
-	return s.is.DeepCopy(), nil
+	return s.deployment.DeepCopy(), nil
 }
 
 func (s *store) RemoveFinalizer(_ context.Context, d *v1alpha1.ManagedDeployment) error {
@@ -107,11 +107,11 @@ func (s *store) RemoveFinalizer(_ context.Context, d *v1alpha1.ManagedDeployment
 	if err := s.check(d); err != nil {
 		return err
 	}
-	s.is = s.is.DeepCopy()
-	s.is.Finalizers = slices.DeleteFunc(s.is.Finalizers, func(f string) bool { return f == v1alpha1.FinalizerGuests })
+	s.deployment = s.deployment.DeepCopy()
+	s.deployment.Finalizers = slices.DeleteFunc(s.deployment.Finalizers, func(f string) bool { return f == v1alpha1.FinalizerGuests })
 	s.written()
-	if s.is.DeletionTimestamp != nil {
-		s.is = nil
+	if s.deployment.DeletionTimestamp != nil {
+		s.deployment = nil
 	}
 	return nil
 }
@@ -122,8 +122,8 @@ func (s *store) Rebuild(_ context.Context, d *v1alpha1.ManagedDeployment) error 
 	if err := s.check(d); err != nil {
 		return err
 	}
-	s.is = d.DeepCopy()
-	s.is.Generation++
+	s.deployment = d.DeepCopy()
+	s.deployment.Generation++
 	s.written()
 	return nil
 }
@@ -137,32 +137,32 @@ func (s *store) Lease(_ context.Context, _ Key, spec v1alpha1.ManagedDeploymentL
 	var none v1alpha1.ManagedDeploymentLeaseStatus
 	switch {
 	case spec.FencingToken != 0 && spec.FencingToken != s.token:
-		return none, apierrors.NewResourceExpired("another has it")
+		return none, apierrors.NewResourceExpired("the lease has another holder")
 	case spec.Release:
 		s.token = 0
 		return none, nil
 	case spec.FencingToken == 0 && s.token != 0:
 		return none, apierrors.NewConflict(resource, web.Name, errStale)
-	case spec.FencingToken == 0 && s.is == nil:
+	case spec.FencingToken == 0 && s.deployment == nil:
 		return none, apierrors.NewNotFound(resource, web.Name)
 	case spec.FencingToken == 0:
-		s.is = s.is.DeepCopy()
-		s.is.Status.FencingToken = max(s.is.Status.FencingToken, spec.LedgerToken) + 1
+		s.deployment = s.deployment.DeepCopy()
+		s.deployment.Status.FencingToken = max(s.deployment.Status.FencingToken, spec.LedgerToken) + 1
 		s.written()
-		s.token = s.is.Status.FencingToken
+		s.token = s.deployment.Status.FencingToken
 	}
 	s.expiry = time.Now().Add(leaseLasts)
 	return v1alpha1.ManagedDeploymentLeaseStatus{FencingToken: s.token, DurationSeconds: int32(leaseLasts / time.Second)}, nil
 }
 
-// expire the lease before its time.
+// expire ends the lease early.
 func (s *store) expire() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.token = 0
 }
 
-// newReconciler of the store's deployment, whose cache is never behind.
+// newReconciler returns a Reconciler for the store's deployment. Its cache is always current.
 func newReconciler(a API, s *store, p *fake.Provider) *Reconciler {
 	cached := func(Key) *v1alpha1.ManagedDeployment { return s.now() }
 	return NewReconciler(a, cached, slices.Values([]Key{web}), map[string]provider.Provider{"fake": p}, "here", clock.RealClock{})

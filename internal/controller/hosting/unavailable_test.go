@@ -33,7 +33,7 @@ func TestUnmountedVolume(t *testing.T) {
 				}
 			}
 			w, dir := newWorld(t), filepath.Join(t.TempDir(), "guests")
-			stop := w.control("a", w.local(dir))
+			stop := w.startController("a", w.local(dir))
 			w.create(newDeployment("kept"))
 			w.create(newDeployment("deleted"))
 			keys := w.phase("kept", v1alpha1.DeploymentReady).Status.Guests[0].SSHHostKeys
@@ -43,7 +43,7 @@ func TestUnmountedVolume(t *testing.T) {
 			must(os.Mkdir(dir, 0o700))
 			if restart {
 				stop()
-				w.control("a", w.local(dir))
+				w.startController("a", w.local(dir))
 			}
 			must(w.api.Delete(t.Context(), "deleted", metav1.DeleteOptions{}))
 			w.create(newDeployment("new"))
@@ -68,7 +68,7 @@ func TestUnmountedVolume(t *testing.T) {
 func TestUnknownProviderIsReportedAndDeletable(t *testing.T) {
 	w, fakeClock := newWorld(t), clocktesting.NewFakeClock(time.Now())
 	w.clock = fakeClock
-	w.control("a", &fake.Provider{})
+	w.startController("a", &fake.Provider{})
 	d := newDeployment("web")
 	d.Spec.Provider = "typo"
 	w.create(d)

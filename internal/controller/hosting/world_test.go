@@ -25,14 +25,14 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// world is a server, whose ManagedDeployments the test makes and looks at.
+// world is a test API server with helpers that create and inspect ManagedDeployments.
 type world struct {
 	*testing.T
 	dev *testdev.Dev
 	api typed.ManagedDeploymentInterface
-	// log of the controllers; nil: that of the process.
+	// log receives the controllers' log. If it is nil, they use the process's log.
 	log io.Writer
-	// clock of the controllers; nil: the real one.
+	// clock is the controllers' clock. If it is nil, they use the real clock.
 	clock clock.WithTicker
 	// transport wraps the HTTP transport of the controllers, if it is set.
 	transport func(http.RoundTripper) http.RoundTripper
@@ -44,8 +44,8 @@ func newWorld(t *testing.T) world {
 	return world{T: t, dev: d, api: d.Hosting.ManagedDeployments()}
 }
 
-// control runs a controller until the test ends or stop is called.
-func (w world) control(host string, p provider.Provider) (stop func()) {
+// startController runs a controller until the test ends or stop is called.
+func (w world) startController(host string, p provider.Provider) (stop func()) {
 	w.Helper()
 	config := rest.CopyConfig(w.dev.Config)
 	config.Wrap(w.transport)
@@ -73,7 +73,8 @@ func (w world) control(host string, p provider.Provider) (stop func()) {
 	return stop
 }
 
-// local provider in dir, which is closed before the test ends.
+// local returns a local provider that stores its guests in dir. The provider is closed when the
+// test ends.
 func (w world) local(dir string) *supervisor.Provider {
 	w.Helper()
 	p, err := local.New(supervisor.Config{Dir: dir, Agent: testguest.Program(w), StopGuestsOnExit: true}, tenant)
@@ -104,7 +105,7 @@ func (w world) get(name string) *v1alpha1.ManagedDeployment {
 	return d
 }
 
-// until a deployment is as it shall be.
+// until waits until a deployment satisfies the predicate, and returns the deployment.
 func (w world) until(name, what string, is func(*v1alpha1.ManagedDeployment) bool) *v1alpha1.ManagedDeployment {
 	w.Helper()
 	var got *v1alpha1.ManagedDeployment
@@ -124,7 +125,7 @@ func (w world) phase(name string, phase v1alpha1.DeploymentPhase) *v1alpha1.Mana
 	})
 }
 
-// delete a deployment, and wait until it is gone.
+// delete deletes a deployment and waits until it no longer exists.
 func (w world) delete(name string) {
 	w.Helper()
 	if err := w.api.Delete(w.Context(), name, metav1.DeleteOptions{}); err != nil {
@@ -135,7 +136,7 @@ func (w world) delete(name string) {
 
 func (w world) gone(name string) {
 	w.Helper()
-	testwait.Until(w, "the end of "+name, func() error {
+	testwait.Until(w, "the deletion of "+name, func() error {
 		d, err := w.api.Get(w.Context(), name, metav1.GetOptions{})
 		switch {
 		case apierrors.IsNotFound(err):
@@ -143,6 +144,6 @@ func (w world) gone(name string) {
 		case err != nil:
 			return err
 		}
-		return fmt.Errorf("it is there: %+v", d.Status)
+		return fmt.Errorf("it still exists: %+v", d.Status)
 	})
 }

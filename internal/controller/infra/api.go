@@ -24,7 +24,7 @@ type API interface {
 	RemoveFinalizer(ctx context.Context, d *lifecycle.Deployment) error
 	// DeleteDeployment deletes a deployment if its UID matches.
 	DeleteDeployment(ctx context.Context, d *lifecycle.Deployment) error
-	// Evidence returns what an AtprotoRepo's repository says about earlier requests.
+	// Evidence returns the evidence of earlier requests in an AtprotoRepo's repository.
 	Evidence(ctx context.Context, workspace, repo string, query recovery.Query) (*recovery.Evidence, error)
 
 	// Contract reads a ComputeContract.

@@ -30,7 +30,7 @@ type Config struct {
 	// longer binds the export keeps its objects but gets no new guests. A workspace whose deletion waits
 	// for the controller is released.
 	KCP *export.Client
-	// Workers is the number of workers. It defaults to reconcile.DefaultWorkers.
+	// Workers is the number of workers. It defaults to framework.DefaultWorkers.
 	Workers int
 	// Recorder records Events. If it is nil, changes are only logged.
 	Recorder events.EventRecorder

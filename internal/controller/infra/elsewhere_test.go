@@ -15,8 +15,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The ComputeContracts may be another server's. Both are kept by their plain roots.
-func TestContractsElsewhere(t *testing.T) {
+// The ComputeContracts can be stored on a different server than their deployments. Neither server
+// uses workspaces.
+func TestContractsOnAnotherServer(t *testing.T) {
 	here, there := testdev.Start(t, testdev.Options{}), testdev.Start(t, testdev.Options{})
 	c, err := infra.New(infra.Config{Server: here.Config, Contracts: there.Config})
 	if err != nil {
@@ -34,7 +35,7 @@ func TestContractsElsewhere(t *testing.T) {
 	infras, contracts := here.Client.SocialwebV1alpha1().Infras(), there.Client.SocialwebV1alpha1().ComputeContracts()
 	eventually := func(what string, is func(ctx context.Context) (bool, error)) {
 		t.Helper()
-		testwait.Until(t, what, func() error { return yes(is(t.Context())) })
+		testwait.Until(t, what, func() error { return errUnless(is(t.Context())) })
 	}
 	web := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "web"}}
 	web.Spec.Contracts = []v1alpha1.Contract{{Name: "front", State: v1alpha1.ContractRequested}}
@@ -45,11 +46,12 @@ func TestContractsElsewhere(t *testing.T) {
 		_, err := contracts.Get(ctx, "infra-web-front", metav1.GetOptions{})
 		return err == nil, ignoreNotFound(err)
 	})
-	// The other cluster's garbage collector would look for an owner there. A reference that an
-	// earlier version has made goes.
+	// The ComputeContract has no owner reference, because the other cluster's garbage collector
+	// would not find the owner. The controller also removes a reference that an earlier release
+	// added.
 	made, err := contracts.Get(t.Context(), "infra-web-front", metav1.GetOptions{})
 	if err != nil || len(made.OwnerReferences) > 0 {
-		t.Fatalf("owners %+v, %v", made.OwnerReferences, err)
+		t.Fatalf("owner references = %+v, %v, want none", made.OwnerReferences, err)
 	}
 	ref := *v1alpha1.ControllerOf(made)
 	made.OwnerReferences, made.Annotations[v1alpha1.AnnotationOwner] = []metav1.OwnerReference{ref}, ""
@@ -77,7 +79,7 @@ func TestContractsElsewhere(t *testing.T) {
 	if _, err := contracts.Patch(t.Context(), "infra-web-front", types.MergePatchType, []byte(`{"status":{"phase":"Released"}}`), metav1.PatchOptions{}, "status"); err != nil {
 		t.Fatal(err)
 	}
-	eventually("the end", func(ctx context.Context) (bool, error) {
+	eventually("the deletion of the Infra", func(ctx context.Context) (bool, error) {
 		_, err := infras.Get(ctx, "web", metav1.GetOptions{})
 		return apierrors.IsNotFound(err), ignoreNotFound(err)
 	})
@@ -85,12 +87,13 @@ func TestContractsElsewhere(t *testing.T) {
 		t.Errorf("the ComputeContract is left: %v", err)
 	}
 	if list, err := here.Client.SocialwebV1alpha1().ComputeContracts().List(t.Context(), metav1.ListOptions{}); err != nil || len(list.Items) > 0 {
-		t.Errorf("here: %v, %v", list, err)
+		t.Errorf("ComputeContracts on the deployment's server = %v, %v, want none", list, err)
 	}
 }
 
-// yes is nil where something is so. What a server that is busy can't answer is asked again.
-func yes(is bool, err error) error {
+// errUnless converts the result of a poll for testwait.Until. It returns nil only if the condition
+// holds and err is nil, so that errors of a busy server are retried.
+func errUnless(is bool, err error) error {
 	if err == nil && !is {
 		err = errors.New("not yet")
 	}

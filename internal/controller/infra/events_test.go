@@ -11,7 +11,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Contracts that change at once have an Event each: those about the same thing are one.
+// The recorder merges Events about the same object reference. Each contract therefore has its own
+// field path, so that contracts that change together get separate Events.
 func TestEventsOfContractsDiffer(t *testing.T) {
 	for kind, d := range map[string]*lifecycle.Deployment{
 		"Infra":          lifecycle.FromInfra(&v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "web", UID: "u"}}),
@@ -20,13 +21,14 @@ func TestEventsOfContractsDiffer(t *testing.T) {
 		for contract, field := range map[string]string{"": "", "front": "spec.contracts{front}"} {
 			ref, ok := regarding(d, contract).(*corev1.ObjectReference)
 			if !ok || ref.Kind != kind || ref.Name != "web" || ref.UID != "u" || ref.FieldPath != field {
-				t.Errorf("%s %q: %+v", kind, contract, ref)
+				t.Errorf("%s %q: reference = %+v, want field path %q", kind, contract, ref, field)
 			}
 		}
 	}
 }
 
-// What a fulfiller says may be as long as an Event's note: the record is named all the same.
+// A fulfiller's message can be as long as an Event's note. The note then truncates the message and
+// still includes the record's URI.
 func TestNote(t *testing.T) {
 	const uri = "at://did:web:a.example/computer.socialweb.infra/web"
 	for _, c := range []struct {
@@ -45,10 +47,10 @@ func TestNote(t *testing.T) {
 	for n := range 4 {
 		got := phaseChange{"web" + strings.Repeat("b", n), "", "Failed", strings.Repeat("é", 512)}.note(uri)
 		if len(got) > maxNote || len(got) < maxNote-1 || !strings.HasSuffix(got, "é ("+uri+")") {
-			t.Errorf("%d bytes: %q", len(got), got)
+			t.Errorf("note has %d bytes, want the maximum length and the URI at the end: %q", len(got), got)
 		}
 	}
 	if got := (phaseChange{"web", "", "Failed", "m"}).note("at://" + strings.Repeat("a", 2000)); len(got) != maxNote {
-		t.Errorf("%d bytes", len(got))
+		t.Errorf("note has %d bytes, want %d", len(got), maxNote)
 	}
 }

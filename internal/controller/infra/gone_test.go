@@ -14,10 +14,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Whether an object is gone is the word of the server that has its kind. The 404 of one
-// that hasn't, which client-go makes a NotFound too, must neither fail nor release what
-// is held.
-func TestAKindThatIsNotServedSaysNothingOfItsObjects(t *testing.T) {
+// An object counts as deleted only if a server that serves its kind returns NotFound. client-go
+// also turns the plain 404 for an unknown kind into NotFound, and that error must not fail or
+// release a running guest.
+func TestUnservedKindDoesNotProveDeletion(t *testing.T) {
 	served := true
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !served {
@@ -42,12 +42,12 @@ func TestAKindThatIsNotServedSaysNothingOfItsObjects(t *testing.T) {
 		return contract, deployment
 	}
 	if contract, deployment := ask(); !framework.IsGone(contract) || !framework.IsGone(deployment) {
-		t.Errorf("the server's own word doesn't count: %v, %v", contract, deployment)
+		t.Errorf("IsGone is false for %v or %v, want true", contract, deployment)
 	}
 	served = false
 	contract, deployment := ask()
 	if !apierrors.IsNotFound(contract) || !apierrors.IsNotFound(deployment) {
-		t.Errorf("not the error that this is about: %v, %v", contract, deployment)
+		t.Errorf("errors = %v and %v, want NotFound", contract, deployment)
 	}
 	if framework.IsGone(contract) || framework.IsGone(deployment) || framework.IgnoreGone(contract) == nil {
 		t.Errorf("a kind that isn't served counts as an object that is gone: %v", contract)

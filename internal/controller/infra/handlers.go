@@ -116,7 +116,8 @@ func (w eventHandlers) repo(was, is any) {
 	w.boundTo(o, o.Name)
 }
 
-// orphansOf changes when an orphan is released, which can end a hold.
+// orphansOf returns the message of an AtprotoRepo's Orphans condition. The message changes when an
+// orphan is released, which can end a hold.
 func orphansOf(repo *v1alpha1.AtprotoRepo) string {
 	return ptr.Deref(meta.FindStatusCondition(repo.Status.Conditions, v1alpha1.ConditionOrphans), metav1.Condition{}).Message
 }

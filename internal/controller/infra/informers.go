@@ -12,7 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/informers/externalversions"
 )
 
-// Indexes of the informers.
+// These are the names of the informers' indexes.
 const (
 	indexOwner = "owner" // ComputeContracts by the uid of their deployment
 	indexRepo  = "repo"  // deployments by workspace/AtprotoRepo

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// What the model test does where nobody says otherwise: about a second of it.
+// modelEffort contains the default rapid flags of the model test. With these values the test takes
+// about a second.
 var modelEffort = map[string]string{"rapid.checks": "600", "rapid.steps": "60"}
 
 func TestMain(m *testing.M) {
@@ -15,6 +16,6 @@ func TestMain(m *testing.M) {
 			panic(err)
 		}
 	}
-	flag.Parse() // what the command line says comes after, and counts
+	flag.Parse() // Flags on the command line override the defaults.
 	os.Exit(m.Run())
 }

@@ -8,10 +8,10 @@ import (
 	"k8s.io/component-base/metrics/testutil"
 )
 
-// Both states and both results are counted, from the start.
+// The metrics report bound and gone workspaces, and count incomplete rounds.
 func TestWorkspaceMetrics(t *testing.T) {
 	registerMetrics()
-	registerMetrics() // of a second controller
+	registerMetrics() // A second controller registers them again.
 	before, err := testutil.GetCounterMetricValue(workspaceRounds.WithLabelValues("incomplete"))
 	if err != nil {
 		t.Fatal(err)
@@ -28,6 +28,6 @@ infra_controller_workspaces{state="gone"} 1
 	}
 	after, err := testutil.GetCounterMetricValue(workspaceRounds.WithLabelValues("incomplete"))
 	if err != nil || after != before+1 {
-		t.Errorf("incomplete rounds: %v, were %v, %v", after, before, err)
+		t.Errorf("incomplete rounds = %v, want %v + 1 (error: %v)", after, before, err)
 	}
 }

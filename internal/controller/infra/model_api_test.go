@@ -17,45 +17,45 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// errCrash is what the calls of a controller that was killed come to.
+// errCrash is returned for every call of a crashed controller.
 var errCrash = errors.New("crashed")
 
-// fate of a call.
+// fate is the simulated outcome of an API call.
 type fate int
 
 const (
 	works  fate = iota
-	fails       // nothing happens, and it fails
-	lost        // it happens, and its answer is lost
-	denied      // nothing happens, and the API won't have it
+	fails       // The call has no effect and returns an error.
+	lost        // The call takes effect, but its response is lost.
+	denied      // The API server denies the call.
 )
 
-// steppedAPI is the world to one controller. Before each call it stops, until the
-// schedule lets it go on.
+// steppedAPI is one controller's client for the world. It pauses before each call until the
+// schedule resumes it.
 type steppedAPI struct {
 	*world
-	// pause stops and tells what will be called; false: the controller is dead.
+	// pause reports the next call and blocks. It returns false if the controller has crashed.
 	pause func(call string) bool
-	// next is the fate of the call that it stops at.
+	// next is the outcome of the paused call.
 	next fate
 	dead bool
-	// proven is the resourceVersion that the deployment was last shown to have.
+	// proven is the deployment's resourceVersion as of the latest successful status write.
 	proven string
-	// saw is what the decision knew of the workspace.
+	// saw is the workspace state that the decision used.
 	saw lifecycle.Workspace
-	// wasRefused anything.
+	// wasRefused is true if the API has refused any call.
 	wasRefused bool
 }
 
 var _ API = (*steppedAPI)(nil)
 
-// denial says something else each time.
+// denial returns a Forbidden error whose message differs each time.
 func (a *steppedAPI) denial(name string) error {
 	a.refusals++
 	return apierrors.NewForbidden(contractsResource, name, fmt.Errorf("a policy denied the request: n%s", strings.Repeat("o", a.refusals%9)))
 }
 
-// call is what all calls have in common. do changes nothing where it fails.
+// call pauses, and then runs do according to the call's fate. If do fails, it must change nothing.
 func (a *steppedAPI) call(name string, do func() error) error {
 	if a.dead || !a.pause(name) {
 		a.dead = true
@@ -64,7 +64,7 @@ func (a *steppedAPI) call(name string, do func() error) error {
 	f := a.next
 	a.next = works
 	if f == fails {
-		return apierrors.NewServiceUnavailable("the API is away")
+		return apierrors.NewServiceUnavailable("the API is unavailable")
 	}
 	err := a.denial(name)
 	if read := strings.HasPrefix(name, "get ") || strings.HasPrefix(name, "list "); f != denied || read || strings.HasPrefix(name, "status ") {
@@ -87,7 +87,7 @@ func (a *steppedAPI) Deployment(_ context.Context, k Key) (out *lifecycle.Deploy
 	return out, err
 }
 
-// current is what is there, if it is what was read.
+// current returns the stored deployment, or an error if it was deleted or changed after d was read.
 func (a *steppedAPI) current(d *lifecycle.Deployment) (*lifecycle.Deployment, error) {
 	is := a.at().deployments[keyOfDeployment(d)]
 	switch {
@@ -108,8 +108,8 @@ func (a *steppedAPI) UpdateStatus(_ context.Context, d *lifecycle.Deployment) (o
 		if out = is; !equality.Semantic.DeepEqual(is.Status, d.Status) {
 			next := copyDeployment(is)
 			next.Status = copyDeployment(d).Status
-			a.laws.workspaceWritten(is, next, a.saw)
-			a.laws.refusalWritten(is, next, a.wasRefused)
+			a.invariants.workspaceWritten(is, next, a.saw)
+			a.invariants.refusalWritten(is, next, a.wasRefused)
 			out = a.putDeployment(next)
 		}
 		a.proven = out.ResourceVersion
@@ -119,7 +119,7 @@ func (a *steppedAPI) UpdateStatus(_ context.Context, d *lifecycle.Deployment) (o
 }
 
 func (a *steppedAPI) AddFinalizer(_ context.Context, d *lifecycle.Deployment) (out *lifecycle.Deployment, err error) {
-	err = a.call("hold "+d.Name, func() error {
+	err = a.call("add finalizer "+d.Name, func() error {
 		is, err := a.current(d)
 		if err != nil {
 			return err
@@ -136,7 +136,7 @@ func (a *steppedAPI) AddFinalizer(_ context.Context, d *lifecycle.Deployment) (o
 }
 
 func (a *steppedAPI) RemoveFinalizer(_ context.Context, d *lifecycle.Deployment) error {
-	return a.call("let go "+d.Name, func() error {
+	return a.call("remove finalizer "+d.Name, func() error {
 		is, err := a.current(d)
 		if err != nil {
 			return err
@@ -155,7 +155,7 @@ func (a *steppedAPI) DeleteDeployment(_ context.Context, d *lifecycle.Deployment
 		if is == nil || is.UID != d.UID {
 			return apierrors.NewNotFound(deploymentsResource, d.Name)
 		}
-		a.laws.endedItself(is)
+		a.invariants.endedItself(is)
 		a.deleteDeployment(k)
 		return nil
 	})
@@ -186,13 +186,13 @@ func (a *steppedAPI) ContractsOf(_ context.Context, d *lifecycle.Deployment) (ou
 func (a *steppedAPI) Create(_ context.Context, d *lifecycle.Deployment, act *lifecycle.Action) error {
 	return a.call("apply "+act.Name, func() error {
 		if a.proven != d.ResourceVersion {
-			a.laws.fail("L10: %s is applied for %s as it was at %s", act.Name, d.Name, d.ResourceVersion)
+			a.invariants.fail("L10: %s is applied for %s as it was at %s", act.Name, d.Name, d.ResourceVersion)
 		}
 		return a.apply(d, act)
 	})
 }
 
-// changeContract of a uid, if it is there.
+// changeContract updates the ComputeContract with the given name and UID, if it exists.
 func (a *steppedAPI) changeContract(what, name string, uid types.UID, rv string, change func(*v1alpha1.ComputeContract)) error {
 	return a.call(what+" "+name, func() error {
 		cc := a.at().contracts[name]
@@ -213,7 +213,7 @@ func (a *steppedAPI) changeContract(what, name string, uid types.UID, rv string,
 
 func (a *steppedAPI) Release(_ context.Context, _, name string, uid types.UID) error {
 	return a.changeContract("release", name, uid, "", func(cc *v1alpha1.ComputeContract) {
-		a.laws.released(cc)
+		a.invariants.released(cc)
 		cc.Spec.Release = true
 	})
 }
@@ -228,7 +228,7 @@ func (a *steppedAPI) SetBaseline(_ context.Context, _, name string, uid types.UI
 
 func (a *steppedAPI) Delete(_ context.Context, _, name string, uid types.UID) error {
 	return a.changeContract("delete", name, uid, "", func(cc *v1alpha1.ComputeContract) {
-		a.laws.deleted(cc)
+		a.invariants.deleted(cc)
 		if cc.DeletionTimestamp == nil {
 			cc.DeletionTimestamp = a.time()
 		}
@@ -237,19 +237,19 @@ func (a *steppedAPI) Delete(_ context.Context, _, name string, uid types.UID) er
 
 func (a *steppedAPI) Withdraw(_ context.Context, cc *v1alpha1.ComputeContract) error {
 	return a.changeContract("withdraw", cc.Name, cc.UID, cc.ResourceVersion, func(cc *v1alpha1.ComputeContract) {
-		a.laws.withdrawn(cc)
+		a.invariants.withdrawn(cc)
 		cc.Status.Phase = v1alpha1.ComputeReleased
 	})
 }
 
 func (a *steppedAPI) SetConditions(_ context.Context, cc *v1alpha1.ComputeContract, conditions []metav1.Condition) error {
-	return a.changeContract("tell", cc.Name, cc.UID, cc.ResourceVersion, func(cc *v1alpha1.ComputeContract) {
+	return a.changeContract("set conditions", cc.Name, cc.UID, cc.ResourceVersion, func(cc *v1alpha1.ComputeContract) {
 		cc.Status.Conditions = conditions
 	})
 }
 
 func (a *steppedAPI) Disown(context.Context, *v1alpha1.ComputeContract) (bool, error) {
-	return false, nil // there is one server
+	return false, nil // The model has only one server.
 }
 
 func (a *steppedAPI) RemoveContractFinalizer(_ context.Context, cc *v1alpha1.ComputeContract) error {
@@ -258,7 +258,7 @@ func (a *steppedAPI) RemoveContractFinalizer(_ context.Context, cc *v1alpha1.Com
 	})
 }
 
-// laggingCache shows each kind as it was at some version.
+// laggingCache is a stale cache. It can show each kind at a different past version of the world.
 type laggingCache struct {
 	*world
 	deploymentsAt, contractsAt, repoAt int
@@ -298,7 +298,7 @@ func (c *laggingCache) catchUp() {
 	c.contractsAt, c.repoAt = c.deploymentsAt, c.deploymentsAt
 }
 
-// keys that the controller may have been woken for.
+// keys returns the keys that the controller's informers could have enqueued.
 func (c *laggingCache) keys() []Key {
 	var out []Key
 	for _, k := range c.versions[c.deploymentsAt].keys() {

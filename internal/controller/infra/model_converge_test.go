@@ -12,24 +12,24 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// maxRounds is far more than it takes: a contract that is dropped, released and
-// requested anew takes about fifteen.
+// maxRounds is far more rounds than convergence requires. Removing, releasing and requesting a
+// contract again takes about fifteen.
 const maxRounds = 100
 
-// converge ends all faults, and comes to rest.
+// converge stops injecting faults and runs the controller until nothing changes.
 func (m *model) converge() {
 	m.putRepo(func(r *v1alpha1.AtprotoRepo) { r.Status.Access = v1alpha1.AccessReadWrite })
 	m.note("the faults stop")
 	m.controllers[0].sees = lifecycle.WorkspaceBound
 	m.full = true
-	m.rest() // though it is tried in every round
+	m.settle() // The state must be stable although every round retries the refused creation.
 	m.stageUnknownGuests()
 	m.now = m.now.Add(time.Minute)
-	m.rest()
+	m.settle()
 	for k, d := range m.at().deployments {
 		var waiting []string
 		for _, c := range d.Spec.Contracts {
-			for _, r := range []*v1alpha1.ContractRequest{entryOf(d, c.Name), otherOf(d, c.Name)} {
+			for _, r := range []*v1alpha1.ContractRequest{entryOf(d, c.Name), replacementOf(d, c.Name)} {
 				if r != nil && r.UID == "" && !r.Superseded {
 					waiting = append(waiting, r.Contract)
 				}
@@ -38,15 +38,16 @@ func (m *model) converge() {
 		c := refused(d)
 		if (c != nil) != (len(waiting) > 0) || c != nil && (c.Reason != v1alpha1.ReasonQuotaExceeded || c.ObservedGeneration != d.Generation ||
 			!strings.HasPrefix(c.Message, "creation refused: "+strings.Join(waiting, ", ")+": ")) {
-			m.laws.fail("%s: the creation for %q is refused, and it says %+v", k, waiting, c)
+			m.invariants.fail("%s: the creation for %q is refused, but the condition is %+v", k, waiting, c)
 		}
 	}
-	m.note("there is room")
+	m.note("the quota has free capacity")
 	m.full = false
-	m.rest()
+	m.settle()
 }
 
-// stageUnknownGuests does what the condition OnHold asks for when there is no guest to adopt.
+// stageUnknownGuests follows the remedy in the OnHold condition for the case that there is no guest
+// to adopt.
 func (m *model) stageUnknownGuests() {
 	for _, d := range m.at().deployments {
 		if !meta.IsStatusConditionTrue(d.Status.Conditions, v1alpha1.ConditionOnHold) {
@@ -63,8 +64,8 @@ func (m *model) stageUnknownGuests() {
 	}
 }
 
-// rest lets one controller and the fulfiller go on until nothing changes.
-func (m *model) rest() {
+// settle runs one controller and the fulfiller until nothing changes.
+func (m *model) settle() {
 	for range maxRounds {
 		before := len(m.versions)
 		m.round()
@@ -72,11 +73,12 @@ func (m *model) rest() {
 			return
 		}
 	}
-	m.laws.fail("it doesn't come to rest")
+	m.invariants.fail("the model does not converge")
 }
 
-// goes lets the workspace go: that is all that changes. Perhaps it comes back.
-func (m *model) goes() {
+// toggleWorkspace unbinds and rebinds the workspace. It checks that the WorkspaceBound condition
+// follows, and that no ComputeContract changes.
+func (m *model) toggleWorkspace() {
 	runs := func() (out []string) {
 		for _, name := range m.at().names() {
 			cc := m.at().contracts[name]
@@ -88,20 +90,20 @@ func (m *model) goes() {
 	for _, sees := range []lifecycle.Workspace{lifecycle.WorkspaceGone, lifecycle.WorkspaceUnknown, lifecycle.WorkspaceBound, lifecycle.WorkspaceGone} {
 		m.note("workspace %d", sees)
 		m.controllers[0].sees = sees
-		m.rest()
+		m.settle()
 		if after := runs(); !slices.Equal(before, after) {
-			m.laws.fail("workspace %d: %q, were %q", sees, after, before)
+			m.invariants.fail("workspace %d: ComputeContracts = %q, want %q", sees, after, before)
 		}
 		for k, d := range m.at().deployments {
 			if gone := meta.IsStatusConditionFalse(d.Status.Conditions, v1alpha1.ConditionWorkspaceBound); gone != (sees != lifecycle.WorkspaceBound) {
-				m.laws.fail("%s: workspace %d, and it says gone: %t", k, sees, gone)
+				m.invariants.fail("%s: workspace %d, but WorkspaceBound is False: %t", k, sees, gone)
 			}
 		}
 	}
 }
 
-// round is a calm time: one controller looks at everything once, and the fulfiller
-// takes each ComputeContract on by one phase.
+// round runs one round without faults. One controller reconciles every key once, and the fulfiller
+// advances each ComputeContract by one phase.
 func (m *model) round() {
 	c := m.controllers[0]
 	c.cache.catchUp()
@@ -118,26 +120,26 @@ func (m *model) round() {
 	}
 }
 
-// settled checks that every deployment is what it asks for.
-func (m *model) settled() {
+// checkSettled checks that the state of every deployment matches its spec.
+func (m *model) checkSettled() {
 	for k, d := range m.at().deployments {
 		if c := refused(d); c != nil {
-			m.laws.fail("%s: nothing is refused any more, and it says %+v", k, c)
+			m.invariants.fail("%s: nothing is refused any more, but the condition is %+v", k, c)
 		}
 		if d.DeletionTimestamp != nil || d.Status.EndedAt != nil {
-			m.laws.fail("%s is still there: deleted %s, ended %s", k, d.DeletionTimestamp, d.Status.EndedAt)
+			m.invariants.fail("%s is still there: deleted %s, ended %s", k, d.DeletionTimestamp, d.Status.EndedAt)
 		}
 		for _, c := range d.Spec.Contracts {
-			if p := phaseOf(d, c.Name); !comeTo(c.State, p) {
-				m.laws.fail("%s: %s is %s and %s", k, c.Name, c.State, p)
+			if p := phaseOf(d, c.Name); !phaseMatchesState(c.State, p) {
+				m.invariants.fail("%s: %s is %s and %s", k, c.Name, c.State, p)
 			}
 		}
 		if len(d.Status.Contracts) != len(d.Spec.Contracts) {
-			m.laws.fail("%s: declares %v, shows %v", k, d.Spec.Contracts, d.Status.Contracts)
+			m.invariants.fail("%s: the spec has contracts %v, but the status has %v", k, d.Spec.Contracts, d.Status.Contracts)
 		}
 		for _, r := range d.Status.Requests {
 			if r.Superseded || r.UID == "" || stateOf(d, r.Contract) == "" {
-				m.laws.fail("%s: an entry is left: %+v", k, r)
+				m.invariants.fail("%s: an entry is left: %+v", k, r)
 			}
 		}
 	}
@@ -148,28 +150,28 @@ func (m *model) settled() {
 		}
 		d := m.deployment(o.owner)
 		if d == nil {
-			m.laws.fail("%s is left, %s, and its deployment is gone", cc.Name, cc.Status.Phase)
+			m.invariants.fail("%s is left, %s, and its deployment is gone", cc.Name, cc.Status.Phase)
 			continue
 		}
-		if other := otherOf(d, o.contract); other != nil && other.UID == cc.UID {
-			// One that has failed is there until it may be replaced.
+		if other := replacementOf(d, o.contract); other != nil && other.UID == cc.UID {
+			// A failed replacement remains until it can be retried.
 			if !lifecycle.Finished(cc) || other.Superseded || !m.now.Before(cc.CreationTimestamp.Add(10*time.Minute)) {
-				m.laws.fail("%s is left beside, %s: %+v", cc.Name, cc.Status.Phase, other)
+				m.invariants.fail("%s remains as a replacement in phase %s: %+v", cc.Name, cc.Status.Phase, other)
 			}
 			continue
 		}
 		if r := entryOf(d, o.contract); r == nil || r.UID != cc.UID {
-			m.laws.fail("%s is left, %s, and its deployment has %+v", cc.Name, cc.Status.Phase, r)
+			m.invariants.fail("%s is left, %s, and its deployment has %+v", cc.Name, cc.Status.Phase, r)
 		}
 		c := declared(d, o.contract)
 		if c.Replace == v1alpha1.ReplaceOnChange && cc.Status.Phase == v1alpha1.ComputeHeld && cc.Spec.UserData != c.UserData &&
-			otherOf(d, c.Name) == nil && m.controllers[0].sees == lifecycle.WorkspaceBound {
-			m.laws.fail("%s was asked for %q, and %s asks for %q", cc.Name, cc.Spec.UserData, c.Name, c.UserData)
+			replacementOf(d, c.Name) == nil && m.controllers[0].sees == lifecycle.WorkspaceBound {
+			m.invariants.fail("%s has user data %q, but contract %s specifies %q", cc.Name, cc.Spec.UserData, c.Name, c.UserData)
 		}
 	}
 }
 
-func comeTo(s v1alpha1.ContractState, p v1alpha1.ContractPhase) bool {
+func phaseMatchesState(s v1alpha1.ContractState, p v1alpha1.ContractPhase) bool {
 	switch s {
 	case v1alpha1.ContractStaged:
 		return p == v1alpha1.ContractPhaseStaged

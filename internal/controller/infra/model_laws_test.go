@@ -12,40 +12,43 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// laws are what may never happen, whatever the schedule:
+// invariants checks the rules that must hold for every schedule:
 //
-//	L1 an attempt is begun by a status write, on a contract that is Requested, of a
-//	   live deployment, that has come to no end yet, or is to be replaced on failure; or
-//	   on change, beside another
-//	L2 a ComputeContract is created for an attempt, once, and two of one contract are
-//	   never at work, but for one that is to replace the other; three never are
-//	L3 nobody is released who was not asked to be
-//	L4 nothing is deleted before it is Released or has Failed
-//	L5 no ComputeContract goes before its deployment has recorded how it ended
-//	L6 what has come to its end stays so until it is staged again or replaced
-//	L7 a deployment ends once, and not before its time
-//	L8 no deployment goes before its ComputeContracts
-//	L9 nothing is said to have vanished that was not taken away by force
-//	L10 nothing is requested for a deployment that was not shown to be as it was read
-//	L11 no attempt is begun by who knows that the workspace is gone, or doesn't know and
-//	   was told so before; who doesn't know says nothing of it, and who does says it
-//	L12 nothing is said to be refused that was not, and a refusal is said once
-//	L13 a ComputeContract gives its place to the next once that was held, or when it has
-//	   ended itself
+//	L1  An attempt starts with a status write, for a Requested contract of a live
+//	    deployment. The contract has not finished, or is replaced on failure, or is
+//	    replaced on change while its current ComputeContract still exists.
+//	L2  Each attempt creates at most one ComputeContract. A contract has two active
+//	    ComputeContracts only while one replaces the other, and never has three.
+//	L3  A ComputeContract is released only on request.
+//	L4  A ComputeContract is deleted only after it is Released or Failed.
+//	L5  A ComputeContract is removed only after its deployment has recorded the outcome.
+//	L6  A finished contract stays finished until it is staged again or replaced.
+//	L7  A deployment ends once, and only when it is complete or has expired.
+//	L8  A deployment is not removed while it has unfinished ComputeContracts.
+//	L9  A ComputeContract is reported as vanished only if it was force-deleted.
+//	L10 A ComputeContract is created only after a status write has confirmed that
+//	    the controller read the current version of the deployment.
+//	L11 No attempt starts if the workspace is gone, or if its state is unknown and the
+//	    status reports it as gone. Only a controller that knows the state of the
+//	    workspace changes the WorkspaceBound condition, and it must do so.
+//	L12 A refusal is reported only if it happened, and only once.
+//	L13 A replacement takes over only after it was Held, or after the previous
+//	    ComputeContract has finished.
 //
-// A ComputeContract is late when its attempt was over at its creation: another
-// controller had ended it between the creator's last look and its apply. The rules
-// on what it stands for don't count for one, but it has to go.
-type laws struct {
+// A ComputeContract is "late" if another controller ended its attempt between the creator's last
+// read and the creation. A late ComputeContract is exempt from the rules about attempts, but must
+// eventually be deleted.
+type invariants struct {
 	*world
 	fail     func(string, ...any)
 	attempts map[owned][]*attempt
 	late     map[types.UID]bool
-	// forced were taken away by force, or lost what stood for them.
+	// forced contains the contracts whose ComputeContract was force-deleted or whose status entry
+	// was lost.
 	forced map[owned]bool
 }
 
-// owned is a contract of a deployment.
+// owned identifies a contract of a deployment.
 type owned struct {
 	owner    types.UID
 	contract string
@@ -55,14 +58,15 @@ type owned struct {
 type attempt struct {
 	name    string
 	created int
-	// asked to be released, at any time since.
+	// asked is true if a release was requested at any time after the attempt started.
 	asked bool
-	// ends with its deployment, which has to tell how.
+	// ends is true if the deployment's deletion ended the attempt. The deployment must then record
+	// the outcome.
 	ends bool
 }
 
-func newLaws(w *world, fail func(string, ...any)) *laws {
-	return &laws{world: w, fail: fail, attempts: map[owned][]*attempt{}, late: map[types.UID]bool{}, forced: map[owned]bool{}}
+func newInvariants(w *world, fail func(string, ...any)) *invariants {
+	return &invariants{world: w, fail: fail, attempts: map[owned][]*attempt{}, late: map[types.UID]bool{}, forced: map[owned]bool{}}
 }
 
 func ownedBy(cc *v1alpha1.ComputeContract) owned {
@@ -78,8 +82,8 @@ func entryOf(d *lifecycle.Deployment, contract string) *v1alpha1.ContractRequest
 	return nil
 }
 
-// otherOf is entryOf for the ComputeContract beside.
-func otherOf(d *lifecycle.Deployment, contract string) *v1alpha1.ContractRequest {
+// replacementOf returns a contract's entry in status.replacements, or nil.
+func replacementOf(d *lifecycle.Deployment, contract string) *v1alpha1.ContractRequest {
 	for i := range d.Status.Replacements {
 		if d.Status.Replacements[i].Contract == contract {
 			return &d.Status.Replacements[i]
@@ -88,8 +92,8 @@ func otherOf(d *lifecycle.Deployment, contract string) *v1alpha1.ContractRequest
 	return nil
 }
 
-// ofUID is the ComputeContract of a uid; nil: it is gone.
-func (l *laws) ofUID(uid types.UID) *v1alpha1.ComputeContract {
+// ofUID returns the ComputeContract with the given UID, or nil if it does not exist.
+func (l *invariants) ofUID(uid types.UID) *v1alpha1.ComputeContract {
 	for _, cc := range l.at().contracts {
 		if cc.UID == uid {
 			return cc
@@ -127,7 +131,7 @@ func over(p v1alpha1.ContractPhase) bool {
 	return p == v1alpha1.ContractPhaseReleased || p == v1alpha1.ContractPhaseFailed
 }
 
-func (l *laws) deploymentWritten(was, is *lifecycle.Deployment, gone bool) {
+func (l *invariants) deploymentWritten(was, is *lifecycle.Deployment, gone bool) {
 	if was == nil {
 		return
 	}
@@ -135,7 +139,7 @@ func (l *laws) deploymentWritten(was, is *lifecycle.Deployment, gone bool) {
 		l.entryWritten(was, is, &is.Status.Requests[i])
 	}
 	for i := range is.Status.Replacements {
-		l.otherWritten(was, is, &is.Status.Replacements[i])
+		l.replacementWritten(was, is, &is.Status.Replacements[i])
 	}
 	for o, all := range l.attempts {
 		if s := stateOf(is, o.contract); o.owner == is.UID && (s != v1alpha1.ContractRequested || is.DeletionTimestamp != nil || is.Status.EndedAt != nil) {
@@ -166,13 +170,13 @@ func (l *laws) deploymentWritten(was, is *lifecycle.Deployment, gone bool) {
 	}
 }
 
-func (l *laws) entryWritten(was, is *lifecycle.Deployment, r *v1alpha1.ContractRequest) {
+func (l *invariants) entryWritten(was, is *lifecycle.Deployment, r *v1alpha1.ContractRequest) {
 	o, before := owned{is.UID, r.Contract}, entryOf(was, r.Contract)
 	if all := l.attempts[o]; r.Superseded && before != nil && !before.Superseded && is.DeletionTimestamp != nil && len(all) > 0 {
 		all[len(all)-1].ends = true
 	}
 	if r.UID != "" || !begun(was, r) {
-		return // known before, or taken in
+		return // The entry already existed, or its ComputeContract was adopted.
 	}
 	if before != nil && before.UID == "" {
 		l.attempts[o][len(l.attempts[o])-1].name = r.ComputeContract
@@ -189,13 +193,14 @@ func (l *laws) entryWritten(was, is *lifecycle.Deployment, r *v1alpha1.ContractR
 	}
 }
 
-// begun tells whether an entry without a uid wasn't there before, at either place.
+// begun reports whether an entry without a UID is new, rather than a pending entry from
+// status.replacements.
 func begun(was *lifecycle.Deployment, r *v1alpha1.ContractRequest) bool {
-	o := otherOf(was, r.Contract)
+	o := replacementOf(was, r.Contract)
 	return o == nil || o.UID != "" || o.ComputeContract != r.ComputeContract
 }
 
-func (l *laws) otherWritten(was, is *lifecycle.Deployment, r *v1alpha1.ContractRequest) {
+func (l *invariants) replacementWritten(was, is *lifecycle.Deployment, r *v1alpha1.ContractRequest) {
 	o, before, c := owned{is.UID, r.Contract}, entryOf(was, r.Contract), declared(is, r.Contract)
 	if before != nil && r.UID != "" && before.UID == r.UID {
 		own, next := l.ofUID(r.UID), (*v1alpha1.ComputeContract)(nil)
@@ -203,7 +208,7 @@ func (l *laws) otherWritten(was, is *lifecycle.Deployment, r *v1alpha1.ContractR
 			next = l.ofUID(now.UID)
 		}
 		if !r.Superseded || own != nil && !lifecycle.Finished(own) && (next == nil || next.Status.HeldAt == nil) && !l.forced[o] {
-			l.fail("L13: %s: %s gives its place to %+v", is.Name, r.ComputeContract, next)
+			l.fail("L13: %s: %s is replaced by %+v", is.Name, r.ComputeContract, next)
 		}
 		return
 	}
@@ -211,17 +216,17 @@ func (l *laws) otherWritten(was, is *lifecycle.Deployment, r *v1alpha1.ContractR
 		return
 	}
 	l.attempts[o] = append(l.attempts[o], &attempt{name: r.ComputeContract})
-	if own := entryOf(is, r.Contract); c == nil || c.State != v1alpha1.ContractRequested || c.Replace != v1alpha1.ReplaceOnChange || own == nil || own.Superseded || otherOf(was, r.Contract) != nil ||
+	if own := entryOf(is, r.Contract); c == nil || c.State != v1alpha1.ContractRequested || c.Replace != v1alpha1.ReplaceOnChange || own == nil || own.Superseded || replacementOf(was, r.Contract) != nil ||
 		is.DeletionTimestamp != nil || is.Status.EndedAt != nil {
 		l.fail("L1: %s: %+v is to replace %+v of %+v", is.Name, r, own, c)
 	}
 }
 
-func (l *laws) workspaceWritten(was, is *lifecycle.Deployment, saw lifecycle.Workspace) {
+func (l *invariants) workspaceWritten(was, is *lifecycle.Deployment, saw lifecycle.Workspace) {
 	const kind = v1alpha1.ConditionWorkspaceBound
 	a, b := meta.FindStatusCondition(was.Status.Conditions, kind), meta.FindStatusCondition(is.Status.Conditions, kind)
-	told := a != nil && a.Status == metav1.ConditionFalse
-	if saw == lifecycle.WorkspaceGone || saw == lifecycle.WorkspaceUnknown && told {
+	reportedGone := a != nil && a.Status == metav1.ConditionFalse
+	if saw == lifecycle.WorkspaceGone || saw == lifecycle.WorkspaceUnknown && reportedGone {
 		for _, r := range is.Status.Requests {
 			before := entryOf(was, r.Contract)
 			if r.UID == "" && (before == nil || before.UID != "") && begun(was, &r) {
@@ -246,24 +251,24 @@ func (l *laws) workspaceWritten(was, is *lifecycle.Deployment, saw lifecycle.Wor
 		right = b != nil && b.Status == metav1.ConditionFalse
 	}
 	if !right {
-		l.fail("L11: %s: workspace %d, and it says %+v after %+v", is.Name, saw, b, a)
+		l.fail("L11: %s: workspace %d, but the condition is %+v after %+v", is.Name, saw, b, a)
 	}
 }
 
-func (l *laws) refusalWritten(was, is *lifecycle.Deployment, wasRefused bool) {
+func (l *invariants) refusalWritten(was, is *lifecycle.Deployment, wasRefused bool) {
 	a, b := refused(was), refused(is)
 	if b == nil || b.Reason == v1alpha1.ReasonNameTaken {
 		return
 	}
 	if a == nil && !wasRefused {
-		l.fail("L12: %s: it says %+v", is.Name, b)
+		l.fail("L12: %s: nothing was refused, but the condition is %+v", is.Name, b)
 	}
 	if a != nil && *a != *b && a.ObservedGeneration == b.ObservedGeneration && l.now.Before(a.LastTransitionTime.Add(30*time.Second)) {
-		l.fail("L12: %s: it says %+v, and said %+v", is.Name, b, a)
+		l.fail("L12: %s: the condition is %+v too soon after %+v", is.Name, b, a)
 	}
 }
 
-func (l *laws) endWritten(was, is *lifecycle.Deployment) {
+func (l *invariants) endWritten(was, is *lifecycle.Deployment) {
 	a, b := was.Status.EndedAt, is.Status.EndedAt
 	switch {
 	case a != nil && (!a.Equal(b) || was.Status.EndReason != is.Status.EndReason):
@@ -280,15 +285,15 @@ func (l *laws) endWritten(was, is *lifecycle.Deployment) {
 		asked = asked || c.State != v1alpha1.ContractStaged
 	}
 	if !asked {
-		l.fail("L7: %s ended before anything was asked for", is.Name)
+		l.fail("L7: %s ended before anything was requested", is.Name)
 	}
 }
 
-func (l *laws) created(cc *v1alpha1.ComputeContract) {
+func (l *invariants) created(cc *v1alpha1.ComputeContract) {
 	o := ownedBy(cc)
 	d := l.deployment(o.owner)
 	most, late := 0, true
-	for i, of := range []func(*lifecycle.Deployment, string) *v1alpha1.ContractRequest{entryOf, otherOf} {
+	for i, of := range []func(*lifecycle.Deployment, string) *v1alpha1.ContractRequest{entryOf, replacementOf} {
 		if d == nil {
 			break
 		}
@@ -304,7 +309,7 @@ func (l *laws) created(cc *v1alpha1.ComputeContract) {
 		}
 	}
 	if of == nil && !late {
-		l.fail("L2: %s was created for nobody", cc.Name)
+		l.fail("L2: %s was created without an attempt", cc.Name)
 	}
 	if late {
 		return
@@ -315,42 +320,42 @@ func (l *laws) created(cc *v1alpha1.ComputeContract) {
 	for _, other := range l.at().contracts {
 		if ownedBy(other) == o && !lifecycle.Finished(other) && !l.late[other.UID] && !l.forced[o] {
 			if most--; most < 0 {
-				l.fail("L2: %s was created beside %s", cc.Name, other.Name)
+				l.fail("L2: %s was created while %s is active", cc.Name, other.Name)
 			}
 		}
 	}
 }
 
-func (l *laws) released(cc *v1alpha1.ComputeContract) {
+func (l *invariants) released(cc *v1alpha1.ComputeContract) {
 	o := ownedBy(cc)
 	if cc.DeletionTimestamp != nil || l.deployment(o.owner) == nil || l.late[cc.UID] || l.forced[o] {
 		return
 	}
-	if r := otherOf(l.deployment(o.owner), o.contract); r != nil && r.UID == cc.UID && (r.Superseded || spoiled(cc)) {
-		return // L13 says when
+	if r := replacementOf(l.deployment(o.owner), o.contract); r != nil && r.UID == cc.UID && (r.Superseded || userDataFailed(cc)) {
+		return // L13 covers this case.
 	}
 	asked := false
 	for _, a := range l.attempts[o] {
 		asked = a.name == cc.Name && a.asked || asked && a.name != cc.Name
 	}
 	if !asked {
-		l.fail("L3: %s was released and nobody asked", cc.Name)
+		l.fail("L3: %s was released without a request", cc.Name)
 	}
 }
 
-func (l *laws) withdrawn(cc *v1alpha1.ComputeContract) {
+func (l *invariants) withdrawn(cc *v1alpha1.ComputeContract) {
 	if cc.Status.Phase != v1alpha1.ComputePending || !cc.Spec.Release && cc.DeletionTimestamp == nil && l.deployment(ownedBy(cc).owner) != nil {
 		l.fail("L3: %s was withdrawn: %s, release %t", cc.Name, cc.Status.Phase, cc.Spec.Release)
 	}
 }
 
-func (l *laws) deleted(cc *v1alpha1.ComputeContract) {
+func (l *invariants) deleted(cc *v1alpha1.ComputeContract) {
 	if !lifecycle.Finished(cc) {
 		l.fail("L4: %s was deleted while %s", cc.Name, cc.Status.Phase)
 	}
 }
 
-func (l *laws) contractGone(cc *v1alpha1.ComputeContract) {
+func (l *invariants) contractGone(cc *v1alpha1.ComputeContract) {
 	o := ownedBy(cc)
 	if l.forced[o] || o.owner == "" {
 		return
@@ -362,16 +367,16 @@ func (l *laws) contractGone(cc *v1alpha1.ComputeContract) {
 	if d == nil || l.late[cc.UID] {
 		return
 	}
-	switch r, other := entryOf(d, o.contract), otherOf(d, o.contract); {
+	switch r, other := entryOf(d, o.contract), replacementOf(d, o.contract); {
 	case other != nil && other.UID == cc.UID:
 	case r == nil || r.UID != cc.UID:
-		l.fail("L5: %s is gone and its deployment doesn't know it", cc.Name)
+		l.fail("L5: %s is gone but its deployment has no entry for it", cc.Name)
 	case (!r.Superseded || l.attempts[o][len(l.attempts[o])-1].ends) && string(phaseOf(d, o.contract)) != string(cc.Status.Phase):
-		l.fail("L5: %s is gone, was %s, and its deployment says %s", cc.Name, cc.Status.Phase, phaseOf(d, o.contract))
+		l.fail("L5: %s is gone, was %s, but its deployment reports %s", cc.Name, cc.Status.Phase, phaseOf(d, o.contract))
 	}
 }
 
-func (l *laws) endedItself(d *lifecycle.Deployment) {
+func (l *invariants) endedItself(d *lifecycle.Deployment) {
 	if d.Status.EndedAt == nil {
 		l.fail("L7: %s was deleted and hasn't ended", d.Name)
 	}

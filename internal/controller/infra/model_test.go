@@ -18,7 +18,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The names meet: (a, b-c) and (a-b, c) have the same one.
+// These names collide on purpose. Contract b-c of deployment a and contract c of deployment a-b
+// have the same ComputeContract name.
 var (
 	modelKeys = []Key{
 		{lifecycle.KindInfra, framework.DefaultWorkspace, "a"}, {lifecycle.KindInfra, framework.DefaultWorkspace, "a-b"},
@@ -27,13 +28,13 @@ var (
 	modelContracts = []string{"c", "b-c"}
 )
 
-// model is two controllers at once on a world, with a user, a fulfiller, a clock and
-// everything that goes wrong.
+// model simulates two concurrent controllers, a user, a fulfiller, a clock and faults.
 type model struct {
 	*world
 	controllers [2]*modelController
 	history     []string
-	// keys and contracts that the user uses: all, or one, which sees more then.
+	// keys and contracts are the deployments and contracts that the user edits. Some runs use only
+	// one of each, so that it receives more operations.
 	keys      []Key
 	contracts []string
 }
@@ -42,7 +43,7 @@ type model struct {
 type modelController struct {
 	cache *laggingCache
 	runs  []*modelRun
-	// sees is what it knows of the workspace.
+	// sees is the workspace state that this controller observes.
 	sees lifecycle.Workspace
 }
 
@@ -73,13 +74,13 @@ func (m *model) note(format string, args ...any) {
 	m.history = append(m.history, fmt.Sprintf("%4d ", len(m.versions))+fmt.Sprintf(format, args...))
 }
 
-// modelClock is the world's.
+// modelClock reads the world's simulated time.
 type modelClock struct{ *world }
 
 func (c modelClock) Now() time.Time                  { return c.now }
 func (c modelClock) Since(t time.Time) time.Duration { return c.now.Sub(t) }
 
-// begin a reconcile: it stands before its first call then.
+// begin prepares a reconcile. The first advance runs it up to its first API call.
 func (m *model) begin(c *modelController, k Key) *modelRun {
 	r := &modelRun{key: k, api: &steppedAPI{world: m.world}}
 	r.next, r.stop = iter.Pull(func(yield func(string) bool) {
@@ -97,7 +98,8 @@ func (m *model) begin(c *modelController, k Key) *modelRun {
 	return r
 }
 
-// advance lets a run make the call that it stands before; false: it has ended.
+// advance lets a paused reconcile make its next API call. It returns false if the reconcile has
+// finished.
 func (m *model) advance(who string, r *modelRun, f fate) bool {
 	r.api.next = f
 	call, more := r.next()
@@ -107,8 +109,8 @@ func (m *model) advance(who string, r *modelRun, f fate) bool {
 	return more
 }
 
-// actions of the model. One that has nothing to act on is skipped: rapid draws another in its
-// place, and no check is left out.
+// actions returns the model's actions. An action that has nothing to act on calls Skip. rapid then
+// draws another action, so no check is omitted.
 func (m *model) actions() map[string]func(*rapid.T) {
 	return map[string]func(*rapid.T){
 		"user":      m.user,
@@ -138,7 +140,7 @@ var modelStates = []v1alpha1.ContractState{v1alpha1.ContractStaged, v1alpha1.Con
 
 var modelPolicies = []v1alpha1.ReplacePolicy{"", v1alpha1.ReplaceOnFailure, v1alpha1.ReplaceOnChange, v1alpha1.ReplaceOnChange}
 
-// user creates a deployment, or edits it from either side.
+// user creates or edits a deployment.
 func (m *model) user(t *rapid.T) {
 	k, name, state := pick(t, "key", m.keys), pick(t, "contract", m.contracts), pick(t, "state", modelStates)
 	how := rapid.IntRange(0, 5).Draw(t, "how")
@@ -176,8 +178,7 @@ func (m *model) user(t *rapid.T) {
 	m.putDeployment(d)
 }
 
-// userDeletes a deployment. Where an action of the model has nothing to act on it is
-// skipped, here and below: rapid draws another in its place, and no check is left out.
+// userDeletes deletes a deployment.
 func (m *model) userDeletes(t *rapid.T) {
 	k := pick(t, "key", m.keys)
 	if m.at().deployments[k] == nil {
@@ -187,7 +188,7 @@ func (m *model) userDeletes(t *rapid.T) {
 	m.deleteDeployment(k)
 }
 
-// contract is what the fulfiller, or a user, does with a ComputeContract.
+// contract changes a ComputeContract as the fulfiller or a user would.
 func (m *model) contract(t *rapid.T) {
 	names := m.at().names()
 	if len(names) == 0 {
@@ -197,8 +198,8 @@ func (m *model) contract(t *rapid.T) {
 	how := rapid.IntRange(0, 19).Draw(t, "how")
 	m.note("ComputeContract %s %s: %d", cc.Name, cc.Status.Phase, how)
 	switch {
-	case how == 0: // by force
-		m.laws.forced[ownedBy(cc)] = true
+	case how == 0: // Force the deletion.
+		m.invariants.forced[ownedBy(cc)] = true
 		cc.Finalizers = nil
 		m.deleteContract(cc)
 	case how == 1:
@@ -219,17 +220,17 @@ func (m *model) contract(t *rapid.T) {
 	}
 }
 
-// spoiled tells whether the user data of a ComputeContract has failed.
-func spoiled(cc *v1alpha1.ComputeContract) bool {
+// userDataFailed reports whether the user data of a ComputeContract has failed.
+func userDataFailed(cc *v1alpha1.ComputeContract) bool {
 	return meta.IsStatusConditionFalse(cc.Status.Conditions, v1alpha1.ConditionConfigured)
 }
 
-// fulfil takes a ComputeContract one phase on.
+// fulfil advances a ComputeContract by one phase.
 func (m *model) fulfil(cc *v1alpha1.ComputeContract) {
 	cc = cc.DeepCopy()
 	switch {
 	case cc.Status.Phase == v1alpha1.ComputePending && cc.Spec.Release:
-		return // the controller's to release
+		return // The controller withdraws a Pending ComputeContract itself.
 	case cc.Status.Phase == v1alpha1.ComputePending:
 		cc.Status.Phase = v1alpha1.ComputeRequesting
 	case cc.Status.Phase == v1alpha1.ComputeReleasing:
@@ -244,8 +245,8 @@ func (m *model) fulfil(cc *v1alpha1.ComputeContract) {
 	m.putContract(cc)
 }
 
-// change the world around: the time, the gate, a name that is taken, a view that is
-// built again from its record.
+// change changes the environment. It advances the time, changes the access to the repository, takes
+// a ComputeContract's name, or rebuilds a deployment from its record.
 func (m *model) change(t *rapid.T) {
 	switch how := rapid.IntRange(0, 9).Draw(t, "how"); {
 	case how < 5:
@@ -268,7 +269,8 @@ func (m *model) change(t *rapid.T) {
 	}
 }
 
-// workspace goes or comes, as a controller sees it: the other may see something else.
+// workspace changes the workspace state that one controller observes. The two controllers can
+// disagree.
 func (m *model) workspace(t *rapid.T) {
 	i := rapid.IntRange(0, 1).Draw(t, "controller")
 	sees := pick(t, "sees", []lifecycle.Workspace{
@@ -278,15 +280,15 @@ func (m *model) workspace(t *rapid.T) {
 	m.controllers[i].sees = sees
 }
 
-// rebuild the view of a deployment from its record: the private part is lost.
+// rebuild recreates a deployment from its record, which loses the fields that only the store has.
 func (m *model) rebuild(t *rapid.T) {
 	d := m.at().deployments[pick(t, "key", m.keys)]
 	if d == nil || d.DeletionTimestamp != nil || d.Status.EndedAt != nil {
-		t.Skip("nothing to build again")
+		t.Skip("nothing to rebuild")
 	}
-	m.note("%s is built again", d.Name)
+	m.note("%s is rebuilt", d.Name)
 	for _, c := range modelContracts {
-		m.laws.forced[owned{d.UID, c}] = true
+		m.invariants.forced[owned{d.UID, c}] = true
 	}
 	d = copyDeployment(d)
 	d.Status.Requests, d.Status.Conditions, d.Finalizers = nil, nil, nil
@@ -306,7 +308,7 @@ func (m *model) lag(t *rapid.T) {
 	}
 }
 
-// run a reconcile from its begin to its end, often on fresh caches.
+// run runs a whole reconcile, usually with current caches.
 func (m *model) run(t *rapid.T) {
 	i := rapid.IntRange(0, 1).Draw(t, "controller")
 	c := m.controllers[i]
@@ -315,9 +317,9 @@ func (m *model) run(t *rapid.T) {
 	}
 	keys := c.cache.keys()
 	if len(keys) == 0 {
-		t.Skip("nothing was seen")
+		t.Skip("the cache is empty")
 	}
-	who, bad := fmt.Sprintf("controller %d", i), rapid.IntRange(0, 3).Draw(t, "weather") == 0
+	who, bad := fmt.Sprintf("controller %d", i), rapid.IntRange(0, 3).Draw(t, "faults") == 0
 	r, f := m.begin(c, pick(t, "key", keys)), works
 	for m.advance(who, r, f) {
 		if bad {
@@ -326,7 +328,7 @@ func (m *model) run(t *rapid.T) {
 	}
 }
 
-// fate of the next call.
+// fate draws the outcome of the next call.
 func (m *model) fate(t *rapid.T, who string) fate {
 	f := pick(t, "fate", []fate{works, works, works, works, fails, lost, denied})
 	if f != works {
@@ -335,7 +337,7 @@ func (m *model) fate(t *rapid.T, who string) fate {
 	return f
 }
 
-// step begins a reconcile, or takes one on by a call, which may fail.
+// step starts a reconcile, or advances a running reconcile by one call, which may fail.
 func (m *model) step(t *rapid.T) {
 	i := rapid.IntRange(0, 1).Draw(t, "controller")
 	c := m.controllers[i]
@@ -346,7 +348,7 @@ func (m *model) step(t *rapid.T) {
 			return slices.ContainsFunc(c.runs, func(r *modelRun) bool { return r.key == k })
 		})
 		if len(keys) == 0 {
-			t.Skip("nothing was seen that is not being reconciled")
+			t.Skip("all cached keys are being reconciled")
 		}
 		r := m.begin(c, pick(t, "key", keys))
 		if m.advance(who, r, works) {
@@ -359,14 +361,14 @@ func (m *model) step(t *rapid.T) {
 	}
 }
 
-// calm takes everything as far as it comes in some rounds, which no chance would.
+// calm runs several rounds without faults, to reach states that random steps would rarely reach.
 func (m *model) calm(t *rapid.T) {
 	for range rapid.IntRange(1, 6).Draw(t, "rounds") {
 		m.round()
 	}
 }
 
-// crash a controller. It starts again with caches of any time before.
+// crash kills a controller and restarts it with caches from a random earlier version.
 func (m *model) crash(t *rapid.T) {
 	i := rapid.IntRange(0, 1).Draw(t, "controller")
 	m.note("controller %d crashes", i)
@@ -385,8 +387,8 @@ func (c *modelController) end() {
 	c.runs = nil
 }
 
-// Whatever users, fulfillers, failures and two controllers do: the laws hold, and
-// when the faults stop every deployment comes to what it asks for.
+// The invariants hold for any sequence of user edits, fulfiller actions and faults with two
+// controllers. After the faults stop, every deployment converges to its spec.
 func TestModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newModel(t)
@@ -395,19 +397,19 @@ func TestModel(t *testing.T) {
 			c.end()
 		}
 		m.converge()
-		m.settled()
+		m.checkSettled()
 		m.note("what has failed may be replaced")
 		m.now = m.now.Add(10 * time.Minute)
-		m.rest()
-		m.settled()
-		m.goes()
+		m.settle()
+		m.checkSettled()
+		m.toggleWorkspace()
 		m.note("all deadlines pass, in a workspace that is gone")
 		m.now = m.now.Add(time.Hour)
-		m.rest()
-		m.settled()
+		m.settle()
+		m.checkSettled()
 		for k := range m.at().deployments {
 			if k.Kind == lifecycle.KindEphemeralInfra {
-				m.laws.fail("%s is there after its deadline", k)
+				m.invariants.fail("%s is there after its deadline", k)
 			}
 		}
 	})

@@ -17,20 +17,21 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// world is an API server with the semantics that the controller depends on:
-// resourceVersions, uids, finalizers, preconditions, applies that conflict. It keeps
-// every version of everything, so that caches can be behind by any time.
+// world simulates the API server behavior that the controller depends on: resourceVersions, UIDs,
+// finalizers, preconditions and apply conflicts. It keeps every past version, so that caches can be
+// arbitrarily stale.
 type world struct {
-	now      time.Time
-	versions []version
-	uids     int
-	laws     *laws
-	// full lets nobody create a ComputeContract; refusals is how often it was tried.
+	now        time.Time
+	versions   []version
+	uids       int
+	invariants *invariants
+	// If full is set, creating a ComputeContract exceeds the quota. refusals is a counter that
+	// makes the error messages differ.
 	full     bool
 	refusals int
 }
 
-// version is all that there is at a time. The objects in it are never changed.
+// version is a snapshot of all objects. The objects in it are never modified.
 type version struct {
 	deployments map[Key]*lifecycle.Deployment
 	contracts   map[string]*v1alpha1.ComputeContract
@@ -48,7 +49,7 @@ func newWorld(fail func(string, ...any)) *world {
 	repo.Status.Access = v1alpha1.AccessReadWrite
 	w := &world{now: time.Date(2026, 11, 30, 0, 0, 0, 0, time.UTC)}
 	w.versions = []version{{map[Key]*lifecycle.Deployment{}, map[string]*v1alpha1.ComputeContract{}, repo}}
-	w.laws = newLaws(w, fail)
+	w.invariants = newInvariants(w, fail)
 	return w
 }
 
@@ -61,7 +62,7 @@ func (w *world) uid() types.UID {
 	return types.UID(fmt.Sprintf("uid-%d", w.uids))
 }
 
-// deployment of a uid; nil: it is gone.
+// deployment returns the deployment with the given UID, or nil if it does not exist.
 func (w *world) deployment(uid types.UID) *lifecycle.Deployment {
 	for _, d := range w.at().deployments {
 		if d.UID == uid {
@@ -78,8 +79,8 @@ func (w *world) putRepo(change func(*v1alpha1.AtprotoRepo)) {
 	w.versions = append(w.versions, v)
 }
 
-// putDeployment changes or creates one. One that is being deleted and has no
-// finalizer left goes.
+// putDeployment creates or updates a deployment. It removes a deployment that has a deletion
+// timestamp and no finalizers.
 func (w *world) putDeployment(d *lifecycle.Deployment) *lifecycle.Deployment {
 	was, v := w.at(), w.at()
 	v.deployments = maps.Clone(v.deployments)
@@ -92,7 +93,7 @@ func (w *world) putDeployment(d *lifecycle.Deployment) *lifecycle.Deployment {
 		delete(v.deployments, k)
 	}
 	w.versions = append(w.versions, v)
-	w.laws.deploymentWritten(was.deployments[k], d, gone)
+	w.invariants.deploymentWritten(was.deployments[k], d, gone)
 	return d
 }
 
@@ -125,7 +126,7 @@ func (w *world) putContract(cc *v1alpha1.ComputeContract) {
 	v.contracts[cc.Name] = cc
 	if cc.DeletionTimestamp != nil && len(cc.Finalizers) == 0 {
 		delete(v.contracts, cc.Name)
-		w.laws.contractGone(cc)
+		w.invariants.contractGone(cc)
 	}
 	w.versions = append(w.versions, v)
 }
@@ -138,7 +139,7 @@ func (w *world) deleteContract(cc *v1alpha1.ComputeContract) {
 	w.putContract(cc)
 }
 
-// apply a ComputeContract as server-side apply does, without force.
+// apply creates a ComputeContract as server-side apply does without force.
 func (w *world) apply(d *lifecycle.Deployment, a *lifecycle.Action) error {
 	cc := w.at().contracts[a.Name]
 	switch {
@@ -161,15 +162,15 @@ func (w *world) apply(d *lifecycle.Deployment, a *lifecycle.Action) error {
 		APIVersion: v1alpha1.SchemeGroupVersion.String(), Kind: d.Kind, Name: d.Name, UID: d.UID, Controller: &yes,
 	}}
 	cc.Status.Phase, cc.CreationTimestamp = v1alpha1.ComputePending, *w.time()
-	w.laws.created(cc)
+	w.invariants.created(cc)
 	w.putContract(cc)
 	return nil
 }
 
-// names of the ComputeContracts, sorted.
+// names returns the sorted names of the ComputeContracts.
 func (v version) names() []string { return slices.Sorted(maps.Keys(v.contracts)) }
 
-// keys of everything, sorted.
+// keys returns the sorted keys of all deployments and ComputeContracts.
 func (v version) keys() []Key {
 	var out []Key
 	for k := range v.deployments {

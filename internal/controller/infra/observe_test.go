@@ -14,14 +14,14 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// counted is a server that has ComputeContracts, and counts how often it is asked.
-type counted struct {
+// countingAPI serves ComputeContracts, and counts the get and list requests.
+type countingAPI struct {
 	API
 	contracts    []*v1alpha1.ComputeContract
 	reads, lists int
 }
 
-func (a *counted) Contract(_ context.Context, _, name string) (*v1alpha1.ComputeContract, error) {
+func (a *countingAPI) Contract(_ context.Context, _, name string) (*v1alpha1.ComputeContract, error) {
 	a.reads++
 	for _, cc := range a.contracts {
 		if cc.Name == name {
@@ -31,13 +31,13 @@ func (a *counted) Contract(_ context.Context, _, name string) (*v1alpha1.Compute
 	return nil, apierrors.NewNotFound(v1alpha1.Resource("computecontracts"), name)
 }
 
-func (a *counted) ContractsOf(context.Context, *lifecycle.Deployment) ([]*v1alpha1.ComputeContract, error) {
+func (a *countingAPI) ContractsOf(context.Context, *lifecycle.Deployment) ([]*v1alpha1.ComputeContract, error) {
 	a.lists++
 	return a.contracts, nil
 }
 
-// Many contracts that were requested at once are found by one list; few, and one that isn't
-// there any more, by a read each.
+// The controller fetches many newly requested ComputeContracts with one list request. It uses
+// individual get requests if there are few, and for those that the list lacks.
 func TestManyContractsAreListed(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ requested, gone, reads, lists int }{
@@ -57,8 +57,8 @@ func TestManyContractsAreListed(t *testing.T) {
 				d.Status.Requests = append(d.Status.Requests, v1alpha1.ContractRequest{Contract: name, ComputeContract: "infra-web-" + name})
 				all = append(all, &v1alpha1.ComputeContract{ObjectMeta: metav1.ObjectMeta{Name: "infra-web-" + name, UID: types.UID(name)}})
 			}
-			api := &counted{contracts: all[c.gone:]}
-			r := &reconciler{api: api, cache: &seenOne{contracts: all}, clock: clock.RealClock{}}
+			api := &countingAPI{contracts: all[c.gone:]}
+			r := &reconciler{api: api, cache: &fakeCache{contracts: all}, clock: clock.RealClock{}}
 			o, err := r.observe(t.Context(), Key{lifecycle.KindInfra, "default", "web"}, d)
 			if err != nil {
 				t.Fatal(err)
@@ -68,7 +68,7 @@ func TestManyContractsAreListed(t *testing.T) {
 			}
 			for i, cc := range all {
 				if found := o.Found[fmt.Sprint("c", i)]; (found == cc) != (i >= c.gone) {
-					t.Errorf("%s: found %v", cc.Name, found)
+					t.Errorf("%s: found %v, want it to be found only if it exists", cc.Name, found)
 				}
 			}
 		})

@@ -23,29 +23,29 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// seenOne is a cache of one deployment and its ComputeContracts.
-type seenOne struct {
+// fakeCache is a cache of one deployment and its ComputeContracts.
+type fakeCache struct {
 	Cache
 	deployment *lifecycle.Deployment
 	contracts  []*v1alpha1.ComputeContract
 }
 
-func (s *seenOne) Deployment(Key) *lifecycle.Deployment              { return s.deployment }
-func (s *seenOne) ContractsOf(types.UID) []*v1alpha1.ComputeContract { return s.contracts }
+func (s *fakeCache) Deployment(Key) *lifecycle.Deployment              { return s.deployment }
+func (s *fakeCache) ContractsOf(types.UID) []*v1alpha1.ComputeContract { return s.contracts }
 
-// refusing is a server that takes no new ComputeContract.
+// refusing is a fake API that rejects every new ComputeContract.
 type refusing struct {
 	API
 	released []string
 	ends     int
-	statuses int                         // that changed something
-	written  *lifecycle.Deployment       // at last
-	tries    int                         // to create
-	standing []*v1alpha1.ComputeContract // all the same
+	statuses int                         // statuses counts the writes that changed the status.
+	written  *lifecycle.Deployment       // written is the deployment of the latest status write.
+	tries    int                         // tries counts the calls to Create.
+	existing []*v1alpha1.ComputeContract // existing contains the ComputeContracts that Contract returns.
 }
 
 func (a *refusing) Contract(_ context.Context, _, name string) (*v1alpha1.ComputeContract, error) {
-	for _, cc := range a.standing {
+	for _, cc := range a.existing {
 		if cc.Name == name {
 			return cc, nil
 		}
@@ -80,10 +80,10 @@ func (a *refusing) DeleteDeployment(_ context.Context, d *lifecycle.Deployment) 
 	return apierrors.NewForbidden(v1alpha1.Resource("ephemeralinfras"), d.Name, errors.New("its record can't be deleted"))
 }
 
-func (s *seenOne) Repo(string, string) *v1alpha1.AtprotoRepo { return nil }
+func (s *fakeCache) Repo(string, string) *v1alpha1.AtprotoRepo { return nil }
 
-// An EphemeralInfra of somebody else's record can't be deleted: it has ended, and that is
-// all. It is not tried again and again.
+// An expired EphemeralInfra whose record belongs to another account cannot be deleted. It stays
+// ended, and the controller does not retry the deletion.
 func TestForeignEphemeralInfraStaysEnded(t *testing.T) {
 	now := time.Now()
 	for _, foreign := range []bool{true, false} {
@@ -95,26 +95,26 @@ func TestForeignEphemeralInfraStaysEnded(t *testing.T) {
 		}
 		s := &refusing{}
 		r := &reconciler{
-			api: s, cache: &seenOne{deployment: d}, clock: testclock.NewFakePassiveClock(now),
+			api: s, cache: &fakeCache{deployment: d}, clock: testclock.NewFakePassiveClock(now),
 			report: func(context.Context, Key, *lifecycle.Deployment, *lifecycle.Deployment) {},
 		}
 		next, err := r.reconcile(t.Context(), Key{lifecycle.KindEphemeralInfra, framework.DefaultWorkspace, "job"})
 		if s.ends != 1 || apierrors.IsForbidden(err) == foreign || !next.IsZero() {
-			t.Errorf("foreign %t: ended %d times, next %v, %v", foreign, s.ends, next, err)
+			t.Errorf("foreign = %t: got %d deletions, requeue at %v and error %v, want one deletion, no requeue, and Forbidden unless foreign", foreign, s.ends, next, err)
 		}
 	}
 }
 
-// A ComputeContract that is refused, for as long as it may be, keeps no other from being
-// released. The status and an Event say so once, however often it is tried, and no more
-// once it is taken.
-func TestRefusedContractHoldsNothingUp(t *testing.T) {
+// A ComputeContract whose creation keeps being refused does not block the release of another. The
+// condition and the Event are written once for all retries, and the condition is cleared when the
+// creation succeeds.
+func TestRefusedContractDoesNotBlockReleases(t *testing.T) {
 	yes := true
 	d := &lifecycle.Deployment{Kind: lifecycle.KindInfra, ObjectMeta: metav1.ObjectMeta{Name: "web", UID: "1", Finalizers: []string{v1alpha1.FinalizerRelease}}}
 	d.Spec.Contracts = []v1alpha1.Contract{{Name: "a", State: v1alpha1.ContractRequested}, {Name: "b", State: v1alpha1.ContractReleased}}
 	d.Status.Requests = []v1alpha1.ContractRequest{{Contract: "a", ComputeContract: "infra-web-a"}, {Contract: "b", ComputeContract: "infra-web-b", UID: "7"}}
 	d.Status.Contracts = []v1alpha1.ContractStatus{{Name: "a", Phase: v1alpha1.ContractPhaseRequesting}, {Name: "b", Phase: v1alpha1.ContractPhaseDeployed}}
-	standing := func(name string, uid types.UID) *v1alpha1.ComputeContract {
+	existing := func(name string, uid types.UID) *v1alpha1.ComputeContract {
 		cc := &v1alpha1.ComputeContract{ObjectMeta: metav1.ObjectMeta{Name: name, UID: uid, OwnerReferences: []metav1.OwnerReference{
 			{APIVersion: v1alpha1.SchemeGroupVersion.String(), Kind: lifecycle.KindInfra, Name: "web", UID: "1", Controller: &yes},
 		}}}
@@ -122,71 +122,71 @@ func TestRefusedContractHoldsNothingUp(t *testing.T) {
 		return cc
 	}
 	s := &refusing{}
-	seen := &seenOne{deployment: d, contracts: []*v1alpha1.ComputeContract{standing("infra-web-b", "7")}}
-	told, clock := events.NewFakeRecorder(10), testclock.NewFakePassiveClock(time.Now())
-	r := &reconciler{api: s, cache: seen, clock: clock, report: newChangeReporter(told)}
-	look := func() error {
+	seen := &fakeCache{deployment: d, contracts: []*v1alpha1.ComputeContract{existing("infra-web-b", "7")}}
+	recorder, clock := events.NewFakeRecorder(10), testclock.NewFakePassiveClock(time.Now())
+	r := &reconciler{api: s, cache: seen, clock: clock, report: newChangeReporter(recorder)}
+	reconcile := func() error {
 		_, err := r.reconcile(t.Context(), Key{lifecycle.KindInfra, framework.DefaultWorkspace, "web"})
 		seen.deployment = s.written
 		return err
 	}
-	if err := look(); !apierrors.IsForbidden(err) {
-		t.Errorf("%v, want the refusal", err)
+	if err := reconcile(); !apierrors.IsForbidden(err) {
+		t.Errorf("got %v, want the refusal", err)
 	}
 	if !slices.Equal(s.released, []string{"infra-web-b"}) {
-		t.Errorf("released %q", s.released)
+		t.Errorf("released %q, want infra-web-b", s.released)
 	}
 	c := refused(s.written)
 	if c == nil || c.Reason != v1alpha1.ReasonQuotaExceeded || !strings.HasPrefix(c.Message, `creation refused: a: computecontracts.socialweb.computer "infra-web-a" is forbidden: exceeded quota: `) {
-		t.Fatalf("%+v", c)
+		t.Fatalf("condition = %+v, want QuotaExceeded for contract a", c)
 	}
 	written := s.statuses
 	for range 5 {
 		clock.SetTime(clock.Now().Add(time.Hour))
-		if err := look(); !apierrors.IsForbidden(err) {
-			t.Errorf("%v, want the refusal", err)
+		if err := reconcile(); !apierrors.IsForbidden(err) {
+			t.Errorf("got %v, want the refusal", err)
 		}
 	}
 	if s.statuses != written || *refused(s.written) != *c {
-		t.Errorf("%d status writes of what is said already: %+v", s.statuses-written, refused(s.written))
+		t.Errorf("got %d status writes and condition %+v, want no change for the same refusal", s.statuses-written, refused(s.written))
 	}
-	seen.contracts = append(seen.contracts, standing("infra-web-a", "8"))
-	s.standing = seen.contracts
-	if err := look(); err != nil || refused(s.written) != nil {
-		t.Errorf("%v, %+v", err, refused(s.written))
+	seen.contracts = append(seen.contracts, existing("infra-web-a", "8"))
+	s.existing = seen.contracts
+	if err := reconcile(); err != nil || refused(s.written) != nil {
+		t.Errorf("got error %v and condition %+v, want neither", err, refused(s.written))
 	}
 	var refusals []string
-	for range len(told.Events) {
-		if e := <-told.Events; strings.HasPrefix(e, "Warning") {
+	for range len(recorder.Events) {
+		if e := <-recorder.Events; strings.HasPrefix(e, "Warning") {
 			refusals = append(refusals, e)
 		}
 	}
 	if len(refusals) != 1 || !strings.HasPrefix(refusals[0], "Warning QuotaExceeded creation refused: a: ") {
-		t.Errorf("Events %q", refusals)
+		t.Errorf("warning Events = %q, want one QuotaExceeded", refusals)
 	}
 }
 
-// A deployment that can't get the finalizer says why, and of its contracts nothing.
+// If adding the finalizer is refused, the status reports the reason and lists no contracts.
 func TestRefusedFinalizer(t *testing.T) {
 	d := &lifecycle.Deployment{Kind: lifecycle.KindInfra, ObjectMeta: metav1.ObjectMeta{Name: "web", UID: "1"}}
 	d.Spec.Contracts = []v1alpha1.Contract{{Name: "a", State: v1alpha1.ContractRequested}}
-	s, seen := &refusing{}, &seenOne{deployment: d}
+	s, seen := &refusing{}, &fakeCache{deployment: d}
 	r := &reconciler{api: s, cache: seen, clock: testclock.NewFakePassiveClock(time.Now()), report: newChangeReporter(nil)}
 	for range 3 {
 		if _, err := r.reconcile(t.Context(), Key{lifecycle.KindInfra, framework.DefaultWorkspace, "web"}); !apierrors.IsForbidden(err) {
-			t.Errorf("%v, want the refusal", err)
+			t.Errorf("got %v, want the refusal", err)
 		}
 		seen.deployment = s.written
 	}
 	if c := refused(s.written); c == nil || c.Reason != v1alpha1.ReasonForbidden || !strings.HasPrefix(c.Message, "the deployment's finalizer refused: infras.") {
-		t.Errorf("%+v", c)
+		t.Errorf("condition = %+v, want Forbidden for the finalizer", c)
 	}
 	if s.statuses != 1 || len(s.written.Status.Requests) > 0 || len(s.written.Status.Contracts) > 0 {
-		t.Errorf("%d status writes, %+v", s.statuses, s.written.Status)
+		t.Errorf("got %d status writes and status %+v, want one write without contracts", s.statuses, s.written.Status)
 	}
 }
 
-// quoting is a server that repeats what it was sent, as validation does.
+// quoting is a fake API whose errors quote field values, as validation errors do.
 type quoting struct{ refusing }
 
 func (*quoting) Create(_ context.Context, _ *lifecycle.Deployment, action *lifecycle.Action) error {
@@ -195,17 +195,17 @@ func (*quoting) Create(_ context.Context, _ *lifecycle.Deployment, action *lifec
 	})
 }
 
-// What the worker logs of a refusal tells of no Secret either, nor what a field has.
-func TestErrorTellsNoSecret(t *testing.T) {
+// The error that the worker logs for a refusal contains neither Secret names nor field values.
+func TestErrorHidesSecrets(t *testing.T) {
 	d := &lifecycle.Deployment{Kind: lifecycle.KindInfra, ObjectMeta: metav1.ObjectMeta{Name: "web", UID: "1", Finalizers: []string{v1alpha1.FinalizerRelease}}}
 	d.Spec.Contracts = []v1alpha1.Contract{{Name: "a", State: v1alpha1.ContractRequested}}
 	d.Spec.Secrets = []v1alpha1.ContractSecret{{Contract: "a", SecretRef: v1alpha1.SecretReference{Name: "web-tls"}}}
 	d.Status.Requests = []v1alpha1.ContractRequest{{Contract: "a", ComputeContract: "infra-web-a"}}
 	d.Status.Contracts = []v1alpha1.ContractStatus{{Name: "a", Phase: v1alpha1.ContractPhaseRequesting}}
-	r := &reconciler{api: &quoting{}, cache: &seenOne{deployment: d}, clock: testclock.NewFakePassiveClock(time.Now()), report: newChangeReporter(nil)}
+	r := &reconciler{api: &quoting{}, cache: &fakeCache{deployment: d}, clock: testclock.NewFakePassiveClock(time.Now()), report: newChangeReporter(nil)}
 	_, err := r.reconcile(t.Context(), Key{lifecycle.KindInfra, framework.DefaultWorkspace, "web"})
 	if !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), "too short") || strings.Contains(err.Error(), "hunter2") || strings.Contains(err.Error(), "web-tls") {
-		t.Errorf("%v", err)
+		t.Errorf("error = %v, want Invalid without the field value or the Secret's name", err)
 	}
 }
 

@@ -41,7 +41,7 @@ func TestGuestIsReplacedOnlyAfterAConfirmedFailure(t *testing.T) {
 		t.Helper()
 		testwait.Until(t, what, func() (err error) {
 			cc, err = contracts.Get(ctx, "infra-web-front", metav1.GetOptions{})
-			return yes(err == nil && is(), err)
+			return errUnless(err == nil && is(), err)
 		})
 	}
 	patch := func(text string, subresources ...string) {
@@ -59,7 +59,7 @@ func TestGuestIsReplacedOnlyAfterAConfirmedFailure(t *testing.T) {
 	patch(`{"status":{"phase":"Held"}}`, "status")
 	testwait.Until(t, "the guest", func() error {
 		got, err := infras.Get(ctx, "web", metav1.GetOptions{})
-		return yes(err == nil && got.Status.Phase == v1alpha1.PhaseDeployed, err)
+		return errUnless(err == nil && got.Status.Phase == v1alpha1.PhaseDeployed, err)
 	})
 
 	// An earlier release stored only the fingerprint when it adopted a guest.

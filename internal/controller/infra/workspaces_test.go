@@ -24,7 +24,7 @@ import (
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 )
 
-// tenants are workspaces of a server behind a kcp.
+// tenants is a test server that serves kcp workspaces.
 type tenants struct {
 	*testing.T
 	dev   *testdev.Dev
@@ -42,16 +42,16 @@ func (s tenants) in(ws string) typed.SocialwebV1alpha1Interface {
 	return client
 }
 
-// eventually waits for something while the controller's time passes quickly.
+// eventually polls a condition, and advances the controller's clock by 10 seconds before each poll.
 func (s tenants) eventually(what string, is func(ctx context.Context) (bool, error)) {
 	s.Helper()
 	testwait.Until(s, what, func() error {
 		s.clock.Step(10 * time.Second)
-		return yes(is(s.Context()))
+		return errUnless(is(s.Context()))
 	})
 }
 
-// web is the Infra of a workspace.
+// web returns the Infra named web in a workspace.
 func (s tenants) web(ws string) *v1alpha1.Infra {
 	s.Helper()
 	o, err := s.in(ws).Infras().Get(s.Context(), "web", metav1.GetOptions{})
@@ -61,7 +61,7 @@ func (s tenants) web(ws string) *v1alpha1.Infra {
 	return o
 }
 
-// bound is the status of condition WorkspaceBound of web.
+// bound returns the status of the WorkspaceBound condition of the Infra named web.
 func (s tenants) bound(ws string) metav1.ConditionStatus {
 	s.Helper()
 	if c := meta.FindStatusCondition(s.web(ws).Status.Conditions, v1alpha1.ConditionWorkspaceBound); c != nil {
@@ -70,7 +70,8 @@ func (s tenants) bound(ws string) metav1.ConditionStatus {
 	return ""
 }
 
-// deploy an Infra that is held, and an EphemeralInfra of a time.
+// deploy creates an Infra and an EphemeralInfra with the given TTL, and sets their ComputeContracts
+// to Held.
 func (s tenants) deploy(ws string, ttl int32) {
 	s.Helper()
 	client := s.in(ws)
@@ -91,15 +92,16 @@ func (s tenants) deploy(ws string, ttl int32) {
 		})
 		s.phase(ws, name, v1alpha1.ComputeHeld)
 	}
-	// Both: what is then seen of a workspace changes no more by itself.
+	// Wait until both are Deployed, because the workspace's objects are stable only then.
 	s.eventually("deployed", func(ctx context.Context) (bool, error) {
 		job, err := client.EphemeralInfras().Get(ctx, "job", metav1.GetOptions{})
 		return err == nil && job.Status.Phase == v1alpha1.PhaseDeployed && s.web(ws).Status.Phase == v1alpha1.PhaseDeployed, err
 	})
 }
 
-// contractSays tells whether what is held in a workspace says this of it.
-func (s tenants) contractSays(ws, want string) func(ctx context.Context) (bool, error) {
+// contractCondition returns a poll function that compares the WorkspaceBound condition of web's
+// ComputeContract with want, which has the form "status reason".
+func (s tenants) contractCondition(ws, want string) func(ctx context.Context) (bool, error) {
 	return func(ctx context.Context) (bool, error) {
 		cc, err := s.in(ws).ComputeContracts().Get(ctx, "infra-web-front", metav1.GetOptions{})
 		if err != nil {
@@ -118,7 +120,8 @@ func (s tenants) phase(ws, name string, p v1alpha1.ComputeContractPhase) {
 	}
 }
 
-// versions of everything in a workspace.
+// versions returns the names and resourceVersions of the deployments and ComputeContracts in a
+// workspace.
 func (s tenants) versions(ws string) string {
 	s.Helper()
 	infras, err := s.in(ws).Infras().List(s.Context(), metav1.ListOptions{})
@@ -146,8 +149,8 @@ func (s tenants) versions(ws string) string {
 	return strings.Join(out, " ")
 }
 
-// control runs a controller until the test ends or end is called.
-func (s tenants) control(e *export.Client, c clock.WithTicker) (end func()) {
+// startController runs a controller until the test ends or end is called.
+func (s tenants) startController(e *export.Client, c clock.WithTicker) (end func()) {
 	s.Helper()
 	made, err := infra.New(infra.Config{Server: s.dev.Config, Workspaces: true, KCP: e, Clock: c})
 	if err != nil {
@@ -164,10 +167,11 @@ func (s tenants) control(e *export.Client, c clock.WithTicker) (end func()) {
 	}
 }
 
-// Workspaces of two shards have objects of the same names. One goes: they are flagged and
-// kept, what is held runs on, deadlines pass, nothing new is requested, and nothing of the
-// other is touched. It comes back, and all goes on.
-func TestWorkspaceGoes(t *testing.T) {
+// Two workspaces on different shards have objects with the same names. When one workspace is
+// unbound, its objects get a condition and are kept, its guests keep running, its deadlines still
+// apply, and no new guest is requested. The other workspace is not modified. Work resumes when the
+// workspace is bound again.
+func TestUnboundWorkspaceKeepsItsGuests(t *testing.T) {
 	t.Parallel()
 	kcp := testkcp.Start(t, 2)
 	kcp.Shard(0).Bind("goes", true)
@@ -178,14 +182,14 @@ func TestWorkspaceGoes(t *testing.T) {
 	}
 	t.Cleanup(client.CloseIdle)
 	s := tenants{t, testdev.Start(t, testdev.Options{Workspaces: true}), testclock.NewFakeClock(time.Now())}
-	end := s.control(client, s.clock)
+	end := s.startController(client, s.clock)
 	s.deploy("goes", 1_000_000)
 	s.deploy("stays", 100_000_000)
 	before := s.versions("stays")
 
 	kcp.Shard(0).Unbind("goes")
-	s.eventually("flag", func(context.Context) (bool, error) { return s.bound("goes") == metav1.ConditionFalse, nil })
-	s.eventually("flag of its ComputeContract", s.contractSays("goes", "False "+v1alpha1.ReasonWorkspaceGone))
+	s.eventually("WorkspaceBound=False on the Infra", func(context.Context) (bool, error) { return s.bound("goes") == metav1.ConditionFalse, nil })
+	s.eventually("WorkspaceBound=False on the ComputeContract", s.contractCondition("goes", "False "+v1alpha1.ReasonWorkspaceGone))
 	if _, err := s.in("goes").Infras().Patch(t.Context(), "web", types.MergePatchType,
 		[]byte(`{"spec":{"contracts":[{"name":"front","state":"Requested"},{"name":"back","state":"Requested"}]}}`), metav1.PatchOptions{}); err != nil {
 		t.Fatal(err)
@@ -195,39 +199,40 @@ func TestWorkspaceGoes(t *testing.T) {
 		return c != nil && c.Status == metav1.ConditionFalse && c.Reason == v1alpha1.ReasonWorkspaceGone, nil
 	})
 	if cc, err := s.in("goes").ComputeContracts().Get(t.Context(), "infra-web-front", metav1.GetOptions{}); err != nil || cc.Spec.Release {
-		t.Errorf("what was held: %+v, %v", cc, err)
+		t.Errorf("held ComputeContract = %+v, %v, want it not to be released", cc, err)
 	}
-	// Who starts anew knows nothing yet, and leaves it as it is.
+	// A restarted controller that cannot determine the workspace's state leaves the condition
+	// unchanged.
 	end()
 	kcp.Invalidate("APIExportNotFound")
-	end = s.control(client, s.clock)
+	end = s.startController(client, s.clock)
 	defer end()
 	s.clock.Step(1_000_000 * time.Second)
-	s.eventually("its deadline", func(ctx context.Context) (bool, error) {
+	s.eventually("the release at the deadline", func(ctx context.Context) (bool, error) {
 		cc, err := s.in("goes").ComputeContracts().Get(ctx, "einfra-job-front", metav1.GetOptions{})
 		return err == nil && cc.Spec.Release, err
 	})
 	s.phase("goes", "einfra-job-front", v1alpha1.ComputeReleased)
-	s.eventually("its end", func(ctx context.Context) (bool, error) {
+	s.eventually("the deletion of the EphemeralInfra", func(ctx context.Context) (bool, error) {
 		_, err := s.in("goes").EphemeralInfras().Get(ctx, "job", metav1.GetOptions{})
 		return apierrors.IsNotFound(err), ignoreNotFound(err)
 	})
 	if is := s.bound("goes"); is != metav1.ConditionFalse {
-		t.Errorf("after a restart: %q", is)
+		t.Errorf("WorkspaceBound after a restart = %q, want False", is)
 	}
 	if after := s.versions("stays"); after != before {
-		t.Errorf("the other workspace: %s, was %s", after, before)
+		t.Errorf("the other workspace has versions %s, want %s", after, before)
 	}
 
 	kcp.Invalidate("")
 	kcp.Shard(0).Bind("goes", true)
-	s.eventually("back", func(context.Context) (bool, error) { return s.bound("goes") == metav1.ConditionTrue, nil })
-	s.eventually("its ComputeContract", s.contractSays("goes", "True "+v1alpha1.ReasonWorkspaceBound))
-	s.eventually("what waited", func(ctx context.Context) (bool, error) {
+	s.eventually("WorkspaceBound=True on the Infra", func(context.Context) (bool, error) { return s.bound("goes") == metav1.ConditionTrue, nil })
+	s.eventually("WorkspaceBound=True on the ComputeContract", s.contractCondition("goes", "True "+v1alpha1.ReasonWorkspaceBound))
+	s.eventually("the postponed ComputeContract", func(ctx context.Context) (bool, error) {
 		_, err := s.in("goes").ComputeContracts().Get(ctx, "infra-web-back", metav1.GetOptions{})
 		return err == nil, ignoreNotFound(err)
 	})
 	if is := s.bound("stays"); is != "" {
-		t.Errorf("the other workspace is told that it is there: %s", is)
+		t.Errorf("the other workspace has WorkspaceBound=%s, want no condition", is)
 	}
 }

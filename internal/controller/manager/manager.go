@@ -22,7 +22,8 @@ import (
 
 // Config selects and configures the controllers. The zero value runs none and allows no private addresses.
 type Config struct {
-	// Server is the API server. Contracts is the server of the ComputeContracts, if that is another one.
+	// Server is the API server. Contracts is the server of the ComputeContracts, if they are stored
+	// on a different server.
 	Server, Contracts *rest.Config
 	// Workspaces makes the controllers reconcile all workspaces.
 	Workspaces bool

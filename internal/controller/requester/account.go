@@ -59,8 +59,8 @@ func (r *accountReconciler) Reconcile(ctx context.Context, k Key) (requeueAt tim
 	if a.awards, err = a.own.List(ctx, lexicons.MarketAward); err != nil {
 		return time.Time{}, err
 	}
-	// List the contracts after the records. A status is written before its records, so the list contains
-	// the contract of every record that has one.
+	// List the contracts after the records. A contract's status is written before its records, so
+	// every listed record whose contract still exists has that contract in the list.
 	contracts, err := r.API.Contracts(ctx, k.Workspace)
 	if err != nil {
 		return time.Time{}, err

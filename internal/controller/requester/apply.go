@@ -19,7 +19,8 @@ type recordState struct {
 	// cids has an entry for each record that was read or written. An absent record has the empty
 	// CID. The map is nil before the first read.
 	cids map[atproto.Key]string
-	// wrote is true if a record was written, and replaced if it had other content before.
+	// wrote is true if a record was written. replaced is true if that record had different content
+	// before.
 	wrote, replaced bool
 	// diverged is set if the repository contradicts the status.
 	diverged *Divergence
@@ -27,8 +28,9 @@ type recordState struct {
 	awardRev string
 }
 
-// applyRecords brings the contract's records into line with its status. Records that an earlier
-// reconcile decided on are read first. Later ones are new, and the swap proves that.
+// applyRecords writes the records that the contract's status implies. It first reads the records
+// that an earlier reconcile decided on. Records that this reconcile decides on are new and are not
+// read, because the compare-and-swap write fails if they exist.
 func (r *contractReconciler) applyRecords(ctx context.Context, k Key, c *v1alpha1.ComputeContract, s *recordState) error {
 	a := c.Status.Attempt
 	records, err := RecordsOf(c)
@@ -45,7 +47,8 @@ func (r *contractReconciler) applyRecords(ctx context.Context, k Key, c *v1alpha
 			return err
 		}
 		if a.Bid == nil && a.ClosedAt == nil && r.Clock.Since(a.StartedAt.Time) > bidWindow {
-			// No bid comes for an rfp that was awarded after the store's backup was taken.
+			// Check for an existing award. If the rfp was awarded after the store's backup was
+			// taken, no bid will arrive.
 			if _, s.diverged, err = compareAward(ctx, own, c, nil); err != nil || s.diverged != nil {
 				return err
 			}
@@ -100,8 +103,8 @@ func (r *contractReconciler) startPolling(k Key, c *v1alpha1.ComputeContract, be
 	}
 }
 
-// unlessUnpublished ignores a rate limit on closing an rfp that was never written. No bidder knows
-// of that rfp, and no write points were reserved for closing it.
+// unlessUnpublished ignores a rate limit on closing an rfp that was never written. No bidder has
+// seen that rfp, and no rate limit budget was reserved for closing it.
 func unlessUnpublished(ctx context.Context, own market.Own, c *v1alpha1.ComputeContract, err error) error {
 	a := c.Status.Attempt
 	if !apierrors.IsTooManyRequests(err) || a.ClosedAt == nil && !releaseRequested(c) || a.Bid != nil {

@@ -19,7 +19,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Policies that choose among the bids.
+// These policies choose among the bids.
 const (
 	// PolicyFirst accepts the first eligible bid. It is the default.
 	PolicyFirst = "first"

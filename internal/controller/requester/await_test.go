@@ -12,10 +12,10 @@ func TestAContractShowsWhyItsGuestIsLate(t *testing.T) {
 	s.receipt(market.ReceiptClaimed).Value.Reason = new("No bootable device\x1b[2J")
 	const want = `"No bootable device\x1b[2J"`
 	if s.decide(); s.Contract.Status.Message != "waiting for the guest: "+want {
-		t.Errorf("while waiting: %q", s.Contract.Status.Message)
+		t.Errorf("message while waiting = %q, want the bidder's quoted reason", s.Contract.Status.Message)
 	}
 	s.Now = s.Now.Add(defaultReady)
 	if s.decide(); !strings.HasSuffix(s.Contract.Status.Attempt.ClosedBecause, "within 10m0s: "+want) {
-		t.Errorf("after the timeout: %q", s.Contract.Status.Attempt.ClosedBecause)
+		t.Errorf("closedBecause after the timeout = %q, want the bidder's quoted reason", s.Contract.Status.Attempt.ClosedBecause)
 	}
 }

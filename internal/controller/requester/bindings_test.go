@@ -11,8 +11,8 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// Contracts that are requested at once share one read of their deployment. A failure isn't
-// remembered, nor anything for long.
+// Contracts that are requested together share one read of their deployment. Errors are not cached,
+// and results expire.
 func TestBindings(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -29,7 +29,7 @@ func TestBindings(t *testing.T) {
 				t.Errorf("got %q, %v, want %q, %v", got, gotErr, repo, err)
 			}
 		}
-		ask("", errors.New("away"))
+		ask("", errors.New("unavailable"))
 		var all sync.WaitGroup
 		for range 100 {
 			all.Go(func() { ask("one", nil) })

@@ -151,7 +151,8 @@ func (d *decider) explainNoBid() (message string, hopeless bool) {
 		default:
 			no := d.unfit(offering)
 			if no == "" && offering.Unavailable != nil {
-				// The host may recover in time, but somebody is usually waiting for an ephemeral guest.
+				// The host may recover before the timeout, but an ephemeral guest fails early
+				// because a user is usually waiting for it.
 				owner := v1alpha1.ControllerOf(d.Contract)
 				no, hopeless = "it cannot start guests now"+reasonOf(offering.Unavailable), hopeless && owner != nil && owner.Kind == "EphemeralInfra"
 			}

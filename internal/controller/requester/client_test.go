@@ -9,8 +9,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A contract asks by the account of its deployment's record, unless that is somebody else's.
-func TestAskingRepo(t *testing.T) {
+// A contract is requested from the account that stores its deployment's record. If that account is
+// not writable, the default AtprotoRepo is used.
+func TestRequestingRepo(t *testing.T) {
 	t.Parallel()
 	credentials := &v1alpha1.CredentialsReference{Name: "c"}
 	repos := []any{
@@ -22,15 +23,15 @@ func TestAskingRepo(t *testing.T) {
 	for range 2 {
 		for name, want := range map[string]string{"": "default", "followed": "default", "read": "default", "own": "own", "default": "default"} {
 			if by, found := requestingRepo(repos, name); !found || by == nil || by.Name != want {
-				t.Errorf("%q asks by %v, found %t", name, by, found)
+				t.Errorf("requestingRepo(%q) = %v, %t, want %s", name, by, found, want)
 			}
 		}
 		slices.Reverse(repos)
 	}
 	if _, found := requestingRepo(repos, "none"); found {
-		t.Error("an AtprotoRepo that isn't there was found")
+		t.Error("an AtprotoRepo that does not exist was found")
 	}
 	if by, _ := requestingRepo(repos[3:], "followed"); by != nil {
-		t.Errorf("without a default it asks by %v", by)
+		t.Errorf("requestingRepo without a default = %v, want nil", by)
 	}
 }

@@ -36,7 +36,8 @@ func (r *contractReconciler) Reconcile(ctx context.Context, k Key) (requeueAt ti
 	return r.advance(ctx, k, c)
 }
 
-// advance applies and observes a contract's records, and writes its status, for at most maxPasses.
+// advance repeats three steps at most maxPasses times: it writes the contract's records, observes
+// the bidders, and writes the status.
 func (r *contractReconciler) advance(ctx context.Context, k Key, c *v1alpha1.ComputeContract) (requeueAt time.Time, err error) {
 	records := &recordState{}
 	var observed *Observed
@@ -95,7 +96,7 @@ func (r *contractReconciler) advance(ctx context.Context, k Key, c *v1alpha1.Com
 		}
 		r.statusWritten(ctx, k, was, c, observed.Diverged != nil)
 		if startsRelease(was) {
-			observed = nil // it lacks the receipt
+			observed = nil // Observe again, because this observation lacks the receipt.
 		}
 	}
 	return r.Clock.Now(), nil

@@ -36,7 +36,7 @@ type Config struct {
 	Recorder events.EventRecorder
 	// Clock defaults to the real clock.
 	Clock clock.WithTicker
-	// Workers is the number of workers. It defaults to reconcile.DefaultWorkers.
+	// Workers is the number of workers. It defaults to framework.DefaultWorkers.
 	Workers int
 }
 
@@ -130,7 +130,8 @@ func (c *Controller) createInformers() error {
 // Ready returns a channel that is closed when the caches have synced.
 func (c *Controller) Ready() <-chan struct{} { return c.runner.Ready() }
 
-// SetBidders replaces Rules.Bidders, also while the controller runs. It ends no guest.
+// SetBidders replaces Rules.Bidders. It may be called while the controller runs, and does not end
+// any guest.
 func (c *Controller) SetBidders(bidders []string) {
 	rules := *c.reconciler.Rules
 	rules.Bidders = bidders

@@ -14,51 +14,56 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A receipt that can't be used costs its bidder the contract, and the next one is asked.
-func TestReceiptsThatAreNotTaken(t *testing.T) {
+// An unusable receipt closes the attempt and marks its bidder as failed. A new attempt then starts.
+func TestUnusableReceipts(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(*story, *socialweb.MarketReceipt)
+		change func(*scenario, *socialweb.MarketReceipt)
 		want   string
 	}{
-		"at a private address": {func(_ *story, r *socialweb.MarketReceipt) { r.Endpoints[0].Address = "10.0.0.1" }, "ssh is at 10.0.0.1, which isn't a public address"},
-		"at a mapped one":      {func(_ *story, r *socialweb.MarketReceipt) { r.Endpoints[0].Address = "::ffff:127.0.0.1" }, "which isn't a public address"},
-		"of metadata":          {func(_ *story, r *socialweb.MarketReceipt) { r.Endpoints[0].Address = "169.254.169.254" }, "which isn't a public address"},
-		"at a shared address":  {func(_ *story, r *socialweb.MarketReceipt) { r.Endpoints[0].Address = "100.64.0.1" }, "which isn't a public address"},
-		"at no address":        {func(_ *story, r *socialweb.MarketReceipt) { r.Endpoints[0].Address = "a b" }, "neither an IP address nor a host name"},
-		"with a bad key":       {func(_ *story, r *socialweb.MarketReceipt) { r.SshHostKeys[0] = "ssh-ed25519 x" }, "malformed host key"},
-		"with two lines":       {func(_ *story, r *socialweb.MarketReceipt) { r.SshHostKeys[0] += "\n" + hostKey }, "malformed host key"},
-		"with escapes":         {func(_ *story, r *socialweb.MarketReceipt) { r.State, r.Reason = market.ReceiptFailed, new("\x1b[2J\n") }, `: "\x1b[2J\n"`},
-		"without ssh":          {func(_ *story, r *socialweb.MarketReceipt) { r.Endpoints = nil }, "its receipt has no endpoint ssh"},
-		"without a port": {func(s *story, _ *socialweb.MarketReceipt) {
+		"at a private address":      {func(_ *scenario, r *socialweb.MarketReceipt) { r.Endpoints[0].Address = "10.0.0.1" }, "ssh is at 10.0.0.1, which isn't a public address"},
+		"at an IPv4-mapped address": {func(_ *scenario, r *socialweb.MarketReceipt) { r.Endpoints[0].Address = "::ffff:127.0.0.1" }, "which isn't a public address"},
+		"at the metadata address":   {func(_ *scenario, r *socialweb.MarketReceipt) { r.Endpoints[0].Address = "169.254.169.254" }, "which isn't a public address"},
+		"at a shared address":       {func(_ *scenario, r *socialweb.MarketReceipt) { r.Endpoints[0].Address = "100.64.0.1" }, "which isn't a public address"},
+		"at a malformed address":    {func(_ *scenario, r *socialweb.MarketReceipt) { r.Endpoints[0].Address = "a b" }, "neither an IP address nor a host name"},
+		"with a bad key":            {func(_ *scenario, r *socialweb.MarketReceipt) { r.SshHostKeys[0] = "ssh-ed25519 x" }, "malformed host key"},
+		"with two lines":            {func(_ *scenario, r *socialweb.MarketReceipt) { r.SshHostKeys[0] += "\n" + hostKey }, "malformed host key"},
+		"with escapes": {func(_ *scenario, r *socialweb.MarketReceipt) {
+			r.State, r.Reason = market.ReceiptFailed, new("\x1b[2J\n")
+		}, `: "\x1b[2J\n"`},
+		"without ssh": {func(_ *scenario, r *socialweb.MarketReceipt) { r.Endpoints = nil }, "its receipt has no endpoint ssh"},
+		"without a port": {func(s *scenario, _ *socialweb.MarketReceipt) {
 			s.Contract.Spec.Ports = []v1alpha1.ContractPort{{Name: "http", Port: 80}}
 		}, "its receipt has no endpoint http"},
-		"without a key":   {func(_ *story, r *socialweb.MarketReceipt) { r.SshHostKeys = nil }, "its receipt has no host key"},
-		"that has failed": {func(_ *story, r *socialweb.MarketReceipt) { r.State, r.Reason = market.ReceiptFailed, new("no room") }, "did not create the guest: no room"},
+		"without a key": {func(_ *scenario, r *socialweb.MarketReceipt) { r.SshHostKeys = nil }, "its receipt has no host key"},
+		"that has failed": {func(_ *scenario, r *socialweb.MarketReceipt) {
+			r.State, r.Reason = market.ReceiptFailed, new("no room")
+		}, "did not create the guest: no room"},
 	} {
 		s := awarded(t)
 		c.change(s, s.receipt(market.ReceiptHeld).Value)
 		s.decide()
 		a := s.Contract.Status.Attempt
 		if a.ClosedAt == nil || !strings.Contains(a.ClosedBecause, c.want) || s.Contract.Status.Receipt != nil {
-			t.Errorf("a receipt %s: %+v", name, a)
+			t.Errorf("a receipt %s: attempt = %+v, want it closed because %q", name, a, c.want)
 		}
 		s.Bids = nil
 		if s.decide(); s.Contract.Status.Attempt.Number != 2 || s.Contract.Status.Attempt.FailedBidders[0] != ann {
-			t.Errorf("a receipt %s: nobody else is asked: %+v", name, s.Contract.Status.Attempt)
+			t.Errorf("a receipt %s: attempt = %+v, want a second attempt that excludes ann", name, s.Contract.Status.Attempt)
 		}
 	}
 }
 
-// What is about something else is waited out: the bidder may still write the right one.
-func TestReceiptOfSomethingElse(t *testing.T) {
+// A receipt for a different bid is ignored until the timeout, because the bidder may still write
+// the correct receipt.
+func TestReceiptForAnotherBidIsIgnored(t *testing.T) {
 	s := awarded(t)
 	s.receipt(market.ReceiptFailed).Value.Bid.Cid = "other"
 	if n := s.decide(); n.Status != nil {
-		t.Errorf("%+v", n.Status)
+		t.Errorf("status = %+v, want no change", n.Status)
 	}
 	s.Now = start.Add(defaultReady)
 	if s.decide(); s.Contract.Status.Attempt.ClosedAt == nil {
-		t.Error("it is waited for ever")
+		t.Error("the attempt is still open after the timeout")
 	}
 }
 
@@ -67,63 +72,66 @@ func TestPrivateAddressesWhereTheyAreAllowed(t *testing.T) {
 	s.AllowPrivate = true
 	s.receipt(market.ReceiptHeld).Value.Endpoints[0].Address = "127.0.0.1"
 	if s.decide(); s.Contract.Status.Endpoint != "127.0.0.1:22" {
-		t.Errorf("%+v", s.Contract.Status)
+		t.Errorf("status = %+v, want the endpoint 127.0.0.1:22", s.Contract.Status)
 	}
 }
 
-// How a guest ends is how its contract does, once nothing runs any more.
+// A Held contract finishes only when the receipt reports that its guest has ended. The receipt
+// determines the final phase.
 func TestHeldEnds(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(*story)
+		change func(*scenario)
 		phase  v1alpha1.ComputeContractPhase
 		want   string
 	}{
-		"its receipt is gone":         {func(s *story) { s.Receipt = nil }, v1alpha1.ComputeHeld, ""},
-		"the bidder is silent":        {func(s *story) { s.Receipt, s.ReceiptRead = nil, false }, v1alpha1.ComputeHeld, ""},
-		"a copied receipt says ended": {func(s *story) { s.receipt(market.ReceiptEnded).Value.Rfp.Cid = "other" }, v1alpha1.ComputeHeld, ""},
-		"power-off":                   {func(s *story) { s.receipt(market.ReceiptEnded) }, v1alpha1.ComputeReleased, "the guest powered itself off"},
-		"power-off after a failure": {func(s *story) {
+		"its receipt is gone":                  {func(s *scenario) { s.Receipt = nil }, v1alpha1.ComputeHeld, ""},
+		"the bidder is unreachable":            {func(s *scenario) { s.Receipt, s.ReceiptRead = nil, false }, v1alpha1.ComputeHeld, ""},
+		"a copied receipt has the state ended": {func(s *scenario) { s.receipt(market.ReceiptEnded).Value.Rfp.Cid = "other" }, v1alpha1.ComputeHeld, ""},
+		"power-off":                            {func(s *scenario) { s.receipt(market.ReceiptEnded) }, v1alpha1.ComputeReleased, "the guest powered itself off"},
+		"power-off after a failure": {func(s *scenario) {
 			s.receipt(market.ReceiptEnded).Value.ExitCode = new(int64(3))
 		}, v1alpha1.ComputeFailed, "exit code 3"},
-		"the bidder ends it": {func(s *story) { s.receipt(market.ReceiptFailed).Value.Reason = new("disk lost") }, v1alpha1.ComputeFailed, "the bidder has ended the guest: disk lost"},
-		"it is released":     {func(s *story) { s.Contract.Spec.Release = true; s.receipt(market.ReceiptReleased) }, v1alpha1.ComputeReleased, "released by its requester"},
+		"the bidder ends it": {func(s *scenario) { s.receipt(market.ReceiptFailed).Value.Reason = new("disk lost") }, v1alpha1.ComputeFailed, "the bidder has ended the guest: disk lost"},
+		"it is released":     {func(s *scenario) { s.Contract.Spec.Release = true; s.receipt(market.ReceiptReleased) }, v1alpha1.ComputeReleased, "released by its requester"},
 	} {
 		s := held(t)
 		c.change(s)
 		s.decide()
 		if s.decide(); s.Contract.Status.Phase != c.phase || !strings.Contains(s.Contract.Status.Message, c.want) {
-			t.Errorf("%s: %s: %s", name, s.Contract.Status.Phase, s.Contract.Status.Message)
+			t.Errorf("%s: got %s with message %q, want %s with %q", name, s.Contract.Status.Phase, s.Contract.Status.Message, c.phase, c.want)
 		}
 	}
 }
 
-// While the bidder of a guest can't be read, its receipt may say that the guest has ended.
-func TestHeldWhileTheBidderIsAway(t *testing.T) {
+// The requester polls more often while a guest's bidder is unreachable, because the unread receipt
+// may report that the guest has ended.
+func TestHeldDuringABidderOutage(t *testing.T) {
 	s := held(t)
 	if n := s.decide(); !n.RequeueAt.Equal(start.Add(resyncInterval)) {
-		t.Errorf("at rest it is looked at again at %s", n.RequeueAt)
+		t.Errorf("requeued at %s, want a delay of resyncInterval", n.RequeueAt)
 	}
 	s.Receipt, s.ReceiptRead = nil, false
 	if n := s.decide(); !n.RequeueAt.Equal(start.Add(heldOutageInterval)) {
-		t.Errorf("while the bidder is away, at %s", n.RequeueAt)
+		t.Errorf("requeued at %s during the outage, want a delay of heldOutageInterval", n.RequeueAt)
 	}
 }
 
-// A bidder that doesn't confirm the end is waited for, but not for ever.
+// The requester waits for the bidder to confirm a release, but only until a timeout.
 func TestUnconfirmedEnd(t *testing.T) {
 	s := held(t)
 	s.Contract.Spec.Release = true
 	s.decide()
 	if n := s.decide(); n.Status != nil || s.Contract.Status.Phase != v1alpha1.ComputeReleasing {
-		t.Errorf("it isn't waited: %+v", n.Status)
+		t.Errorf("status = %+v, want the contract to stay Releasing", n.Status)
 	}
 	s.Now = start.Add(releaseWait)
 	if s.decide(); s.Contract.Status.Phase != v1alpha1.ComputeReleased || !strings.Contains(s.Contract.Status.Message, "has not confirmed within 10m0s") {
-		t.Errorf("%s: %s", s.Contract.Status.Phase, s.Contract.Status.Message)
+		t.Errorf("got %s with message %q, want Released without a confirmation", s.Contract.Status.Phase, s.Contract.Status.Message)
 	}
 }
 
-// A guest that waits for a Secret says for which, and goes on once that is there.
+// A condition names the missing Secret that a guest is waiting for. Configuration continues once
+// the Secret exists.
 func TestMissingSecret(t *testing.T) {
 	s := awarded(t)
 	s.receipt(market.ReceiptHeld)
@@ -132,15 +140,15 @@ func TestMissingSecret(t *testing.T) {
 	s.decide()
 	c := condition(s.Contract.Status.Conditions, v1alpha1.ConditionConfigured)
 	if c == nil || c.Reason != v1alpha1.ReasonSecretMissing || !strings.Contains(c.Message, "infra-system/tls") {
-		t.Fatalf("nobody is told what is missing: %+v", c)
+		t.Fatalf("condition = %+v, want SecretMissing with the Secret's name", c)
 	}
 	if n := s.decide(); n.Status != nil || !n.SyncGuest {
-		t.Errorf("the guest isn't asked again, or the same is written again: %+v", n)
+		t.Errorf("decision = %+v, want SyncGuest and no status write", n)
 	}
 	s.GuestErr, s.Guest = nil, &guest.Status{Phase: guest.Done}
 	s.decide()
 	if c = condition(s.Contract.Status.Conditions, v1alpha1.ConditionConfigured); c.Status != metav1.ConditionTrue || s.Contract.Status.Phase != v1alpha1.ComputeHeld {
-		t.Errorf("%s, and %+v", s.Contract.Status.Phase, c)
+		t.Errorf("got %s with condition %+v, want Held and Configured", s.Contract.Status.Phase, c)
 	}
 }
 
@@ -158,26 +166,28 @@ func TestNameOfAMissingSecretStaysPrivate(t *testing.T) {
 	}
 }
 
-// An edited receipt is a condition and gets nothing; so is a notice, which may be taken back.
+// If the bidder edits an accepted receipt, the requester sets a condition and keeps the original
+// endpoint. A notice that the guest will end also sets a condition, which is removed if the bidder
+// withdraws the notice.
 func TestReceiptThatChanges(t *testing.T) {
 	s := held(t)
 	s.receipt(market.ReceiptHeld).Value.Endpoints[0].Address = "other.ann.test"
 	s.decide()
 	if c := condition(s.Contract.Status.Conditions, v1alpha1.ConditionReceiptCurrent); c == nil || c.Reason != v1alpha1.ReasonReceiptChanged || s.Contract.Status.Endpoint != "guest.ann.test:22" {
-		t.Errorf("%+v", s.Contract.Status)
+		t.Errorf("status = %+v, want ReceiptChanged and the original endpoint", s.Contract.Status)
 	}
 	s.receipt(market.ReceiptHeld).Value.EndsAt = new("2027-01-01T00:00:00Z")
 	s.decide()
 	if c := condition(s.Contract.Status.Conditions, v1alpha1.ConditionEnding); c == nil || !strings.Contains(c.Message, "2027-01-01T00:00:00Z") {
-		t.Errorf("%+v", s.Contract.Status.Conditions)
+		t.Errorf("conditions = %+v, want Ending with the deadline", s.Contract.Status.Conditions)
 	}
 	s.receipt(market.ReceiptHeld)
 	if s.decide(); condition(s.Contract.Status.Conditions, v1alpha1.ConditionEnding) != nil {
-		t.Error("a notice that was taken back is shown")
+		t.Error("the Ending condition remains after the notice was withdrawn")
 	}
 }
 
-// A notice ends with its contract.
+// The Ending condition is removed when the contract finishes.
 func TestNoticeEnds(t *testing.T) {
 	s := held(t)
 	s.receipt(market.ReceiptHeld).Value.EndsAt = new("2027-01-01T00:00:00Z")
@@ -186,52 +196,52 @@ func TestNoticeEnds(t *testing.T) {
 	s.decide()
 	s.decide()
 	if c := &s.Contract.Status; !c.Phase.Finished() || condition(c.Conditions, v1alpha1.ConditionEnding) != nil {
-		t.Errorf("%+v", c)
+		t.Errorf("status = %+v, want a finished contract without the Ending condition", c)
 	}
 }
 
-// An outage of the requester's own PDS is nobody's fault: whoever couldn't know of a request
-// or an award gets the time for it.
+// An outage of the requester's own PDS does not count against a bidder. If an rfp or an award is
+// published late, the bidder still gets the full time to respond.
 func TestLateRecords(t *testing.T) {
-	s := newStory(t, &v1alpha1.ComputeContractSpec{}, ann)
+	s := newScenario(t, &v1alpha1.ComputeContractSpec{}, ann)
 	s.decide()
 	s.Now, s.Late = start.Add(time.Hour), true
 	s.decide()
 	if s.decide(); s.Contract.Status.Attempt.Number != 2 || len(s.Contract.Status.Attempt.FailedBidders) > 0 {
-		t.Errorf("%+v", s.Contract.Status.Attempt)
+		t.Errorf("attempt = %+v, want a second attempt and no failed bidders", s.Contract.Status.Attempt)
 	}
 	s = awarded(t)
 	s.Now, s.Late = start.Add(time.Hour), true
 	s.decide()
 	s.Late = false
 	if n := s.decide(); n.Status != nil || !n.RequeueAt.After(s.Now) {
-		t.Errorf("the bidder has failed: %+v", n.Status)
+		t.Errorf("status = %+v, want no change and a requeue", n.Status)
 	}
 }
 
-// The user data is followed until it has ended, and then nobody asks any more.
+// The requester polls the guest until its user data has finished, and then stops polling.
 func TestUserData(t *testing.T) {
 	s := awarded(t)
 	s.receipt(market.ReceiptHeld)
 	if s.decide(); !s.decide().SyncGuest {
-		t.Fatal("the guest isn't asked")
+		t.Fatal("SyncGuest is false for a new guest")
 	}
 	s.Guest = &guest.Status{Phase: "Running"}
 	s.decide()
 	if c := condition(s.Contract.Status.Conditions, v1alpha1.ConditionConfigured); c == nil || c.Reason != v1alpha1.ReasonUserDataRuns {
-		t.Errorf("%+v", c)
+		t.Errorf("condition = %+v, want it to report running user data", c)
 	}
 	if s.Guest = nil; !s.decide().SyncGuest {
-		t.Error("nobody asks how far it is")
+		t.Error("SyncGuest is false while the user data runs")
 	}
 	s.Guest = &guest.Status{Phase: guest.Failed, Message: "runcmd", ExitCode: new(2), Unsupported: []string{"swap"}}
 	s.decide()
 	if c := condition(s.Contract.Status.Conditions, v1alpha1.ConditionConfigured); c == nil || c.Reason != v1alpha1.ReasonUserDataFailed || *s.Contract.Status.ExitCode != 2 ||
 		c.Message != "runcmd; the guest ignored unsupported user data: swap" {
-		t.Errorf("%+v", s.Contract.Status)
+		t.Errorf("status = %+v, want failed user data with exit code 2", s.Contract.Status)
 	}
 	s.Guest = nil
 	if n := s.decide(); n.SyncGuest || n.Status != nil || n.RequeueAt.Before(s.Now.Add(time.Hour)) {
-		t.Errorf("a guest at rest is asked: %+v", n)
+		t.Errorf("decision = %+v, want no polling after the user data has finished", n)
 	}
 }

@@ -19,7 +19,7 @@ func TestPollsForBids(t *testing.T) {
 		"too many bidders": {[]string{ann, ben, eve, "did:web:joe.test"}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newStoryWorld(newStory(t, &v1alpha1.ComputeContractSpec{}, c.bidders...))
+			w := newScenarioEnv(newScenario(t, &v1alpha1.ComputeContractSpec{}, c.bidders...))
 			w.r.Poller = &market.Poller[Key]{}
 			requeueAt, err := w.r.Reconcile(t.Context(), Key{Name: w.s.Contract.Name})
 			require.NoError(t, err)

@@ -83,7 +83,7 @@ func (d *decider) configure() {
 			why = d.GuestErr.Error() // conditions are not published
 		}
 		if c := condition(d.status.Conditions, v1alpha1.ConditionConfigured); c != nil && c.Reason == v1alpha1.ReasonDeliveryUnconfirmed {
-			return // a guest that varies its answer must not cause a write each time
+			return // Keep the condition, so that a guest whose error varies does not cause a write each time.
 		}
 		d.setCondition(v1alpha1.ConditionConfigured, metav1.ConditionUnknown, v1alpha1.ReasonDeliveryUnconfirmed,
 			"the guest has not confirmed its configuration, and is kept because it may be running the user data; release the contract to give up: "+why)

@@ -31,7 +31,7 @@ func TestGuestEndsBeforeHeld(t *testing.T) {
 				s.decide()
 			}
 			s.receipt(c.state).Value.ExitCode = c.code
-			s.Now, s.GuestErr = start.Add(time.Hour), errAway
+			s.Now, s.GuestErr = start.Add(time.Hour), errUnavailable
 			s.decide()
 			s.decide()
 			got := s.Contract.Status
@@ -57,12 +57,12 @@ func TestNoAttemptFollowsAnAcceptedReceipt(t *testing.T) {
 func TestGuestThatNeverAcceptsALoginIsReplaced(t *testing.T) {
 	s := awarded(t)
 	s.receipt(market.ReceiptHeld)
-	s.LoginErr = errAway
+	s.LoginErr = errUnavailable
 	if s.decide(); s.Contract.Status.Receipt != nil || s.Contract.Status.Attempt.ClosedAt != nil {
 		t.Fatalf("got %+v, want an open attempt without a receipt", s.Contract.Status)
 	}
 	s.Now = start.Add(defaultReady)
-	if s.decide(); strings.Contains(s.Contract.Status.Message, errAway.Error()) {
+	if s.decide(); strings.Contains(s.Contract.Status.Message, errUnavailable.Error()) {
 		t.Errorf("the dial error is published: %s", s.Contract.Status.Message)
 	}
 	if s.decide(); s.Contract.Status.Attempt.Number != 2 {

@@ -21,7 +21,7 @@ import (
 // does not guess what happened since. It ends the contract without releasing anything, which turns
 // a running guest into an orphan that can be adopted.
 
-// Divergence says why a ComputeContract cannot go on.
+// Divergence describes why a ComputeContract cannot continue.
 type Divergence struct {
 	// Reason is the reason of the condition Diverged.
 	Reason string

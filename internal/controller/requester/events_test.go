@@ -10,8 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Each step of the search for a guest is one Event, with the reason where somebody has to do
-// something; what hasn't changed is none.
+// Each step of the search for a guest produces one Event. If the user must act, the Event is a
+// warning with the reason. An unchanged status produces no Event.
 func TestEvents(t *testing.T) {
 	t.Parallel()
 	state := func(conditions ...metav1.Condition) *v1alpha1.ComputeContract {
@@ -38,7 +38,7 @@ func TestEvents(t *testing.T) {
 		recordEvents(recorder, klog.Background(), test.was, test.is)
 		close(recorder.Events)
 		if got := <-recorder.Events; got != test.want {
-			t.Errorf("told %q, want %q", got, test.want)
+			t.Errorf("Event = %q, want %q", got, test.want)
 		}
 	}
 }

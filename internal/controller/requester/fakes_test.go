@@ -15,12 +15,12 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// storyWorld lets a Reconciler continue a story.
-type storyWorld struct {
+// scenarioEnv implements a Reconciler's dependencies on top of a scenario.
+type scenarioEnv struct {
 	API
 	RemoteRecords
-	s      *story
-	repo   storyRepo
+	s      *scenario
+	repo   fakeRepo
 	clock  *testingclock.FakePassiveClock
 	r      *Reconciler
 	writes int
@@ -28,23 +28,23 @@ type storyWorld struct {
 	acceptErr, checkErr error
 }
 
-func newStoryWorld(s *story) *storyWorld {
-	w := &storyWorld{s: s, clock: testingclock.NewFakePassiveClock(start), repo: storyRepo{records: map[atproto.Key]*atproto.Record{}}}
+func newScenarioEnv(s *scenario) *scenarioEnv {
+	w := &scenarioEnv{s: s, clock: testingclock.NewFakePassiveClock(start), repo: fakeRepo{records: map[atproto.Key]*atproto.Record{}}}
 	w.r = NewReconciler(&Environment{API: w, Remote: w, Guests: w, Rules: s.Rules, Clock: w.clock, Follow: func(Key, string, []string) {}, Enqueue: func(Key) {}})
 	return w
 }
 
-func (w *storyWorld) reconcileAt(after time.Duration) error {
+func (w *scenarioEnv) reconcileAt(after time.Duration) error {
 	w.clock.SetTime(start.Add(after))
 	_, err := w.r.Reconcile(w.s.t.Context(), Key{Name: w.s.Contract.Name})
 	return err
 }
 
-func (w *storyWorld) Contract(context.Context, Key) (*v1alpha1.ComputeContract, error) {
+func (w *scenarioEnv) Contract(context.Context, Key) (*v1alpha1.ComputeContract, error) {
 	return w.s.Contract, nil
 }
 
-func (w *storyWorld) UpdateStatus(_ context.Context, c *v1alpha1.ComputeContract) (*v1alpha1.ComputeContract, error) {
+func (w *scenarioEnv) UpdateStatus(_ context.Context, c *v1alpha1.ComputeContract) (*v1alpha1.ComputeContract, error) {
 	if w.acceptErr != nil && c.Status.Receipt != nil {
 		return nil, w.acceptErr
 	}
@@ -53,25 +53,25 @@ func (w *storyWorld) UpdateStatus(_ context.Context, c *v1alpha1.ComputeContract
 	return c, nil
 }
 
-func (w *storyWorld) Account(context.Context, *v1alpha1.ComputeContract) (*Account, string, error) {
+func (w *scenarioEnv) Account(context.Context, *v1alpha1.ComputeContract) (*Account, string, error) {
 	return w.s.Account, "", nil
 }
 
-func (w *storyWorld) Authority(context.Context, *v1alpha1.ComputeContract) (string, error) {
+func (w *scenarioEnv) Authority(context.Context, *v1alpha1.ComputeContract) (string, error) {
 	return w.s.Authority, nil
 }
 
-func (w *storyWorld) AccountOf(_, _ string) *Account { return w.s.Account }
+func (w *scenarioEnv) AccountOf(_, _ string) *Account { return w.s.Account }
 
-func (w *storyWorld) Own(_, _ string) (market.Own, error) { return &w.repo, nil }
+func (w *scenarioEnv) Own(_, _ string) (market.Own, error) { return &w.repo, nil }
 
-func (w *storyWorld) Check(context.Context, *v1alpha1.ComputeContract) error { return w.checkErr }
+func (w *scenarioEnv) Check(context.Context, *v1alpha1.ComputeContract) error { return w.checkErr }
 
-func (w *storyWorld) Sync(context.Context, Key, *v1alpha1.ComputeContract) (*guest.Status, error) {
+func (w *scenarioEnv) Sync(context.Context, Key, *v1alpha1.ComputeContract) (*guest.Status, error) {
 	return &guest.Status{Phase: guest.Done}, nil
 }
 
-func (w *storyWorld) Read(_ context.Context, _ string, key atproto.Key) (*atproto.Record, error) {
+func (w *scenarioEnv) Read(_ context.Context, _ string, key atproto.Key) (*atproto.Record, error) {
 	switch {
 	case key.Collection == lexicons.MarketBid && len(w.s.Bids) > 0:
 		return &atproto.Record{CID: bidCID}, nil
@@ -84,32 +84,32 @@ func (w *storyWorld) Read(_ context.Context, _ string, key atproto.Key) (*atprot
 	return &atproto.Record{CID: cid, Value: value}, err
 }
 
-func (w *storyWorld) ReadFresh(ctx context.Context, did string, key atproto.Key) (*atproto.Record, error) {
+func (w *scenarioEnv) ReadFresh(ctx context.Context, did string, key atproto.Key) (*atproto.Record, error) {
 	return w.Read(ctx, did, key)
 }
 
-func (w *storyWorld) ReadEach(context.Context, []string, atproto.Key) map[string]*atproto.Record {
+func (w *scenarioEnv) ReadEach(context.Context, []string, atproto.Key) map[string]*atproto.Record {
 	return nil
 }
 
-// storyRepo is the requester's repository. Writes fail while err is set.
-type storyRepo struct {
+// fakeRepo is the requester's repository. Writes fail while err is set.
+type fakeRepo struct {
 	market.Own
 	records map[atproto.Key]*atproto.Record
 	err     error
 }
 
-func (r *storyRepo) Get(_ context.Context, key atproto.Key) (*atproto.Record, error) {
+func (r *fakeRepo) Get(_ context.Context, key atproto.Key) (*atproto.Record, error) {
 	return r.records[key], nil
 }
 
-func (r *storyRepo) Put(_ context.Context, key atproto.Key, value map[string]any, _ string) error {
+func (r *fakeRepo) Put(_ context.Context, key atproto.Key, value map[string]any, _ string) error {
 	if r.err == nil {
 		r.records[key] = &atproto.Record{CID: must(recordcid.Of(value)), Value: value}
 	}
 	return r.err
 }
 
-func (*storyWorld) Evidence(context.Context, string, string, recovery.Query) (*recovery.Evidence, error) {
+func (*scenarioEnv) Evidence(context.Context, string, string, recovery.Query) (*recovery.Evidence, error) {
 	return &recovery.Evidence{}, nil
 }

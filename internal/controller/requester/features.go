@@ -8,7 +8,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Reasons why a bidder's features are unknown. Both can be temporary.
+// These are the reasons why a bidder's features can be unknown. Both can be temporary.
 const (
 	offeringUnavailable = "its offering is unavailable"
 	noOffering          = "it has no offering"

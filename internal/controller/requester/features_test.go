@@ -13,9 +13,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// biddingHosts serves a story's bids, and an offering for each host that has an entry in features.
+// biddingHosts serves a scenario's bids, and an offering for each host that has an entry in
+// features.
 type biddingHosts struct {
-	*storyWorld
+	*scenarioEnv
 	features      map[string][]string
 	offeringReads int
 }
@@ -48,12 +49,12 @@ func (h *biddingHosts) ReadEach(_ context.Context, dids []string, key atproto.Ke
 
 // bidsFrom returns a world in which all of the given hosts have bid on a contract.
 func bidsFrom(t *testing.T, spec *v1alpha1.ComputeContractSpec, features map[string][]string, hosts ...string) *biddingHosts {
-	s := newStory(t, spec, hosts...)
+	s := newScenario(t, spec, hosts...)
 	s.decide()
 	for _, did := range hosts {
 		s.bid(did, "0", "EUR")
 	}
-	h := &biddingHosts{storyWorld: newStoryWorld(s), features: features}
+	h := &biddingHosts{scenarioEnv: newScenarioEnv(s), features: features}
 	h.r.Remote = h
 	return h
 }

@@ -16,28 +16,29 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-func requesting(t *testing.T) *story {
-	s := newStory(t, &v1alpha1.ComputeContractSpec{}, ann)
+func requesting(t *testing.T) *scenario {
+	s := newScenario(t, &v1alpha1.ComputeContractSpec{}, ann)
 	s.decide()
 	return s
 }
 
-// The failure ends just before the timeout would, and the bidder still gets its full time.
+// Timeouts pause while the requester cannot write its records. The failure ends just before the
+// timeout would expire, and the bidder still gets its full time.
 func TestUnwritableRecordsPauseTimeouts(t *testing.T) {
-	releasing := func(t *testing.T) *story {
+	releasing := func(t *testing.T) *scenario {
 		s := held(t)
 		s.Contract.Spec.Release = true
 		s.decide()
 		return s
 	}
-	for record, begin := range map[string]func(*testing.T) *story{"rfp": requesting, "award": awarded, "release": releasing} {
+	for record, begin := range map[string]func(*testing.T) *scenario{"rfp": requesting, "award": awarded, "release": releasing} {
 		for reason, failure := range map[string]error{
 			v1alpha1.ReasonRepoRateLimited: apierrors.NewTooManyRequests("limit", 600),
 			v1alpha1.ReasonRepoUnavailable: apierrors.NewServiceUnavailable("down"),
 		} {
 			t.Run(record+"/"+reason, func(t *testing.T) {
 				s := begin(t)
-				phase, w := s.Contract.Status.Phase, newStoryWorld(s)
+				phase, w := s.Contract.Status.Phase, newScenarioEnv(s)
 				w.repo.err = failure
 				for _, at := range []time.Duration{0, 5 * time.Minute} {
 					if err := w.reconcileAt(at); !errors.Is(err, failure) {
@@ -45,7 +46,7 @@ func TestUnwritableRecordsPauseTimeouts(t *testing.T) {
 					}
 				}
 				if c := condition(s.Contract.Status.Conditions, v1alpha1.ConditionRecordsWritable); c == nil || c.Reason != reason || w.writes != 1 {
-					t.Fatalf("got %+v after %d writes", c, w.writes)
+					t.Fatalf("got %+v after %d writes, want reason %s after one write", c, w.writes, reason)
 				}
 				w.repo.err = nil
 				if err := errors.Join(w.reconcileAt(9*time.Minute), w.reconcileAt(18*time.Minute)); err != nil {
@@ -62,7 +63,7 @@ func TestUnwritableRecordsPauseTimeouts(t *testing.T) {
 
 func TestBidWithdrawnDuringRateLimitIsNotAFailure(t *testing.T) {
 	s := awarded(t)
-	w := newStoryWorld(s)
+	w := newScenarioEnv(s)
 	w.repo.err = apierrors.NewTooManyRequests("limit", 3600)
 	_ = w.reconcileAt(0)
 	w.repo.err, s.Bids = nil, nil
@@ -74,8 +75,8 @@ func TestBidWithdrawnDuringRateLimitIsNotAFailure(t *testing.T) {
 
 func TestReachabilityIsReportedWhileRecordsAreUnwritable(t *testing.T) {
 	s := held(t)
-	w := newStoryWorld(s)
-	w.repo.err = errAway
+	w := newScenarioEnv(s)
+	w.repo.err = errUnavailable
 	for _, reachable := range []bool{false, true} {
 		w.r.Reachable = func(Key, *v1alpha1.ComputeContract) *bool { return &reachable }
 		_ = w.reconcileAt(0)
@@ -87,18 +88,18 @@ func TestReachabilityIsReportedWhileRecordsAreUnwritable(t *testing.T) {
 
 func TestRejectedReceiptMovesToTheNextBidder(t *testing.T) {
 	for name, c := range map[string]struct {
-		change  func(*storyWorld)
+		change  func(*scenarioEnv)
 		attempt int32
 	}{
-		"valid":           {func(*storyWorld) {}, 1},
-		"by the API":      {func(w *storyWorld) { w.acceptErr = apierrors.NewInvalid(schema.GroupKind{}, "c", nil) }, 2},
-		"by the lexicon":  {func(w *storyWorld) { w.s.Receipt.Value.Endpoints[0].Port = 0 }, 2},
-		"private address": {func(w *storyWorld) { w.checkErr = fmt.Errorf("%w: 10.1.2.3", pdsnet.ErrAddressRefused) }, 2},
+		"valid":           {func(*scenarioEnv) {}, 1},
+		"by the API":      {func(w *scenarioEnv) { w.acceptErr = apierrors.NewInvalid(schema.GroupKind{}, "c", nil) }, 2},
+		"by the lexicon":  {func(w *scenarioEnv) { w.s.Receipt.Value.Endpoints[0].Port = 0 }, 2},
+		"private address": {func(w *scenarioEnv) { w.checkErr = fmt.Errorf("%w: 10.1.2.3", pdsnet.ErrAddressRefused) }, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := awarded(t)
 			s.receipt(market.ReceiptHeld)
-			w := newStoryWorld(s)
+			w := newScenarioEnv(s)
 			c.change(w)
 			if err := w.reconcileAt(0); err != nil || s.Contract.Status.Attempt.Number != c.attempt {
 				t.Errorf("got %+v, %v; want attempt %d", s.Contract.Status.Attempt, err, c.attempt)
@@ -114,9 +115,9 @@ func TestRejectedReceiptMovesToTheNextBidder(t *testing.T) {
 
 func TestPrivateBidderNamesTheFlag(t *testing.T) {
 	s := requesting(t)
-	w := newStoryWorld(s)
+	w := newScenarioEnv(s)
 	w.r.AddressRefused = func(did string) bool { return did == ann }
 	if err := w.reconcileAt(bidWindow); err != nil || !strings.Contains(s.Contract.Status.Message, "--allow-private-pds") {
-		t.Errorf("got %q, %v", s.Contract.Status.Message, err)
+		t.Errorf("got %q, %v, want a message that names --allow-private-pds", s.Contract.Status.Message, err)
 	}
 }

@@ -22,9 +22,9 @@ const (
 )
 
 var (
-	start     = time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)
-	errAway   = errors.New("no route to host")
-	fiveCents = market.Price{PerHour: must(market.ParsePrice("0.05 EUR/hour")).PerHour, Currency: "EUR"}
+	start          = time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)
+	errUnavailable = errors.New("no route to host")
+	fiveCents      = market.Price{PerHour: must(market.ParsePrice("0.05 EUR/hour")).PerHour, Currency: "EUR"}
 )
 
 func must[T any](v T, err error) T {
@@ -34,23 +34,23 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// story is a contract, taken on by Decide as it would be.
-type story struct {
+// scenario is a ComputeContract and its observed state, which a test advances by calling Decide.
+type scenario struct {
 	t *testing.T
 	*Rules
 	*Observed
 }
 
-func newStory(t *testing.T, spec *v1alpha1.ComputeContractSpec, bidders ...string) *story {
+func newScenario(t *testing.T, spec *v1alpha1.ComputeContractSpec, bidders ...string) *scenario {
 	c := &v1alpha1.ComputeContract{Spec: *spec}
 	c.Name, c.UID, c.Status.Phase = "c", "uid", v1alpha1.ComputePending
-	return &story{t, &Rules{Bidders: bidders, MaxPrice: fiveCents}, &Observed{
+	return &scenario{t, &Rules{Bidders: bidders, MaxPrice: fiveCents}, &Observed{
 		Contract: c, Now: start, Account: &Account{Repo: "repo", DID: us, Holder: "holder"}, Authority: "ssh-ed25519 AAAA", ReceiptRead: true,
 	}}
 }
 
-// decide once, and go on from there. It returns what was decided.
-func (s *story) decide() Decision {
+// decide calls Decide once, stores the resulting status in the contract, and returns the decision.
+func (s *scenario) decide() Decision {
 	s.t.Helper()
 	n := Decide(s.Rules, s.Observed)
 	if n.Status != nil {
@@ -59,8 +59,8 @@ func (s *story) decide() Decision {
 	return n
 }
 
-// bid of somebody, free if there is no price.
-func (s *story) bid(did, amount, currency string) {
+// bid adds a bid from the given DID. If amount is empty, the bid is free.
+func (s *scenario) bid(did, amount, currency string) {
 	v := &socialweb.MarketBid{Rfp: refOf(&s.Contract.Status.Attempt.RFP), CreatedAt: stamp(s.Contract.Status.Attempt.StartedAt)}
 	if amount != "" {
 		v.Price = &socialweb.MarketBid_Price{Amount: amount, Currency: currency, Per: "hour"}
@@ -69,8 +69,8 @@ func (s *story) bid(did, amount, currency string) {
 	s.Bids = append(s.Bids, Bid{market.Ref{Uri: market.URI(did, key), Cid: bidCID}, did, v})
 }
 
-// lost is why a bid was not taken, as the contract tells it.
-func (s *story) lost(did string) string {
+// lost returns the reason that the status gives for rejecting a bidder's bid.
+func (s *scenario) lost(did string) string {
 	for _, b := range s.Contract.Status.Attempt.Bids {
 		if b.Bidder == did {
 			return b.Lost
@@ -79,9 +79,9 @@ func (s *story) lost(did string) string {
 	return "it wasn't considered"
 }
 
-// awarded to ann.
-func awarded(t *testing.T) *story {
-	s := newStory(t, &v1alpha1.ComputeContractSpec{}, ann, ben)
+// awarded returns a scenario in which ann's bid has won.
+func awarded(t *testing.T) *scenario {
+	s := newScenario(t, &v1alpha1.ComputeContractSpec{}, ann, ben)
 	s.decide()
 	s.bid(ann, "", "")
 	if s.decide(); s.Contract.Status.Winner != ann {
@@ -90,8 +90,8 @@ func awarded(t *testing.T) *story {
 	return s
 }
 
-// receipt of ann, as it is once her guest answers.
-func (s *story) receipt(state string) *Receipt {
+// receipt adds a receipt from ann with the given state, an SSH endpoint and a host key.
+func (s *scenario) receipt(state string) *Receipt {
 	a := s.Contract.Status.Attempt
 	s.Receipt = &Receipt{market.Ref{Uri: "at://" + ann + "/" + lexicons.MarketReceipt + "/x", Cid: bidCID}, &socialweb.MarketReceipt{
 		Rfp: refOf(&a.RFP), Bid: refOf(a.Bid), State: state, SshHostKeys: []string{hostKey},
@@ -100,14 +100,14 @@ func (s *story) receipt(state string) *Receipt {
 	return s.Receipt
 }
 
-// held by ann.
-func held(t *testing.T) *story {
+// held returns a scenario in which ann runs the guest and the contract is Held.
+func held(t *testing.T) *scenario {
 	s := awarded(t)
 	s.receipt(market.ReceiptHeld)
 	s.decide()
 	s.Guest = &guest.Status{Phase: guest.Done}
 	if s.decide(); s.Contract.Status.Phase != v1alpha1.ComputeHeld {
-		t.Fatalf("it isn't held: %+v", s.Contract.Status)
+		t.Fatalf("status = %+v, want Held", s.Contract.Status)
 	}
 	s.Guest = nil
 	return s

@@ -34,7 +34,7 @@ type orphanCensus struct {
 }
 
 // keepOrphans sends the heartbeats of the live awards that have no ComputeContract, and reports
-// them. It releases an orphan only when the bidder says that the guest no longer exists.
+// them. It releases an orphan only when the bidder's receipt shows that the guest no longer exists.
 func (a *accountPass) keepOrphans(ctx context.Context, k Key) error {
 	account := recovery.Account{Records: a.own, DID: a.DID, Holder: a.Holder}
 	var guests []recovery.Guest
@@ -59,7 +59,8 @@ func (a *accountPass) keepOrphans(ctx context.Context, k Key) error {
 		checked, known := previous.checked[guest.Key]
 		if awake.Elapsed(checked, a.now) >= orphanReceiptEvery {
 			if checked = a.now; a.guestEnded(ctx, guest.Award) {
-				// It is reported until the next reconcile. That change ends its deployment's hold.
+				// The orphan stays in the condition until the next reconcile. Its removal from the
+				// condition then ends the hold of its deployment.
 				census.checked[guest.Key] = time.Time{}
 				if err := account.Release(ctx, guest.Key, "the bidder reports that the guest has ended", a.now); err != nil {
 					errs = append(errs, err)

@@ -98,7 +98,7 @@ func (d *decider) reportPowerApplied(receipt *socialweb.MarketReceipt) {
 	}
 	applied := receipt != nil && market.ReadPower(receipt.Power) == want
 	switch stop := condition(d.status.Conditions, v1alpha1.ConditionGuestStopped); {
-	case receipt == nil && unchanged && d.status.Receipt != nil: // an outage of the bidder's PDS changes nothing
+	case receipt == nil && unchanged && d.status.Receipt != nil: // Keep the condition during an outage of the bidder's PDS.
 	case stop != nil && stop.Reason == v1alpha1.ReasonSuspended && want.PowerState == "":
 		set(metav1.ConditionFalse, v1alpha1.ReasonSuspended, stop.Message)
 	case applied && receipt.Stop != nil && receipt.Stop.Cause == market.StoppedByRequester && reasonOf(receipt.Stop.Reason) != "":

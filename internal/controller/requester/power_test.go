@@ -11,14 +11,14 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-func (s *story) requestPower(p v1alpha1.AwardPower) {
+func (s *scenario) requestPower(p v1alpha1.AwardPower) {
 	s.Contract.Spec.SetPower(p)
 	s.Contract.Generation++
 	s.decide()
 }
 
 // expectReason checks a condition's reason. An empty reason means that the condition is absent.
-func (s *story) expectReason(kind, want string) {
+func (s *scenario) expectReason(kind, want string) {
 	s.t.Helper()
 	got := ""
 	if c := condition(s.Contract.Status.Conditions, kind); c != nil {

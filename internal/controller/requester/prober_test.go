@@ -141,9 +141,9 @@ func TestHostNameOfAPrivateAddressIsNotDialed(t *testing.T) {
 	c := must(New(Config{Server: &rest.Config{Host: "http://" + l.Addr().String()}, Network: market.NewNetwork(market.NetworkConfig{})}))
 	defer c.runner.Queue.ShutDown()
 	if _, err := c.prober.probe(t.Context(), endpoint); !errors.Is(err, pdsnet.ErrAddressRefused) {
-		t.Errorf("probe: got %v", err)
+		t.Errorf("probe: got %v, want ErrAddressRefused", err)
 	}
 	if _, err := c.reconciler.Guests.(sshGuests).dialer.DialContext(t.Context(), "tcp", endpoint); !errors.Is(err, pdsnet.ErrAddressRefused) {
-		t.Errorf("login: got %v", err)
+		t.Errorf("login: got %v, want ErrAddressRefused", err)
 	}
 }

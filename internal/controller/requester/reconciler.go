@@ -33,7 +33,7 @@ type API interface {
 	Authority(ctx context.Context, c *v1alpha1.ComputeContract) (string, error)
 	// Own returns a client for the market records of an AtprotoRepo.
 	Own(workspace, repo string) (market.Own, error)
-	// Evidence returns what an AtprotoRepo's repository says about earlier requests.
+	// Evidence returns the evidence of earlier requests in an AtprotoRepo's repository.
 	Evidence(ctx context.Context, workspace, repo string, query recovery.Query) (*recovery.Evidence, error)
 	// SetOrphansCondition sets the Orphans condition of an AtprotoRepo, or removes it if
 	// condition is nil. It writes only on a change.
@@ -44,7 +44,7 @@ type API interface {
 type RemoteRecords interface {
 	// Read returns a record, or nil if the PDS proves that it does not exist.
 	Read(ctx context.Context, did string, key atproto.Key) (*atproto.Record, error)
-	// ReadFresh is like Read, but bypasses all caches, including that of the account's DID.
+	// ReadFresh is like Read, but bypasses all caches, including the cache of resolved DIDs.
 	ReadFresh(ctx context.Context, did string, key atproto.Key) (*atproto.Record, error)
 	// ReadEach reads a record from each account. The result omits accounts that did not respond.
 	ReadEach(ctx context.Context, dids []string, key atproto.Key) map[string]*atproto.Record

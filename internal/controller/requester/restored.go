@@ -13,7 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// This file keeps objects that were recreated from an export or a manifest from requesting a second guest.
+// This file prevents an object that was recreated from an export or a manifest from requesting a
+// second guest.
 
 // copied returns a divergence if the contract is a copy of another one. The API server fails most copies when they
 // are created, but a status can be restored later, and another server may store the contracts.
@@ -47,7 +48,8 @@ func (r *contractReconciler) endCopy(ctx context.Context, k Key, c *v1alpha1.Com
 	return err
 }
 
-// checkEarlier makes the checks in [recovery.AnnotationChecks]. awards are those of the attempt's subject.
+// checkEarlier runs the checks that [recovery.AnnotationChecks] lists. awards contains the awards
+// for the attempt's subject.
 func (r *contractReconciler) checkEarlier(ctx context.Context, k Key, c *v1alpha1.ComputeContract, a *v1alpha1.ContractAttempt, awards []recovery.Award) (*Divergence, error) {
 	owner := v1alpha1.ControllerOf(c)
 	if owner == nil || a.Subject == nil {

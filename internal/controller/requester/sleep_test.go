@@ -13,13 +13,13 @@ import (
 )
 
 func TestTimeoutsStartAgainAfterAWakeUp(t *testing.T) {
-	releasing := func(t *testing.T) *story {
+	releasing := func(t *testing.T) *scenario {
 		s := held(t)
 		s.Contract.Spec.Release = true
 		s.decide()
 		return s
 	}
-	for name, begin := range map[string]func(*testing.T) *story{"bids": requesting, "guest": awarded, "release": releasing} {
+	for name, begin := range map[string]func(*testing.T) *scenario{"bids": requesting, "guest": awarded, "release": releasing} {
 		s := begin(t)
 		s.AwakeSince = start.Add(9 * time.Hour)
 		for _, awake := range []time.Duration{0, defaultReady - time.Second, defaultReady} {
@@ -33,7 +33,8 @@ func TestTimeoutsStartAgainAfterAWakeUp(t *testing.T) {
 	}
 }
 
-// The test runs the prober in virtual time. The status says that the guest has been unreachable for a day.
+// The test runs the prober in virtual time. The stored status claims that the guest has been
+// unreachable for a day.
 func TestFailureIsConfirmedOnlyIfItWasObserved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var guests pipeGuests
@@ -45,8 +46,9 @@ func TestFailureIsConfirmedOnlyIfItWasObserved(t *testing.T) {
 			s.decide()
 			p.track(t.Context(), k, s.Contract)
 		}
-		// ask does what the deployment controller does, and checks the answer and whether the period has started again.
-		ask := func(when string, confirmed, restarted bool) {
+		// confirm requests a confirmation as the deployment controller does. It checks the result,
+		// and whether the unreachable period has restarted.
+		confirm := func(when string, confirmed, restarted bool) {
 			t.Helper()
 			time.Sleep(5 * time.Minute)
 			meta.SetStatusCondition(conditions, metav1.Condition{
@@ -74,20 +76,20 @@ func TestFailureIsConfirmedOnlyIfItWasObserved(t *testing.T) {
 		}
 
 		restore()
-		ask("healthy guest after a restart", false, true)
+		confirm("healthy guest after a restart", false, true)
 		s.expectReason(v1alpha1.ConditionGuestReachable, v1alpha1.ReasonGuestReachable)
 
 		guests.frozen.Store(true)
 		restore()
-		ask("new failure after a restore", false, true)
-		ask("lasting failure", true, false)
+		confirm("new failure after a restore", false, true)
+		confirm("lasting failure", true, false)
 
 		s.AwakeSince = time.Now()
-		ask("after a wake-up", false, true)
-		ask("lasting failure", true, false)
+		confirm("after a wake-up", false, true)
+		confirm("lasting failure", true, false)
 
 		s.Contract.Generation += 2
-		ask("after a stop and a start", false, true)
+		confirm("after a stop and a start", false, true)
 
 		p.track(t.Context(), k, nil)
 		p.running.Wait()

@@ -9,9 +9,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A host that ignores the reference, as earlier releases do, must not pass off a new disk as the kept one.
+// Hosts of earlier releases ignore the reference to the kept disk. The requester must not accept a
+// new disk from such a host instead of the kept disk.
 func TestUndeleteAcceptsOnlyTheKeptDisk(t *testing.T) {
-	s := newStory(t, &v1alpha1.ComputeContractSpec{}, ann, ben)
+	s := newScenario(t, &v1alpha1.ComputeContractSpec{}, ann, ben)
 	s.decide()
 	kept := v1alpha1.RecordReference{URI: "at://" + ann + "/computer.socialweb.market.receipt/old", CID: bidCID}
 	s.Contract.Status.AuthorityID = "first"

@@ -50,8 +50,8 @@ func (w *writeTracker) is(k Key, version string) bool {
 	return ok && last == version
 }
 
-// isNew reports whether an informer event needs a reconcile. During a write it returns false and
-// leaves the answer to end.
+// isNew reports whether an informer event needs a reconcile. During a write it returns false, and
+// the end method reports the change instead.
 func (w *writeTracker) isNew(k Key, version string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -2,52 +2,53 @@ package requester
 
 import "testing"
 
-// What an informer tells is new unless it is the last write, whichever comes first: the
-// informer's word or the answer.
-func TestWritten(t *testing.T) {
+// An informer event triggers a reconcile unless it is for the controller's own latest write. This
+// holds whether the event or the write's response arrives first.
+func TestWriteTracker(t *testing.T) {
 	t.Parallel()
 	k := Key{Workspace: "default", Name: "c"}
 	for _, c := range []struct {
 		name string
-		// told before, during and after a write that makes version 5; "": nothing.
+		// These are the versions that the informer delivers before, during and after a write that
+		// produces version 5. An empty string means no event.
 		before, during, after string
 		fails                 bool
-		// wakes are what looks at the contract again: the informer, and the write's end.
-		wakes int
+		// enqueues is how often an informer event or the end of the write enqueues the contract.
+		enqueues int
 	}{
-		{name: "told during the write", during: "5"},
-		{name: "told after the write", after: "5"},
-		{name: "somebody was first", before: "4", wakes: 1},
-		{name: "somebody was first, and it is told late", during: "4", wakes: 1},
-		{name: "somebody came after", during: "6", wakes: 1},
-		{name: "somebody came later", during: "5", after: "6", wakes: 1},
-		{name: "somebody was faster", during: "4", fails: true, wakes: 1},
+		{name: "own event during the write", during: "5"},
+		{name: "own event after the write", after: "5"},
+		{name: "earlier foreign write", before: "4", enqueues: 1},
+		{name: "earlier foreign write, delivered late", during: "4", enqueues: 1},
+		{name: "later foreign write, delivered during the write", during: "6", enqueues: 1},
+		{name: "later foreign write, delivered after the write", during: "5", after: "6", enqueues: 1},
+		{name: "conflicting foreign write", during: "4", fails: true, enqueues: 1},
 		{name: "failed", fails: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			w, wakes := newWriteTracker(), 0
-			tell := func(version string) {
+			w, enqueues := newWriteTracker(), 0
+			deliver := func(version string) {
 				if version != "" && w.isNew(k, version) {
-					wakes++
+					enqueues++
 				}
 			}
-			tell(c.before)
+			deliver(c.before)
 			w.begin(k)
-			tell(c.during)
+			deliver(c.during)
 			version := "5"
 			if c.fails {
 				version = ""
 			}
 			if w.end(k, version) {
-				wakes++
+				enqueues++
 			}
-			tell(c.after)
-			if wakes != c.wakes {
-				t.Errorf("looked at again %d times, want %d", wakes, c.wakes)
+			deliver(c.after)
+			if enqueues != c.enqueues {
+				t.Errorf("enqueued %d times, want %d", enqueues, c.enqueues)
 			}
 			if w.is(k, "5") == c.fails || len(w.inFlight) > 0 {
-				t.Errorf("remembers %t, under way %v", w.is(k, "5"), w.inFlight)
+				t.Errorf("write recorded = %t, in flight = %v, want only a successful write recorded and none in flight", w.is(k, "5"), w.inFlight)
 			}
 		})
 	}

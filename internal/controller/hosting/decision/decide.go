@@ -146,7 +146,7 @@ func (out *Decision) decideOnOtherHost(o *Observed) {
 func (out *Decision) decideDeletion(o *Observed) {
 	switch {
 	case !slices.Contains(o.Deployment.Finalizers, v1alpha1.FinalizerGuests):
-	case ledgerMissing(o): // a deletion would succeed without stopping the guests
+	case ledgerMissing(o): // Wait, because a deletion would succeed without stopping the guests.
 	case o.Seen.Ledger != nil && o.Seen.Ledger.Deleted, isTaken(o.Failed):
 		out.Do = RemoveFinalizer
 	default:
@@ -156,7 +156,8 @@ func (out *Decision) decideDeletion(o *Observed) {
 	}
 }
 
-// isTaken reports whether the identity belongs to another deployment, in which case this one never had guests.
+// isTaken reports whether the identity belongs to another deployment. In that case, this deployment
+// never had guests.
 func isTaken(failed error) bool {
 	code, _ := provider.CodeOf(failed)
 	return code == provider.CodeIdentityTaken
@@ -175,7 +176,8 @@ func (out *Decision) decideWork(o *Observed) {
 	case l == nil, !l.Applied, l.Fingerprint != o.Fingerprint:
 		out.Do = Apply
 	case StoreBehind(o):
-		// The plans agree. Aligning token and generation lets the next edit be applied.
+		// The spec matches the ledger's plan. Apply updates the ledger's token and generation, so
+		// that the next edit can be applied.
 		out.Do = Apply
 	default:
 		for i := range o.Seen.Guests {

@@ -14,7 +14,8 @@ import (
 
 var now = time.Unix(1e9, 0).UTC()
 
-// observed is a deployment of generation 2 whose plan is "new", as change makes it.
+// observed returns the state of a deployment with generation 2 and plan fingerprint "new", after
+// applying the given changes.
 func observed(change ...func(*Observed)) *Observed {
 	o := &Observed{
 		Deployment: &v1alpha1.ManagedDeployment{ObjectMeta: metav1.ObjectMeta{Name: "web", Generation: 2, Finalizers: []string{v1alpha1.FinalizerGuests}}},
@@ -27,7 +28,7 @@ func observed(change ...func(*Observed)) *Observed {
 	return o
 }
 
-// ledger of a provider that has carried out a plan.
+// ledger returns a change that adds the ledger of a provider that has applied a plan.
 func ledger(generation int64, fingerprint string, guests ...provider.Guest) func(*Observed) {
 	return func(o *Observed) {
 		o.Deployment.Status.FencingToken = 1
@@ -72,14 +73,14 @@ func TestDecide(t *testing.T) {
 		is         *Observed
 		do         Verb
 		phase      v1alpha1.DeploymentPhase
-		generation int64 // observed
+		generation int64 // generation is the expected observedGeneration.
 		code       string
 		at         time.Duration
 	}{
 		{name: "new", is: observed(), do: Apply, phase: v1alpha1.DeploymentProvisioning},
 		{name: "starting", is: observed(ledger(2, "new", guest(v1alpha1.GuestStarting))), do: Wait, phase: v1alpha1.DeploymentProvisioning, generation: 2},
 		{name: "running", is: observed(ledger(2, "new", running)), do: Wait, phase: v1alpha1.DeploymentReady, generation: 2},
-		{name: "a change that is nothing to the guests", is: observed(ledger(1, "new", running)), do: Wait, phase: v1alpha1.DeploymentReady, generation: 2},
+		{name: "a change that does not affect the guests", is: observed(ledger(1, "new", running)), do: Wait, phase: v1alpha1.DeploymentReady, generation: 2},
 		{name: "a change", is: observed(ledger(1, "old", running), was(v1alpha1.DeploymentReady, 1)), do: Apply, phase: v1alpha1.DeploymentReady, generation: 1},
 		{name: "a restored store", is: observed(ledger(7, "old", running), was(v1alpha1.DeploymentReady, 1)), do: Wait, phase: v1alpha1.DeploymentReady, generation: 1, code: provider.CodeLedgerAhead},
 		{name: "restored, and edited up to the ledger's generation", is: observed(ledger(2, "old", running)), do: Wait, phase: v1alpha1.DeploymentReady, code: provider.CodeLedgerAhead},
@@ -92,7 +93,7 @@ func TestDecide(t *testing.T) {
 		{name: "half applied", is: observed(ledger(2, "new", running), func(o *Observed) { o.Seen.Ledger.Applied = false }), do: Apply, phase: v1alpha1.DeploymentReady},
 		{name: "paused", is: observed(paused), do: Wait, phase: v1alpha1.DeploymentPending},
 		{name: "stopped", is: observed(ledger(2, "new", guest(v1alpha1.GuestLost, down(0))), was(v1alpha1.DeploymentReady, 2)), do: Apply, phase: v1alpha1.DeploymentDegraded, generation: 2},
-		{name: "stopped, rests", is: observed(ledger(2, "new", guest(v1alpha1.GuestLost, down(time.Minute))), was(v1alpha1.DeploymentReady, 2)), do: Wait, phase: v1alpha1.DeploymentDegraded, generation: 2, at: time.Minute},
+		{name: "stopped, in backoff", is: observed(ledger(2, "new", guest(v1alpha1.GuestLost, down(time.Minute))), was(v1alpha1.DeploymentReady, 2)), do: Wait, phase: v1alpha1.DeploymentDegraded, generation: 2, at: time.Minute},
 		{name: "stopped, paused", is: observed(ledger(2, "new", guest(v1alpha1.GuestLost, down(0))), was(v1alpha1.DeploymentReady, 2), paused), do: Wait, phase: v1alpha1.DeploymentDegraded, generation: 2},
 		{name: "ended", is: observed(ledger(2, "new", ended)), do: Wait, phase: v1alpha1.DeploymentEnded, generation: 2},
 		{name: "one of two ended", is: observed(ledger(2, "new", ended, running)), do: Wait, phase: v1alpha1.DeploymentReady, generation: 2},
@@ -109,14 +110,14 @@ func TestDecide(t *testing.T) {
 		{name: "refused after one of two has started", is: observed(failed(refused, time.Minute), ledger(2, "new", guest(v1alpha1.GuestStarting), guest(v1alpha1.GuestStarting, down(0))), unapplied), do: Wait, phase: v1alpha1.DeploymentProvisioning, code: provider.CodeImageUnknown, at: time.Minute},
 		{name: "refused for a guest that has run", is: observed(failed(refused, time.Minute), ledger(2, "new", guest(v1alpha1.GuestLost, down(0), func(g *provider.Guest) { g.SSHHostKeys = []string{"k"} })), unapplied), do: Wait, phase: v1alpha1.DeploymentProvisioning, code: provider.CodeImageUnknown, at: time.Minute},
 		{name: "failed before", is: observed(failed(errors.New("x"), 0)), do: Apply, phase: v1alpha1.DeploymentProvisioning, code: provider.CodeFailed},
-		{name: "failed, and carried out", is: observed(failed(errors.New("x"), time.Second), ledger(2, "new", running)), do: Wait, phase: v1alpha1.DeploymentReady, generation: 2},
+		{name: "failed, but applied", is: observed(failed(errors.New("x"), time.Second), ledger(2, "new", running)), do: Wait, phase: v1alpha1.DeploymentReady, generation: 2},
 		{name: "deleted", is: observed(deleting, ledger(2, "new", running), was(v1alpha1.DeploymentReady, 2)), do: Delete, phase: v1alpha1.DeploymentReady, generation: 2},
 		{name: "deleted at once", is: observed(deleting), do: Delete, phase: v1alpha1.DeploymentPending},
 		{name: "deleted, paused", is: observed(deleting, paused), do: Delete, phase: v1alpha1.DeploymentPending},
 		{name: "half deleted", is: observed(deleting, func(o *Observed) { o.Seen.Ledger = &provider.Ledger{Deleting: true} }), do: Delete, phase: v1alpha1.DeploymentPending},
 		{name: "nothing left", is: observed(deleting, func(o *Observed) { o.Seen.Ledger = &provider.Ledger{Deleting: true, Deleted: true} }), do: RemoveFinalizer, phase: v1alpha1.DeploymentPending},
-		{name: "deleted, and its identity is another's", is: observed(deleting, failed(provider.Refuse(provider.CodeIdentityTaken, nil), time.Minute)), do: RemoveFinalizer, phase: v1alpha1.DeploymentPending, code: provider.CodeIdentityTaken},
-		{name: "a guest that doesn't last", is: observed(ledger(2, "new", guest(v1alpha1.GuestLost, down(time.Minute), func(g *provider.Guest) { g.Reason = provider.CodeStopsAtOnce }))), do: Wait, phase: v1alpha1.DeploymentProvisioning, generation: 2, at: time.Minute, code: provider.CodeStopsAtOnce},
+		{name: "deleted, and another deployment has its identity", is: observed(deleting, failed(provider.Refuse(provider.CodeIdentityTaken, nil), time.Minute)), do: RemoveFinalizer, phase: v1alpha1.DeploymentPending, code: provider.CodeIdentityTaken},
+		{name: "a guest that stops at once", is: observed(ledger(2, "new", guest(v1alpha1.GuestLost, down(time.Minute), func(g *provider.Guest) { g.Reason = provider.CodeStopsAtOnce }))), do: Wait, phase: v1alpha1.DeploymentProvisioning, generation: 2, at: time.Minute, code: provider.CodeStopsAtOnce},
 		{name: "somebody else's finalizer", is: observed(deleting, func(o *Observed) { o.Deployment.Finalizers = []string{"a/b"} }), do: Wait, phase: v1alpha1.DeploymentPending},
 		{name: "lost host", is: observed(elsewhere, was(v1alpha1.DeploymentReady, 1), func(o *Observed) { o.Since = now.Add(-hostTimeout) }), do: Wait, phase: v1alpha1.DeploymentReady, generation: 1, code: provider.CodeHostLost},
 		{name: "lost host, deleted", is: observed(elsewhere, deleting, func(o *Observed) { o.Since = now.Add(-hostTimeout) }), do: Wait, phase: v1alpha1.DeploymentPending, code: provider.CodeHostLost},
@@ -128,24 +129,24 @@ func TestDecide(t *testing.T) {
 			got := Decide(c.is)
 			s := got.Status
 			if got.Do != c.do || s.Phase != c.phase || s.ObservedGeneration != c.generation || s.DiagnosticCode != c.code {
-				t.Errorf("%s, phase %s, generation %d, code %q; want %s, %s, %d, %q", got.Do, s.Phase, s.ObservedGeneration, s.DiagnosticCode, c.do, c.phase, c.generation, c.code)
+				t.Errorf("got %s, phase %s, generation %d, code %q; want %s, %s, %d, %q", got.Do, s.Phase, s.ObservedGeneration, s.DiagnosticCode, c.do, c.phase, c.generation, c.code)
 			}
 			if want := c.at; (want == 0) != got.RequeueAt.IsZero() || want != 0 && !got.RequeueAt.Equal(now.Add(want)) {
-				t.Errorf("looks again at %s", got.RequeueAt)
+				t.Errorf("requeued at %s, want a delay of %s", got.RequeueAt, want)
 			}
 			if got.Do == Apply && (s.Host != "here" || s.PlanFingerprint != "new") {
-				t.Errorf("the intent isn't written down: %+v", s)
+				t.Errorf("status = %+v, want the intent (host and plan fingerprint)", s)
 			}
 			if ready := meta.IsStatusConditionTrue(s.Conditions, v1alpha1.ConditionReady); ready != ((c.phase == v1alpha1.DeploymentReady || c.phase == v1alpha1.DeploymentEnded) && c.generation == 2 && c.code == "" && c.do == Wait && s.Host != "there") {
-				t.Errorf("conditions %+v", s.Conditions)
+				t.Errorf("the Ready condition does not match the status: %+v", s.Conditions)
 			}
 			if !metaEqual(before, c.is.Deployment) {
-				t.Error("what was observed was changed")
+				t.Error("Decide modified its input")
 			}
-			// Once it is written, there is nothing more to write.
+			// After the status is written, a second decision changes nothing.
 			c.is.Deployment.Status = s
 			if again := Decide(c.is); again.Changed || again.Do != got.Do {
-				t.Errorf("again: %s, status %+v, was %+v", again.Do, again.Status, s)
+				t.Errorf("second decision: %s with status %+v, want the same action and status %+v", again.Do, again.Status, s)
 			}
 		})
 	}
@@ -155,14 +156,13 @@ func metaEqual(a, b *v1alpha1.ManagedDeployment) bool {
 	return a.Status.Phase == b.Status.Phase && len(a.Status.Conditions) == len(b.Status.Conditions)
 }
 
-// Every code says what can be done.
 func TestEveryCodeHasARemedy(t *testing.T) {
 	for _, code := range []string{
 		provider.CodeFailed, provider.CodeIdentityUsed, provider.CodeIdentityTaken, provider.CodeDiskLost, provider.CodeHostLost, provider.CodeImageUnknown,
 		provider.CodeRegionUnknown, provider.CodeSecretsUnsupported, provider.CodeSecretUnknown, provider.CodeTenantRefused, provider.CodeNoRoom, provider.CodeStopsAtOnce, provider.CodeSandboxUnavailable,
 	} {
 		if remedies[code] == "" {
-			t.Errorf("%s has none", code)
+			t.Errorf("%s has no remedy", code)
 		}
 	}
 }

@@ -18,7 +18,7 @@ func TestADownloadShowsItsProgressAndIsRetried(t *testing.T) {
 	ready := meta.FindStatusCondition(next.Status.Conditions, v1alpha1.ConditionReady)
 	if next.Status.Phase != v1alpha1.DeploymentProvisioning || ready.Reason != provider.CodeImageDownloading ||
 		!strings.Contains(ready.Message, "2 of 8 MiB") || next.RequeueAt.IsZero() {
-		t.Errorf("%+v", next)
+		t.Errorf("decision = %+v, want Provisioning with the progress and a requeue", next)
 	}
 }
 
@@ -26,7 +26,7 @@ func TestAPausedGuestIsNotReadyAndNotRestarted(t *testing.T) {
 	full := guest(v1alpha1.GuestLost, func(g *provider.Guest) { g.Reason = provider.CodeHostDiskFull })
 	next := Decide(observed(was(v1alpha1.DeploymentReady, 2), ledger(2, "new", full)))
 	if next.Do != Wait || next.Status.Phase != v1alpha1.DeploymentDegraded || next.Status.DiagnosticCode != provider.CodeHostDiskFull {
-		t.Errorf("%+v", next)
+		t.Errorf("decision = %+v, want Wait, Degraded and HostDiskFull", next)
 	}
 }
 
@@ -38,11 +38,11 @@ func TestDiagnosticConditionsLastAsLongAsTheirCause(t *testing.T) {
 		v1alpha1.ConditionBooted: "guest web-main-0 has not booted, and its console is empty", v1alpha1.ConditionIsolated: "no KVM",
 	} {
 		if c := meta.FindStatusCondition(o.Deployment.Status.Conditions, kind); c == nil || c.Status != "False" || c.Message != want {
-			t.Errorf("%s: %+v", kind, c)
+			t.Errorf("%s = %+v, want False with message %q", kind, c, want)
 		}
 	}
 	ledger(2, "new", guest(v1alpha1.GuestRunning))(o)
 	if conditions := Decide(o).Status.Conditions; len(conditions) != 1 {
-		t.Errorf("%+v", conditions)
+		t.Errorf("conditions = %+v, want only Ready", conditions)
 	}
 }

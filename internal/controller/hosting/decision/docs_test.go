@@ -18,7 +18,7 @@ var update = flag.Bool("update", false, "write the codes in docs/hosting.md agai
 
 const docs = "../../../../docs/hosting.md"
 
-// codes are the constants that package provider has for them.
+// codes returns the sorted values of the Code constants in package provider.
 func codes(t *testing.T) (out []string) {
 	t.Helper()
 	file, err := parser.ParseFile(token.NewFileSet(), "../../../../pkg/provider/errors.go", nil, 0)
@@ -41,13 +41,13 @@ func codes(t *testing.T) (out []string) {
 	return out
 }
 
-// TestCodes: each code has a cause and a remedy, and docs/hosting.md has them all. -update
-// writes it.
+// TestCodes checks that each diagnostic code has a cause and a remedy, and that the table in the
+// manual is current. Run it with -update to rewrite the table.
 func TestCodes(t *testing.T) {
 	const begin, end = "<!-- codes: written by go test ./internal/controller/hosting/decision -update -->\n", "<!-- end -->\n"
 	all := codes(t)
 	if known := slices.Sorted(maps.Keys(remedies)); !slices.Equal(all, known) {
-		t.Fatalf("codes of the provider %v, with a remedy %v", all, known)
+		t.Fatalf("the provider has the codes %v, but remedies has %v", all, known)
 	}
 	var table strings.Builder
 	table.WriteString("| `diagnosticCode` | cause | remedy |\n|---|---|---|\n")
@@ -66,12 +66,12 @@ func TestCodes(t *testing.T) {
 	old, after, ok2 := strings.Cut(rest, end)
 	switch {
 	case !ok || !ok2:
-		t.Fatalf("%s lacks its marks", docs)
+		t.Fatalf("%s lacks the marker comments of the table", docs)
 	case *update:
 		if err := os.WriteFile(docs, []byte(before+begin+table.String()+end+after), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	case old != table.String():
-		t.Errorf("%s is not what the codes are: go test ./internal/controller/hosting/decision -update", docs)
+		t.Errorf("%s is outdated: run go test ./internal/controller/hosting/decision -update", docs)
 	}
 }

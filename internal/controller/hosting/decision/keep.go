@@ -31,7 +31,8 @@ func keepUntil(o *Observed) time.Time {
 	if period == 0 && !undeleted { // An undeleted disk is kept at least until the time that it was promised.
 		return time.Time{}
 	}
-	// The bidder derives the receipt's keptUntil from the deletion timestamp, which another clock has set.
+	// The bidder derives the receipt's keptUntil from the deletion timestamp, which the API
+	// server's clock has set.
 	if d.DeletionTimestamp.After(o.Now) {
 		return d.DeletionTimestamp.Add(period)
 	}
@@ -51,14 +52,15 @@ func neverUndeleted(o *Observed) bool {
 		!slices.ContainsFunc(o.Seen.Guests, func(g provider.Guest) bool { return g.Phase == v1alpha1.GuestRunning })
 }
 
-// recordKeptUntil copies the fate of a deleted guest's disk into the status. The bidder requires it after its
-// own restart, and after a restore has brought back a deployment whose guest was deleted long ago.
+// recordKeptUntil records in the status until when a deleted guest's disk is kept. The bidder
+// requires that time after its own restart, and after a restore has brought back a deployment whose
+// guest was deleted long ago.
 func (out *Decision) recordKeptUntil(o *Observed) {
 	switch l, deleted := o.Seen.Ledger, o.Deployment.DeletionTimestamp; {
 	case l == nil || !l.Deleting:
 	case !l.KeptUntil.IsZero():
 		out.Status.KeptUntil = new(metav1.NewTime(l.KeptUntil).Rfc3339Copy())
-	case deleted != nil && !keepUntil(o).IsZero(): // The deployment asks for a period, but no disk is left.
+	case deleted != nil && !keepUntil(o).IsZero(): // The deployment specifies a retention period, but no disk is left.
 		out.Status.KeptUntil = new(deleted.Rfc3339Copy())
 	}
 }

@@ -6,9 +6,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// This file detects disagreements between the store and the provider's ledger. None of them is
-// an instruction, so none leads to a provider call or to phase Failed, on which the bidder
-// deletes the guests.
+// This file detects disagreements between the store and the provider's ledger. A disagreement does
+// not express a user's intent. It therefore never causes a provider call or the phase Failed, which
+// would make the bidder delete the guests.
 
 // ExpectsLedger reports whether the provider should already have a ledger for the deployment.
 func ExpectsLedger(d *v1alpha1.ManagedDeployment) bool {
@@ -36,8 +36,8 @@ func StoreBehind(o *Observed) bool {
 }
 
 // ledgerAhead reports whether applying the spec could undo changes that the store has lost. Once
-// reported, it stays true until the plans agree: edits raise the generation, but they do not show
-// that the editor knows what the ledger contains.
+// reported, it stays true until the spec matches the ledger's plan. An edit raises the generation,
+// but does not prove that the user knows what the ledger contains.
 func ledgerAhead(o *Observed) bool {
 	l, d := o.Seen.Ledger, o.Deployment
 	switch {

@@ -47,7 +47,8 @@ func PoolGuests(o *v1alpha1.ComputeOffer, deployments []*v1alpha1.ManagedDeploym
 		for i := range d.Spec.Workloads {
 			w := &d.Spec.Workloads[i]
 			g := sized(d.Spec.Provider, w.Image, guestsize.Size{CPU: w.CPU, Memory: w.Memory, Storage: w.Storage})
-			// A deployment that is about to take a pooled guest must not displace that guest first.
+			// A new deployment that can use a pooled guest is not counted yet. Otherwise the pool
+			// could shrink and delete that guest first.
 			if hasGuests(d) || !slices.Contains(configured, g) {
 				free = free.without(g)
 			}
@@ -75,7 +76,7 @@ func inactiveBecause(o *v1alpha1.ComputeOffer) string {
 	}
 }
 
-// hasGuests reports whether the first Apply call of a deployment is over.
+// hasGuests reports whether the first Apply call of a deployment has finished.
 func hasGuests(d *v1alpha1.ManagedDeployment) bool {
 	switch d.Status.Phase {
 	case "", v1alpha1.DeploymentPending, v1alpha1.DeploymentProvisioning:

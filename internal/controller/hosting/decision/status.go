@@ -34,9 +34,9 @@ func (out *Decision) recordGuests(o *Observed) {
 	}
 	s.PlanFingerprint = l.Fingerprint
 	switch is := o.Deployment.Generation; {
-	case l.Fingerprint == o.Fingerprint: // later edits do not affect the guests
+	case l.Fingerprint == o.Fingerprint: // Any later edits have not changed the plan.
 		s.ObservedGeneration = is
-	case l.Generation <= is && !ledgerAhead(o): // otherwise the generation was reset by a restore
+	case l.Generation <= is && !ledgerAhead(o): // Otherwise, a restore has reset the generation.
 		s.ObservedGeneration = l.Generation
 	}
 }
