@@ -49,7 +49,7 @@ func result(t *testing.T, c *client.Client) (*guest.Status, string) {
 	return status, log.String()
 }
 
-// run runs a command in the guest and returns what it says.
+// run runs a command in the guest and returns its output.
 func run(t *testing.T, g *testguest.Guest, user, command string) string {
 	t.Helper()
 	out, err := g.OpenSSH(t, user, nil).Command("ssh", "guest", command).CombinedOutput()
@@ -59,8 +59,9 @@ func run(t *testing.T, g *testguest.Guest, user, command string) string {
 	return string(out)
 }
 
-// Everything that user data may ask for is there afterwards, in the order of cloud-init.
-func TestEveryday(t *testing.T) {
+// The agent applies the common cloud-config keys in cloud-init's order, and reports the first
+// failed command.
+func TestCommonCloudConfig(t *testing.T) {
 	t.Parallel()
 	g := testguest.Start(t, nil)
 	authority := strings.TrimSpace(string(authorized(g)))
@@ -91,7 +92,7 @@ swap: {}
 `})
 	if status.Phase != guest.Failed || status.ExitCode == nil || *status.ExitCode != 3 || status.Message != "runcmd[2], line 19, failed with exit code 3" ||
 		!slices.Equal(status.Unsupported, []string{"swap"}) {
-		t.Errorf("status %+v", status)
+		t.Errorf("status = %+v, want Failed with exit code 3 from runcmd[2], and swap unsupported", status)
 	}
 	for _, want := range []string{"variables and /srv/site last", "runcmd[3], line 20, failed with exit code 1", "(crew)", "become root", "done after "} {
 		if !strings.Contains(log, want) {
@@ -99,25 +100,25 @@ swap: {}
 		}
 	}
 	user, group := "deploy", "crew"
-	if os.Geteuid() != 0 { // then the guest has one id alone
+	if os.Geteuid() != 0 { // a guest that an unprivileged user starts has only one user ID
 		user, group = "root", "root"
 	}
 	if out := run(t, g, "root", "hostname; hostname -f; cat /srv/site/index.html; stat -c '%a %U:%G' /srv/site/index.html /srv/late; date +%Z; cat /etc/sudoers.d/90-deploy"); !strings.HasPrefix(out,
 		"web\nweb.example.com\nhi\nthere\n640 root:root\n644 "+user+":"+group+"\nCE") || !strings.HasSuffix(out, "deploy ALL=(ALL) NOPASSWD:ALL\n") {
-		t.Errorf("in the guest: %q", out)
+		t.Errorf("output = %q, want the configured hostname, files, time zone and sudo rule", out)
 	}
 	if out := run(t, g, "deploy", "whoami; pwd; touch x; stat -c %U x; infra-guest status 2>&1 || true"); !strings.HasPrefix(out, user+"\n/home/deploy\n"+user+"\n") || strings.Contains(out, "permission denied") == (user == "root") {
-		t.Errorf("as a user: %q", out)
+		t.Errorf("output as deploy = %q, want user %s in /home/deploy, with access to the agent only as root", out, user)
 	}
 	if out, err := g.OpenSSH(t, "deploy", nil).Command("sftp", "guest:/srv/site/index.html", "/dev/null").CombinedOutput(); (err == nil) != (user == "root") {
-		t.Errorf("sftp of a user reads what is root's: %s", out)
+		t.Errorf("sftp download of root's file as %s returned %v, want success only for root: %s", user, err, out)
 	}
 }
 
 func authorized(g *testguest.Guest) []byte { return testguest.Line(g.Authority) }
 
-// What can't be used is refused in words, and all else is done.
-func TestUnusable(t *testing.T) {
+// Invalid user data fails with an explanation, and the valid keys and secrets are still applied.
+func TestInvalidUserData(t *testing.T) {
 	t.Parallel()
 	g := testguest.Start(t, nil)
 	key := testguest.NewKey(t)
@@ -127,10 +128,10 @@ func TestUnusable(t *testing.T) {
 		SSHAuthorizedKeys: []string{string(testguest.Line(key)), `from="*" ` + string(testguest.Line(testguest.NewKey(t)))},
 	})
 	if status.Phase != guest.Failed || status.ExitCode != nil || !strings.Contains(status.Message, "#include is not supported") || !slices.Equal(status.Unsupported, []string{"hostname", "sshAuthorizedKeys[1]"}) {
-		t.Errorf("status %+v", status)
+		t.Errorf("status = %+v, want Failed because of #include, with the hostname and the second key unsupported", status)
 	}
 	if out := run(t, g, "root", "hostname; cat /run/secrets/infra/a; stat -c %a /run/secrets/infra /run/secrets/infra/a"); out != "box\nsecret-a700\n400\n" {
-		t.Errorf("in the guest: %q", out)
+		t.Errorf("output = %q, want the unchanged hostname and a secret that only root can read", out)
 	}
 	as, err := client.Dial(t.Context(), client.Config{Endpoint: g.Address, HostKeys: []string{g.HostKey(t)}, Signer: key})
 	if err != nil {
@@ -139,8 +140,8 @@ func TestUnusable(t *testing.T) {
 	_ = as.Close()
 }
 
-// A secret that the user data writes isn't in the log, nor in any file but its own and the
-// configuration.
+// A secret that the user data prints does not appear in the log, the status, the agent's own log or
+// the log files.
 func TestSecrets(t *testing.T) {
 	t.Parallel()
 	g := testguest.Start(t, nil)
@@ -149,10 +150,10 @@ func TestSecrets(t *testing.T) {
 		UserData: "#!/bin/sh\nset -x\ncat /run/secrets/infra/token\necho \"$(cat /run/secrets/infra/token)\"\nexit 1", Secrets: map[string][]byte{"token": []byte(secret + "\n")},
 	})
 	if strings.Contains(log, secret) || strings.Count(log, "***") < 2 || strings.Contains(status.Message, secret) {
-		t.Errorf("log %q, status %+v", log, status)
+		t.Errorf("log = %q, status = %+v, want the secret masked", log, status)
 	}
 	if strings.Contains(g.Log.String(), secret) {
-		t.Error("the agent's own log has it")
+		t.Error("the agent's own log contains the secret")
 	}
 	logs, err := filepath.Glob(filepath.Join(g.Dir, "state", "instances", "*", "log", "*"))
 	if err != nil || len(logs) == 0 {
@@ -160,24 +161,24 @@ func TestSecrets(t *testing.T) {
 	}
 	for _, file := range logs {
 		if data, err := os.ReadFile(file); err != nil || bytes.Contains(data, []byte(secret)) {
-			t.Errorf("%s has it, %v", file, err)
+			t.Errorf("%s contains the secret or cannot be read: %v", file, err)
 		}
 	}
 }
 
-// The provider's own user data is applied without anybody's doing.
+// The agent applies the user data in the provider's seed without any request from a client.
 func TestSeed(t *testing.T) {
 	t.Parallel()
 	g := testguest.Start(t, map[string]string{"user-data": "#!/bin/sh\necho from the seed"})
 	status, log := result(t, g.Dial(t))
 	if status.Phase != guest.Done || status.InstanceID != "seed" || log != "from the seed\n" {
-		t.Errorf("status %+v, log %q", status, log)
+		t.Errorf("status = %+v, log = %q, want Done with the output of the seed's script", status, log)
 	}
 }
 
-// Whatever a guest was in the middle of when it was killed, a program of the user's isn't
-// run again, and that is said.
-func TestKilledInTheMiddle(t *testing.T) {
+// If the guest is killed while runcmd is running, the agent does not run it again and reports the
+// interruption.
+func TestInterruptedCommandIsNotRetried(t *testing.T) {
 	t.Parallel()
 	g := testguest.Start(t, nil)
 	c := g.Dial(t)
@@ -187,7 +188,7 @@ func TestKilledInTheMiddle(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	testwait.Until(t, "script", func() error {
+	testwait.Until(t, "runcmd has started", func() error {
 		_, err := os.Stat(filepath.Join(g.Dir, "disk", "srv", "runs"))
 		return err
 	})
@@ -196,23 +197,23 @@ func TestKilledInTheMiddle(t *testing.T) {
 	for range 2 {
 		g.Start(t)
 		if g.HostKey(t) != key {
-			t.Error("it has another host key")
+			t.Error("the host key changed after a restart")
 		}
 		status, log := result(t, g.Dial(t))
 		if status.Phase != guest.Failed || status.ExitCode != nil || !strings.Contains(status.Message, "the guest stopped while runcmd was running; that step is not retried") || strings.Contains(log, "never") {
-			t.Errorf("status %+v, log %q", status, log)
+			t.Errorf("status = %+v, log = %q, want Failed because runcmd was interrupted, and no final message", status, log)
 		}
 		if out := run(t, g, "root", "cat /srv/a /srv/runs /run/secrets/infra/token; hostname"); out != "abegun\nxkept\n" {
-			t.Errorf("in the guest: %q", out)
+			t.Errorf("output = %q, want each step applied once, and the secret and the hostname restored", out)
 		}
 		g.Stop()
 		if end := g.End(t); end != nil {
-			t.Errorf("it says that it powered itself off: %+v", end)
+			t.Errorf("termination status = %+v, want none after a stop", end)
 		}
 	}
 }
 
-// User data may start the guest again in its middle, and goes on after that.
+// User data can reboot the guest, and continues with the next step afterwards.
 func TestReboot(t *testing.T) {
 	t.Parallel()
 	g := testguest.Start(t, nil)
@@ -223,17 +224,17 @@ func TestReboot(t *testing.T) {
 		t.Fatal(err)
 	}
 	if code := g.Wait(t); code != 0 || g.End(t) != nil {
-		t.Errorf("exit code %d, end %+v", code, g.End(t))
+		t.Errorf("exit code = %d, termination status = %+v, want 0 and none", code, g.End(t))
 	}
 	g.Start(t)
 	status, log := result(t, g.Dial(t))
 	if status.Phase != guest.Done || status.ExitCode == nil || *status.ExitCode != 0 || log != "one\ninfra-guest: two\n" {
-		t.Errorf("status %+v, log %q", status, log)
+		t.Errorf("status = %+v, log = %q, want Done with the output from before and after the reboot", status, log)
 	}
 }
 
-// A guest that its user data powers off waits for the requester to fetch the result, and
-// leaves its exit code.
+// A guest that its user data powers off waits for the requester to fetch the result, and records
+// the exit code.
 func TestPowerOff(t *testing.T) {
 	t.Parallel()
 	for name, userData := range map[string]string{
@@ -246,27 +247,28 @@ func TestPowerOff(t *testing.T) {
 			c := g.Dial(t)
 			status, _ := apply(t, c, guest.Configuration{UserData: userData})
 			if status.ExitCode == nil || *status.ExitCode != 4 {
-				t.Errorf("status %+v", status)
+				t.Errorf("status = %+v, want exit code 4", status)
 			}
 			if err := c.Acknowledge(t.Context()); err != nil {
 				t.Error(err)
 			}
 			if code := g.Wait(t); code != 0 {
-				t.Errorf("exit code %d", code)
+				t.Errorf("the agent's exit code = %d, want 0", code)
 			}
 			if end := g.End(t); end == nil || end.Reason != guest.ReasonPowerOff || end.ExitCode == nil || *end.ExitCode != 4 {
-				t.Errorf("end %+v", end)
+				t.Errorf("termination status = %+v, want a power-off with exit code 4", end)
 			}
 		})
 	}
 }
 
-// By hand it ends as well, with people logged in, and without a result where there is none.
-func TestPowerOffByHand(t *testing.T) {
+// The shutdown command powers off a guest even while a user is logged in. An unconfigured guest
+// records no exit code.
+func TestManualPowerOff(t *testing.T) {
 	t.Parallel()
 	g := testguest.Start(t, nil)
-	people := g.OpenSSH(t, "root", nil).Command("ssh", "-tt", "guest")
-	if err := people.Start(); err != nil {
+	login := g.OpenSSH(t, "root", nil).Command("ssh", "-tt", "guest")
+	if err := login.Start(); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -279,18 +281,18 @@ func TestPowerOffByHand(t *testing.T) {
 	}()
 	run(t, g, "root", "shutdown +5 && shutdown -c && shutdown -h now")
 	if code := g.Wait(t); code != 0 {
-		t.Errorf("exit code %d", code)
+		t.Errorf("the agent's exit code = %d, want 0", code)
 	}
-	_ = people.Wait() // its session was ended
+	_ = login.Wait() // fails because the shutdown ended the session
 	if err := <-waiting; err == nil {
-		t.Error("who waits for user data hears of some")
+		t.Error("Wait succeeded, want an error because the guest has no user data")
 	}
 	if end := g.End(t); end == nil || end.ExitCode != nil {
-		t.Errorf("end %+v", end)
+		t.Errorf("termination status = %+v, want a power-off without an exit code", end)
 	}
 }
 
-// A host key of the provider is the guest's, also in place of one that it had.
+// A host key in the provider's seed replaces the key that the guest has generated.
 func TestGivenHostKey(t *testing.T) {
 	t.Parallel()
 	g := testguest.Start(t, nil)
@@ -304,7 +306,7 @@ func TestGivenHostKey(t *testing.T) {
 	g.Seed(t, guest.HostKeyFile, string(pem.EncodeToMemory(block)))
 	g.Start(t)
 	if got, want := g.HostKey(t), strings.TrimSpace(string(testguest.Line(signer))); got != want || got == own {
-		t.Errorf("its key is %s, want %s", got, want)
+		t.Errorf("host key = %s, want %s", got, want)
 	}
 	g.Dial(t)
 }

@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// Whoever waits for a guest's end hears of a change at once, waits no longer than was said,
-// and not at all once the guest has to go.
+// await returns as soon as the condition is met, the context is canceled or the timeout expires.
 func TestAwait(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -21,8 +20,8 @@ func TestAwait(t *testing.T) {
 			a.instance.Fetched = true
 			a.notifyChange()
 		}, time.Second},
-		"told from outside": {func(_ *Agent, stop func()) { stop() }, time.Second},
-		"nobody comes":      {func(*Agent, func()) {}, fetchTime},
+		"stopped from outside": {func(_ *Agent, stop func()) { stop() }, time.Second},
+		"never fetched":        {func(*Agent, func()) {}, fetchTime},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -33,7 +32,7 @@ func TestAwait(t *testing.T) {
 				begin := time.Now()
 				a.await(ctx, fetchTime, func() bool { return a.instance.Fetched })
 				if took := time.Since(begin); took != c.want {
-					t.Errorf("it took %v, want %v", took, c.want)
+					t.Errorf("await took %v, want %v", took, c.want)
 				}
 				stop()
 			})
@@ -41,13 +40,13 @@ func TestAwait(t *testing.T) {
 	}
 }
 
-// An end may be planned, planned anew and cancelled.
-func TestPlannedEnd(t *testing.T) {
+// A shutdown can be scheduled, rescheduled and canceled.
+func TestScheduledShutdown(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		a := &Agent{end: make(chan ShutdownKind, 1)}
 		if a.cancelShutdown() == nil {
-			t.Error("nothing was planned, and cancelled")
+			t.Error("cancelShutdown succeeded, want an error because no shutdown is scheduled")
 		}
 		a.scheduleShutdown(PoweredOff, 5)
 		if err := a.cancelShutdown(); err != nil {
@@ -57,7 +56,7 @@ func TestPlannedEnd(t *testing.T) {
 		a.scheduleShutdown(Rebooted, 10)
 		begin := time.Now()
 		if how := <-a.end; how != Rebooted || time.Since(begin) != 10*time.Minute {
-			t.Errorf("end %v after %v", how, time.Since(begin))
+			t.Errorf("got shutdown kind %v after %v, want a reboot after 10m", how, time.Since(begin))
 		}
 	})
 }

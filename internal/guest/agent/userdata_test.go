@@ -37,11 +37,11 @@ runcmd:
 	want := strings.ReplaceAll("APP 755\nAPP 755\nAPP 640\nAPP app /home/app\nAPP app /home/app\nAPP /home/app /\n/home/app\n", "APP", app)
 	if status.Phase != guest.Done || !strings.HasSuffix(log, want) ||
 		!strings.HasPrefix(log, "infra-guest: ignored unsupported user data: runcmds\n") || !strings.Contains(log, "packages are unchanged") {
-		t.Errorf("status %+v, log:\n%s", status, log)
+		t.Errorf("want Done with a log that reports the skipped keys and ends with %q, got status %+v and log:\n%s", want, status, log)
 	}
 }
 
-// bootcmd runs at every start, unless the first release configured the guest.
+// bootcmd runs at every start, unless the agent's first release configured the guest.
 func TestBootCommandsRunAtEveryStart(t *testing.T) {
 	t.Parallel()
 	g := testguest.Start(t, nil)
@@ -58,7 +58,7 @@ runcmd: [touch /configured, echo run]
 	const want = "once\nboot i-1\nrun\nboot i-1\ninfra-guest: bootcmd[2], line 5, failed with exit code 1\n"
 	testwait.Until(t, "bootcmd runs again", func() error {
 		if status, log := result(t, c); log != want || status.Phase != guest.Done {
-			return fmt.Errorf("status %+v, log %q", status, log)
+			return fmt.Errorf("status = %+v, log = %q, want Done and %q", status, log, want)
 		}
 		return nil
 	})

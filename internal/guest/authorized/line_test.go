@@ -26,8 +26,8 @@ func newKey(t *testing.T) ssh.PublicKey {
 	return key
 }
 
-// A line's options are honoured, or the line lets nobody in. Certificates are tested with
-// OpenSSH's client, in package sshd.
+// A line's options are applied, and a line with an unsupported option grants no access. Package
+// sshd tests certificates with OpenSSH's client.
 func TestOptions(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
@@ -48,7 +48,7 @@ func TestOptions(t *testing.T) {
 		`permitopen="a:1"`:            nil,
 		`environment="A=1"`:           nil,
 		`tunnel="1"`:                  nil,
-		"cert-authority":              nil, // the key itself doesn't get in
+		"cert-authority":              nil, // the authority's own key cannot log in
 		`principals="root"`:           nil,
 	} {
 		key := newKey(t)
@@ -56,25 +56,24 @@ func TestOptions(t *testing.T) {
 		rights, err := Check(lines, "root", key, now)
 		if want == nil {
 			if !errors.Is(err, ErrRefused) {
-				t.Errorf("%s: %+v, %v", options, rights, err)
+				t.Errorf("%s: Check() = %+v, %v, want ErrRefused", options, rights, err)
 			}
 			continue
 		}
 		if err != nil || len(problems) > 0 || *rights != *want {
-			t.Errorf("%s: %+v, %v, %v", options, rights, err, problems)
+			t.Errorf("%s: Check() = %+v, %v with parse errors %v, want %+v", options, rights, err, problems, want)
 		}
 	}
 	lines, _ := Parse(string(ssh.MarshalAuthorizedKey(newKey(t))))
 	if _, err := Check(lines, "root", newKey(t), now); !errors.Is(err, ErrRefused) {
-		t.Errorf("another key: %v", err)
+		t.Errorf("Check() of an unlisted key returned %v, want ErrRefused", err)
 	}
 }
 
-// TestOptionsAreToldBefore: whoever gives an object a line with an option that can't be
-// honoured is warned, and nobody else is.
-func TestOptionsAreToldBefore(t *testing.T) {
+// The API warns about exactly those authorized_keys options that the guest does not support.
+func TestAPIWarnsAboutUnsupportedOptions(t *testing.T) {
 	const key = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJp4UeYmwH1nXhKeRxwgMWRQ3xsRCEpkuGhLOKBZ4mQm"
-	for _, option := range []string{ // all of sshd(8)
+	for _, option := range []string{ // all options in sshd(8)
 		"agent-forwarding", "cert-authority", `command="date"`, `environment="A=b"`, `expiry-time="20300101"`, `from="10.0.0.1"`,
 		"no-agent-forwarding", "no-port-forwarding", "no-pty", "no-user-rc", "no-X11-forwarding", `permitlisten="8080"`, `permitopen="a:1"`,
 		"port-forwarding", `cert-authority,principals="p"`, "pty", "no-touch-required", "verify-required", "restrict", `tunnel="0"`, "user-rc", "X11-forwarding",
@@ -83,7 +82,7 @@ func TestOptionsAreToldBefore(t *testing.T) {
 		_, problems := Parse(line)
 		warnings := validation.SSHKeyWarnings([]string{line}, field.NewPath("keys"))
 		if len(problems) != len(warnings) {
-			t.Errorf("%s: the guest says %v, the API %q", option, problems, warnings)
+			t.Errorf("%s: the guest reports %v and the API warns %q, want both or neither", option, problems, warnings)
 		}
 	}
 }

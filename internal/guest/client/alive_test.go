@@ -16,12 +16,12 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 )
 
-// A guest that doesn't answer any more ends the calls that wait for it. One that answers
-// is waited for as long as it takes.
+// A call fails when the guest stops answering keepalives, and keeps waiting for as long as the
+// guest answers them.
 func TestKeepAlive(t *testing.T) {
 	t.Parallel()
 	hostKey, key := testguest.NewKey(t), testguest.NewKey(t)
-	for name, answers := range map[string]int{"silent": 0, "for a while": 240} {
+	for name, answers := range map[string]int{"silent": 0, "answers for an hour": 240} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
@@ -37,10 +37,10 @@ func TestKeepAlive(t *testing.T) {
 				}
 				begin := time.Now()
 				if _, err := c.Wait(t.Context()); !errors.Is(err, client.ErrUnreachable) {
-					t.Errorf("error %v", err)
+					t.Errorf("Wait() error = %v, want ErrUnreachable", err)
 				}
 				if took, want := time.Since(begin), time.Duration(answers+2)*client.KeepAlive; took != want {
-					t.Errorf("it took %v, want %v", took, want)
+					t.Errorf("Wait took %v, want %v", took, want)
 				}
 				if err := c.Close(); err != nil {
 					t.Error(err)
@@ -50,7 +50,8 @@ func TestKeepAlive(t *testing.T) {
 	}
 }
 
-// serveSilently lets anybody in, and answers so many requests.
+// serveSilently accepts any client, answers the given number of keepalives, and ignores everything
+// else.
 func serveSilently(conn net.Conn, hostKey ssh.Signer, answers int) {
 	defer conn.Close() //nolint:errcheck // a pipe
 	config := &ssh.ServerConfig{NoClientAuth: true}
@@ -71,7 +72,7 @@ func serveSilently(conn net.Conn, hostKey ssh.Signer, answers int) {
 	}
 }
 
-// unblocked is a pipe to which both sides may write first.
+// unblocked buffers the writes to a net.Pipe, so that both sides can write before they read.
 type unblocked struct {
 	net.Conn
 	out   chan []byte
@@ -85,7 +86,7 @@ func unblock(conn net.Conn) *unblocked {
 		for {
 			select {
 			case data := <-u.out:
-				_, _ = conn.Write(data) // who reads has ended, or will
+				_, _ = conn.Write(data) // fails only if the reader has closed the pipe
 			case <-u.ended:
 				return
 			}

@@ -22,39 +22,39 @@ func TestMain(m *testing.M) {
 	testleak.Main(m)
 }
 
-// The life of a guest as its requester sees it: configured once, its result and log
-// fetched, and ended from inside.
-func TestLife(t *testing.T) {
+// A requester can configure a guest, fetch the result and the log, and acknowledge them. The
+// configuration is applied only once.
+func TestConfigureAndFetchResult(t *testing.T) {
 	t.Parallel()
 	g := testguest.Start(t, nil)
 	c := g.Dial(t)
 	status, err := c.Status(t.Context())
 	if err != nil || status.Phase != guest.Unconfigured {
-		t.Fatalf("status %+v, %v", status, err)
+		t.Fatalf("Status() = %+v, %v, want Unconfigured", status, err)
 	}
 	configuration := guest.Configuration{
 		InstanceID: "i-1", Hostname: "front", UserData: "#!/bin/sh\nhostname\ncat /run/secrets/infra/token | wc -c\nexit 3\n",
 		Secrets: map[string][]byte{"token": []byte("0123456789")},
 	}
-	for range 2 { // the second changes nothing
+	for range 2 { // the second call has no effect
 		if _, err := c.Configure(t.Context(), configuration); err != nil {
 			t.Fatal(err)
 		}
 	}
 	status, err = c.Wait(t.Context())
 	if err != nil || status.Phase != guest.Failed || status.ExitCode == nil || *status.ExitCode != 3 {
-		t.Fatalf("status %+v, %v", status, err)
+		t.Fatalf("Wait() = %+v, %v, want Failed with exit code 3", status, err)
 	}
 	var log strings.Builder
 	if err := c.Log(t.Context(), &log); err != nil || strings.Count(log.String(), "front\n10\n") != 1 {
-		t.Errorf("log %q, %v", log.String(), err)
+		t.Errorf("log = %q, %v, want the script's output once", log.String(), err)
 	}
 	if err := c.Acknowledge(t.Context()); err != nil {
 		t.Error(err)
 	}
 }
 
-// Each thing that keeps a requester out is told by an error of its own.
+// Dial returns a distinct error for each reason why a login fails.
 func TestErrors(t *testing.T) {
 	t.Parallel()
 	g := testguest.Start(t, nil)
@@ -68,11 +68,11 @@ func TestErrors(t *testing.T) {
 		change func(*client.Config)
 		want   error
 	}{
-		"nobody there":         {func(c *client.Config) { c.Endpoint = "127.0.0.1:1" }, client.ErrUnreachable},
-		"no ssh there":         {func(c *client.Config) { c.Endpoint = silent.Addr().String() }, context.DeadlineExceeded},
-		"another host key":     {func(c *client.Config) { c.HostKeys = []string{line(testguest.NewKey(t))} }, client.ErrHostKey},
-		"a key that isn't let": {func(c *client.Config) { c.Signer = testguest.NewKey(t) }, client.ErrLogin},
-		"another's certificate": {func(c *client.Config) {
+		"closed port":      {func(c *client.Config) { c.Endpoint = "127.0.0.1:1" }, client.ErrUnreachable},
+		"silent server":    {func(c *client.Config) { c.Endpoint = silent.Addr().String() }, context.DeadlineExceeded},
+		"another host key": {func(c *client.Config) { c.HostKeys = []string{line(testguest.NewKey(t))} }, client.ErrHostKey},
+		"unauthorized key": {func(c *client.Config) { c.Signer = testguest.NewKey(t) }, client.ErrLogin},
+		"certificate for another principal": {func(c *client.Config) {
 			c.Signer = g.Certify(t, testguest.NewKey(t), func(c *ssh.Certificate) { c.ValidPrincipals = []string{"attempt-2"} })
 		}, client.ErrLogin},
 		"a certificate from a server whose clock is behind": {func(c *client.Config) {
@@ -96,13 +96,13 @@ func TestErrors(t *testing.T) {
 	}
 }
 
-// What the agent refuses is told in its words, and a call that nobody waits for any more
-// leaves the connection as it is.
+// A rejected request returns the agent's message. A canceled call leaves the connection usable, and
+// a call returns the error of its writer.
 func TestCalls(t *testing.T) {
 	t.Parallel()
 	c := testguest.Start(t, nil).Dial(t)
 	if _, err := c.Configure(t.Context(), guest.Configuration{}); !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), "instanceId") {
-		t.Errorf("error %v", err)
+		t.Errorf("Configure() error = %v, want ErrRefused that mentions instanceId", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	waiting := make(chan error)
@@ -112,7 +112,7 @@ func TestCalls(t *testing.T) {
 	}()
 	cancel()
 	if err := <-waiting; !errors.Is(err, context.Canceled) {
-		t.Errorf("error %v", err)
+		t.Errorf("Wait() error = %v, want context.Canceled", err)
 	}
 	if _, err := c.Status(t.Context()); err != nil {
 		t.Error(err)
@@ -123,13 +123,13 @@ func TestCalls(t *testing.T) {
 	if _, err := c.Wait(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.Log(t.Context(), full{}); !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("error %v", err)
+	if err := c.Log(t.Context(), failingWriter{}); !errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Errorf("Log() error = %v, want the writer's error", err)
 	}
 }
 
-type full struct{}
+type failingWriter struct{}
 
-func (full) Write([]byte) (int, error) { return 0, os.ErrDeadlineExceeded }
+func (failingWriter) Write([]byte) (int, error) { return 0, os.ErrDeadlineExceeded }
 
 func line(key ssh.Signer) string { return string(ssh.MarshalAuthorizedKey(key.PublicKey())) }

@@ -1,4 +1,4 @@
 package client
 
-// KeepAlive is for tests of it.
+// KeepAlive exports the keepalive interval to tests.
 const KeepAlive = keepAlive

@@ -97,7 +97,7 @@ func TestEndlessOutput(t *testing.T) {
 	}
 	defer func() { _ = c.Close() }()
 	if log, err := c.LogTail(t.Context(), 1000); err != nil || len(log) < 1000 || len(log) > 1200 || !strings.Contains(string(log), "truncated") {
-		t.Errorf("got %d bytes of log, %v", len(log), err)
+		t.Errorf("got %d bytes of log and error %v, want about 1000 bytes and a truncation note", len(log), err)
 	}
 	_, err = c.Status(t.Context())
 	for _, err := range []error{err, c.Acknowledge(t.Context())} {

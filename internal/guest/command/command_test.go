@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-// Who calls it in a wrong way is told so in a line or by the usage, and nothing of a
-// configuration is quoted.
-func TestWrong(t *testing.T) {
+// Invalid arguments or input produce an error message or the usage text, which never quotes the
+// configuration.
+func TestUsageErrors(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		args     []string
@@ -29,12 +29,12 @@ func TestWrong(t *testing.T) {
 		var out, errs bytes.Buffer
 		code := Run(c.args, strings.NewReader(c.in), &out, &errs)
 		if code != c.code || !strings.Contains(errs.String(), c.want) || out.Len() > 0 || strings.Contains(errs.String(), "s3cret") {
-			t.Errorf("%q: exit code %d, %q", c.args, code, errs.String())
+			t.Errorf("%q: got exit code %d and %q, want %d and %q", c.args, code, errs.String(), c.code, c.want)
 		}
 	}
 }
 
-// An option that sudo or su does not know is an error, so that a command never runs as root by mistake.
+// An unknown option of sudo or su is an error, so that a command never runs as root by mistake.
 func TestUserSwitchArguments(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{

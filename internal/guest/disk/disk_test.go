@@ -28,7 +28,8 @@ func read(t *testing.T, path string) string {
 	return string(content)
 }
 
-// A system is on the disk as it was in the image, and what the guest changes there stays.
+// Fill copies the image with its modes, links and times. A second call preserves the guest's
+// changes.
 func TestFill(t *testing.T) {
 	root, disk := t.TempDir(), t.TempDir()
 	write(t, root+"/usr/bin/sudo", "program", 0o755|fs.ModeSetuid)
@@ -48,7 +49,7 @@ func TestFill(t *testing.T) {
 	}
 	for _, name := range Dirs {
 		if info, err := os.Stat(filepath.Join(disk, name)); err != nil || !info.IsDir() {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s is not a directory on the disk: %v", name, err)
 		}
 	}
 	sudo, err := os.Stat(disk + "/bin/sudo")
@@ -57,17 +58,17 @@ func TestFill(t *testing.T) {
 	}
 	edit, err := os.Stat(disk + "/usr/bin/sudoedit")
 	if err != nil || sudo.Mode() != 0o755|fs.ModeSetuid || !os.SameFile(sudo, edit) {
-		t.Errorf("sudo is %s, sudoedit another file: %v", sudo.Mode(), err)
+		t.Errorf("sudo has mode %s (error %v), want a setuid file that is hard-linked to sudoedit", sudo.Mode(), err)
 	}
 	if link, err := os.Readlink(disk + "/usr/link"); link != "/nowhere" {
-		t.Errorf("link to %q, %v", link, err)
+		t.Errorf("link target = %q, %v, want /nowhere", link, err)
 	}
 	if info, err := os.Stat(disk + "/etc/passwd"); err != nil || !info.ModTime().Equal(old) {
-		t.Errorf("etc/passwd: %v", err)
+		t.Errorf("etc/passwd did not keep its modification time (error %v)", err)
 	}
 	for _, name := range []string{"etc/half", "proc"} {
 		if _, err := os.Stat(filepath.Join(disk, name)); !errors.Is(err, fs.ErrNotExist) {
-			t.Errorf("%s is there: %v", name, err)
+			t.Errorf("stat %s returned %v, want fs.ErrNotExist", name, err)
 		}
 	}
 
@@ -76,6 +77,6 @@ func TestFill(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := read(t, disk+"/etc/passwd"); got != "root and alice" {
-		t.Errorf("etc/passwd is %q", got)
+		t.Errorf("etc/passwd = %q, want the guest's change to be preserved", got)
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// A disk of any format becomes a raw one that is as large as asked for, and what the guest writes
-// to it stays.
+// WriteImage converts each supported format to a raw disk of the requested size. A second call
+// preserves the guest's changes.
 func TestWriteImage(t *testing.T) {
 	t.Parallel()
 	content := append(bytes.Repeat([]byte("disk"), 1<<18), make([]byte, 1<<20)...)
@@ -24,35 +24,36 @@ func TestWriteImage(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			from, volume := t.TempDir(), t.TempDir()
-			if said, err := exec.CommandContext(t.Context(), "qemu-img", append(append([]string{"convert", "-f", "raw"}, options...), raw, from+"/disk")...).CombinedOutput(); err != nil {
-				t.Fatalf("%v: %s", err, said)
+			if out, err := exec.CommandContext(t.Context(), "qemu-img", append(append([]string{"convert", "-f", "raw"}, options...), raw, from+"/disk")...).CombinedOutput(); err != nil {
+				t.Fatalf("%v: %s", err, out)
 			}
 			write(t, volume+"/disk.img.new", "of an earlier attempt", 0o600)
 			if err := WriteImage(from, volume, 5<<20); err != nil {
 				t.Fatal(err)
 			}
 			if got := read(t, volume+"/disk.img"); got != string(content)+string(make([]byte, 3<<20)) {
-				t.Errorf("it has %d other bytes", len(got))
+				t.Errorf("the disk has %d bytes with unexpected content, want the image padded to 5 MiB", len(got))
 			}
 			write(t, volume+"/disk.img", "changed", 0o600)
 			if err := WriteImage(from, volume, 5<<20); err != nil {
 				t.Fatal(err)
 			}
 			if got := read(t, volume+"/disk.img"); got != "changed" {
-				t.Errorf("it was made anew: %d bytes", len(got))
+				t.Errorf("the disk was recreated with %d bytes, want the guest's change to be preserved", len(got))
 			}
 		})
 	}
 }
 
-// What is no disk is refused, and one that would show another file of the container.
+// WriteImage rejects a directory that is not a containerDisk, and an image whose backing file would
+// expose another file of the container.
 func TestWriteImageRefused(t *testing.T) {
 	t.Parallel()
 	overlay := func(t *testing.T, dir string) {
 		t.Helper()
 		write(t, filepath.Dir(dir)+"/secret", strings.Repeat("secret", 1000), 0o600)
-		if said, err := exec.CommandContext(t.Context(), "qemu-img", "create", "-f", "qcow2", "-F", "raw", "-b", filepath.Dir(dir)+"/secret", dir+"/disk").CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, said)
+		if out, err := exec.CommandContext(t.Context(), "qemu-img", "create", "-f", "qcow2", "-F", "raw", "-b", filepath.Dir(dir)+"/secret", dir+"/disk").CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
 		}
 	}
 	for want, prepare := range map[string]func(t *testing.T, dir string){
@@ -71,10 +72,10 @@ func TestWriteImageRefused(t *testing.T) {
 			}
 			prepare(t, from)
 			if err := WriteImage(from, volume, 1<<20); err == nil || !strings.Contains(err.Error(), want) {
-				t.Errorf("it is %v", err)
+				t.Errorf("WriteImage() error = %v, want %q", err, want)
 			}
 			if _, err := os.Lstat(volume + "/disk.img"); err == nil {
-				t.Error("there is a disk")
+				t.Error("disk.img exists, want no disk after an error")
 			}
 		})
 	}

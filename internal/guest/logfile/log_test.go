@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 )
 
-// What is kept is the begin and the end, with the size of what is missing, also for who
-// opens the log again.
+// A long log keeps its beginning, its end and the number of omitted bytes, even after it is
+// reopened.
 func TestBounded(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -31,14 +31,14 @@ func TestBounded(t *testing.T) {
 		first, last, cut := strings.Cut(got, "\n[")
 		var missing int
 		if _, err := fmt.Sscanf(last, "%d bytes of the log are omitted]", &missing); err != nil || !cut {
-			t.Fatalf("no cut: %v", err)
+			t.Fatalf("the log has no note about omitted bytes: %v", err)
 		}
 		_, last, _ = strings.Cut(last, "]\n")
 		if len(first)+missing+len(last) != all.Len() || !strings.HasPrefix(all.String(), first) || !strings.HasSuffix(all.String(), last) {
-			t.Errorf("%d + %d + %d of %d bytes", len(first), missing, len(last), all.Len())
+			t.Errorf("got %d leading, %d omitted and %d trailing bytes, want them to match the %d bytes written", len(first), missing, len(last), all.Len())
 		}
 		if len(first) < segmentSize || len(last) < (lastKept-1)*segmentSize || len(got) > (2+lastKept)*segmentSize {
-			t.Errorf("%d and %d bytes are kept", len(first), len(last))
+			t.Errorf("kept %d leading and %d trailing bytes, want the first segment and the last lastKept segments", len(first), len(last))
 		}
 		if err := l.Close(); err != nil {
 			t.Fatal(err)
@@ -48,7 +48,7 @@ func TestBounded(t *testing.T) {
 		}
 	}
 	if _, err := io.WriteString(l, "more\n"); err != nil || !strings.HasSuffix(read(t, l), "\nmore\n") {
-		t.Errorf("it doesn't go on: %v", err)
+		t.Errorf("the reopened log does not end with the appended line (error %v)", err)
 	}
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
@@ -64,7 +64,7 @@ func read(t *testing.T, l *Log) string {
 	return b.String()
 }
 
-// Who follows hears everything up to the stop, each once.
+// A follower receives everything that is written before it is stopped, exactly once.
 func TestFollow(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -73,13 +73,13 @@ func TestFollow(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		stop, heard := make(chan struct{}), make(chan string)
+		stop, received := make(chan struct{}), make(chan string)
 		go func() {
 			var b strings.Builder
 			if err := l.Copy(t.Context(), &b, stop); err != nil {
 				t.Error(err)
 			}
-			heard <- b.String()
+			received <- b.String()
 		}()
 		for _, word := range []string{"one ", "two ", "three"} {
 			if _, err := io.WriteString(l, word); err != nil {
@@ -88,8 +88,8 @@ func TestFollow(t *testing.T) {
 			synctest.Wait()
 		}
 		close(stop)
-		if got := <-heard; got != "one two three" {
-			t.Errorf("heard %q", got)
+		if got := <-received; got != "one two three" {
+			t.Errorf("the follower received %q, want all three writes", got)
 		}
 		if err := l.Close(); err != nil {
 			t.Fatal(err)

@@ -14,7 +14,7 @@ import (
 
 func TestMain(m *testing.M) { testleak.Main(m) }
 
-// There is one table in a process, for it reaps every child: hence one test.
+// The cases share one test, because a process can have only one Table.
 func TestProcesses(t *testing.T) {
 	table := NewTable()
 	reaping := make(chan struct{})
@@ -28,30 +28,31 @@ func TestProcesses(t *testing.T) {
 		for script, want := range map[string]int{"exit 0": 0, "exit 7": 7, "kill -TERM $$": 128 + 15} {
 			p, _, output := start(t, table, script)
 			if code := p.ExitCode(); code != want {
-				t.Errorf("%s: exit code %d", script, code)
+				t.Errorf("%s: exit code = %d, want %d", script, code, want)
 			}
 			if err := p.Signal(syscall.SIGTERM); !errors.Is(err, os.ErrProcessDone) {
-				t.Errorf("%s: a signal went to who has that number now: %v", script, err)
+				t.Errorf("%s: Signal() after the exit returned %v, want os.ErrProcessDone", script, err)
 			}
 			<-output.Ended()
 		}
 	})
-	// What a program has written is there once it has ended, though another still may write.
+	// Flush copies all output of a program that has exited, even if a background process still has
+	// the pipe open.
 	t.Run("flush", func(t *testing.T) {
 		p, written, output := start(t, table, "sleep 1000 & head -c 60000 /dev/zero | tr '\\0' x")
 		p.ExitCode()
 		output.Flush()
 		if got := written.String(); got != strings.Repeat("x", 60000) {
-			t.Errorf("%d bytes", len(got))
+			t.Errorf("got %d bytes, want 60000", len(got))
 		}
-		output.Flush() // there is nothing more, and that is said too
+		output.Flush() // must also return when there is no new output
 		if err := syscall.Kill(-p.Pid, syscall.SIGKILL); err != nil {
 			t.Error(err)
 		}
 		<-output.Ended()
 		output.Flush()
 	})
-	t.Run("all end", func(t *testing.T) {
+	t.Run("SignalAll ends every child", func(t *testing.T) {
 		p, _, output := start(t, table, "sleep 1000")
 		if err := table.SignalAll(syscall.SIGTERM); err != nil {
 			t.Error(err)

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// A secret is masked however it is cut into writes, and nothing else changes.
+// A secret is masked even if it is split across writes. Without secrets, the output is unchanged.
 func TestWriter(t *testing.T) {
 	t.Parallel()
 	secrets := map[string][]byte{"token": []byte("s3cr3t-token\n"), "key": []byte("BEGIN KEY\nabcabcabd\nshort\n"), "longer": []byte("s3cr3t-token-2")}
@@ -26,7 +26,7 @@ func TestWriter(t *testing.T) {
 		}
 		for _, secret := range []string{"s3cr3t-token", "abcabcabd", "BEGIN KEY"} {
 			if bytes.Contains(cut.Bytes(), []byte(secret)) {
-				t.Fatalf("%q is in %q", secret, cut.String())
+				t.Fatalf("secret %q is not masked in %q", secret, cut.String())
 			}
 		}
 		w = NewWriter(&whole, nil)

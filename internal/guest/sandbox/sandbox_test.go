@@ -22,11 +22,11 @@ func TestMain(m *testing.M) {
 
 const nobody = 65534
 
-// Whoever starts it, a guest is a machine of its own: its root may do everything in it,
-// and finds nothing of its host but the programs, which stay as they are.
+// A guest is isolated regardless of which user starts it. Its root user can write the guest's
+// files, but sees only the host's programs, which are read-only.
 func TestGuest(t *testing.T) {
 	t.Parallel()
-	users := map[string]int{"as who tests": -1}
+	users := map[string]int{"as the current user": -1}
 	if os.Geteuid() == 0 {
 		users["as an ordinary user"] = nobody
 	}
@@ -54,14 +54,14 @@ func TestGuest(t *testing.T) {
 			} {
 				cmd := g.OpenSSH(t, "root", nil).Command("ssh", "guest", command)
 				if out, err := cmd.CombinedOutput(); err != nil || string(out) != want {
-					t.Errorf("%s: %v: %q", command, err, out)
+					t.Errorf("%s: got %q, %v, want %q", command, out, err, want)
 				}
 			}
 		})
 	}
 }
 
-// A guest ends with its supervisor, also where that was killed, and all that runs in it.
+// Killing the supervisor terminates the guest and all of its processes.
 func TestEndsWithSupervisor(t *testing.T) {
 	t.Parallel()
 	g := testguest.Start(t, nil)
@@ -70,7 +70,8 @@ func TestEndsWithSupervisor(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = leftover.Close() })
-	// A process that nobody started from the supervisor's point of view: the connection ends with it.
+	// Start a detached process that holds a connection open. The connection closes when the process
+	// exits.
 	address := leftover.Addr().(*net.TCPAddr)
 	script := "nohup setsid bash -c 'exec 3<>/dev/tcp/127.0.0.1/" + port(address) + "; sleep 1000' >/dev/null 2>&1 </dev/null &"
 	if out, err := g.OpenSSH(t, "root", nil).Command("ssh", "guest", script).CombinedOutput(); err != nil {
@@ -83,7 +84,7 @@ func TestEndsWithSupervisor(t *testing.T) {
 	t.Cleanup(func() { _ = conn.Close() })
 	g.Kill()
 	if _, err := conn.Read(make([]byte, 1)); err == nil {
-		t.Error("something still talks")
+		t.Error("the read succeeded, want the connection closed because the process was killed")
 	}
 	testwait.Until(t, "port is free", func() error {
 		l, err := net.Listen("tcp", g.Address)
@@ -99,7 +100,7 @@ func port(a *net.TCPAddr) string {
 	return port
 }
 
-// What lies in a guest's directory lasts, and its provider can read what it needs.
+// A guest's files and host key survive a restart, and its provider can read its home directory.
 func TestRestart(t *testing.T) {
 	t.Parallel()
 	g := testguest.Start(t, nil)
@@ -108,25 +109,25 @@ func TestRestart(t *testing.T) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	g.Stop()
-	if err := os.Truncate(filepath.Join(g.Dir, "disk", "etc", "passwd"), 0); err != nil { // as the end of a host can leave it
+	if err := os.Truncate(filepath.Join(g.Dir, "disk", "etc", "passwd"), 0); err != nil { // simulates a power failure of the host
 		t.Fatal(err)
 	}
 	g.Start(t)
 	if g.HostKey(t) != key {
-		t.Error("another host key")
+		t.Error("the host key changed after a restart")
 	}
 	out, err := g.OpenSSH(t, "root", nil).Command("ssh", "guest", "cat ~/a /tmp/a /var/tmp/a /srv-a /etc/a").CombinedOutput()
 	if err != nil || string(out) != "1\n1\n1\n1\n1\n" {
-		t.Errorf("%q, %v", out, err)
+		t.Errorf("output = %q, %v, want the contents of all five files", out, err)
 	}
 	if _, err := os.Stat(filepath.Join(g.Dir, "home", "a")); err != nil {
 		t.Error(err)
 	}
 }
 
-// A guest that leaves links to its host's directories changes nothing there, nor does its
-// next start.
-func TestLinksLeadNowhere(t *testing.T) {
+// Symbolic links that a guest creates to host directories do not make its next start modify those
+// directories.
+func TestLinksDoNotEscape(t *testing.T) {
 	t.Parallel()
 	g := testguest.Start(t, nil)
 	outside := filepath.Join(g.Dir, "outside")
@@ -143,14 +144,14 @@ func TestLinksLeadNowhere(t *testing.T) {
 	g.Stop()
 	g.Start(t)
 	if left, err := os.ReadDir(outside); err != nil || len(left) > 0 {
-		t.Errorf("outside: %v, %v", left, err)
+		t.Errorf("the host directory contains %v (error %v), want it empty", left, err)
 	}
 	if out, err := g.OpenSSH(t, "root", nil).Command("ssh", "guest", "stat -c %F /home /var/log /etc").CombinedOutput(); err != nil || string(out) != strings.Repeat("directory\n", 3) {
-		t.Errorf("in the guest: %v: %s", err, out)
+		t.Errorf("stat returned %v and %q, want three directories", err, out)
 	}
 }
 
-// Check says yes where the other tests run, and leaves nothing.
+// sandbox --check succeeds on a host that supports sandboxes, and leaves no files behind.
 func TestCheck(t *testing.T) {
 	t.Parallel()
 	cmd := exec.Command(testguest.Program(t), "sandbox", "--check")
@@ -160,25 +161,24 @@ func TestCheck(t *testing.T) {
 		t.Errorf("%v: %s", err, out)
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
-		t.Errorf("left: %v, %v", left, err)
+		t.Errorf("the temporary directory contains %v (error %v), want it empty", left, err)
 	}
 }
 
-// Where the kernel allows no namespaces, that is said in one line and by an exit code of
-// its own, before anything is started.
+// If the kernel does not allow namespaces, the command prints one line and exits with ExitRefused.
 func TestRefused(t *testing.T) {
 	t.Parallel()
 	g := testguest.Start(t, nil)
-	// In a guest, which is told to have no more namespaces.
+	// Run the command inside a guest whose limit of user namespaces is set to 0.
 	cmd := g.OpenSSH(t, "root", nil).Command("ssh", "guest", "mkdir /x; echo 0 >/proc/sys/user/max_user_namespaces; infra-guest sandbox --dir /x --listen 127.0.0.1:1")
 	out, err := cmd.CombinedOutput()
 	var exit *exec.ExitError
 	if !errors.As(err, &exit) || exit.ExitCode() != sandbox.ExitRefused || strings.Count(string(out), "\n") != 1 {
-		t.Errorf("%v: %s", err, out)
+		t.Errorf("got %v and %q, want ExitRefused and one line of output", err, out)
 	}
 }
 
-// BenchmarkLogin is from the start of a new guest to a login.
+// BenchmarkLogin measures the time from starting a new guest to logging in.
 func BenchmarkLogin(b *testing.B) {
 	for b.Loop() {
 		b.StopTimer()

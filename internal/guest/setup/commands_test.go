@@ -10,7 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
 )
 
-// The items form one script, whatever syntax spans them, and the first failure names its item.
+// The items run as one script, even if a shell construct spans several items. The error names the
+// first item that failed.
 func testCommands(t *testing.T, table *process.Table) {
 	for name, c := range map[string]struct {
 		items        []string

@@ -16,8 +16,8 @@ import (
 
 var errCrash = errors.New("crash")
 
-// Wherever the guest ends, no program of the user's runs twice, and all run once unless the
-// journal says that one was interrupted. What is ours is done in any case up to there.
+// testCrashes simulates a crash at each save of the journal. No user program runs twice, and each
+// runs once unless the journal reports an interruption. Built-in steps take effect exactly once.
 func testCrashes(t *testing.T, table *process.Table) {
 	for crash := 0; ; crash++ {
 		dir := t.TempDir()
@@ -35,7 +35,7 @@ func testCrashes(t *testing.T, table *process.Table) {
 		s := &Setup{Processes: table, Log: &testbinary.Buffer{}, Env: os.Environ(), Dir: dir}
 		s.Save = func(j Journal) error {
 			saves++
-			if saves == crash { // before it is stored; the next one is after the one before
+			if saves == crash { // crash before the journal is stored; the previous iteration covers a crash just after the previous save
 				return errCrash
 			}
 			var err error
@@ -65,10 +65,10 @@ func testCrashes(t *testing.T, table *process.Table) {
 		}
 		all := "boot\none\ntwo\n"
 		if !strings.HasPrefix(all, string(ran)) || (string(ran) == all && !journal.Interrupted) != (journal.Failure == "") {
-			t.Errorf("crash %d: ran %q, journal %+v", crash, ran, journal)
+			t.Errorf("crash %d: ran %q with journal %+v, want each program at most once, and a failure only after an interruption", crash, ran, journal)
 		}
 		if file, err := os.ReadFile(filepath.Join(dir, "file")); len(ran) > len("boot\n") && string(file) != "once" {
-			t.Errorf("crash %d: file %q, %v", crash, file, err)
+			t.Errorf("crash %d: file = %q, %v, want the content appended once", crash, file, err)
 		}
 		if crash > saves {
 			return

@@ -11,8 +11,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/userdata"
 )
 
-// What is there isn't installed again; a version always is asked for. Where nothing can be
-// installed, that is said, and whose fault it is.
+// An installed package is not installed again, unless a version is specified. In a guest with
+// read-only programs, the error explains why nothing can be installed.
 func testPackages(t *testing.T, table *process.Table) {
 	dir := t.TempDir()
 	program := filepath.Join(dir, "manager")
@@ -28,22 +28,22 @@ func testPackages(t *testing.T, table *process.Table) {
 		again, readOnly bool
 		log, err        string
 	}{
-		"there":     {wanted: userdata.Packages{Install: []userdata.Package{{Name: "bash"}}}},
-		"missing":   {wanted: userdata.Packages{Install: []userdata.Package{{Name: "bash"}, {Name: "nginx"}}}, log: "update\ninstall nginx\n"},
-		"version":   {wanted: userdata.Packages{Install: []userdata.Package{{Name: "bash", Version: "5"}}}, log: "update\ninstall bash=5\n"},
-		"again":     {wanted: userdata.Packages{Update: true}, again: true, log: "repair\nupdate\n"},
-		"fails":     {wanted: userdata.Packages{Upgrade: true, Install: []userdata.Package{{Name: "x"}}}, log: "update\nupgrade\ninstall x\n", err: "upgrade failed with exit code 1"},
-		"read-only": {wanted: userdata.Packages{Install: []userdata.Package{{Name: "nginx"}}}, readOnly: true, err: "cannot install nginx: this guest uses its host's programs"},
+		"already installed": {wanted: userdata.Packages{Install: []userdata.Package{{Name: "bash"}}}},
+		"missing":           {wanted: userdata.Packages{Install: []userdata.Package{{Name: "bash"}, {Name: "nginx"}}}, log: "update\ninstall nginx\n"},
+		"version":           {wanted: userdata.Packages{Install: []userdata.Package{{Name: "bash", Version: "5"}}}, log: "update\ninstall bash=5\n"},
+		"retry":             {wanted: userdata.Packages{Update: true}, again: true, log: "repair\nupdate\n"},
+		"fails":             {wanted: userdata.Packages{Upgrade: true, Install: []userdata.Package{{Name: "x"}}}, log: "update\nupgrade\ninstall x\n", err: "upgrade failed with exit code 1"},
+		"read-only":         {wanted: userdata.Packages{Install: []userdata.Package{{Name: "nginx"}}}, readOnly: true, err: "cannot install nginx: this guest uses its host's programs"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var log bytes.Buffer
 			s := &Setup{Processes: table, Log: &log, Env: os.Environ()}
 			err := s.installWith(t.Context(), m, c.wanted, c.again, c.readOnly)
 			if (err == nil) != (c.err == "") || err != nil && !strings.Contains(err.Error(), c.err) {
-				t.Errorf("error %v", err)
+				t.Errorf("error = %v, want %q", err, c.err)
 			}
 			if log.String() != c.log {
-				t.Errorf("log %q", log.String())
+				t.Errorf("log = %q, want %q", log.String(), c.log)
 			}
 		})
 	}

@@ -9,7 +9,7 @@ import (
 
 func TestMain(m *testing.M) { testleak.Main(m) }
 
-// What starts programs shares the one table that a process can have.
+// The tests that start programs share one process.Table, because a process can have only one.
 func TestSetup(t *testing.T) {
 	table := process.NewTable()
 	reaping := make(chan struct{})

@@ -13,9 +13,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 )
 
-// A server that is closed waits for nobody: neither who was about to log in then, nor who
-// comes later.
-func TestCloseWaitsForNobody(t *testing.T) {
+// Close with a canceled context disconnects a client that is still logging in, and the server
+// rejects clients that connect later.
+func TestCloseDisconnectsPendingLogins(t *testing.T) {
 	s := sshd.New(sshd.Config{HostKey: testguest.NewKey(t), Keys: func(*account.Account, net.Addr) []authorized.Line { return nil }, Processes: process.NewTable()})
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -24,23 +24,23 @@ func TestCloseWaitsForNobody(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)
 	go func() { ended <- s.Serve(ctx, l) }()
-	come := func() net.Conn {
+	dial := func() net.Conn {
 		c, err := net.Dial("tcp", l.Addr().String())
 		if err != nil {
 			t.Fatal(err)
 		}
 		return c
 	}
-	early := come()
+	early := dial()
 	if _, err := io.ReadFull(early, make([]byte, len("SSH-2.0"))); err != nil {
 		t.Fatal(err)
 	}
 	at, stop := context.WithCancel(t.Context())
 	stop()
 	s.Close(at)
-	late := come()
+	late := dial()
 	for _, c := range []net.Conn{early, late} {
-		_, _ = io.Copy(io.Discard, c) // it ends
+		_, _ = io.Copy(io.Discard, c) // returns when the server closes the connection
 		_ = c.Close()
 	}
 	cancel()

@@ -15,7 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// scp and sftp bring files there and back as they are.
+// scp and sftp upload and download files without changing them.
 func TestFiles(t *testing.T) {
 	t.Parallel()
 	g := testguest.Start(t, nil)
@@ -42,20 +42,20 @@ func TestFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	run("scp", "", "-rp", "tree", "guest:")
-	run("scp", "", "-rpO", "tree", "guest:old") // by scp's own protocol, with the guest's scp
+	run("scp", "", "-rpO", "tree", "guest:old") // -O uses the legacy protocol, which runs the guest's scp
 	if out := run("ssh", "", "guest", "stat -c '%a %s' 'tree/deep/a file' 'old/deep/a file'"); strings.Count(out, "640 5242883\n") != 2 {
-		t.Errorf("in the guest: %q", out)
+		t.Errorf("stat printed %q, want mode 640 and 5242883 bytes for both copies", out)
 	}
 	out := run("sftp", "cd tree\nrename deep shallow\nln -s shallow link\nls -l\nget -R link back\nmkdir /tmp/x\nrmdir /tmp/x\n", "-b", "-", "guest")
 	if !strings.Contains(out, "shallow") {
-		t.Errorf("sftp: %q", out)
+		t.Errorf("sftp printed %q, want the renamed directory", out)
 	}
 	if back, err := os.ReadFile(filepath.Join(dir, "back", "a file")); err != nil || !bytes.Equal(back, content) {
-		t.Errorf("%d bytes came back, %v", len(back), err)
+		t.Errorf("downloaded %d bytes (error %v), want the uploaded content", len(back), err)
 	}
 }
 
-// Ports are forwarded both ways. Each side hears when the other has said everything.
+// Local and remote port forwarding both work, and propagate EOF.
 func TestForwarding(t *testing.T) {
 	t.Parallel()
 	g := testguest.Start(t, nil)
@@ -72,8 +72,8 @@ func TestForwarding(t *testing.T) {
 				return
 			}
 			go func() {
-				said, _ := io.ReadAll(conn)
-				_, _ = conn.Write(bytes.ToUpper(said))
+				request, _ := io.ReadAll(conn)
+				_, _ = conn.Write(bytes.ToUpper(request))
 				_ = conn.Close()
 			}()
 		}
@@ -81,7 +81,7 @@ func TestForwarding(t *testing.T) {
 	cmd := client.Command("ssh", "-W", echo.Addr().String(), "guest")
 	cmd.Stdin = strings.NewReader("hello")
 	if out, err := cmd.Output(); err != nil || string(out) != "HELLO" {
-		t.Errorf("-W: %q, %v", out, err)
+		t.Errorf("ssh -W printed %q, %v, want HELLO", out, err)
 	}
 	for _, way := range []string{"-L", "-R"} {
 		t.Run(way, func(t *testing.T) {
@@ -99,22 +99,22 @@ func TestForwarding(t *testing.T) {
 				if err != nil {
 					return err
 				}
-				defer conn.Close() //nolint:errcheck // all was read
+				defer conn.Close() //nolint:errcheck // the response has been read
 				if _, err := conn.Write([]byte("hello")); err != nil {
 					return err
 				}
 				if err := conn.(*net.TCPConn).CloseWrite(); err != nil {
 					return err
 				}
-				if heard, err := io.ReadAll(conn); err != nil || string(heard) != "HELLO" {
-					t.Errorf("heard %q, %v", heard, err)
+				if response, err := io.ReadAll(conn); err != nil || string(response) != "HELLO" {
+					t.Errorf("response = %q, %v, want HELLO", response, err)
 				}
 				return nil
 			})
 			_ = cmd.Process.Kill()
 			_ = cmd.Wait() // it was killed
 			if way == "-R" {
-				testwait.Until(t, "port is given back", func() error {
+				testwait.Until(t, "the port is released", func() error {
 					l, err := net.Listen("tcp", address)
 					if err != nil {
 						return err

@@ -22,8 +22,7 @@ func TestMain(m *testing.M) {
 	testleak.Main(m)
 }
 
-// A command by OpenSSH's client: its streams, environment and exit code are those of the
-// program in the guest.
+// OpenSSH's client can run a command with the expected streams, environment and exit code.
 func TestExec(t *testing.T) {
 	t.Parallel()
 	g := testguest.Start(t, nil)
@@ -33,14 +32,14 @@ func TestExec(t *testing.T) {
 		in, out, errs string
 		code          int
 	}{
-		"streams":       {args: []string{"guest", "cat; echo no >&2; exit 7"}, in: "hello", out: "hello", errs: "no\n", code: 7},
-		"who and where": {args: []string{"guest", "id -u; pwd; echo $HOME; hostname"}, out: "0\n/root\n/root\nbox\n"},
-		"environment":   {args: []string{"-o", "SetEnv=ANSWER=42", "guest", "echo $ANSWER"}, out: "42\n"},
-		"quotes":        {args: []string{"guest", `printf '%s|' "a b" 'c$d'`}, out: "a b|c$d|"},
-		"signal":        {args: []string{"guest", "kill -9 $$"}, code: 255},
-		"no terminal":   {args: []string{"guest", "tty"}, out: "not a tty\n", code: 1},
-		"agent":         {args: []string{"guest", "infra-guest status"}, out: `{"phase":"Unconfigured"}` + "\n"},
-		"login shell":   {args: []string{"guest"}, in: "shopt -q login_shell && command -v poweroff; exit 3\n", out: "/run/infra-guest/bin/poweroff\n", code: 3},
+		"streams":            {args: []string{"guest", "cat; echo no >&2; exit 7"}, in: "hello", out: "hello", errs: "no\n", code: 7},
+		"user and directory": {args: []string{"guest", "id -u; pwd; echo $HOME; hostname"}, out: "0\n/root\n/root\nbox\n"},
+		"environment":        {args: []string{"-o", "SetEnv=ANSWER=42", "guest", "echo $ANSWER"}, out: "42\n"},
+		"quotes":             {args: []string{"guest", `printf '%s|' "a b" 'c$d'`}, out: "a b|c$d|"},
+		"signal":             {args: []string{"guest", "kill -9 $$"}, code: 255},
+		"no terminal":        {args: []string{"guest", "tty"}, out: "not a tty\n", code: 1},
+		"agent":              {args: []string{"guest", "infra-guest status"}, out: `{"phase":"Unconfigured"}` + "\n"},
+		"login shell":        {args: []string{"guest"}, in: "shopt -q login_shell && command -v poweroff; exit 3\n", out: "/run/infra-guest/bin/poweroff\n", code: 3},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -53,14 +52,14 @@ func TestExec(t *testing.T) {
 				t.Fatal(err)
 			}
 			if out.String() != c.out || errs.String() != c.errs || cmd.ProcessState.ExitCode() != c.code {
-				t.Errorf("exit code %d, out %q, errors %q", cmd.ProcessState.ExitCode(), out.String(), errs.String())
+				t.Errorf("got exit code %d, stdout %q and stderr %q, want %d, %q and %q", cmd.ProcessState.ExitCode(), out.String(), errs.String(), c.code, c.out, c.errs)
 			}
 		})
 	}
 }
 
-// A terminal is as the client's, also after its size changed, and a shell that ends
-// ends the session, whatever it leaves in the background.
+// The guest's terminal has the client's modes and follows its size. The session ends when the shell
+// exits, even if background processes remain.
 func TestTerminal(t *testing.T) {
 	t.Parallel()
 	g := testguest.Start(t, nil)
@@ -85,7 +84,7 @@ func TestTerminal(t *testing.T) {
 			}
 		}
 	}()
-	say := func(line, want string) {
+	typeLine := func(line, want string) {
 		t.Helper()
 		if _, err := terminal.WriteString(line + "\n"); err != nil {
 			t.Fatal(err)
@@ -97,21 +96,21 @@ func TestTerminal(t *testing.T) {
 			return nil
 		})
 	}
-	say("stty -a; stty size; echo $TERM-$((1+1))", "-2")
+	typeLine("stty -a; stty size; echo $TERM-$((1+1))", "-2")
 	if !strings.Contains(screen.String(), "\niutf8") || !strings.Contains(screen.String(), "erase = ^H") {
-		t.Errorf("screen %q", screen.String())
+		t.Errorf("screen = %q, want the modes iutf8 and erase = ^H", screen.String())
 	}
 	if !strings.Contains(screen.String(), "30 100") {
-		t.Errorf("screen %q", screen.String())
+		t.Errorf("screen = %q, want the size 30 100", screen.String())
 	}
 	if err := pty.Setsize(terminal, &pty.Winsize{Rows: 40, Cols: 120}); err != nil {
 		t.Fatal(err)
 	}
-	say("until stty size | grep '40 120'; do sleep 0.01; done; echo resized-$((1+1))", "resized-2")
-	say("cat", "cat")
-	say("it-echoes", "it-echoes\r\nit-echoes")
-	say("\x03", "^C") // what is typed with it is forgotten
-	say("echo interrupted-$((1+1))", "interrupted-2")
+	typeLine("until stty size | grep '40 120'; do sleep 0.01; done; echo resized-$((1+1))", "resized-2")
+	typeLine("cat", "cat")
+	typeLine("it-echoes", "it-echoes\r\nit-echoes")
+	typeLine("\x03", "^C") // wait for the interrupt, because it discards pending input
+	typeLine("echo interrupted-$((1+1))", "interrupted-2")
 	if _, err := terminal.WriteString("nohup sleep 1000 >/dev/null & exit 5\n"); err != nil {
 		t.Fatal(err)
 	}
@@ -119,12 +118,12 @@ func TestTerminal(t *testing.T) {
 	<-read
 	var exit *exec.ExitError
 	if !errors.As(err, &exit) || exit.ExitCode() != 5 {
-		t.Errorf("shell ended with %v: %q", err, screen.String())
+		t.Errorf("the shell ended with %v, want exit code 5: %q", err, screen.String())
 	}
 }
 
-// Who doesn't have the right principal, time, authority or name doesn't get in, and a
-// certificate without a permission gets nothing of it.
+// A certificate with the wrong principal, validity period, type or user is rejected. A valid
+// certificate grants only the permissions that it lists.
 func TestCertificates(t *testing.T) {
 	t.Parallel()
 	g := testguest.Start(t, nil)
@@ -134,19 +133,19 @@ func TestCertificates(t *testing.T) {
 		command []string
 		code    int
 	}{
-		"fine":              {command: []string{"guest", "true"}},
-		"another principal": {change: func(c *ssh.Certificate) { c.ValidPrincipals = []string{"root"} }, command: []string{"guest", "true"}, code: 255},
-		"no principal":      {change: func(c *ssh.Certificate) { c.ValidPrincipals = nil }, command: []string{"guest", "true"}, code: 255},
-		"too late":          {change: func(c *ssh.Certificate) { c.ValidBefore = c.ValidAfter + 1 }, command: []string{"guest", "true"}, code: 255},
-		"too early":         {change: func(c *ssh.Certificate) { c.ValidAfter = c.ValidBefore - 1 }, command: []string{"guest", "true"}, code: 255},
-		"of a host":         {change: func(c *ssh.Certificate) { c.CertType = ssh.HostCert }, command: []string{"guest", "true"}, code: 255},
-		"unknown option":    {change: func(c *ssh.Certificate) { c.CriticalOptions = map[string]string{"x": ""} }, command: []string{"guest", "true"}, code: 255},
-		"from elsewhere":    {change: func(c *ssh.Certificate) { c.CriticalOptions = map[string]string{"source-address": "192.0.2.1/32"} }, command: []string{"guest", "true"}, code: 255},
-		"another user":      {user: "nobody", command: []string{"guest", "true"}, code: 255},
-		"no such user":      {user: "somebody", command: []string{"guest", "true"}, code: 255},
-		"forced command":    {change: func(c *ssh.Certificate) { c.CriticalOptions = map[string]string{"force-command": "exit 9"} }, command: []string{"guest", "true"}, code: 9},
-		"no terminal":       {change: func(c *ssh.Certificate) { c.Extensions = nil }, command: []string{"-tt", "guest", "tty"}, code: 255},
-		"no forwarding":     {change: func(c *ssh.Certificate) { c.Extensions = nil }, command: []string{"-W", g.Address, "guest"}, code: 255},
+		"valid":                {command: []string{"guest", "true"}},
+		"another principal":    {change: func(c *ssh.Certificate) { c.ValidPrincipals = []string{"root"} }, command: []string{"guest", "true"}, code: 255},
+		"no principal":         {change: func(c *ssh.Certificate) { c.ValidPrincipals = nil }, command: []string{"guest", "true"}, code: 255},
+		"expired":              {change: func(c *ssh.Certificate) { c.ValidBefore = c.ValidAfter + 1 }, command: []string{"guest", "true"}, code: 255},
+		"not yet valid":        {change: func(c *ssh.Certificate) { c.ValidAfter = c.ValidBefore - 1 }, command: []string{"guest", "true"}, code: 255},
+		"host certificate":     {change: func(c *ssh.Certificate) { c.CertType = ssh.HostCert }, command: []string{"guest", "true"}, code: 255},
+		"unknown option":       {change: func(c *ssh.Certificate) { c.CriticalOptions = map[string]string{"x": ""} }, command: []string{"guest", "true"}, code: 255},
+		"wrong source address": {change: func(c *ssh.Certificate) { c.CriticalOptions = map[string]string{"source-address": "192.0.2.1/32"} }, command: []string{"guest", "true"}, code: 255},
+		"another user":         {user: "nobody", command: []string{"guest", "true"}, code: 255},
+		"no such user":         {user: "somebody", command: []string{"guest", "true"}, code: 255},
+		"forced command":       {change: func(c *ssh.Certificate) { c.CriticalOptions = map[string]string{"force-command": "exit 9"} }, command: []string{"guest", "true"}, code: 9},
+		"no terminal":          {change: func(c *ssh.Certificate) { c.Extensions = nil }, command: []string{"-tt", "guest", "tty"}, code: 255},
+		"no forwarding":        {change: func(c *ssh.Certificate) { c.Extensions = nil }, command: []string{"-W", g.Address, "guest"}, code: 255},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -160,7 +159,7 @@ func TestCertificates(t *testing.T) {
 				t.Fatal(err)
 			}
 			if code := cmd.ProcessState.ExitCode(); code != c.code {
-				t.Errorf("exit code %d: %s", code, out)
+				t.Errorf("exit code = %d, want %d: %s", code, c.code, out)
 			}
 		})
 	}

@@ -118,7 +118,7 @@ write_files:
 			c.CriticalOptions = map[string]string{"force-command": `echo "forced $A $LC_A"`}
 		})
 		if out := output(t, forced.Command("ssh", "-o", "SetEnv=A=1 LC_A=2", "-s", "guest", "sftp")); out != "forced  2\n" {
-			t.Errorf("got %q", out)
+			t.Errorf("got %q, want the forced command's output with only LC_A set", out)
 		}
 	})
 	t.Run("agent forwarding", func(t *testing.T) {
@@ -133,11 +133,11 @@ write_files:
 			return output(t, cmd)
 		}
 		if out := forward(app, "ssh-add -l"); !strings.Contains(out, "forwarded") {
-			t.Errorf("got %q", out)
+			t.Errorf("ssh-add printed %q, want the forwarded key", out)
 		}
 		denied := g.OpenSSH(t, "root", func(c *ssh.Certificate) { c.Extensions = nil })
 		if out := forward(denied, "echo ${SSH_AUTH_SOCK-none}"); out != "none\n" {
-			t.Errorf("without the permission: got %q", out)
+			t.Errorf("without the permission: got %q, want no SSH_AUTH_SOCK", out)
 		}
 	})
 	t.Run("socket forwarding", func(t *testing.T) {
@@ -147,7 +147,7 @@ write_files:
 		started(t, app.Command("ssh", "-o", "ExitOnForwardFailure=yes", "-R", "/home/app/s:"+socket, "-L", local+":/home/app/s",
 			"-L", local+"2:/run/infra-guest/control.sock", "-tt", "guest", "echo ready; exec sleep 1000"))
 		if got := exchange(t, local, ""); got != "from the client\n" {
-			t.Errorf("got %q", got)
+			t.Errorf("got %q, want the reply of the client's socket", got)
 		}
 		// A guest that an ordinary user starts has only one user ID.
 		if got := exchange(t, local+"2", `{"command":"status"}`); (got == "") != (os.Geteuid() == 0) {

@@ -20,7 +20,8 @@ func numbered(n int, line func(i int) string) string {
 	return b.String()
 }
 
-// aliasedFile writes one compressed file of 1 MiB n times.
+// aliasedFile returns a cloud-config that uses YAML aliases to write one compressed 1 MiB file n
+// times.
 func aliasedFile(n int) string {
 	content := base64.StdEncoding.EncodeToString([]byte(gzipped(strings.Repeat("x", 1<<20))))
 	return configHeader + "write_files:\n- &f {path: /f, encoding: gz+b64, content: " + content + "}\n" + strings.Repeat("- *f\n", n-1)
@@ -72,7 +73,7 @@ func TestBudget(t *testing.T) {
 				t.Errorf("got %.300v, want %q", err, c.want)
 			}
 			if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 8*maxSize {
-				t.Errorf("allocated %d MiB", allocated>>20)
+				t.Errorf("allocated %d MiB, want at most %d", allocated>>20, 8*maxSize>>20)
 			}
 		})
 	}

@@ -12,7 +12,8 @@ func TestCheck(t *testing.T) {
 	const header = "#cloud-config\n"
 	for name, c := range map[string]struct {
 		text string
-		// every guest, and those without cloud-init
+		// want lists the warnings for every guest, and wantWithout the additional warnings for
+		// guests without cloud-init.
 		want, wantWithout []string
 	}{
 		"supported": {text: everyday},
@@ -50,12 +51,12 @@ func TestParseForCloudInit(t *testing.T) {
 	const script = "#!/bin/sh\necho é"
 	plan, err := ParseForCloudInit([]byte(message("text/cloud-config", "#cloud-config\nruncmd: [a]", "text/x-shellscript", script)))
 	if err != nil || plan.CloudInit != nil || len(plan.Scripts) != 2 {
-		t.Errorf("only commands: got %+v, %v", plan, err)
+		t.Errorf("only commands: got %+v, %v, want two scripts and nothing for cloud-init", plan, err)
 	}
 
 	plan, err = ParseForCloudInit([]byte(message("text/plain", gzippedBase64("#cloud-config\r\ntimezone: é\r\nruncmd: [a]"), "text/x-shellscript", script)))
 	if err != nil || plan.CloudInit == nil || plan.CloudInit.Opaque || len(plan.Scripts) != 2 || plan.Timezone != "" {
-		t.Fatalf("cloud-config: got %+v, %v", plan, err)
+		t.Fatalf("cloud-config: got %+v, %v, want two scripts and the time zone left to cloud-init", plan, err)
 	}
 	delegated, err := Parse(plan.CloudInit.UserData)
 	if diff := cmp.Diff(&Plan{Timezone: "é", Scripts: []Script{{Name: "runcmd", Commands: []Command{{3, "a"}}}}}, delegated); diff != "" || err != nil {
@@ -64,7 +65,7 @@ func TestParseForCloudInit(t *testing.T) {
 
 	plan, err = ParseForCloudInit([]byte(message("text/cloud-boothook", "#cloud-boothook\ntrue", "text/x-shellscript", script)))
 	if err != nil || plan.CloudInit == nil || !plan.CloudInit.Opaque || len(plan.Scripts) != 0 {
-		t.Errorf("boothook: got %+v, %v", plan, err)
+		t.Errorf("boothook: got %+v, %v, want an opaque plan without scripts", plan, err)
 	}
 }
 

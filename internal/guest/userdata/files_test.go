@@ -12,7 +12,7 @@ func TestPermissions(t *testing.T) {
 	for value, want := range map[string]fs.FileMode{
 		"0644": 0o644, "'0644'": 0o644, "'644'": 0o644, "'420'": 0o420, "0o600": 0o600, "'0o600'": 0o600, "null": 0o644,
 		"420": 0o644, "493": 0o755, "384": 0o600, "256": 0o400, "2541": 0o4755, "0x1a4": 0o644,
-		"644": 0o644, "755": 0o755, "4755": 0o4755, // as released
+		"644": 0o644, "755": 0o755, "4755": 0o4755, // read as octal, for compatibility with earlier releases
 	} {
 		plan, err := Parse([]byte("#cloud-config\nwrite_files:\n- path: etc/x\n  permissions: " + value))
 		if err != nil || plan.Files[0].Permissions != want || plan.Files[0].Path != "/etc/x" {

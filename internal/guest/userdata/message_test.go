@@ -7,7 +7,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// message makes a message of parts: their types and contents by turns.
+// message builds a multipart MIME message. The arguments alternate between a part's type and its
+// content.
 func message(parts ...string) string {
 	var b strings.Builder
 	b.WriteString("Content-Type: multipart/mixed; boundary=\"==42==\"\nMIME-Version: 1.0\n\n")
@@ -17,8 +18,8 @@ func message(parts ...string) string {
 	return b.String() + "--==42==--\n"
 }
 
-// The parts of a message are one plan: scripts in the order of their names, as cloud-init
-// runs them, and of #cloud-config the last that has a key.
+// The parts of a message form one plan. Scripts are sorted by name, as in cloud-init, and the last
+// #cloud-config part that sets a key wins.
 func TestMessage(t *testing.T) {
 	t.Parallel()
 	text := message(
@@ -35,7 +36,7 @@ func TestMessage(t *testing.T) {
 		{Name: "zz_setup.sh", Content: []byte("#!/bin/sh\nlast")},
 	}}
 	for name, text := range map[string]string{
-		"as it is": text, "Windows": strings.ReplaceAll(text, "\n", "\r\n"), "gzip": gzipped(text), "from a mailbox": "From nobody Thu Jan  1 00:00:00 1970\n" + text,
+		"unchanged": text, "Windows": strings.ReplaceAll(text, "\n", "\r\n"), "gzip": gzipped(text), "from a mailbox": "From nobody Thu Jan  1 00:00:00 1970\n" + text,
 	} {
 		t.Run(name, func(t *testing.T) {
 			plan, err := Parse([]byte(text))
@@ -46,7 +47,7 @@ func TestMessage(t *testing.T) {
 	}
 }
 
-// Who asks for it gets the lists of all parts.
+// If the merge rules request it, the lists of all parts are concatenated.
 func TestMerge(t *testing.T) {
 	t.Parallel()
 	const how = "list(append)+dict(recurse_array)+str()"
@@ -58,7 +59,7 @@ func TestMerge(t *testing.T) {
 	} {
 		plan, err := Parse([]byte(second))
 		if err != nil || len(plan.Scripts) != 1 || len(plan.Scripts[0].Commands) != 2 {
-			t.Errorf("plan %+v, %v", plan, err)
+			t.Errorf("plan = %+v, %v, want one script with two commands", plan, err)
 		}
 	}
 }

@@ -82,12 +82,12 @@ func everydayPlan() *Plan {
 	}
 }
 
-// How a text was saved or sent makes no difference.
-func TestSavedInAnotherWay(t *testing.T) {
+// The encoding, compression and line endings of user data do not affect the plan.
+func TestEncodings(t *testing.T) {
 	t.Parallel()
 	script := "#!/bin/sh\necho hi\n"
 	ways := map[string]func(string) string{
-		"as it is":           func(s string) string { return s },
+		"unchanged":          func(s string) string { return s },
 		"byte-order mark":    func(s string) string { return "\ufeff" + s },
 		"Windows":            func(s string) string { return "\ufeff" + strings.ReplaceAll(s, "\n", "\r\n") },
 		"old Mac":            func(s string) string { return strings.ReplaceAll(s, "\n", "\r") },
@@ -134,7 +134,7 @@ func gzipped(s string) string {
 	return b.String()
 }
 
-// encoded has lines, as of the program base64.
+// encoded returns s in base64, wrapped at 76 columns like the output of base64(1).
 func encoded(s string) string {
 	text := base64.StdEncoding.EncodeToString([]byte(s))
 	var b strings.Builder
@@ -145,10 +145,11 @@ func encoded(s string) string {
 	return b.String() + text + "\n"
 }
 
-// What can't be used is refused as a whole, in words that name it and quote nothing.
+// Invalid user data is rejected as a whole. The error names the problem and does not quote any
+// value.
 func TestUnusable(t *testing.T) {
 	t.Parallel()
-	for text, words := range map[string]string{
+	for text, want := range map[string]string{
 		"#include\nhttps://s3cret.example.com":                                       "#include is not supported: include the content",
 		"#include-once\nhttps://s3cret.example.com":                                  "#include-once is not",
 		"#cloud-boothook\necho s3cret":                                               "bootcmd",
@@ -176,13 +177,13 @@ func TestUnusable(t *testing.T) {
 		"\x1f\x8bs3cret": "gzip",
 	} {
 		_, err := Parse([]byte(text))
-		if !errors.Is(err, ErrUnusable) || !strings.Contains(err.Error(), words) || strings.Contains(err.Error(), "s3cret") {
-			t.Errorf("%q: error %v, want %q", text, err, words)
+		if !errors.Is(err, ErrUnusable) || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "s3cret") {
+			t.Errorf("%q: error %v, want %q", text, err, want)
 		}
 	}
 }
 
-// What is left out is named, and the rest is there.
+// Unsupported keys are listed in the plan, and the supported keys are still parsed.
 func TestUnsupported(t *testing.T) {
 	t.Parallel()
 	plan, err := Parse([]byte(`#cloud-config
@@ -203,8 +204,8 @@ runcmd: [ls]
 	}
 }
 
-// Nothing to do is fine.
-func TestNothing(t *testing.T) {
+// User data without any actions produces an empty plan.
+func TestEmptyUserData(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"", "\n", "#cloud-config", "#cloud-config\n# soon\n", "#cloud-config\nruncmd:\nusers: []\n", "#cloud-config\n{}", "---\n#cloud-config\nruncmd: []"} {
 		plan, err := Parse([]byte(text))
@@ -214,7 +215,7 @@ func TestNothing(t *testing.T) {
 	}
 }
 
-// FuzzParse: nothing makes it panic, and what it says doesn't hang on a byte-order mark.
+// FuzzParse checks that Parse never panics, and that a byte-order mark does not change the plan.
 func FuzzParse(f *testing.F) {
 	for _, text := range []string{everyday, gzipped(everyday), message("text/cloud-config", everyday), "#cloud-config\na: &a {<<: *a}", "#!/bin/sh"} {
 		f.Add([]byte(text))
