@@ -81,7 +81,8 @@ func heldByStorage(conditions []metav1.Condition) bool {
 	return reason == v1alpha1.ReasonRepositoryRolledBack || reason == v1alpha1.ReasonChangedWhileObserveOnly
 }
 
-// divergence returns the reason for which the requester gave up a ComputeContract, or "".
+// divergence returns the reason of a finished ComputeContract's Diverged condition, or "" if it has
+// none.
 func divergence(cc *v1alpha1.ComputeContract) string {
 	if cc == nil || !Finished(cc) || !meta.IsStatusConditionTrue(cc.Status.Conditions, v1alpha1.ConditionDiverged) {
 		return ""

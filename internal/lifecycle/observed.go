@@ -86,7 +86,7 @@ func settled(d *Deployment, r *v1alpha1.ContractRequest) bool {
 	return r.UID != "" && !r.Superseded && terminal(d.lastPhase(r.Contract)) && !d.replaces(r.Contract)
 }
 
-// startable reports whether a contract in the phase can be requested.
+// startable reports whether a contract can be requested when it is in the given phase.
 func startable(p v1alpha1.ContractPhase) bool { return p == "" || p == v1alpha1.ContractPhaseStaged }
 
 // NeedsList reports whether a decision requires a live list of the deployment's ComputeContracts. It

@@ -12,7 +12,8 @@ import (
 // replaceAfter is the minimum time between two requests for a failed contract whose spec has not changed.
 const replaceAfter = 10 * time.Minute
 
-// renews reports whether the replace policy requests a contract in the phase again.
+// renews reports whether a contract's replace policy requests a new guest when the contract is in
+// the given phase.
 func renews(c *v1alpha1.Contract, p v1alpha1.ContractPhase) bool {
 	return c != nil && (c.Replace == v1alpha1.ReplaceOnFailure || c.Replace == v1alpha1.ReplaceOnChange) && p == v1alpha1.ContractPhaseFailed
 }

@@ -32,8 +32,8 @@ func (d *Deployment) workspaceGone(w Workspace) bool {
 	return w == WorkspaceGone || w == WorkspaceUnknown && meta.IsStatusConditionFalse(d.Status.Conditions, v1alpha1.ConditionWorkspaceBound)
 }
 
-// workspaceCondition updates the WorkspaceBound condition. The condition is absent until the workspace
-// is first gone, which saves a write for every object.
+// workspaceCondition updates the WorkspaceBound condition. The condition is added only when a
+// workspace is found to be gone, which saves a write for every object in the other workspaces.
 func workspaceCondition(is Workspace, conditions *[]metav1.Condition, gone string, set func(kind string, is bool, reason, message string)) {
 	const kind = v1alpha1.ConditionWorkspaceBound
 	switch is {

@@ -64,7 +64,8 @@ func (s *Observed) link() Decision {
 	return Decision{Link: d}
 }
 
-// predatesOffer reports whether a held receipt may belong to a lost predecessor of the offer.
+// predatesOffer reports whether a held receipt is older than the offer. Such a receipt may belong
+// to an earlier offer that was lost and recreated.
 func (s *Observed) predatesOffer() bool {
 	at, err := time.Parse(time.RFC3339, s.Receipt.Value.CreatedAt)
 	return err == nil && s.Receipt.Value.State == market.ReceiptHeld && !at.After(s.Offer.CreationTimestamp.Time)

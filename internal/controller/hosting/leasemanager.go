@@ -69,8 +69,9 @@ func (t *leaseManager) acquire(ctx context.Context, k Key, ledger int64) (contex
 	return trusted, m, nil
 }
 
-// renew renews the lease until ctx is canceled. The duration counts from the request, not from the
-// response. If a renewal hangs, lose is still called before the lease expires.
+// renew renews the lease until ctx is canceled. It measures the lease's duration from the time of
+// each request, not of the response. Even if a renewal hangs, it calls the lose function before the
+// lease expires.
 func (m *heldLease) renew(ctx context.Context, begun time.Time, lasts time.Duration, lose context.CancelCauseFunc) {
 	lost := time.AfterFunc(time.Until(begun.Add(lasts-trustMargin)), func() { lose(errLeaseLost) })
 	defer lost.Stop()

@@ -178,7 +178,6 @@ func (m *model) user(t *rapid.T) {
 	m.putDeployment(d)
 }
 
-// userDeletes deletes a deployment.
 func (m *model) userDeletes(t *rapid.T) {
 	k := pick(t, "key", m.keys)
 	if m.at().deployments[k] == nil {

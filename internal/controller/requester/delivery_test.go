@@ -9,7 +9,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The requester stopped before it wrote Held, and the guest ended in the meantime.
+// The requester stopped before it wrote the phase Held, and the guest ended in the meantime. The
+// contract finishes with the guest's outcome, and no second attempt starts.
 func TestGuestEndsBeforeHeld(t *testing.T) {
 	for name, c := range map[string]struct {
 		accepted bool
@@ -42,7 +43,8 @@ func TestGuestEndsBeforeHeld(t *testing.T) {
 	}
 }
 
-// An older requester closed an attempt without an outcome after it had accepted the receipt.
+// An earlier release could close an attempt without an outcome after it had accepted the receipt.
+// Such a contract fails instead of starting another attempt.
 func TestNoAttemptFollowsAnAcceptedReceipt(t *testing.T) {
 	s := awarded(t)
 	s.receipt(market.ReceiptHeld)

@@ -12,8 +12,9 @@ import (
 
 // ExpectsLedger reports whether the provider should already have a ledger for the deployment.
 func ExpectsLedger(d *v1alpha1.ManagedDeployment) bool {
-	// A rebuild or a restore that never found a ledger can be abandoned by deleting the object. A new
-	// deployment for a kept disk gets its ledger from that disk.
+	// A recreated deployment expects a ledger unless it is being deleted, so that a user can
+	// abandon a rebuild or a restore that never finds one. A new deployment for a kept disk expects
+	// no ledger, because it takes over the ledger of that disk.
 	recreated := origin.Restored(d) || rebuildRequested(d) && d.Spec.KeptDisk == ""
 	return d.Status.ObservedGeneration > 0 || len(d.Status.Guests) > 0 || recreated && d.DeletionTimestamp == nil
 }
