@@ -29,6 +29,7 @@ func (s *site) makePublic(name string) {
 }
 
 func TestChainUnseenRollbackKeepsFormerlyPrivateDeployment(t *testing.T) {
+	t.Parallel()
 	for _, requestedInPublic := range []bool{false, true} {
 		scenario(t, 1, func(c *chain, s *site) {
 			if requestedInPublic {
@@ -58,6 +59,7 @@ func TestChainUnseenRollbackKeepsFormerlyPrivateDeployment(t *testing.T) {
 }
 
 func TestChainObserveOnlyKeepsGuestOfDeletedRecord(t *testing.T) {
+	t.Parallel()
 	scenario(t, 1, func(c *chain, s *site) {
 		g := s.deploy("web", "")
 		s.repo.Spec.Execution = v1alpha1.ExecutionObserveOnly

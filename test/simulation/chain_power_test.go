@@ -14,6 +14,7 @@ import (
 // A power request is not an instruction to end a guest, so the oracle's invariants must hold when
 // users stop, start and restart guests between the other steps.
 func TestChainWithPowerRequests(t *testing.T) {
+	t.Parallel()
 	for seed := *chainFirst; seed < *chainFirst+max(1, *chainSeeds/4); seed++ {
 		var s schedule
 		for i, next := range newSchedule(seed) {
@@ -55,6 +56,7 @@ func (s *site) setPower(name string, state socialweb.PowerState, restartToken st
 }
 
 func TestChainStoppedGuestSurvivesRestores(t *testing.T) {
+	t.Parallel()
 	scenario(t, 1, func(c *chain, s *site) {
 		empty := s.backUp()
 		g := s.deploy("web", v1alpha1.ReplaceOnChange)

@@ -22,6 +22,7 @@ func (s *site) orphan(name string) (*disk, siteDump) {
 }
 
 func TestChainRollbackBeforeFirstLoginKeepsAdoptedGuest(t *testing.T) {
+	t.Parallel()
 	scenario(t, 1, func(c *chain, s *site) {
 		g, _ := s.orphan("web")
 		c.dropGuestReplies = true
@@ -33,6 +34,7 @@ func TestChainRollbackBeforeFirstLoginKeepsAdoptedGuest(t *testing.T) {
 }
 
 func TestChainRestoredContractLeavesAdoptedGuest(t *testing.T) {
+	t.Parallel()
 	scenario(t, 1, func(c *chain, s *site) {
 		g, withGuest := s.orphan("web")
 		c.must(s.remove("web"))
@@ -45,6 +47,7 @@ func TestChainRestoredContractLeavesAdoptedGuest(t *testing.T) {
 }
 
 func TestChainLostReceiptIsWrittenAgain(t *testing.T) {
+	t.Parallel()
 	scenario(t, 1, func(c *chain, s *site) {
 		g := s.deploy("web", "")
 		g.center.pds.lose()
@@ -54,6 +57,7 @@ func TestChainLostReceiptIsWrittenAgain(t *testing.T) {
 }
 
 func TestChainLostBidDoesNotEndGuestOfRestoredStore(t *testing.T) {
+	t.Parallel()
 	scenario(t, 1, func(c *chain, s *site) {
 		c.must(s.apply("web", "", "a"))
 		c.until(func() bool { return len(c.disks) > 0 })
@@ -67,6 +71,7 @@ func TestChainLostBidDoesNotEndGuestOfRestoredStore(t *testing.T) {
 }
 
 func TestChainHoldSurvivesRestoredStore(t *testing.T) {
+	t.Parallel()
 	scenario(t, 1, func(c *chain, s *site) {
 		repository := c.alice.backUp()
 		s.deploy("web", "")
@@ -82,6 +87,7 @@ func TestChainHoldSurvivesRestoredStore(t *testing.T) {
 }
 
 func TestChainReplacementSurvivesEndOfOldGuestDuringHold(t *testing.T) {
+	t.Parallel()
 	for _, exitCode := range []int32{0, 1} {
 		scenario(t, 2, func(c *chain, s *site) {
 			old := s.deploy("web", v1alpha1.ReplaceOnChange)
@@ -98,6 +104,7 @@ func TestChainReplacementSurvivesEndOfOldGuestDuringHold(t *testing.T) {
 }
 
 func TestChainRequestResumesWhenClaimReturns(t *testing.T) {
+	t.Parallel()
 	scenario(t, 1, func(c *chain, s *site) {
 		c.must(s.apply("web", "", "a"))
 		c.until(func() bool { return len(s.contracts.items) == 1 })

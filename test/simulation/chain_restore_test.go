@@ -57,6 +57,7 @@ func (s *site) recreateDeployments(dump siteDump) {
 }
 
 func TestChainRestoredObjectsRentNothing(t *testing.T) {
+	t.Parallel()
 	for name, recreate := range map[string]func(*site, siteDump){
 		"contracts first": func(s *site, dump siteDump) {
 			s.recreateContracts(dump, false)
@@ -112,6 +113,7 @@ func TestChainRestoredObjectsRentNothing(t *testing.T) {
 }
 
 func TestChainAccidentallyPrivateDeploymentIsHeld(t *testing.T) {
+	t.Parallel()
 	for _, finished := range []bool{false, true} {
 		scenario(t, 1, func(c *chain, s *site) {
 			if g := s.deploy("web", ""); finished {
@@ -136,6 +138,7 @@ func TestChainAccidentallyPrivateDeploymentIsHeld(t *testing.T) {
 }
 
 func TestChainRestoredHostObjectsKeepGuests(t *testing.T) {
+	t.Parallel()
 	scenario(t, 2, func(c *chain, s *site) {
 		h := c.centers[0]
 		c.centers[1].pds.setDown(true)

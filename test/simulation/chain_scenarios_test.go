@@ -51,6 +51,7 @@ func (s *site) expectState(name string, phase v1alpha1.ContractPhase, hold strin
 }
 
 func TestChainRestoredPDSKeepsGuest(t *testing.T) {
+	t.Parallel()
 	for _, masked := range []bool{false, true} {
 		scenario(t, 1, func(c *chain, s *site) {
 			dump := c.alice.backUp()
@@ -72,6 +73,7 @@ func TestChainRestoredPDSKeepsGuest(t *testing.T) {
 }
 
 func TestChainDeletedDeploymentReturnsWithoutGuest(t *testing.T) {
+	t.Parallel()
 	for _, masked := range []bool{false, true} {
 		scenario(t, 1, func(c *chain, s *site) {
 			s.deploy("web", v1alpha1.ReplaceOnFailure)
@@ -86,6 +88,7 @@ func TestChainDeletedDeploymentReturnsWithoutGuest(t *testing.T) {
 }
 
 func TestChainRestoredStoreAdoptsGuest(t *testing.T) {
+	t.Parallel()
 	scenario(t, 1, func(c *chain, s *site) {
 		dump := s.backUp()
 		g := s.deploy("web", v1alpha1.ReplaceOnChange)
@@ -98,6 +101,7 @@ func TestChainRestoredStoreAdoptsGuest(t *testing.T) {
 }
 
 func TestChainLostStoreRequestsNothing(t *testing.T) {
+	t.Parallel()
 	scenario(t, 2, func(c *chain, s *site) {
 		s.deploy("web", "")
 		s.deploy("batch", "").powerOff(0)
@@ -112,6 +116,7 @@ func TestChainLostStoreRequestsNothing(t *testing.T) {
 }
 
 func TestChainTwoInstallationsRentOneGuest(t *testing.T) {
+	t.Parallel()
 	scenario(t, 3, func(c *chain, cluster *site) {
 		laptop := c.addSite()
 		cluster.deploy("web", "")
@@ -122,6 +127,7 @@ func TestChainTwoInstallationsRentOneGuest(t *testing.T) {
 }
 
 func TestChainReadOnlyRepoReportsBlockedRelease(t *testing.T) {
+	t.Parallel()
 	scenario(t, 1, func(c *chain, s *site) {
 		g := s.deploy("private", "")
 		s.setAccess(v1alpha1.AccessRead)
@@ -135,6 +141,7 @@ func TestChainReadOnlyRepoReportsBlockedRelease(t *testing.T) {
 }
 
 func TestChainRestoredHostStoreKeepsDisks(t *testing.T) {
+	t.Parallel()
 	scenario(t, 4, func(c *chain, s *site) {
 		h := c.centers[0]
 		c.centers[1].pds.setDown(true)
@@ -156,6 +163,7 @@ func TestChainRestoredHostStoreKeepsDisks(t *testing.T) {
 }
 
 func TestChainUnmountedVolumeFailsNoContract(t *testing.T) {
+	t.Parallel()
 	scenario(t, 1, func(c *chain, s *site) {
 		g := s.deploy("web", v1alpha1.ReplaceOnFailure)
 		g.center.hideVolume()
@@ -166,6 +174,7 @@ func TestChainUnmountedVolumeFailsNoContract(t *testing.T) {
 }
 
 func TestChainCrashAfterDeliveryRunsJobOnce(t *testing.T) {
+	t.Parallel()
 	scenario(t, 1, func(c *chain, s *site) {
 		c.must(s.apply("job", "", "a"))
 		c.until(func() bool { return len(c.disks) > 0 && c.disks[0].userData != "" })
@@ -177,6 +186,7 @@ func TestChainCrashAfterDeliveryRunsJobOnce(t *testing.T) {
 }
 
 func TestChainReleaseGetsThroughExhaustedBudget(t *testing.T) {
+	t.Parallel()
 	const requests = 12
 	scenario(t, 1+requests, func(c *chain, s *site) {
 		g := s.deploy("web", "")

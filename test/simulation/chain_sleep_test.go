@@ -106,6 +106,7 @@ func (s *site) heartbeatAge() time.Duration {
 }
 
 func TestChainRequesterThatIsAwakeAnHourADayKeepsItsDisks(t *testing.T) {
+	t.Parallel()
 	scenario(t, 2, func(c *chain, s *site) {
 		guests := []*disk{s.deploy("web", ""), s.deploy("private-site0", v1alpha1.ReplaceOnFailure)}
 		s.useAnHourADay(func() {
@@ -118,6 +119,7 @@ func TestChainRequesterThatIsAwakeAnHourADayKeepsItsDisks(t *testing.T) {
 }
 
 func TestChainHeartbeatIsRefreshedAfterAWakeUp(t *testing.T) {
+	t.Parallel()
 	scenario(t, 1, func(c *chain, s *site) {
 		s.deploy("web", "")
 		c.settle(15 * time.Hour)
@@ -132,6 +134,7 @@ func TestChainHeartbeatIsRefreshedAfterAWakeUp(t *testing.T) {
 }
 
 func TestChainRunningRequesterAnswersANotice(t *testing.T) {
+	t.Parallel()
 	scenario(t, 1, func(c *chain, s *site) {
 		g := s.deploy("web", "")
 		c.settle(2 * time.Hour)
@@ -146,6 +149,7 @@ func TestChainRunningRequesterAnswersANotice(t *testing.T) {
 }
 
 func TestChainSleepDoesNotTimeOutAnAttempt(t *testing.T) {
+	t.Parallel()
 	scenario(t, 1, func(c *chain, s *site) {
 		c.dropGuestReplies = true // The network is not up yet when the machine wakes.
 		c.must(s.apply("web", "", "a"))
@@ -159,6 +163,7 @@ func TestChainSleepDoesNotTimeOutAnAttempt(t *testing.T) {
 }
 
 func TestChainEphemeralInfraEndsAfterAWakeUp(t *testing.T) {
+	t.Parallel()
 	scenario(t, 1, func(c *chain, s *site) {
 		g := s.deploy("job", "")
 		c.settle(jobLifetime - 2*time.Hour)

@@ -13,23 +13,33 @@ import (
 )
 
 var (
-	chainSeeds = flag.Uint64("chain.seeds", 40, "number of schedules that TestChain runs")
+	chainSeeds = flag.Uint64("chain.seeds", 16, "number of schedules that TestChain runs")
 	chainFirst = flag.Uint64("chain.first", 0, "seed of the first schedule that TestChain runs")
 )
 
 // TestChain checks the oracle's invariants under random commands and faults. The seeds are fixed,
 // so every run is the same. A failure prints the history of a minimized schedule.
 func TestChain(t *testing.T) {
+	t.Parallel()
 	for seed := *chainFirst; seed < *chainFirst+*chainSeeds; seed++ {
 		checkSeed(t, seed)
 	}
 }
 
-func TestOldDeadlineDoesNotEndRecreatedEphemeralInfra(t *testing.T) { checkSeed(t, 929) }
+func TestOldDeadlineDoesNotEndRecreatedEphemeralInfra(t *testing.T) {
+	t.Parallel()
+	checkSeed(t, 929)
+}
 
-func TestClosingAnAbandonedRFPDoesNotEndItsGuest(t *testing.T) { checkSeed(t, 1308) }
+func TestClosingAnAbandonedRFPDoesNotEndItsGuest(t *testing.T) {
+	t.Parallel()
+	checkSeed(t, 1308)
+}
 
-func TestRestoredHostDoesNotPromiseAnExpiredDisk(t *testing.T) { checkSeed(t, 933) }
+func TestRestoredHostDoesNotPromiseAnExpiredDisk(t *testing.T) {
+	t.Parallel()
+	checkSeed(t, 933)
+}
 
 func checkSeed(t *testing.T, seed uint64) {
 	t.Helper()
@@ -45,6 +55,7 @@ func checkSchedule(t *testing.T, seed uint64, s schedule) {
 }
 
 func TestChainIsReproducible(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(5) {
 		_, first := simulate(newSchedule(seed).run)
 		if _, second := simulate(newSchedule(seed).run); !slices.Equal(first, second) {

@@ -219,6 +219,7 @@ func undeleteCommand(c *chain) {
 
 // The invariants must hold when users undelete guests between the other steps.
 func TestChainWithUndelete(t *testing.T) {
+	t.Parallel()
 	for seed := *chainFirst; seed < *chainFirst+max(1, *chainSeeds/2); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { checkSchedule(t, seed, scheduleWithUndelete(seed)) })
 	}
@@ -243,6 +244,7 @@ func (s *site) expectUndeleted(previous *disk, name string) *disk {
 }
 
 func TestChainDiskOfAnAbsentRequesterIsKeptForAWeek(t *testing.T) {
+	t.Parallel()
 	scenario(t, 3, func(c *chain, s *site) {
 		g := s.deploy("web", "")
 		c.revoked["web"] = c.tick() // A provider's notice counts as an instruction.
@@ -263,6 +265,7 @@ func TestChainDiskOfAnAbsentRequesterIsKeptForAWeek(t *testing.T) {
 }
 
 func TestChainKeptDiskExpires(t *testing.T) {
+	t.Parallel()
 	scenario(t, 1, func(c *chain, s *site) {
 		g := s.deploy("web", "")
 		c.must(s.remove("web"))
@@ -278,6 +281,7 @@ func TestChainKeptDiskExpires(t *testing.T) {
 }
 
 func TestChainFailedUndeleteKeepsTheDiskAndRentsNothing(t *testing.T) {
+	t.Parallel()
 	scenario(t, 3, func(c *chain, s *site) {
 		g := s.deploy("web", v1alpha1.ReplaceOnFailure)
 		g.powerOff(0)
@@ -292,6 +296,7 @@ func TestChainFailedUndeleteKeepsTheDiskAndRentsNothing(t *testing.T) {
 }
 
 func TestChainUndeletedGuestSurvivesRestores(t *testing.T) {
+	t.Parallel()
 	scenario(t, 2, func(c *chain, s *site) {
 		g := s.deploy("web", "")
 		running, host := s.backUp(), g.center.backUp()

@@ -10,6 +10,7 @@ import (
 // If a guest's replies are lost, the guest survives the ready timeout and a restart of the
 // requester, and no second guest is rented from another bidder.
 func TestLostReplyKeepsTheGuest(t *testing.T) {
+	t.Parallel()
 	m := newCase(t, 1, "ines.test")
 	m.addHost("ines.test", 0)
 	a := m.requesters[0]

@@ -16,6 +16,7 @@ import (
 // The requester's garbage collection of records without a ComputeContract must not affect a guest
 // that is requested concurrently. The test pauses the collection before each of its calls in turn.
 func TestGarbageCollectionKeepsAConcurrentRequest(t *testing.T) {
+	t.Parallel()
 	const calls = 4 // the minimum number of calls in one collection
 	for pausedAfter := 0; ; pausedAfter++ {
 		m := newCase(t, 1)
@@ -52,6 +53,7 @@ func TestGarbageCollectionKeepsAConcurrentRequest(t *testing.T) {
 // An open rfp without a ComputeContract may belong to another installation. The requester closes it
 // only after the longest time for which any installation waits for bids.
 func TestAbandonedRequestGetsAGracePeriod(t *testing.T) {
+	t.Parallel()
 	m := newCase(t, 1)
 	a := m.requesters[0]
 	a.request(&v1alpha1.ComputeContractSpec{}) // The requester collects garbage only for an account in use.

@@ -6,9 +6,10 @@ import (
 	"testing"
 )
 
-// modelEffort contains the default flags of the model test, which take a few seconds. To run more:
+// modelEffort contains the default flags of the model test, which take a few seconds.
+// `make simulation` runs a superset of these schedules. To run even more:
 // go test ./test/simulation -run TestModel -rapid.checks=20000 -rapid.seed=0
-var modelEffort = map[string]string{"rapid.checks": "250", "rapid.steps": "60", "rapid.seed": "1"}
+var modelEffort = map[string]string{"rapid.checks": "100", "rapid.steps": "60", "rapid.seed": "1"}
 
 func TestMain(m *testing.M) {
 	for name, value := range modelEffort {

@@ -41,6 +41,7 @@ func (m *model) contract(name string, phase v1alpha1.ComputeContractPhase) *cont
 // An award that was written by hand is never released. If the requester chooses the same bid, it
 // uses the guest that already exists.
 func TestForgedAward(t *testing.T) {
+	t.Parallel()
 	m := newCase(t, 1, "ines.test") // ines never bids, so alice keeps waiting.
 	m.account("ines.test")
 	a, hugo := m.requesters[0], m.hosts[0]
@@ -73,6 +74,7 @@ func TestForgedAward(t *testing.T) {
 // If two installations of one account see the same award at the same time, only one creates a
 // guest.
 func TestConcurrentClaimsCreateOneGuest(t *testing.T) {
+	t.Parallel()
 	m := newCase(t, 2)
 	a := m.requesters[0]
 	name := a.request(&v1alpha1.ComputeContractSpec{}).Name
@@ -112,6 +114,7 @@ func TestConcurrentClaimsCreateOneGuest(t *testing.T) {
 // If the requester accepts any bidder, it considers announced bids from hosts that it has not
 // listed. A contract with a Secret still requires a listed bidder.
 func TestUnlistedBidderIsAccepted(t *testing.T) {
+	t.Parallel()
 	m := newCase(t, 1)
 	a := m.requesters[0]
 	a.rules.Bidders = []string{requester.Anybody}
@@ -125,6 +128,7 @@ func TestUnlistedBidderIsAccepted(t *testing.T) {
 // A bidder that was offline for its whole notice period cannot know whether the requester was
 // reachable in the meantime, so it must give notice again.
 func TestBidderRenewsNoticeAfterDowntime(t *testing.T) {
+	t.Parallel()
 	m := newCase(t, 1)
 	alice, hugo := m.requesters[0], m.hosts[0]
 	name := alice.request(&v1alpha1.ComputeContractSpec{}).Name
@@ -158,6 +162,7 @@ func TestBidderRenewsNoticeAfterDowntime(t *testing.T) {
 // If an rfp can be published only after its timeout has passed, the timeout starts again at
 // publication.
 func TestRequestPublishedTooLate(t *testing.T) {
+	t.Parallel()
 	m := newCase(t, 1)
 	a := m.requesters[0]
 	a.setOutage(true)
@@ -174,6 +179,7 @@ func TestRequestPublishedTooLate(t *testing.T) {
 // This test limits the number of calls from a request until its guest is held. Each call is a round
 // trip to the API server, and often to a PDS.
 func TestCallsPerGuest(t *testing.T) {
+	t.Parallel()
 	m := newCase(t, 1)
 	a := m.requesters[0]
 	m.runFor(time.Second)
@@ -191,6 +197,7 @@ func TestCallsPerGuest(t *testing.T) {
 // All records of an ended guest are eventually deleted. If its contract was deleted by force, that
 // happens only after a user releases the orphan.
 func TestRecordsOfEndedGuestsAreDeleted(t *testing.T) {
+	t.Parallel()
 	m := newCase(t, 1)
 	a, hugo := m.requesters[0], m.hosts[0]
 	released, forced := a.request(&v1alpha1.ComputeContractSpec{}).Name, a.request(&v1alpha1.ComputeContractSpec{}).Name

@@ -360,6 +360,7 @@ const beforeWrite = -1
 // The invariants hold for any sequence of actions by users, providers, PDSes and controllers, and
 // the system converges after the faults stop.
 func TestModel(t *testing.T) {
+	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		m := newModel(t)
 		t.Repeat(m.actions())
