@@ -21,8 +21,8 @@ var reference struct {
 	next int
 }
 
-// onReference returns an unused account on the shared reference PDS.
-func onReference(t *testing.T) *account {
+// sharedReference returns the shared reference PDS, and starts it on first use.
+func sharedReference(t *testing.T) *testpds.Server {
 	t.Helper()
 	reference.once.Do(func() {
 		defer func() { reference.failed = recover() }()
@@ -35,12 +35,19 @@ func onReference(t *testing.T) *account {
 	if reference.server == nil {
 		t.Fatalf("reference PDS: %v", reference.failed)
 	}
+	return reference.server
+}
+
+// onReference returns an unused account on the shared reference PDS.
+func onReference(t *testing.T) *account {
+	t.Helper()
+	pds := sharedReference(t)
 	reference.mu.Lock()
 	defer reference.mu.Unlock()
 	if reference.next == referenceAccounts {
 		t.Fatalf("raise referenceAccounts: more than %d tests use the reference PDS", referenceAccounts)
 	}
-	a := &account{Account: reference.server.Accounts[reference.next], pds: reference.server, shared: true}
+	a := &account{Account: pds.Accounts[reference.next], pds: pds, shared: true}
 	reference.next++
 	registerSecret(a.Password)
 	a.login(t)
@@ -67,9 +74,11 @@ func embedded(t *testing.T, names ...string) []*account {
 	return out
 }
 
-// onBoth runs a test on the embedded and on the reference PDS.
+// onBoth runs a test on the embedded and on the reference PDS at the same time.
 func onBoth(t *testing.T, f func(t *testing.T, a *account)) {
 	t.Helper()
-	t.Run("embedded PDS", func(t *testing.T) { f(t, onEmbedded(t)) })
-	t.Run("reference PDS", func(t *testing.T) { f(t, onReference(t)) })
+	var wg sync.WaitGroup
+	wg.Go(func() { t.Run("embedded PDS", func(t *testing.T) { f(t, onEmbedded(t)) }) })
+	wg.Go(func() { t.Run("reference PDS", func(t *testing.T) { f(t, onReference(t)) }) })
+	wg.Wait()
 }

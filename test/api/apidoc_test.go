@@ -126,7 +126,7 @@ func explainPaths(t reflect.Type, path string, seen map[reflect.Type]bool) []str
 // depth.
 func TestExplainDescribesEveryField(t *testing.T) {
 	t.Parallel()
-	e := newEnv(t, onEmbedded(t))
+	e := newServerWith(t, "", withOpenAPI)
 	seen := map[reflect.Type]bool{}
 	for kind, typ := range goTypes {
 		whole := e.kubectl(t, "explain", kind, "--recursive")

@@ -116,7 +116,6 @@ func (r *race) outcome(name, token string, a response) (bool, error) {
 func TestNoEditIsLost(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {
-		t.Parallel()
 		r := &race{env: newEnv(t, a), t: t, acked: map[string][]string{}, unknown: map[string]map[string]bool{}}
 		names := []string{"x", "y"}
 		for _, n := range names {

@@ -180,7 +180,11 @@ func TestFollowNeedsExecute(t *testing.T) {
 func TestComputeContractsCanBeDisabled(t *testing.T) {
 	t.Parallel()
 	a := onEmbedded(t)
-	e := &env{server: newServerWith(t, a.pds.PLCURL, func(o *apiserver.Options) { o.ComputeContracts = false }), account: a, proxy: newProxy(t, a)}
+	s := newServerWith(t, a.pds.PLCURL, func(o *apiserver.Options) {
+		o.ComputeContracts = false
+		withOpenAPI(o)
+	})
+	e := &env{server: s, account: a, proxy: newProxy(t, a)}
 	e.mount(t)
 	const name = "omputecontract"
 	for _, path := range []string{groupPath, "/apis", "/openapi/v2", "/openapi/v3" + groupPath} {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -110,31 +111,36 @@ func manifest(name, description string) record {
 // all requests succeed and the objects match the records.
 func TestPDSFaults(t *testing.T) {
 	t.Parallel()
+	// Several cases wait for a write's 15-second deadline. Start them all now, because t.Parallel
+	// would queue them behind every other test.
+	var wg sync.WaitGroup
 	for _, c := range faultCases() {
-		t.Run(c.fault.Kind.String(), func(t *testing.T) {
-			t.Parallel()
-			f := &faultRun{env: newEnv(t, onEmbedded(t)), faultCase: c, answers: map[string]int{}}
-			for _, name := range faultObjects {
-				f.create(t, newInfra(name, "before"))
-			}
-			f.awaitRepo(t, v1alpha1.ConditionStreaming, "True")
-			f.awaitCached(t, faultObjects...)
-			w := f.watch(t, infras+"?watch=1&resourceVersion="+f.rv(t))
-			f.proxy.Set(c.fault)
-			f.sendAll(t)
-			w.until(t, "label", func(i *v1alpha1.Infra) bool { return i.Labels["l"] == "set" })
-			late := f.watch(t, infras+"?watch=1&resourceVersion=0")
-			late.until(t, "status", func(i *v1alpha1.Infra) bool { return i.Status.Phase == v1alpha1.PhaseDegraded })
-			waitFor(t, "readyz", func() error { // etcd can be slow while other tests run.
-				if a := f.do(t, request{path: "/readyz"}); a.status != succeeded {
-					return fmt.Errorf("got %d %s, want 200", a.status, a.body)
-				}
-				return nil
-			})
-			f.proxy.Clear()
-			f.checkRecovery(t)
-		})
+		wg.Go(func() { t.Run(c.fault.Kind.String(), c.run) })
 	}
+	wg.Wait()
+}
+
+func (c faultCase) run(t *testing.T) {
+	f := &faultRun{env: newEnv(t, onEmbedded(t)), faultCase: c, answers: map[string]int{}}
+	for _, name := range faultObjects {
+		f.create(t, newInfra(name, "before"))
+	}
+	f.awaitRepo(t, v1alpha1.ConditionStreaming, "True")
+	f.awaitCached(t, faultObjects...)
+	w := f.watch(t, infras+"?watch=1&resourceVersion="+f.rv(t))
+	f.proxy.Set(c.fault)
+	f.sendAll(t)
+	w.until(t, "label", func(i *v1alpha1.Infra) bool { return i.Labels["l"] == "set" })
+	late := f.watch(t, infras+"?watch=1&resourceVersion=0")
+	late.until(t, "status", func(i *v1alpha1.Infra) bool { return i.Status.Phase == v1alpha1.PhaseDegraded })
+	waitFor(t, "readyz", func() error { // etcd can be slow while other tests run.
+		if a := f.do(t, request{path: "/readyz"}); a.status != succeeded {
+			return fmt.Errorf("got %d %s, want 200", a.status, a.body)
+		}
+		return nil
+	})
+	f.proxy.Clear()
+	f.checkRecovery(t)
 }
 
 // checkResponse returns an error if a response is not acceptable during the fault.

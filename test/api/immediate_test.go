@@ -15,6 +15,7 @@ import (
 // event stream works, is disconnected or is stalled. The test makes 1,000 writes in total on both
 // PDSes.
 func TestExternalWritesAreVisibleImmediately(t *testing.T) {
+	t.Parallel()
 	type variant struct {
 		name    string
 		source  v1alpha1.EventSourceType

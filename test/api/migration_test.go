@@ -118,8 +118,8 @@ func (a *account) updateDID(t *testing.T, wanted record) {
 // new PDS.
 func TestAccountMoves(t *testing.T) {
 	t.Parallel()
-	old := testpds.StartReference(t, testpds.Options{})
-	home := testpds.StartReference(t, testpds.Options{Accounts: []string{"bob"}, PLCURL: old.PLCURL})
+	home := sharedReference(t)
+	old := testpds.StartReference(t, testpds.Options{PLCURL: home.PLCURL})
 	a := &account{Account: old.Accounts[0], pds: old}
 	registerSecret(a.Password)
 	a.login(t)

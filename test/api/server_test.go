@@ -100,6 +100,7 @@ func (s *server) start(t *testing.T) {
 	o.Modify = func(c *genericapiserver.RecommendedConfig) error {
 		c.Authentication.Authenticator = anonymous.NewAuthenticator(nil)
 		c.Authorization.Authorizer = authorizerfactory.NewAlwaysAllowAuthorizer()
+		c.SkipOpenAPIInstallation = true // See withOpenAPI.
 		c.ShutdownWatchTerminationGracePeriod = 100 * time.Millisecond
 		return nil
 	}
@@ -137,6 +138,17 @@ func (s *server) start(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+// withOpenAPI makes a server serve its OpenAPI documents. Building them is a large part of a
+// server's start, so only the tests that read them enable them.
+func withOpenAPI(o *apiserver.Options) {
+	inner := o.Modify
+	o.Modify = func(c *genericapiserver.RecommendedConfig) error {
+		err := inner(c)
+		c.SkipOpenAPIInstallation = false
+		return err
+	}
 }
 
 // certificates creates the certificates that all servers share.

@@ -9,6 +9,7 @@ import (
 // Creating or deleting an object creates or deletes its record, and a new record appears as an
 // object.
 func TestRecordsAndObjectsMirrorEachOther(t *testing.T) {
+	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {
 		e := newEnv(t, a)
 		made := e.create(t, newInfra("a", "by the API"))

@@ -63,8 +63,8 @@ func TestWorkspacesAreIsolated(t *testing.T) {
 	if a := one.do(t, request{path: infras}); a.status != unavailable || contains(a.failure.Message, accounts[0].DID) != nil {
 		t.Errorf("one, without its PDS: %d %s, want 503 naming the DID", a.status, a.body)
 	}
-	if err := one.client.Infras().Delete(t.Context(), "only-one", metav1.DeleteOptions{}); err == nil {
-		t.Error("a deletion without the PDS succeeded")
+	if a := one.do(t, deletionOf(infras+"/only-one")); a.status < 500 {
+		t.Errorf("deletion without the PDS: got %d %s, want a 5xx status", a.status, a.body)
 	}
 	two.checkNames(t, "two, while the other's PDS is dead", "a")
 	accounts[1].put(t, "b", infraRecord("x"))
