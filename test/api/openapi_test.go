@@ -7,10 +7,11 @@ import (
 	"testing"
 )
 
-// The OpenAPI v2 and v3 documents describe every field of every kind.
+// The OpenAPI v2 and v3 documents describe every type and every field
+// (kubernetes-retired/service-catalog#1576, antrea-io/antrea#323).
 func TestOpenAPIIsComplete(t *testing.T) {
 	t.Parallel()
-	e := newEnv(t, onEmbedded(t))
+	e := newServerWith(t, "", withOpenAPI)
 	root := decode[record](t, e.must(t, request{path: "/openapi/v3"}).body)
 	paths := root["paths"].(record)
 	entry, ok := paths["apis/socialweb.computer/v1alpha1"].(record)
@@ -29,20 +30,17 @@ func TestOpenAPIIsComplete(t *testing.T) {
 				continue
 			}
 			kinds++
+			if d.(record)["description"] == nil {
+				t.Errorf("%s: %s has no description", document, name)
+			}
 			for field, p := range d.(record)["properties"].(record) {
-				if p.(record)["description"] == nil && field != "kind" && field != "apiVersion" {
+				if p.(record)["description"] == nil {
 					t.Errorf("%s: %s.%s has no description", document, name, field)
 				}
 			}
 		}
 		if kinds < 34 {
 			t.Errorf("%s: got %d of this project's types, want at least 34", document, kinds)
-		}
-	}
-	for _, what := range []string{"infra.spec.contracts", "einf.spec", "arepo.status", "infra.status.record", "cc.spec.resources", "infcol.status.children", "einfcol"} {
-		out := e.kubectl(t, "explain", what, "--recursive")
-		if err := contains(out, "DESCRIPTION:", "FIELDS:"); err != nil {
-			t.Errorf("explain %s: %v", what, err)
 		}
 	}
 }

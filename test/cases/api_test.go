@@ -1,8 +1,6 @@
 package cases
 
 import (
-	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -10,7 +8,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/testutil/testhttp"
-	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
 // Discovery lists the expected resources and verbs, and the server serves each listed verb
@@ -109,54 +106,5 @@ func TestTablesAndMetadata(t *testing.T) {
 		if m.Kind != kind || strings.Contains(string(a.body), `"spec"`) {
 			t.Errorf("%s: %.300s, want only metadata", path, a.body)
 		}
-	}
-}
-
-// Both OpenAPI documents describe every field
-// (kubernetes-retired/service-catalog#1576, antrea-io/antrea#323).
-func TestOpenAPI(t *testing.T) {
-	e := start(t)
-	const ours = "computer.socialweb."
-	type schema struct {
-		Description string
-		Properties  map[string]struct{ Description string }
-	}
-	var v3 struct{ Paths map[string]any }
-	var v2 struct{ Definitions map[string]schema }
-	// An aggregator fetches both documents in the background, some time after the server starts.
-	testwait.Until(t, "OpenAPI", func() error {
-		e.do(t, "GET", "/openapi/v3", "").decode(t, &v3)
-		if v3.Paths["apis/socialweb.computer/v1alpha1"] == nil {
-			return fmt.Errorf("paths of version 3: %v", v3.Paths)
-		}
-		e.do(t, "GET", "/openapi/v2", "").decode(t, &v2)
-		for name := range v2.Definitions {
-			if strings.HasPrefix(name, ours) {
-				return nil
-			}
-		}
-		return errors.New("version 2 has none of this project's schemas")
-	})
-	var doc struct {
-		Components struct{ Schemas map[string]schema }
-	}
-	e.do(t, "GET", "/openapi/v3/apis/socialweb.computer/v1alpha1", "").decode(t, &doc)
-	found := 0
-	for name, s := range doc.Components.Schemas {
-		if !strings.HasPrefix(name, ours) {
-			continue
-		}
-		found++
-		if s.Description == "" || v2.Definitions[name].Description == "" {
-			t.Errorf("%s has no description", name)
-		}
-		for field, p := range s.Properties {
-			if p.Description == "" {
-				t.Errorf("%s.%s has no description", name, field)
-			}
-		}
-	}
-	if found < 10 {
-		t.Errorf("got %d of this project's schemas, want at least 10", found)
 	}
 }

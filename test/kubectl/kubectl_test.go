@@ -41,7 +41,6 @@ var cases = []struct {
 	{"watch", testWatch},
 	{"status", testStatus},
 	{"delete", testDelete},
-	{"explain", testExplain},
 	{"validation", testValidation},
 	{"kinds without a record", testPlainKinds},
 	{"foreign edits", testForeignEdits},

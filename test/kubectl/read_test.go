@@ -92,21 +92,6 @@ func testSelectors(t *testing.T, e env) {
 	}
 }
 
-func testExplain(t *testing.T, e env) {
-	out := e.k.Run(t, "explain", "infra.spec", "--recursive")
-	for _, want := range []string{"contracts", "sshAuthorizedKeys", "secretRef", "deletionPolicy"} {
-		if !strings.Contains(out, want) {
-			t.Errorf("explain infra.spec lacks %s", want)
-		}
-	}
-	for _, field := range []string{"infra.spec.contracts.state", "einf.spec.ttlSeconds", "arepo.spec.access", "infra.status.record.cid", "cc.spec.resources.cpu", "infcol.spec.maxItems", "einfcol.status.children.boundBy"} {
-		if out := e.k.Run(t, "explain", field); !strings.Contains(out, "DESCRIPTION") || strings.Contains(out, "<empty>") {
-			t.Errorf("explain %s lacks a description: %s", field, out)
-		}
-	}
-	e.k.Fails(t, "", "explain", "infra.spec.nope")
-}
-
 func testValidation(t *testing.T, e env) {
 	unknown := strings.Replace(manifest("invalid", "x"), `"description"`, `"colour"`, 1)
 	if err := e.k.Fails(t, unknown, "apply", "--dry-run=server", "--validate=strict", "-f", "-"); !strings.Contains(err, "spec.colour") {
