@@ -62,7 +62,7 @@ func (e *env) awaitPhase(t *testing.T, name string, phase v1alpha1.ContractPhase
 			reason = c.Reason
 		}
 		if len(out.Status.Contracts) != 1 || out.Status.Contracts[0].Phase != phase || reason != refused {
-			return fmt.Errorf("%+v", out.Status)
+			return fmt.Errorf("status = %+v", out.Status)
 		}
 		return nil
 	})

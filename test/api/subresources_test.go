@@ -115,7 +115,7 @@ func TestSSHSubresource(t *testing.T) {
 	signed := decode[v1alpha1.SSHCertificateRequest](t, sign("one", line).body).Status
 	parsed, _, _, _, err := ssh.ParseAuthorizedKey([]byte(signed.Certificate))
 	if err != nil {
-		t.Fatalf("%v: %+v", err, signed)
+		t.Fatalf("parse the certificate: %v; status = %+v", err, signed)
 	}
 	cert := parsed.(*ssh.Certificate)
 	checker := ssh.CertChecker{IsUserAuthority: func(auth ssh.PublicKey) bool {

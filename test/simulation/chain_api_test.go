@@ -83,7 +83,7 @@ func (a requesterAPI) SetOrphansCondition(ctx context.Context, _, _ string, cond
 	})
 }
 
-// controllerCache implements controller.Cache. It is never stale, but a reconcile can be paused
+// controllerCache implements infra.Cache. It is never stale, but a reconcile can be paused
 // after reading it.
 type controllerCache struct{ *site }
 
@@ -101,7 +101,7 @@ func (c controllerCache) Repo(_, _ string) *v1alpha1.AtprotoRepo { return c.repo
 
 func (controllerCache) Collection(_, _, _ string) *lifecycle.Collection { return nil }
 
-// controllerAPI implements controller.API.
+// controllerAPI implements infra.API.
 type controllerAPI struct{ *site }
 
 func (a controllerAPI) Deployment(ctx context.Context, k infra.Key) (*lifecycle.Deployment, error) {

@@ -22,7 +22,7 @@ import (
 //	   nor a missing or changed award of a guest that the deployment uses.
 //	L4 A finished request of a private deployment can run again after its store is restored.
 //	L5 A guest counts as failed for its replace policy if it has powered off and the host's
-//	   repository has lost the receipt that says so.
+//	   repository has lost the receipt that reports the power-off.
 //	L6 A contract waits until it is staged if its guest no longer exists, and the host has lost
 //	   the receipt or the ComputeOffer that wrote it.
 //	L7 A contract makes another attempt if its store is restored to before the first login, and

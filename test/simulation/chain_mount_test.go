@@ -23,7 +23,7 @@ import (
 )
 
 // This file models how the API server follows a repository. It mirrors ingest.go, hold.go and
-// executor.go of package repostore, and executor.go of package repos, which all require etcd.
+// executor.go of package repostore, and executor.go of package repomanager, which all require etcd.
 
 // These are keys in the server's work queue. Any other key is the name of a deployment whose status
 // must be published.

@@ -21,7 +21,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/computecontract"
 )
 
-// site is a requesting installation: an API server, the deployment controller and the requester.
+// site is a requesting installation. It has an API server, the deployment controller and the requester.
 type site struct {
 	*chain
 	name string

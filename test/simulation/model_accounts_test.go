@@ -117,7 +117,7 @@ func (r records) of(collection string) map[string]*atproto.Record {
 	return out
 }
 
-// swap returns a conflict unless the record's current CID is was.
+// swap returns a conflict unless the record still has the expected CID.
 func (o ownRecords) swap(key atproto.Key, was string) error {
 	is := o.current()[key]
 	if is == nil && was != "" || is != nil && is.CID != was {
