@@ -19,8 +19,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// guest is the directory of one sandbox. Besides the agent's files, it contains the SSH address, the
-// process ID, the ledger's boot, and the file "running", which the process keeps locked.
+// guest represents the directory of one sandbox. Besides the agent's files, the directory contains
+// the SSH address, the process ID, the ledger's boot counter, and the file "running", which the
+// process keeps locked.
 type guest struct {
 	*sandboxes
 	home string
@@ -86,7 +87,7 @@ func (g guest) create(ctx context.Context) error {
 	return errors.Join(listener.Close(), writeFile(g.file("address"), []byte(listener.Addr().String())))
 }
 
-// beginBoot discards the power-off of an earlier boot.
+// beginBoot records a new boot counter and discards the power-off status of an earlier boot.
 func (g guest) beginBoot(boot int64) error {
 	next := strconv.FormatInt(boot, 10)
 	if g.read("boot") == next {

@@ -24,7 +24,7 @@ func TestControllerRunsManagedDeployments(t *testing.T) {
 	output, err := server.StdoutPipe()
 	require.NoError(t, err)
 	require.NoError(t, server.Start())
-	t.Cleanup(func() { _ = server.Wait() }) // the end of the test kills it
+	t.Cleanup(func() { _ = server.Wait() }) // The canceled test context kills the server.
 	for lines := bufio.NewScanner(output); !strings.HasPrefix(lines.Text(), "ready"); {
 		require.True(t, lines.Scan(), "the dev server has exited")
 	}

@@ -45,7 +45,7 @@ func (c *Config) checkForwarding(s *session, used []int) (netip.Addr, error) {
 		}
 	}
 	mathrand.Shuffle(len(unused), func(i, j int) { unused[i], unused[j] = unused[j], unused[i] })
-	// The token distinguishes the test connection from that of a port scanner.
+	// The token distinguishes the test connection from a port scanner's connection.
 	token, arrived := rand.Text(), make(chan netip.Addr, 1)
 	receive := func(ctx, _ context.Context, conn ssh.Channel, client netip.Addr) {
 		defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
@@ -87,7 +87,8 @@ func (c *Config) connectThrough(ctx context.Context, port int, token string, arr
 // errMoved means that the relay's name no longer leads to the server that the tunnel is connected to.
 var errMoved = errors.New("has a new address, and the tunnel is moving to it")
 
-// checkName returns errMoved if requesters would connect to another server. A failed lookup proves nothing.
+// checkName returns errMoved if the relay's name now resolves to another server. It ignores a
+// failed lookup.
 func (c *Config) checkName(s *session) error {
 	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()

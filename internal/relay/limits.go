@@ -1,18 +1,20 @@
 package relay
 
 const (
-	// fileBudget is the number of listeners and connections that one session may use on the relay. Each takes a
-	// file descriptor of one sshd process, whose usual limit is 1024. The rest is left for sshd itself, and for
-	// the connections that it has accepted and that are about to be rejected.
+	// fileBudget is the number of listeners and connections that one session may use on the relay.
+	// Each requires a file descriptor in one sshd process, whose usual limit is 1024. The remaining
+	// descriptors are for sshd itself, and for accepted connections that are about to be rejected.
 	fileBudget = 900
 	// maxGuaranteed is the number of connections that a port can have however busy the other ports are.
 	maxGuaranteed = 8
-	// shareFactor lets the ports of one guest take three quarters of the connections that other guests leave.
+	// shareFactor limits one guest to three quarters of the connections that other guests are not
+	// using.
 	shareFactor = 3
 )
 
-// admits reports whether a forward may have another connection. Anyone on the internet can open connections, so
-// a guest must be able to block neither other guests nor its own SSH port. The caller must hold s.mu.
+// admits reports whether a forwarded port may accept another connection. Anyone on the internet can
+// open connections, so traffic to one port must not block other guests or the same guest's SSH
+// port. The caller must hold s.mu.
 func (s *session) admits(f *forward) bool {
 	ports := max(1, len(s.forwards))
 	guaranteed := min(max(fileBudget/(3*ports), 1), maxGuaranteed)

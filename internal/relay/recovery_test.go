@@ -149,7 +149,7 @@ func TestBusyGuestsLeaveConnectionsForOthers(t *testing.T) {
 		s.forwards[port] = &forward{owner: strconv.Itoa(port / portsPerGuest)}
 	}
 	flood := func(guest int) (admitted int) {
-		for port := 1; port < portsPerGuest; port++ { // Port 0 stands for SSH.
+		for port := 1; port < portsPerGuest; port++ { // Port 0 represents SSH.
 			for range 2000 {
 				if s.acquire(s.forwards[guest*portsPerGuest+port]) {
 					admitted++

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// timeout limits the login, each request to the relay, and the time in which the relay sends nothing.
+	// timeout limits the login, each request to the relay, and how long the relay may send no data.
 	timeout = 15 * time.Second
 	// dialTimeout is short, because TCP retries less and less often while the network is down.
 	dialTimeout = 10 * time.Second
@@ -68,7 +68,7 @@ func ParseKey(data []byte) (ssh.Signer, error) {
 // Config describes a relay and the ports to use on it.
 type Config struct {
 	Server Server
-	// Key logs in to the relay.
+	// Key is the private key for logging in to the relay.
 	Key ssh.Signer
 	// HostKey is the relay's pinned key. Check accepts any key if it is nil.
 	HostKey ssh.PublicKey
@@ -79,8 +79,8 @@ type Config struct {
 	// Dial connects to a target on behalf of a client, whose address is the zero value if it is unknown. The
 	// connection must have a CloseWrite method. The default is a TCP connection that hides the client.
 	Dial func(ctx context.Context, target string, client netip.Addr) (net.Conn, error)
-	// Owner identifies the guest of a port. The ports of a guest share one limit of connections. By default, each
-	// port has its own.
+	// Owner identifies the guest that uses a port. The ports of a guest share one connection limit.
+	// By default, each port has its own limit.
 	Owner func(port int) string
 
 	// lookup resolves the relay's name while the tunnel is open.

@@ -18,7 +18,7 @@ import (
 // listeners can deadlock when the connection is lost while several are waiting.
 type session struct {
 	client *ssh.Client
-	// ctx ends with the connection.
+	// ctx is canceled when the connection closes.
 	ctx     context.Context
 	running sync.WaitGroup
 
@@ -37,7 +37,8 @@ type forward struct {
 	connections, rejected int
 }
 
-// handler serves a forwarded connection. closed ends when the relay has closed it, although data may remain to be read.
+// handler serves a forwarded connection. The context closed is canceled when the relay closes the
+// connection, although data may remain to be read.
 type handler func(ctx, closed context.Context, conn ssh.Channel, client netip.Addr)
 
 // newSession serves a connection until it is lost or ctx is canceled. The caller must close the session.
@@ -138,7 +139,8 @@ func (s *session) accept(open ssh.NewChannel) {
 			return
 		}
 		closed, cancel := context.WithCancel(f.ctx)
-		// The connection also counts until the relay closes it, which a client that does not read can delay.
+		// The connection counts toward the limits until the relay closes it. A client that does not
+		// read can delay that.
 		var relayed sync.WaitGroup
 		relayed.Go(func() {
 			defer cancel()
@@ -174,7 +176,7 @@ func (c *Config) spliceTo(port int) handler {
 		}
 		defer local.Close() //nolint:errcheck // the peers detect lost data
 		defer context.AfterFunc(ctx, func() { _, _ = local.Close(), remote.Close() })()
-		// Once the client has gone, the guest only has some time to read the remaining data.
+		// After the client disconnects, the guest has a limited time to read the remaining data.
 		defer context.AfterFunc(closed, func() { _ = local.SetDeadline(time.Now().Add(timeout)) })()
 		var upload sync.WaitGroup
 		upload.Go(func() { copyUntilEOF(local.(halfCloser), remote) })
@@ -183,13 +185,14 @@ func (c *Config) spliceTo(port int) handler {
 	}
 }
 
-// halfCloser is a connection whose sending side can be closed alone.
+// halfCloser is a connection whose sending side can be closed separately.
 type halfCloser interface {
 	io.WriteCloser
 	CloseWrite() error
 }
 
-// copyUntilEOF copies one direction and passes its end on. After an error, it closes the destination.
+// copyUntilEOF copies one direction and then closes the destination for writing. After an error, it
+// closes the destination completely.
 func copyUntilEOF(to halfCloser, from io.Reader) {
 	_, err := io.Copy(to, from)
 	if errors.Join(err, to.CloseWrite()) != nil {

@@ -17,14 +17,16 @@ import (
 const (
 	// syncInterval is how often the forwarded ports are compared with the wanted ones.
 	syncInterval = 2 * time.Second
-	// keepaliveInterval keeps the NAT's mapping, and reveals a connection that was dropped silently.
+	// keepaliveInterval is how often a keepalive is sent. Keepalives preserve the NAT mapping and
+	// detect a connection that was dropped silently.
 	keepaliveInterval = 5 * time.Second
 	// recheckInterval is how often an open tunnel checks the relay's name and this host's public address.
 	recheckInterval = time.Minute
 	// maxBackoff limits the delay between logins, and maxDialBackoff the delay while the relay is unreachable.
 	// Common firewall rules allow five connections in 30 seconds.
 	maxBackoff, maxDialBackoff = 30 * time.Second, 8 * time.Second
-	// nudgeDelay is how long a relay gets to end the connection from a previous public address by itself.
+	// nudgeDelay is how long to wait for the relay to time out the old connection after this host's
+	// public address has changed.
 	nudgeDelay = 3 * time.Minute
 )
 
@@ -67,8 +69,8 @@ func (t *Tunnel) PublicAddress() netip.Addr {
 	return t.public
 }
 
-// Reserve forwards a port that the list of ports has just gained. It returns false if the relay refuses the port,
-// so that the caller can choose another one. While the relay is down, it returns true.
+// Reserve forwards a newly allocated port. It returns false if the relay refuses the port, so that
+// the caller can choose another port. While the relay is down, it returns true.
 func (t *Tunnel) Reserve(port int) bool {
 	t.forwarding.Lock()
 	defer t.forwarding.Unlock()
@@ -200,10 +202,11 @@ type heldPorts struct {
 
 // explain returns the error for the refused ports, or nil if there are none.
 //
-// It connects to one of them once. The relay then sends data over the previous connection, and TCP repeats that
-// data until this host resets the connection or the relay's kernel gives up. Every connection to a held port also
-// restarts sshd's ClientAliveInterval, so further connections would keep the previous one alive. After a change of
-// the public address, no reset can arrive, and sshd's timeout is faster.
+// It also connects to one of those ports, once. The relay then sends data over the previous SSH
+// connection, and TCP retransmits the data until this host resets that connection or the relay's
+// kernel times out. Each connection to a held port also restarts sshd's ClientAliveInterval, so
+// further attempts would keep the previous connection alive. If the public address has changed,
+// this host cannot send a reset, so waiting for sshd's timeout is faster.
 func (h *heldPorts) explain(ctx context.Context, taken []int) error {
 	if len(taken) == 0 {
 		h.addressChanged = false

@@ -20,7 +20,8 @@ func newSigner(t *testing.T) ssh.Signer {
 	return signer
 }
 
-// fakeRelay grants every request, and sends each connection to the channel after its first forward.
+// fakeRelay starts an SSH server that grants every request. It sends a connection to the returned
+// channel whenever the connection requests a forward.
 func fakeRelay(t *testing.T) (Config, <-chan *ssh.ServerConn) {
 	t.Helper()
 	hostKey, server, conns := newSigner(t), &ssh.ServerConfig{NoClientAuth: true}, make(chan *ssh.ServerConn, 10)

@@ -2,10 +2,12 @@ package provider
 
 import "context"
 
-// HealthChecker is a Provider that knows in advance when it cannot start new guests. Implementing it is optional.
+// HealthChecker is a Provider that can detect in advance that it cannot start new guests.
+// Implementing it is optional.
 type HealthChecker interface {
-	// Health returns what prevents new guests from starting, or nothing. images lists the sources that are
-	// offered, and an empty source means the provider's default image. Problems of the whole host come first.
+	// Health returns the problems that prevent new guests from starting. images lists the sources
+	// that are offered, and an empty source means the provider's default image. Problems of the
+	// whole host come first.
 	//
 	// The caller polls it every few seconds, so it must not wait for the network. A problem disappears by itself
 	// after its cause is removed.

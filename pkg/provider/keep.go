@@ -8,16 +8,18 @@ import (
 // Keeper is a Provider that can keep the disk of an ended guest, and start a guest from it again.
 // Implementing it is optional. It applies only to deployments with one guest.
 //
-// A kept disk has its own entry, apart from any ledger. At any time, also after a crash, the disk belongs
-// either to that entry or to exactly one deployment. When space is short, a Keeper may delete kept disks
-// early: the tenant with the most kept bytes loses its oldest disk first.
+// Each kept disk has a [KeptDisk] entry, which is stored separately from the ledgers. At any time,
+// even after a crash, the disk belongs either to that entry or to exactly one deployment. When
+// space is low, a Keeper may delete kept disks early, starting with the oldest disk of the tenant
+// that has the most kept bytes.
 type Keeper interface {
 	// Keep ends a deployment as Delete does, but keeps the guest's disk until the given time, or until the
 	// ledger's KeptUntil if that is later. The guest is stopped, and its ports are closed. If the deployment has
 	// no disk, Keep is the same as Delete.
 	//
-	// The first Keep or Delete call decides what happens to the disk. A later call of either kind completes
-	// that decision, and changes neither the time nor a disk that has left the deployment.
+	// The first Keep or Delete call decides whether the disk is kept. A later call to either method
+	// only completes that decision. It does not change the expiry time, or a disk that no longer
+	// belongs to the deployment.
 	Keep(ctx context.Context, r Ref, token int64, until time.Time) error
 
 	// Undelete assigns the kept disk d.Spec.KeptDisk to a deployment that has no guest, and gives its ledger
@@ -39,7 +41,7 @@ type Keeper interface {
 	DeleteKept(ctx context.Context, disk *KeptDisk) error
 }
 
-// KeptDisk is the entry of a kept disk.
+// KeptDisk is the entry that describes a kept disk.
 type KeptDisk struct {
 	// Ref is the deployment that last had the disk.
 	Ref

@@ -9,8 +9,9 @@ import (
 
 // This file contains the changes that a Keeper makes to a ledger. Call them after [Ledger.Admit].
 
-// BeginApply checks that an Apply call may record its plan, and stores the spec's period. The only plan
-// that it allows for an undeleted guest is one with exactly that guest, because any other would delete its disk.
+// BeginApply checks that an Apply call may record its plan, and stores the spec's KeepSeconds. For
+// an undeleted guest, the plan must contain exactly that guest, because any other plan would delete
+// its disk.
 func (l *Ledger) BeginApply(d *Deployment, plan *Plan) error {
 	switch {
 	case l.Deleting:
@@ -49,7 +50,7 @@ func (l *Ledger) BeginKeep(until time.Time, hasDisk bool) {
 	l.Deleting = true
 }
 
-// OnlyGuest returns the guest of the ledger's plan, or nil unless there is exactly one.
+// OnlyGuest returns the guest of the ledger's plan if there is exactly one, and nil otherwise.
 func (l *Ledger) OnlyGuest() *PlannedGuest {
 	if l.Plan == nil || len(l.Plan.Guests) != 1 {
 		return nil
@@ -68,8 +69,9 @@ func (l *Ledger) Entry(now time.Time) *KeptDisk {
 	}
 }
 
-// BeginUndelete checks that an Undelete call may proceed, and reports whether an earlier call has completed
-// it. Persist the ledger before you assign the disk, so that the next call knows where to look for it.
+// BeginUndelete checks that an Undelete call may proceed, and reports whether an earlier call has
+// completed it. Persist the ledger before you assign the disk, so that the next call can find the
+// disk after a crash.
 func (l *Ledger) BeginUndelete(d *Deployment) (done bool, err error) {
 	switch id := d.Spec.KeptDisk; {
 	case l.Deleting:
@@ -95,9 +97,9 @@ func (l *Ledger) CheckKept(disk *KeptDisk) error {
 	return nil
 }
 
-// Inherit completes an undelete after the disk was assigned to the deployment. The ledger gets the disk's
-// plan, period and suspension, and a new boot. The rest of the power request comes from d, which is nil if a
-// Keep call completes the undelete.
+// Inherit completes an undelete after the disk was assigned to the deployment. It copies the disk's
+// plan, retention period and suspension to the ledger, and begins a new boot. The rest of the power
+// request comes from d, which is nil if a Keep call completes the undelete.
 func (l *Ledger) Inherit(disk *KeptDisk, d *Deployment) error {
 	if err := l.CheckKept(disk); err != nil {
 		return err

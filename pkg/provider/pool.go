@@ -9,9 +9,9 @@ import "context"
 // fencing token was admitted, and must be atomic: after a crash, the guest belongs either to the pool or to
 // that deployment. It then behaves like any other guest, and never returns to a pool.
 type Pooler interface {
-	// SetPool starts and deletes pooled guests so that the pool approaches its description. It deletes
-	// surplus guests at once, but may start missing guests over several calls. It never changes a guest
-	// that was handed over. A pool without guests is deleted.
+	// SetPool starts and deletes pooled guests to bring the pool to its desired state. It deletes
+	// surplus guests at once, but may start missing guests over several calls. It never changes a
+	// guest that was handed over. A pool without guests is deleted.
 	//
 	// It returns [ErrPoolUnsupported] if the provider's configuration does not allow a pool, and otherwise
 	// the same kinds of errors as Apply. The status is valid even if there is an error.
@@ -22,7 +22,7 @@ type Pooler interface {
 
 // PoolRef identifies a pool.
 type PoolRef struct {
-	// Workspace and Name are those of the ComputeOffer.
+	// Workspace and Name identify the ComputeOffer.
 	Workspace, Name string
 }
 

@@ -65,9 +65,9 @@ func (p Power) restarts(last Power) bool {
 	return p.RestartToken != "" && p.RestartToken != last.RestartToken
 }
 
-// DropsPrecaution reports whether a plan drops the StopOnPowerOff that an undeleted guest was given as a
-// precaution. If it does, and the guest has not powered itself off, clear l.StopOnPowerOff before you call
-// [Ledger.SetPlan], so that the change takes effect at once.
+// DropsPrecaution reports whether a plan clears the StopOnPowerOff setting that was applied to an
+// undeleted guest as a precaution. If it does, and the guest has not powered itself off, clear
+// l.StopOnPowerOff before you call [Ledger.SetPlan], so that the change takes effect at once.
 func (l *Ledger) DropsPrecaution(plan *Plan) bool {
 	next := plan.Power
 	return l.StopIsPrecaution && l.Plan != nil && !next.StopOnPowerOff && !next.Off() && !next.boots(l.Plan.Power)
@@ -82,8 +82,9 @@ func (l *Ledger) SetPlan(generation int64, plan *Plan) error {
 		return err
 	}
 	if l.Plan != nil && plan.Power.boots(l.Plan.Power) {
-		// A restored backup can start the guests and drop the policy in one plan, so that requires two.
-		// The end of a suspension is not the tenant's instruction, and does not count.
+		// StopOnPowerOff is cleared only if an earlier plan has already dropped it, because a
+		// restored backup can drop it and start the guests in a single plan. The end of a
+		// suspension does not count as a start, because the tenant did not request it.
 		if last := l.Plan.Power; !last.StopOnPowerOff && (last.Stopped || plan.Power.restarts(last)) {
 			l.StopOnPowerOff = false
 		}

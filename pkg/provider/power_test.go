@@ -41,12 +41,12 @@ func TestPrecautionLastsOnlyForTheFirstBoot(t *testing.T) {
 		next   Power
 		want   bool
 	}{
-		"the first change":          {[]Power{stop}, Power{}, true},
-		"no change":                 {nil, stop, false},
-		"a change with a restart":   {nil, Power{RestartToken: "1"}, false},
-		"a change with a stop":      {nil, Power{Stopped: true}, false},
-		"a change after a restart":  {[]Power{{RestartToken: "1", StopOnPowerOff: true}}, Power{RestartToken: "1"}, false},
-		"Stop was requested afresh": {[]Power{{}, stop}, Power{}, false},
+		"the first change":         {[]Power{stop}, Power{}, true},
+		"no change":                {nil, stop, false},
+		"a change with a restart":  {nil, Power{RestartToken: "1"}, false},
+		"a change with a stop":     {nil, Power{Stopped: true}, false},
+		"a change after a restart": {[]Power{{RestartToken: "1", StopOnPowerOff: true}}, Power{RestartToken: "1"}, false},
+		"Stop was requested again": {[]Power{{}, stop}, Power{}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := &Ledger{KeptDisk: "disk"}

@@ -88,8 +88,8 @@ type Ledger struct {
 	KeepSeconds *int32 `json:"keepSeconds,omitempty"`
 	// KeptDisk is the ID of the kept disk that was assigned to the deployment, or empty.
 	KeptDisk string `json:"keptDisk,omitempty"`
-	// KeptUntil is until when the disk is kept, if Deleting is true. Before that, it is the time that an
-	// undeleted disk had been promised. It is zero if the disk is not kept.
+	// KeptUntil is when the kept disk expires, if Deleting is true. Before that, it is the expiry
+	// time that the disk had when it was undeleted. It is zero if the disk is not kept.
 	KeptUntil time.Time `json:"keptUntil,omitzero"`
 	// StopIsPrecaution is true during the first boot of an undeleted guest, until a plan drops StopOnPowerOff.
 	// See [Ledger.DropsPrecaution].

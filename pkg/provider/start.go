@@ -8,10 +8,10 @@ import (
 // Steady is how long a guest must run before a crash no longer counts toward the backoff.
 const Steady = time.Minute
 
-// firstRest and lastRest are the minimum and the maximum backoff.
+// minBackoff and maxBackoff limit the delay before a crashed guest is restarted.
 const (
-	firstRest = time.Second
-	lastRest  = 5 * time.Minute
+	minBackoff = time.Second
+	maxBackoff = 5 * time.Minute
 )
 
 // NotBefore returns when a guest may be restarted. short is the number of consecutive runs that were
@@ -20,7 +20,7 @@ func NotBefore(started time.Time, short int) time.Time {
 	if short == 0 {
 		return time.Time{}
 	}
-	return started.Add(min(firstRest<<min(short-1, 20), lastRest))
+	return started.Add(min(minBackoff<<min(short-1, 20), maxBackoff))
 }
 
 // StopReason returns the reason of a guest that is down after the given number of consecutive short runs.
@@ -31,7 +31,8 @@ func StopReason(short int) string {
 	return "Stopped"
 }
 
-// MetaData returns the meta-data file of a guest's NoCloud seed. boot is the ledger's current boot.
+// MetaData returns the meta-data file of a guest's NoCloud seed. boot is the ledger's current boot
+// counter.
 func MetaData(g *PlannedGuest, sshAuthorizedKeys []string, boot int64) ([]byte, error) {
 	data := map[string]any{"instance-id": g.Name, "local-hostname": g.Name, "public-keys": append([]string{}, sshAuthorizedKeys...)}
 	if boot > 0 { // A changed seed restarts the guest, so existing seeds must keep their bytes.

@@ -15,7 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// Orders that a provider is given.
+// These are the names of the provider methods that Order.Do can contain.
 const (
 	Apply      = "Apply"
 	Delete     = "Delete"
@@ -24,7 +24,7 @@ const (
 	DeleteKept = "DeleteKept"
 )
 
-// Order that was given to a provider, and its answer.
+// Order records a provider call and its result.
 type Order struct {
 	Do     string
 	Ref    provider.Ref
@@ -32,17 +32,19 @@ type Order struct {
 	Answer error
 }
 
-// Provider of guests in memory. The zero value has none. Its fields don't change after its
-// first use.
+// Provider keeps its guests in memory. The zero value is ready to use. Do not change its fields
+// after the first use.
 type Provider struct {
-	// Before an order is looked at, and After it was carried out; nil: nothing happens there.
-	// An error is the answer: after the order was carried out, in place of the true one.
+	// Before, if set, runs before each call, and an error from it fails the call without any
+	// change. After, if set, runs once the call has taken effect, and its error is added to the
+	// call's result.
 	Before, After func(ctx context.Context, o Order) error
-	// Observing may fail in place of Observe; nil: it doesn't.
+	// Observing, if set, runs before Observe and Kept. If it returns an error, they return that
+	// error.
 	Observing func() error
-	// Own says that the guests are on the host's own disk.
+	// Own is the result of OwnDisk.
 	Own bool
-	// Clock dates the kept disks. It defaults to the real clock.
+	// Clock provides the timestamps of kept disks. It defaults to the real clock.
 	Clock clock.PassiveClock
 
 	mu      sync.Mutex
@@ -67,7 +69,7 @@ func (*Provider) Plan(d *provider.Deployment) (*provider.Plan, error) {
 
 // Apply implements provider.Provider.
 func (p *Provider) Apply(ctx context.Context, d *provider.Deployment, plan *provider.Plan, token int64) error {
-	return p.order(ctx, Order{Do: Apply, Ref: d.Ref, Token: token}, func(l *provider.Ledger) error {
+	return p.call(ctx, Order{Do: Apply, Ref: d.Ref, Token: token}, func(l *provider.Ledger) error {
 		if err := l.BeginApply(d, plan); err != nil {
 			return err
 		}
@@ -91,8 +93,8 @@ func (p *Provider) Apply(ctx context.Context, d *provider.Deployment, plan *prov
 	})
 }
 
-// idOf a guest is its name; behind that of the workspace, where that is another than the
-// default.
+// idOf returns the map key for a name. Outside the default workspace, the key starts with the
+// workspace.
 func idOf(r provider.Ref, name string) string {
 	if r.Workspace == "default" {
 		return name
@@ -100,7 +102,7 @@ func idOf(r provider.Ref, name string) string {
 	return r.Workspace + "/" + name
 }
 
-// run a guest. The caller holds the lock.
+// run creates a guest if necessary and applies the power state. The caller must hold the lock.
 func (p *Provider) run(r provider.Ref, planned *provider.PlannedGuest, power provider.Power, newBoot bool) {
 	if p.guests == nil {
 		p.guests, p.made = map[string]*v1alpha1.GuestStatus{}, map[string]int{}
@@ -124,7 +126,7 @@ func (p *Provider) run(r provider.Ref, planned *provider.PlannedGuest, power pro
 	}
 }
 
-// remove the guests of a ledger that aren't wanted. The caller holds the lock.
+// remove deletes the ledger's guests that are not in wanted. The caller must hold the lock.
 func (p *Provider) remove(l *provider.Ledger, wanted map[string]bool) {
 	if l.Plan == nil {
 		return
@@ -138,7 +140,7 @@ func (p *Provider) remove(l *provider.Ledger, wanted map[string]bool) {
 
 // Delete implements provider.Provider.
 func (p *Provider) Delete(ctx context.Context, r provider.Ref, token int64) error {
-	return p.order(ctx, Order{Do: Delete, Ref: r, Token: token}, func(l *provider.Ledger) error {
+	return p.call(ctx, Order{Do: Delete, Ref: r, Token: token}, func(l *provider.Ledger) error {
 		p.remove(l, nil)
 		l.BeginDelete()
 		l.Deleted, l.Plan = true, nil
@@ -146,8 +148,8 @@ func (p *Provider) Delete(ctx context.Context, r provider.Ref, token int64) erro
 	})
 }
 
-func (p *Provider) order(ctx context.Context, o Order, carryOut func(*provider.Ledger) error) error {
-	return p.intercept(ctx, o, func() error { return p.decide(o, carryOut) })
+func (p *Provider) call(ctx context.Context, o Order, perform func(*provider.Ledger) error) error {
+	return p.intercept(ctx, o, func() error { return p.decide(o, perform) })
 }
 
 // intercept runs a call with the lock held, between the hooks, and records it.
@@ -170,8 +172,8 @@ func (p *Provider) intercept(ctx context.Context, o Order, call func() error) er
 	return o.Answer
 }
 
-// decide admits a call and carries it out. The caller holds the lock.
-func (p *Provider) decide(o Order, carryOut func(*provider.Ledger) error) error {
+// decide checks a call's fencing token and then performs the call. The caller must hold the lock.
+func (p *Provider) decide(o Order, perform func(*provider.Ledger) error) error {
 	if p.ledgers == nil {
 		p.ledgers = map[string]*provider.Ledger{}
 	}
@@ -183,7 +185,7 @@ func (p *Provider) decide(o Order, carryOut func(*provider.Ledger) error) error 
 	if err := l.Admit(o.Ref, o.Token); err != nil {
 		return err
 	}
-	return carryOut(l)
+	return perform(l)
 }
 
 // Observe implements provider.Provider.
@@ -236,25 +238,26 @@ func (p *Provider) Notify(changed func(provider.Ref)) (stop func()) {
 	}
 }
 
-// Change a guest, as it does by itself.
+// Change modifies the status of a guest and notifies the watchers, as if the guest had changed by
+// itself.
 func (p *Provider) Change(name string, change func(*v1alpha1.GuestStatus)) {
 	p.mu.Lock()
 	change(p.guests[name])
-	tell := slices.Collect(maps.Values(p.changed))
+	watchers := slices.Collect(maps.Values(p.changed))
 	var refs []provider.Ref
 	for _, l := range p.ledgers {
 		refs = append(refs, l.Ref)
 	}
 	p.mu.Unlock()
-	for _, f := range tell {
+	for _, f := range watchers {
 		for _, r := range refs {
 			f(r)
 		}
 	}
 }
 
-// Forget all guests and ledgers, as a provider does whose disk is another; the result brings
-// them back.
+// Forget drops all guests and ledgers, as if the provider's disk had been replaced. The returned
+// function restores them.
 func (p *Provider) Forget() (restore func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -267,21 +270,21 @@ func (p *Provider) Forget() (restore func()) {
 	}
 }
 
-// Guests that there are, by name.
+// Guests returns the sorted names of all guests.
 func (p *Provider) Guests() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return slices.Sorted(maps.Keys(p.guests))
 }
 
-// Made is how often each guest was made anew.
+// Made returns how many times each guest was created.
 func (p *Provider) Made() map[string]int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return maps.Clone(p.made)
 }
 
-// Orders that were answered, in their order.
+// Orders returns the completed calls, oldest first.
 func (p *Provider) Orders() []Order {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -28,13 +28,13 @@ func (p *Provider) Apply(ctx context.Context, d *provider.Deployment, plan *prov
 	return o.end(ctx, o.apply(ctx))
 }
 
-// dropPrecaution lets a plan drop the policy that an undeleted guest was given, unless the guest may have
-// powered itself off.
+// dropPrecaution lets a plan clear StopOnPowerOff, which is set as a precaution when a guest is
+// undeleted. The setting remains if the guest may have powered itself off.
 func (p *Provider) dropPrecaution(ctx context.Context, l *ledger, plan *provider.Plan) error {
 	if !l.DropsPrecaution(plan) {
 		return nil
 	}
-	s, err := p.see(ctx, l)
+	s, err := p.listObjects(ctx, l)
 	if err != nil {
 		return err
 	}
@@ -44,7 +44,7 @@ func (p *Provider) dropPrecaution(ctx context.Context, l *ledger, plan *provider
 	return nil
 }
 
-// apply the ledger's plan.
+// apply makes the cluster's objects match the ledger's plan.
 func (o *operation) apply(ctx context.Context) error {
 	if err := o.plan(); err != nil {
 		return err
@@ -75,22 +75,23 @@ func (o *operation) apply(ctx context.Context) error {
 	return nil
 }
 
-// keep what a plan's guest consists of, unless it has to be started again.
-func (o *operation) keep(s *observedObjects, is object) bool {
-	start := o.starts[is.GetName()]
+// keep reports whether an object should remain. It must belong to a planned guest, and must not be
+// a pod or a machine that has to be stopped or restarted.
+func (o *operation) keep(s *observedObjects, obj object) bool {
+	start := o.starts[obj.GetName()]
 	switch {
 	case start == nil:
 		return false
-	case is.kind == pods && isMachine(is): // the disk is made once. Who is to make it of another image begins anew
-		pod := s.pods[is.GetName()]
-		return pod.Status.Phase == corev1.PodSucceeded || pod.Spec.Containers[0].Image == o.image(start.guest) && start.made(podRun(pod), o.config.Clock.Now())
-	case (is.kind == pods || is.kind == machines) && (o.ledger.Plan.Power.Off() || newRun(is).boot != o.ledger.Boot):
+	case obj.kind == pods && isMachine(obj): // This pod writes the disk once. If the image changes first, the pod is replaced.
+		pod := s.pods[obj.GetName()]
+		return pod.Status.Phase == corev1.PodSucceeded || pod.Spec.Containers[0].Image == o.image(start.guest) && start.keepsRun(podRun(pod), o.config.Clock.Now())
+	case (obj.kind == pods || obj.kind == machines) && (o.ledger.Plan.Power.Off() || newRun(obj).boot != o.ledger.Boot):
 		return false
-	case is.kind == machines && poweredOff(s.machines[is.GetName()], s.launchers[is.GetUID()]) && !slices.Contains(o.silent, is.GetUID()):
-		return true // if it has ended during this order, the next one reads its console
-	case is.kind == pods || is.kind == machines:
-		run := s.runOf(is.GetName())
-		return run == nil || start.made(run, o.config.Clock.Now())
+	case obj.kind == machines && poweredOff(s.machines[obj.GetName()], s.launchers[obj.GetUID()]) && !slices.Contains(o.silent, obj.GetUID()):
+		return true // If the machine stopped during this call, the next call reads its console.
+	case obj.kind == pods || obj.kind == machines:
+		run := s.runOf(obj.GetName())
+		return run == nil || start.keepsRun(run, o.config.Clock.Now())
 	}
 	return true
 }
@@ -124,7 +125,8 @@ func (p *Provider) endGuests(ctx context.Context, r provider.Ref, token int64, d
 	return o.end(ctx, o.deleteAll(ctx))
 }
 
-// deleteAll that there is, and the roots: what comes late goes with them.
+// deleteAll deletes all objects and then the roots, so that objects that are created late are
+// garbage collected.
 func (o *operation) deleteAll(ctx context.Context) error {
 	if disk := o.ledger.Entry(o.config.Clock.Now()); disk != nil {
 		if err := o.keepDisk(ctx, disk); err != nil {

@@ -17,8 +17,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider/providertest"
 )
 
-// everything that there is of guests in the namespace.
-func (w *world) everything() (guests, others []string) {
+// guestObjects lists the pods, claims and Services of all guests in the namespace.
+func (w *world) guestObjects() (guests, others []string) {
 	w.Helper()
 	all := metav1.ListOptions{LabelSelector: labelGuest}
 	p, perr := w.cluster.CoreV1().Pods(w.namespace).List(w.Context(), all)
@@ -61,11 +61,11 @@ func harness(t *testing.T) providertest.Harness {
 	t.Helper()
 	w := newWorld(t)
 	return providertest.Harness{
-		Provider: func() provider.Provider { return w.provider() }, Stop: w.stop, Disks: w.disks, Inventory: w.everything, Idle: &large("", 1).Spec.Workloads[0],
-		Interrupt: func(steps int, order func(provider.Provider) error) (crashed bool) {
-			err := order(w.provider(through(steps, func() error { crashed = true; return errCut })))
+		Provider: func() provider.Provider { return w.provider() }, Stop: w.stop, Disks: w.disks, Inventory: w.guestObjects, Idle: &large("", 1).Spec.Workloads[0],
+		Interrupt: func(steps int, call func(provider.Provider) error) (crashed bool) {
+			err := call(w.provider(interceptRequest(steps, func() error { crashed = true; return errCut })))
 			if (err != nil) != crashed {
-				t.Errorf("cut off at request %d: %t, %v", steps, crashed, err)
+				t.Errorf("request %d: interrupted = %t and error = %v, want an error only if the call was interrupted", steps, crashed, err)
 			}
 			return crashed
 		},
@@ -73,7 +73,7 @@ func harness(t *testing.T) providertest.Harness {
 }
 
 func TestContract(t *testing.T) {
-	t.Parallel() // guests take seconds to start, and hardly any work
+	t.Parallel() // The tests mostly wait for guests to start.
 	providertest.Run(t, func(t *testing.T) providertest.Harness {
 		t.Parallel()
 		return harness(t)
@@ -88,13 +88,14 @@ func TestKeepContract(t *testing.T) {
 	})
 }
 
-// The network of the node enforces NetworkPolicies. Not beside other tests, as TestGuest.
+// TestNetwork checks that the node enforces the guests' NetworkPolicies. It is not parallel,
+// because an emulated machine requires a core to start.
 func TestNetwork(t *testing.T) {
 	for name, workload := range map[string]v1alpha1.Workload{"pods": {}, "virtual machines": machine()} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			h := harness(t)
-			h.Workload, h.Provider = workload, orderedAgain(h.Provider)
+			h.Workload, h.Provider = workload, withRetries(h.Provider)
 			providertest.RunNetwork(t, h, strings.Fields(os.Getenv("NODE_INTERNET")), strings.Fields(os.Getenv("NODE_CLOSED")))
 		})
 	}

@@ -12,19 +12,20 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// defaultStorage of a guest whose plan says nothing.
+// defaultStorage is the disk size of a guest that does not request storage.
 var defaultStorage = resource.MustParse("10Gi")
 
-// ensure that a guest is there and runs, unless it has ended by itself. The Service comes after
-// the disk: where it is there without one, the disk is lost, and isn't made anew.
+// ensure creates the missing objects of a guest and starts it, unless it has powered itself off.
+// The Service is created after the disk, so a Service without a disk means that the disk was lost.
+// A lost disk is not recreated.
 func (o *operation) ensure(ctx context.Context, s *observedObjects, name string) error {
 	start, service := o.starts[name], s.services[name]
 	if (service != nil || o.ledger.KeptDisk != "") && lost(s.claims[name]) {
 		return nil
 	}
 	machine := isMachineImage(o.imageOf(start.guest))
-	if is := s.claims[name]; is != nil {
-		machine = isMachine(is) // the disk stays what it is
+	if claim := s.claims[name]; claim != nil {
+		machine = isMachine(claim) // An existing disk determines the kind of guest.
 	}
 	if machine && s.machines == nil {
 		return provider.Refuse(provider.CodeImageUnknown, errors.New("the image is for virtual machines, but KubeVirt is not "+
@@ -65,7 +66,7 @@ func (o *operation) ensure(ctx context.Context, s *observedObjects, name string)
 	return err
 }
 
-// guestMeta is that of all that a guest consists of.
+// guestMeta returns the metadata that all objects of a guest share.
 func (o *operation) guestMeta(name string, machine bool) (metav1.ObjectMeta, error) {
 	meta, err := o.meta(o.ledger.Ref, name)
 	meta.Labels[labelGuest] = o.starts[name].guest.Name
@@ -77,12 +78,11 @@ func (o *operation) guestMeta(name string, machine bool) (metav1.ObjectMeta, err
 	return meta, err
 }
 
-// lost tells whether the disk of a guest isn't there any more.
+// lost reports whether a guest's claim is missing or has lost its volume.
 func lost(disk *corev1.PersistentVolumeClaim) bool {
 	return disk == nil || disk.Status.Phase == corev1.ClaimLost
 }
 
-// diskSize of a guest.
 func diskSize(g *provider.PlannedGuest) resource.Quantity {
 	if g.Storage > 0 {
 		return *resource.NewQuantity(g.Storage, resource.BinarySI)

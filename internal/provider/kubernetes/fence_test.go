@@ -22,10 +22,11 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// errCut is what a controller hears whose way to the cluster is cut.
+// errCut simulates a lost connection to the cluster.
 var errCut = errors.New("cut")
 
-// interceptedConnection is a controller's way to the cluster. Before a request of a number something is done.
+// interceptedConnection is a transport that counts requests. After at requests, it calls do before
+// it sends the next one.
 type interceptedConnection struct {
 	http.RoundTripper
 	requests, at int
@@ -42,8 +43,9 @@ func (l *interceptedConnection) RoundTrip(r *http.Request) (*http.Response, erro
 	return l.RoundTripper.RoundTrip(r)
 }
 
-// through a lane goes all that a provider asks of the cluster.
-func through(at int, do func() error) func(*rest.Config) {
+// interceptRequest makes a provider call do after it has sent the given number of requests to the
+// cluster.
+func interceptRequest(at int, do func() error) func(*rest.Config) {
 	return func(c *rest.Config) {
 		l := &interceptedConnection{at: at, do: do}
 		c.Wrap(func(next http.RoundTripper) http.RoundTripper {
@@ -53,7 +55,8 @@ func through(at int, do func() error) func(*rest.Config) {
 	}
 }
 
-// large guests find no node: there is nothing to wait for.
+// large returns a deployment whose guests are too large for any node, so tests need not wait for
+// them to start.
 func large(identity string, replicas int32) *provider.Deployment {
 	spec := &v1alpha1.ManagedDeploymentSpec{Workloads: []v1alpha1.Workload{{Name: "main", Replicas: ptr.To(replicas), CPU: ptr.To(resource.MustParse("1000"))}}}
 	return &provider.Deployment{Ref: provider.Ref{Workspace: "default", Name: identity, Tenant: "did:web:a.example.com", Identity: identity}, Generation: 1, Spec: spec}
@@ -68,22 +71,23 @@ func (w *world) apply(p *Provider, d *provider.Deployment, token int64) error {
 	return p.Apply(w.Context(), d, plan, token)
 }
 
-// inventory of a deployment: what there is of its guests, by kind, name and uid.
+// inventory returns the objects of a deployment's guests, identified by kind, name and UID.
 func (w *world) inventory(p *Provider, r provider.Ref) map[string]bool {
 	w.Helper()
-	s, err := p.see(w.Context(), &ledger{Ledger: provider.Ledger{Ref: r}})
+	s, err := p.listObjects(w.Context(), &ledger{Ledger: provider.Ledger{Ref: r}})
 	if err != nil {
 		w.Fatal(err)
 	}
 	out := map[string]bool{}
-	for _, is := range s.all {
-		out[fmt.Sprint(is.kind.Resource, " ", is.GetName(), " ", is.GetUID(), " ", is.GetDeletionTimestamp())] = true
+	for _, got := range s.all {
+		out[fmt.Sprint(got.kind.Resource, " ", got.GetName(), " ", got.GetUID(), " ", got.GetDeletionTimestamp())] = true
 	}
 	return out
 }
 
-// tidy is an error where there are other ConfigMaps than the anchor, and a root if there are guests.
-func (w *world) tidy(r provider.Ref, guests bool) error {
+// checkConfigMaps returns an error unless the deployment's only ConfigMaps are its anchor and, if
+// it has guests, one root.
+func (w *world) checkConfigMaps(r provider.Ref, guests bool) error {
 	list, err := w.cluster.CoreV1().ConfigMaps(w.namespace).List(w.Context(), metav1.ListOptions{LabelSelector: labelDeployment + "=" + anchorName(r)})
 	want := 1
 	if guests {
@@ -95,30 +99,30 @@ func (w *world) tidy(r provider.Ref, guests bool) error {
 	return err
 }
 
-// collected waits until the garbage collector has come to what was made before now.
-func (w *world) collected() {
+// waitForGC waits until the garbage collector has processed the objects that exist now.
+func (w *world) waitForGC() {
 	w.Helper()
 	yes, api := true, w.cluster.CoreV1().ConfigMaps(w.namespace)
-	made, err := api.Create(w.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{GenerateName: "stray-", OwnerReferences: []metav1.OwnerReference{
+	made, err := api.Create(w.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{GenerateName: "orphan-", OwnerReferences: []metav1.OwnerReference{
 		{APIVersion: "v1", Kind: "ConfigMap", Name: "nobody", UID: "00000000-0000-0000-0000-000000000000", Controller: &yes},
 	}}}, metav1.CreateOptions{})
 	if err != nil {
 		w.Fatal(err)
 	}
-	testwait.Until(w, "the garbage collector", func() error {
+	testwait.Until(w, "the garbage collector to delete an orphan", func() error {
 		if _, err := api.Get(w.Context(), made.Name, metav1.GetOptions{}); !apierrors.IsNotFound(err) {
-			return fmt.Errorf("%s is there: %w", made.Name, err)
+			return fmt.Errorf("ConfigMap %s still exists, want NotFound: %w", made.Name, err)
 		}
 		return nil
 	})
 }
 
-// fencingCase is a pair of orders, the first of which is paused.
+// fencingCase is a pair of provider calls. The stale call is paused while the newer call runs.
 type fencingCase struct {
-	before       int32 // guests that there are
-	crash        bool  // the last order has not come to its end
+	before       int32 // the number of guests that already exist
+	crash        bool  // whether the previous call was interrupted
 	stale, newer fencingCall
-	requests     int // that the first sends at least
+	requests     int // the minimum number of requests of the stale call
 }
 
 type fencingCall func(w *world, p *Provider, r provider.Ref, token int64) error
@@ -133,8 +137,8 @@ func deletes(w *world, p *Provider, r provider.Ref, token int64) error {
 	return p.Delete(w.Context(), r, token)
 }
 
-// pause the first order before its request n, until the second one has ended. It returns what
-// there is then, or nil: the first has fewer requests.
+// pause pauses the stale call before its request n, until the newer call has finished. It returns
+// the objects that exist after the newer call, or nil if the stale call makes fewer requests.
 func (c *fencingCase) pause(w *world, r provider.Ref, n int) map[string]bool {
 	w.Helper()
 	if c.before > 0 {
@@ -143,14 +147,14 @@ func (c *fencingCase) pause(w *world, r provider.Ref, n int) map[string]bool {
 		}
 	}
 	if c.crash {
-		if err := applies(c.before+1)(w, w.provider(through(8, func() error { return errCut })), r, 2); !errors.Is(err, errCut) {
-			w.Fatalf("an order that was cut off: %v", err)
+		if err := applies(c.before+1)(w, w.provider(interceptRequest(8, func() error { return errCut })), r, 2); !errors.Is(err, errCut) {
+			w.Fatalf("the interrupted Apply returned %v, want errCut", err)
 		}
 	}
-	paused, goOn, ended := make(chan struct{}), make(chan struct{}), make(chan error, 1)
-	stale := w.provider(through(n, func() error {
+	paused, resume, ended := make(chan struct{}), make(chan struct{}), make(chan error, 1)
+	stale := w.provider(interceptRequest(n, func() error {
 		close(paused)
-		<-goOn
+		<-resume
 		return nil
 	}))
 	go func() { ended <- c.stale(w, stale, r, 3) }()
@@ -158,30 +162,31 @@ func (c *fencingCase) pause(w *world, r provider.Ref, n int) map[string]bool {
 	case <-paused:
 	case err := <-ended:
 		if err != nil || n < c.requests {
-			w.Errorf("it has ended after %d requests: %v", n, err)
+			w.Errorf("the call returned %v after %d requests, want no error and at least %d requests", err, n, c.requests)
 		}
 		return nil
 	}
 	next := w.provider()
 	err := c.newer(w, next, r, 4)
-	there := w.inventory(next, r)
-	close(goOn)
+	objects := w.inventory(next, r)
+	close(resume)
 	if late := <-ended; err != nil || !errors.Is(late, provider.ErrStaleToken) {
-		w.Errorf("before request %d: %v; the other order: %v", n, late, err)
+		w.Errorf("paused before request %d: the stale call returned %v and the newer call returned %v, want ErrStaleToken and nil", n, late, err)
 	}
-	return there
+	return objects
 }
 
-// A controller is paused before any of its requests, another one takes over and does
-// something else, and the first goes on. It changes nothing then.
+// The test pauses a controller before each of its requests in turn, while another controller takes
+// over and makes a different change. When the first controller resumes, it must not change
+// anything.
 func TestPausedControllerChangesNothingAfterTakeover(t *testing.T) {
 	t.Parallel()
 	shared := newWorld(t)
 	for name, c := range map[string]fencingCase{
-		"makes guests that are deleted":   {stale: applies(2), newer: deletes, requests: 15},
-		"makes one that isn't wanted now": {before: 1, stale: applies(2), newer: applies(1), requests: 10},
-		"removes one that is wanted now":  {before: 2, stale: applies(1), newer: applies(2), requests: 10},
-		"takes over after a crash":        {before: 1, crash: true, stale: applies(1), newer: applies(2), requests: 20},
+		"creates guests that were deleted": {stale: applies(2), newer: deletes, requests: 15},
+		"adds a guest that is not wanted":  {before: 1, stale: applies(2), newer: applies(1), requests: 10},
+		"removes a guest that is wanted":   {before: 2, stale: applies(1), newer: applies(2), requests: 10},
+		"takes over after a crash":         {before: 1, crash: true, stale: applies(1), newer: applies(2), requests: 20},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -189,19 +194,19 @@ func TestPausedControllerChangesNothingAfterTakeover(t *testing.T) {
 			ref := func(n int) provider.Ref { return large(fmt.Sprint(strings.ReplaceAll(name[:8], " ", "-"), n), 1).Ref }
 			var want []map[string]bool
 			for {
-				there := c.pause(w, ref(len(want)), len(want))
-				if there == nil {
+				objects := c.pause(w, ref(len(want)), len(want))
+				if objects == nil {
 					break
 				}
-				want = append(want, there)
+				want = append(want, objects)
 			}
-			w.collected()
+			w.waitForGC()
 			for n := range want {
 				testwait.Until(t, fmt.Sprint("paused before request ", n), func() error {
-					if is := w.inventory(w.provider(), ref(n)); !reflect.DeepEqual(is, want[n]) {
-						return fmt.Errorf("there is %v, want %v", is, want[n])
+					if got := w.inventory(w.provider(), ref(n)); !reflect.DeepEqual(got, want[n]) {
+						return fmt.Errorf("the objects are %v, want %v", got, want[n])
 					}
-					return w.tidy(ref(n), len(want[n]) > 0)
+					return w.checkConfigMaps(ref(n), len(want[n]) > 0)
 				})
 			}
 		})

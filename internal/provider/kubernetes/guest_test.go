@@ -25,36 +25,36 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// bring a deployment's only guest to a phase: as the hosting controller does, an order is given again
-// where it is down.
-func (w *world) bring(p *Provider, d *provider.Deployment, token int64, phase v1alpha1.GuestPhase) provider.Guest {
+// reconcile waits until a deployment's only guest reaches a phase. Like the hosting controller, it
+// calls Apply again while the guest is down.
+func (w *world) reconcile(p *Provider, d *provider.Deployment, token int64, phase v1alpha1.GuestPhase) provider.Guest {
 	w.Helper()
 	var g provider.Guest
-	testwait.Within(w, w.patience, string(phase), func() error {
+	testwait.Within(w, w.startTimeout, string(phase), func() error {
 		o, err := p.Observe(w.Context(), d.Ref)
 		if err != nil || o.Ledger != nil && o.Ledger.Token == token && len(o.Guests) == 1 && !o.Guests[0].Down {
 			if err == nil && o.Guests[0].Phase == phase {
 				g = o.Guests[0]
 				return nil
 			}
-			return fmt.Errorf("%+v, %w", o, err)
+			return fmt.Errorf("observed %+v, want phase %s: %w", o, phase, err)
 		}
 		if err := w.apply(p, d, token); err != nil {
 			w.Fatal(err)
 		}
-		return fmt.Errorf("%+v", o)
+		return fmt.Errorf("observed %+v before Apply, want phase %s", o, phase)
 	})
 	return g
 }
 
-// await a phase of the only guest of a deployment.
+// await waits until a deployment's only guest reaches a phase.
 func (w *world) await(p *Provider, r provider.Ref, phase v1alpha1.GuestPhase) provider.Guest {
 	w.Helper()
 	var g provider.Guest
 	testwait.Until(w, string(phase), func() error {
 		o, err := p.Observe(w.Context(), r)
 		if err != nil || len(o.Guests) != 1 || o.Guests[0].Phase != phase {
-			return fmt.Errorf("%+v, %w", o, err)
+			return fmt.Errorf("observed %+v, want one guest in phase %s: %w", o, phase, err)
 		}
 		g = o.Guests[0]
 		return nil
@@ -62,12 +62,12 @@ func (w *world) await(p *Provider, r provider.Ref, phase v1alpha1.GuestPhase) pr
 	return g
 }
 
-// run user data in a guest, as its requester, and return what it has written.
+// run runs user data in a guest as a requester would, and returns its output.
 func (w *world) run(g *provider.Guest, key ssh.Signer, id, userData string) string {
 	w.Helper()
 	address := net.JoinHostPort(g.Endpoints[0].Address, fmt.Sprint(g.Endpoints[0].Port))
 	var c *client.Client
-	testwait.Until(w, "the way to a guest that answers", func() (err error) { // the node's proxy learns it a moment later
+	testwait.Until(w, "an SSH connection to the guest", func() (err error) { // The node's proxy forwards the port shortly after the guest starts.
 		c, err = client.Dial(w.Context(), client.Config{Endpoint: address, HostKeys: g.SSHHostKeys, Signer: key})
 		if err != nil && !errors.Is(err, client.ErrUnreachable) {
 			w.Fatal(err)
@@ -88,9 +88,9 @@ func (w *world) run(g *provider.Guest, key ssh.Signer, id, userData string) stri
 	return log.String()
 }
 
-// A guest is a machine, also where it is a pod: what it installs and changes lasts when its pod goes,
-// it has the secrets that its tenant may have, and once it has powered itself off it stays so.
-// Not beside other tests: an emulated machine needs a core to start.
+// TestGuest checks that a guest keeps its files when its pod is deleted, receives the Secrets that
+// its tenant may use, and stays off after it powers itself off. It is not parallel, because an
+// emulated machine requires a core to start.
 func TestGuest(t *testing.T) {
 	t.Run("pod", func(t *testing.T) {
 		t.Parallel()
@@ -119,53 +119,53 @@ func testGuest(t *testing.T, w *world, workload v1alpha1.Workload) {
 		t.Fatal(err)
 	}
 	if code, refused := provider.CodeOf(w.apply(p, d, 1)); !refused || code != provider.CodeSecretUnknown {
-		t.Errorf("another tenant's secret: %q", code)
+		t.Errorf("Apply with another tenant's Secret returned code %q, want a refusal with SecretUnknown", code)
 	}
 	given.Annotations[annotationTenants] += ", " + d.Tenant
 	if _, err := w.cluster.CoreV1().Secrets(w.namespace).Update(t.Context(), given, metav1.UpdateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	first := w.bring(p, d, 1, v1alpha1.GuestRunning)
-	said := w.run(&first, key, "i-1", `cat /run/secrets/kubernetes/token/value; hostname; echo changed > /etc/motd; echo '#!/bin/sh' > /usr/bin/installed; chmod +x /usr/bin/installed
+	first := w.reconcile(p, d, 1, v1alpha1.GuestRunning)
+	output := w.run(&first, key, "i-1", `cat /run/secrets/kubernetes/token/value; hostname; echo changed > /etc/motd; echo '#!/bin/sh' > /usr/bin/installed; chmod +x /usr/bin/installed
 		echo alice:x:1000:1000::/home/alice:/bin/sh >> /etc/passwd; ls /run/secrets/kubernetes.io /var/run/secrets/kubernetes.io 2>/dev/null
 		cat /sys/class/net/eth0/address > /etc/address; sync`)
-	if said != "canaryweb-main-0\n" {
-		t.Errorf("the guest says %q", said)
+	if output != "canaryweb-main-0\n" {
+		t.Errorf("output = %q, want the Secret's value and the hostname", output)
 	}
 
 	w.stop(d.Ref, first.Name)
 	if g := w.await(p, d.Ref, v1alpha1.GuestLost); !g.Down && g.Reason != "Stopping" {
-		t.Errorf("stopped: %+v", g)
+		t.Errorf("after its pod was deleted, the guest is %+v, want Down or reason Stopping", g)
 	}
 	d.Spec.SSHAuthorizedKeys = []string{string(testguest.Line(other))}
-	again := w.bring(p, d, 2, v1alpha1.GuestRunning)
+	again := w.reconcile(p, d, 2, v1alpha1.GuestRunning)
 	if fmt.Sprint(again.Endpoints, again.SSHHostKeys) != fmt.Sprint(first.Endpoints, first.SSHHostKeys) {
-		t.Errorf("it is reached by %+v, was by %+v", again, first)
+		t.Errorf("after a restart, the guest is %+v, want the endpoints and host keys of %+v", again, first)
 	}
 	if workload.Image != "" {
-		if said := w.run(&again, other, "i-address", "cmp /sys/class/net/eth0/address /etc/address && echo same"); said != "same\n" {
-			t.Errorf("its MAC address: %q", said)
+		if output := w.run(&again, other, "i-address", "cmp /sys/class/net/eth0/address /etc/address && echo same"); output != "same\n" {
+			t.Errorf("output = %q, want the MAC address to be the same after a restart", output)
 		}
 	}
-	if said := w.run(&again, other, "i-2", "installed && cat /etc/motd && id -u alice; infra-guest poweroff; exit 3"); !strings.HasPrefix(said, "changed\n1000\n") {
-		t.Errorf("it has lost something: %q", said)
+	if output := w.run(&again, other, "i-2", "installed && cat /etc/motd && id -u alice; infra-guest poweroff; exit 3"); !strings.HasPrefix(output, "changed\n1000\n") {
+		t.Errorf("output = %q, want the file and the user from before the restart", output)
 	}
 	for i, what := range []string{"powered off", "powered off, and its pod is gone"} {
-		if g := w.bring(p, d, int64(3+i), v1alpha1.GuestEnded); g.ExitCode == nil || *g.ExitCode != 3 || g.Down {
-			t.Errorf("%s: %+v", what, g)
+		if g := w.reconcile(p, d, int64(3+i), v1alpha1.GuestEnded); g.ExitCode == nil || *g.ExitCode != 3 || g.Down {
+			t.Errorf("%s: the guest is %+v, want exit code 3 and Down false", what, g)
 		}
 		w.stop(d.Ref, first.Name)
-		testwait.Until(t, "the end of the pod", func() error {
+		testwait.Until(t, "the pod to be deleted", func() error {
 			o, err := p.Observe(t.Context(), d.Ref)
-			if err != nil || !o.Guests[0].Down && workload.Image == "" { // the end of a machine is on its disk
-				return fmt.Errorf("%+v, %w", o, err)
+			if err != nil || !o.Guests[0].Down && workload.Image == "" { // A machine's termination status is stored on its claim.
+				return fmt.Errorf("observed %+v, want the guest to be down: %w", o, err)
 			}
 			return nil
 		})
 	}
 }
 
-// A disk that is lost isn't made anew.
+// TestDiskLost checks that Apply does not recreate a lost disk.
 func TestDiskLost(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -178,9 +178,9 @@ func TestDiskLost(t *testing.T) {
 	if err := claims.Delete(t.Context(), name, metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	testwait.Until(t, "the end of the disk", func() error {
+	testwait.Until(t, "the claim to be deleted", func() error {
 		if _, err := claims.Get(t.Context(), name, metav1.GetOptions{}); !apierrors.IsNotFound(err) {
-			return fmt.Errorf("it is there: %w", err)
+			return fmt.Errorf("the claim still exists, want NotFound: %w", err)
 		}
 		return nil
 	})
@@ -188,14 +188,15 @@ func TestDiskLost(t *testing.T) {
 		t.Fatal(err)
 	}
 	if g := w.await(p, d.Ref, v1alpha1.GuestLost); !g.DiskLost || g.Reason != provider.CodeDiskLost {
-		t.Errorf("guest %+v", g)
+		t.Errorf("the guest is %+v, want DiskLost", g)
 	}
 	if _, err := claims.Get(t.Context(), name, metav1.GetOptions{}); !apierrors.IsNotFound(err) {
-		t.Errorf("there is another disk: %v", err)
+		t.Errorf("getting the lost claim returned %v, want NotFound", err)
 	}
 }
 
-// A guest that a plan drops loses all that it had, and the others nothing.
+// TestDroppedGuest checks that removing a guest from the plan deletes all of its objects and no
+// others.
 func TestDroppedGuest(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -208,21 +209,21 @@ func TestDroppedGuest(t *testing.T) {
 		t.Fatal(err)
 	}
 	if two := w.inventory(p, d.Ref); len(one) != 4 || len(two) != 8 {
-		t.Errorf("one has %v, two have %v", one, two)
+		t.Errorf("one guest has the objects %v and two guests have %v, want 4 and 8 objects", one, two)
 	}
 	if err := w.apply(p, d, 3); err != nil {
 		t.Fatal(err)
 	}
-	if is := w.inventory(p, d.Ref); !reflect.DeepEqual(is, one) {
-		t.Errorf("there is %v, want %v", is, one)
+	if got := w.inventory(p, d.Ref); !reflect.DeepEqual(got, one) {
+		t.Errorf("the objects are %v, want %v", got, one)
 	}
 }
 
-// Root of a guest is nobody on its node, unless the node can't do that; and another runtime runs it
-// where that was asked for.
+// TestUsersAndRuntime checks that root in a guest is unprivileged on the node unless HostUsers is
+// set, and that pods use the configured runtime class.
 func TestUsersAndRuntime(t *testing.T) {
 	t.Parallel()
-	for what, config := range map[string]Config{"nobody": {}, "root": {HostUsers: true}, "by another runtime": {RuntimeClass: "other"}} {
+	for what, config := range map[string]Config{"user namespace": {}, "host users": {HostUsers: true}, "runtime class": {RuntimeClass: "other"}} {
 		t.Run(what, func(t *testing.T) {
 			t.Parallel()
 			w, key := newWorld(t), testguest.NewKey(t)
@@ -233,13 +234,13 @@ func TestUsersAndRuntime(t *testing.T) {
 				t.Fatal(err)
 			}
 			g := w.await(p, d.Ref, v1alpha1.GuestRunning)
-			said := strings.Fields(w.run(&g, key, "i-1", "cat /proc/self/uid_map")) // from, to, how many
-			if len(said) != 3 || said[0] != "0" || (said[1] == "0") != config.HostUsers {
-				t.Errorf("the guest's users are %v of its node", said)
+			output := strings.Fields(w.run(&g, key, "i-1", "cat /proc/self/uid_map")) // UID in the guest, UID on the node, length
+			if len(output) != 3 || output[0] != "0" || (output[1] == "0") != config.HostUsers {
+				t.Errorf("uid_map = %v, want root to map to the node's root only with HostUsers", output)
 			}
 			pods, err := w.cluster.CoreV1().Pods(w.namespace).List(t.Context(), metav1.ListOptions{})
 			if err != nil || ptr.Deref(pods.Items[0].Spec.RuntimeClassName, "") != config.RuntimeClass {
-				t.Errorf("its pod is %+v, %v", pods.Items, err)
+				t.Errorf("pods = %+v, %v, want runtime class %q", pods.Items, err, config.RuntimeClass)
 			}
 		})
 	}

@@ -18,7 +18,7 @@ var _ provider.Keeper = (*Provider)(nil)
 // Keep implements provider.Keeper.
 func (p *Provider) Keep(ctx context.Context, r provider.Ref, token int64, until time.Time) error {
 	return p.endGuests(ctx, r, token, func(l *ledger) error {
-		s, err := p.see(ctx, l)
+		s, err := p.listObjects(ctx, l)
 		if err != nil {
 			return err
 		}
@@ -39,24 +39,25 @@ func (l *ledger) keepable(s *observedObjects) *corev1.PersistentVolumeClaim {
 		return nil
 	}
 	claim := s.claims[objectName(&l.Ledger, g)]
-	if lost(claim) || claim.DeletionTimestamp != nil || !l.has(rootOf(claim)) {
+	if lost(claim) || claim.DeletionTimestamp != nil || !l.hasRoot(rootOf(claim)) {
 		return nil
 	}
 	return claim
 }
 
-// keepDisk deletes all objects of a guest except its claim and its Secret, and takes those out of the deployment.
+// keepDisk deletes all objects of a guest except its claim and its Secret, and detaches those two
+// from the deployment.
 func (o *operation) keepDisk(ctx context.Context, disk *provider.KeptDisk) error {
 	name := objectName(&o.ledger.Ledger, o.ledger.OnlyGuest())
 	for {
-		s, err := o.remove(ctx, func(_ *observedObjects, is object) bool {
-			return is.GetName() == name && (is.kind == claims || is.kind == secrets)
+		s, err := o.remove(ctx, func(_ *observedObjects, obj object) bool {
+			return obj.GetName() == name && (obj.kind == claims || obj.kind == secrets)
 		})
 		if err != nil {
 			return err
 		}
 		claim := o.ledger.keepable(s)
-		if claim == nil { // An earlier call has kept it.
+		if claim == nil { // An earlier call has already kept the disk.
 			return nil
 		}
 		if err := o.detach(ctx, claim, s.secrets[name], disk); !apierrors.IsConflict(err) {
@@ -127,7 +128,7 @@ func (p *Provider) beginUndelete(ctx context.Context, l *ledger, d *provider.Dep
 	case kept != nil:
 		return kept, l.CheckKept(&kept.disk)
 	case resumed:
-		s, err := p.see(ctx, l)
+		s, err := p.listObjects(ctx, l)
 		if err != nil {
 			return nil, err
 		}
@@ -155,7 +156,8 @@ func (o *operation) assign(ctx context.Context, kept *keptClaim, d *provider.Dep
 	return o.ledger.Inherit(&kept.disk, d)
 }
 
-// inherit completes the ledger if an interrupted Undelete call has assigned its claim, and reports whether it has.
+// inherit checks whether an interrupted Undelete call has already assigned its claim. If so, it
+// completes the ledger and returns true.
 func (p *Provider) inherit(ctx context.Context, l *ledger, s *observedObjects, d *provider.Deployment) (bool, error) {
 	for _, claim := range s.claims {
 		disk, err := p.decodeEntry(ctx, claim)

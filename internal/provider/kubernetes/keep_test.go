@@ -25,12 +25,12 @@ func (w *world) keep(p *Provider, d *provider.Deployment, token int64) error {
 	return p.Keep(w.Context(), d.Ref, token, time.Now().Add(time.Hour))
 }
 
-// heirOf returns a deployment with the same spec that undeletes the disk of d.
-func heirOf(d *provider.Deployment, identity string) *provider.Deployment {
-	heir := large(identity, 1)
-	heir.Spec = d.Spec.DeepCopy()
-	heir.Spec.KeptDisk = d.Identity
-	return heir
+// successorOf returns a deployment with the same spec that undeletes the disk of d.
+func successorOf(d *provider.Deployment, identity string) *provider.Deployment {
+	successor := large(identity, 1)
+	successor.Spec = d.Spec.DeepCopy()
+	successor.Spec.KeptDisk = d.Identity
+	return successor
 }
 
 func (w *world) keptIDs(p *Provider) (ids []string) {
@@ -50,12 +50,12 @@ func TestAnUndeletedGuestHasItsFiles(t *testing.T) {
 			t.Parallel()
 			w, key, d := newWorld(t), testguest.NewKey(t), large("web", 1)
 			d.Spec.Workloads[0], d.Spec.SSHAuthorizedKeys = workload, []string{string(testguest.Line(key))}
-			p, heir := w.provider(), heirOf(d, "heir")
-			before := w.bring(p, d, 1, v1alpha1.GuestRunning)
+			p, successor := w.provider(), successorOf(d, "heir")
+			before := w.reconcile(p, d, 1, v1alpha1.GuestRunning)
 			w.run(&before, key, "i-1", "echo data >> /root/file; sync")
 			require.NoError(t, w.keep(p, d, 1))
-			require.NoError(t, p.Undelete(t.Context(), heir, 1))
-			after := w.bring(p, heir, 1, v1alpha1.GuestRunning)
+			require.NoError(t, p.Undelete(t.Context(), successor, 1))
+			after := w.reconcile(p, successor, 1, v1alpha1.GuestRunning)
 			require.Equal(t, before.SSHHostKeys, after.SSHHostKeys)
 			require.Equal(t, "data\n", w.run(&after, key, "i-2", "cat /root/file"))
 		})
@@ -74,11 +74,11 @@ func TestAStaleCallNeverHarmsAKeptDisk(t *testing.T) {
 			var disks []string
 			for n, paused := 0, true; paused; n++ {
 				d := large(fmt.Sprint("first-", n), 1)
-				owner, last := d, heirOf(d, fmt.Sprint("last-", n))
+				owner, last := d, successorOf(d, fmt.Sprint("last-", n))
 				require.NoError(t, w.apply(p, d, 1))
 				disks = slices.Compact(slices.Sorted(slices.Values(append(disks, w.disks()...))))
 				paused = false
-				stale := w.provider(through(n, func() error {
+				stale := w.provider(interceptRequest(n, func() error {
 					paused = true
 					if err := w.keep(p, owner, 3); err != nil || call == "Undelete" {
 						return err
@@ -93,14 +93,14 @@ func TestAStaleCallNeverHarmsAKeptDisk(t *testing.T) {
 					err = w.keep(stale, d, 2)
 				default:
 					require.NoError(t, w.keep(p, d, 1))
-					owner = heirOf(d, fmt.Sprint("second-", n))
+					owner = successorOf(d, fmt.Sprint("second-", n))
 					err = stale.Undelete(t.Context(), owner, 2)
 				}
 				if paused != errors.Is(err, provider.ErrStaleToken) || !paused && err != nil {
 					t.Fatalf("the call returned %v, want ErrStaleToken only if it paused before request %d (%t)", err, n, paused)
 				}
 			}
-			w.collected()
+			w.waitForGC()
 			require.ElementsMatch(t, disks, w.disks())
 			left, err := w.cluster.CoreV1().PersistentVolumeClaims(w.namespace).List(t.Context(), metav1.ListOptions{})
 			require.NoError(t, err)
@@ -124,7 +124,7 @@ func TestAQuotaEvictsOnlyAsManyDisksAsRequired(t *testing.T) {
 	require.NoError(t, err)
 	testwait.Until(t, "the status of the quota", func() error {
 		if quota, err = quotas.Get(t.Context(), quota.Name, metav1.GetOptions{}); err == nil && len(quota.Status.Used) == 0 {
-			err = errors.New("it is empty")
+			err = errors.New("status.used is empty")
 		}
 		return err
 	})
@@ -133,7 +133,7 @@ func TestAQuotaEvictsOnlyAsManyDisksAsRequired(t *testing.T) {
 	huge.Spec.Workloads[0].Storage = new(resource.MustParse("31Gi"))
 	require.ErrorContains(t, w.apply(p, huge, 1), "exceeded quota")
 	require.Len(t, w.keptIDs(p), 3)
-	testwait.Until(t, "room for a new disk", func() error { return w.apply(p, large("new", 1), 1) })
+	testwait.Until(t, "Apply to create a new disk", func() error { return w.apply(p, large("new", 1), 1) })
 	require.ElementsMatch(t, []string{"b", "c"}, w.keptIDs(p))
 }
 
@@ -141,9 +141,9 @@ func TestAPlanThatExceedsTheAnnotationsIsKept(t *testing.T) {
 	t.Parallel()
 	w, d := newWorld(t), large("web", 1)
 	d.Spec.SSHAuthorizedKeys = slices.Repeat([]string{strings.Repeat("k", 8000)}, 40)
-	p, heir := w.provider(), heirOf(d, "heir")
-	require.NoError(t, errors.Join(w.apply(p, d, 1), w.keep(p, d, 1), p.Delete(t.Context(), d.Ref, 1), p.Undelete(t.Context(), heir, 1)))
-	o, err := p.Observe(t.Context(), heir.Ref)
+	p, successor := w.provider(), successorOf(d, "heir")
+	require.NoError(t, errors.Join(w.apply(p, d, 1), w.keep(p, d, 1), p.Delete(t.Context(), d.Ref, 1), p.Undelete(t.Context(), successor, 1)))
+	o, err := p.Observe(t.Context(), successor.Ref)
 	require.NoError(t, err)
 	require.True(t, slices.Equal(d.Spec.SSHAuthorizedKeys, o.Ledger.Plan.SSHAuthorizedKeys), "the undeleted plan has other keys")
 }

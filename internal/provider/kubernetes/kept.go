@@ -119,8 +119,9 @@ func (p *Provider) DeleteKept(ctx context.Context, disk *provider.KeptDisk) erro
 	}
 }
 
-// seeKeptSecrets adds the Secrets that belong to undeleted claims. No root owns them, so they are not in s.all.
-func (p *Provider) seeKeptSecrets(ctx context.Context, s *observedObjects) error {
+// listKeptSecrets adds the Secrets that belong to undeleted claims to s. No root owns these
+// Secrets, so they are not in s.all.
+func (p *Provider) listKeptSecrets(ctx context.Context, s *observedObjects) error {
 	for name, claim := range s.claims {
 		secret, err := p.objects.Resource(secrets).Namespace(p.config.Namespace).Get(ctx, name, metav1.GetOptions{})
 		if err != nil && !apierrors.IsNotFound(err) {

@@ -13,8 +13,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// Keys of the anchor's data. Versions that know of no machines would take theirs away: they don't
-// understand an anchor with the second.
+// These keys of the anchor's data contain the ledger. A ledger with virtual machines uses the
+// second key. Releases that do not support virtual machines would delete their objects, and the
+// different key keeps those releases from reading the ledger.
 const (
 	ledgerKey        = "ledger.json"
 	machineLedgerKey = "machines-ledger.json"
@@ -24,21 +25,23 @@ const (
 // disks refuse to read the anchor. After a downgrade, they would plan other objects, and delete the disk.
 const undeletedPrefix = "undeleted-"
 
-// ledger is what the anchor says.
+// ledger is the state that is stored in the anchor ConfigMap.
 type ledger struct {
 	provider.Ledger
-	// Busy says that an order is under way, or has ended before its time.
+	// Busy is true while a provider call is in progress, and after a call has failed or crashed.
 	Busy bool `json:"busy,omitempty"`
-	// Roots that objects may name. The last one is that of the order under way; those before
-	// it are taken away once nothing names them that shall stay.
+	// Roots lists the ConfigMaps that may own the deployment's objects. The last root belongs to
+	// the current call. Earlier roots are deleted after their objects have been transferred to the
+	// last root.
 	Roots []root `json:"roots,omitempty"`
 	// HoldsPlan is true if the plan is too large for the entry of the kept disk, and remains here after the deletion.
 	HoldsPlan bool `json:"holdsPlan,omitempty"`
-	// Machines says that there may be guests that are virtual machines.
+	// Machines is true if some guests may be virtual machines.
 	Machines bool `json:"-"`
 }
 
-// read the anchor; nil, and an empty ledger: there is none.
+// read returns the anchor and its ledger. If the anchor does not exist, it returns nil and an empty
+// ledger.
 func (p *Provider) read(ctx context.Context, r provider.Ref) (*corev1.ConfigMap, *ledger, error) {
 	anchor, err := p.cluster.CoreV1().ConfigMaps(p.config.Namespace).Get(ctx, anchorName(r), metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
@@ -74,8 +77,8 @@ func (l *ledger) key() string {
 	return key
 }
 
-// write the ledger in place of the anchor that was read, or make it where there was none. The
-// error is a conflict where somebody else did so before.
+// write stores the ledger in the anchor, or creates the anchor if it is nil. It returns a conflict
+// if another call has written the anchor since it was read.
 func (p *Provider) write(ctx context.Context, anchor *corev1.ConfigMap, l *ledger) (*corev1.ConfigMap, error) {
 	content, err := json.Marshal(l)
 	if err != nil {
@@ -99,7 +102,7 @@ func (p *Provider) write(ctx context.Context, anchor *corev1.ConfigMap, l *ledge
 	return api.Update(ctx, anchor, metav1.UpdateOptions{})
 }
 
-// meta of what is made for a deployment.
+// meta returns the metadata for a new object of a deployment.
 func (p *Provider) meta(r provider.Ref, name string) (metav1.ObjectMeta, error) {
 	content, err := json.Marshal(r)
 	return metav1.ObjectMeta{

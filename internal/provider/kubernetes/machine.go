@@ -18,7 +18,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// Disks of a machine, and the names by which it finds them.
+// A machine finds its disks by these serial numbers, and writes its console to this device.
 const (
 	seedSerial  = "infra-seed"
 	agentSerial = "infra-guest"
@@ -28,41 +28,42 @@ const (
 // masqueradeAddress is the address that KubeVirt assigns to every machine with the default masquerade interface.
 var masqueradeAddress = netip.MustParsePrefix("10.0.2.2/24")
 
-// machineEnds is how many seconds a machine may take to end when it is told to.
-const machineEnds = 30
+// machineGraceSeconds is the termination grace period of a machine.
+const machineGraceSeconds = 30
 
-// machineUser is whom KubeVirt runs machines as, and who may read a containerDisk.
+// machineUser is the user ID with which KubeVirt runs machines. This user can read a containerDisk.
 const machineUser = 107
 
-// diskMaker is the pod that makes the disk of a machine. It runs where the machine finds room, for
-// the disk may be the node's.
+// diskMaker returns the pod that writes a machine's image to its disk. The pod requests the same
+// resources as the machine, because the disk may be bound to the node that runs the pod.
 func (p *Provider) diskMaker(meta metav1.ObjectMeta, s *start) *corev1.Pod {
-	rights := restricted(machineUser)
-	pod, size := p.podWithAgent(meta, s, rights), diskSize(s.guest)
-	pod.Spec.SecurityContext.FSGroup = rights.RunAsGroup
+	security := restricted(machineUser)
+	pod, size := p.podWithAgent(meta, s, security), diskSize(s.guest)
+	pod.Spec.SecurityContext.FSGroup = security.RunAsGroup
 	pod.Spec.NodeSelector = p.nodeSelector(map[string]string{kubevirt.NodeSchedulable: "true"})
 	pod.Spec.Containers = []corev1.Container{{
 		Name: "disk", Image: p.image(s.guest), Command: []string{agentDir + "/infra-guest", "image", diskDir, strconv.FormatInt(size.Value(), 10)},
-		SecurityContext: rights, Resources: resources(s.guest.CPU, s.guest.Memory),
+		SecurityContext: security, Resources: resources(s.guest.CPU, s.guest.Memory),
 		VolumeMounts: []corev1.VolumeMount{agentMount, {Name: diskVolume, MountPath: diskDir}},
 	}}
 	return pod
 }
 
-// machine of a guest. It is run once, as a pod is. A VirtualMachine, which makes those, would start
-// it again without an order.
+// machine returns the VirtualMachineInstance of a guest. An instance runs once, as a pod does. A
+// VirtualMachine is not used because it would restart the guest without a provider call.
 func (p *Provider) machine(meta metav1.ObjectMeta, s *start) *kubevirt.VirtualMachineInstance {
 	full := resources(s.guest.CPU, s.guest.Memory)
 	cores := (full.Limits.Cpu().MilliValue() + 999) / 1000
 	m := &kubevirt.VirtualMachineInstance{
 		TypeMeta: metav1.TypeMeta{APIVersion: kubevirt.GroupVersion.String(), Kind: kubevirt.VirtualMachineInstanceGroupVersionKind.Kind}, ObjectMeta: startMeta(meta, s),
 		Spec: kubevirt.VirtualMachineInstanceSpec{
-			Hostname: s.guest.Name, TerminationGracePeriodSeconds: ptr.To[int64](machineEnds),
-			EvictionStrategy: ptr.To(kubevirt.EvictionStrategyNone), // its disk can't be on two nodes
+			Hostname: s.guest.Name, TerminationGracePeriodSeconds: ptr.To[int64](machineGraceSeconds),
+			EvictionStrategy: ptr.To(kubevirt.EvictionStrategyNone), // The disk cannot be attached to two nodes.
 			DNSPolicy:        corev1.DNSNone, DNSConfig: p.nameservers(),
 			NodeSelector: p.nodeSelector(nil), Tolerations: p.config.Tolerations,
 			Networks: []kubevirt.Network{*kubevirt.DefaultPodNetwork()},
-			// Once it has answered nobody listens any more: KubeVirt has no StartupProbe.
+			// KubeVirt has no StartupProbe. The high threshold makes this probe ignore failures
+			// after its first success.
 			ReadinessProbe: &kubevirt.Probe{
 				Handler:       kubevirt.Handler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt32(guest.MachinePort)}},
 				PeriodSeconds: 5, FailureThreshold: math.MaxInt32,
@@ -96,16 +97,18 @@ func (p *Provider) machine(meta metav1.ObjectMeta, s *start) *kubevirt.VirtualMa
 	return m
 }
 
-// macAddress of a machine is the same at each start: cloud-init configures the network once, and may
-// know the interface by it. KubeVirt would give each instance another.
+// macAddress returns a MAC address that is the same at each start. KubeVirt would assign a new
+// address to each instance, but cloud-init configures the network only once and may identify the
+// interface by its address.
 func macAddress(name string) string {
 	sum := sha256.Sum256([]byte(name))
 	sum[0] = 2 // locally administered
 	return net.HardwareAddr(sum[:6]).String()
 }
 
-// userData makes a guest of a cloud image. KubeVirt ends a machine by its power button, which has to
-// halt it, not to power it off: that is the guest's own doing alone.
+// userData returns the cloud-config that installs the agent in a cloud image. KubeVirt stops a
+// machine with its power button. The button is configured to halt the machine, so that a power-off
+// always comes from the guest itself.
 func userData(g *provider.PlannedGuest) []byte {
 	install := []string{
 		"mount -o ro /dev/disk/by-id/virtio-" + seedSerial + " /run/infra-seed",

@@ -12,7 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// machine is the smallest virtual machine: see test/node/disk.sh.
+// machine returns the workload of a minimal virtual machine. test/node/disk.sh builds its image.
 func machine() v1alpha1.Workload {
 	return v1alpha1.Workload{
 		Name: "main", Image: "containerdisk://localhost/machine:node",
@@ -20,26 +20,26 @@ func machine() v1alpha1.Workload {
 	}
 }
 
-// retryingProvider gives an order again where the start of a guest takes two: a virtual machine's, whose disk is
-// made first. The hosting controller does so.
+// retryingProvider repeats Apply when a guest is down and starting, as the hosting controller does.
+// A virtual machine requires two calls, because the first call only creates its disk.
 type retryingProvider struct {
 	provider.Provider
-	order func() error
+	lastApply func() error
 }
 
-func orderedAgain(p func() provider.Provider) func() provider.Provider {
+func withRetries(p func() provider.Provider) func() provider.Provider {
 	return func() provider.Provider { return &retryingProvider{Provider: p()} }
 }
 
 func (a *retryingProvider) Apply(ctx context.Context, d *provider.Deployment, plan *provider.Plan, token int64) error {
-	a.order = func() error { return a.Provider.Apply(ctx, d, plan, token) }
-	return a.order()
+	a.lastApply = func() error { return a.Provider.Apply(ctx, d, plan, token) }
+	return a.lastApply()
 }
 
 func (a *retryingProvider) Observe(ctx context.Context, r provider.Ref) (*provider.Observed, error) {
 	o, err := a.Provider.Observe(ctx, r)
-	if err == nil && a.order != nil && slices.ContainsFunc(o.Guests, func(g provider.Guest) bool { return g.Down && g.Phase == v1alpha1.GuestStarting }) {
-		err = a.order()
+	if err == nil && a.lastApply != nil && slices.ContainsFunc(o.Guests, func(g provider.Guest) bool { return g.Down && g.Phase == v1alpha1.GuestStarting }) {
+		err = a.lastApply()
 	}
 	return o, err
 }

@@ -13,10 +13,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// machineImage begins the name of an image whose guests are virtual machines.
+// machineImage is the prefix of the images that run as virtual machines.
 const machineImage = "containerdisk://"
 
-// imageOf a guest as the plan has it, or else the provider's own.
+// imageOf returns the image in the guest's plan, or the provider's default image.
 func (p *Provider) imageOf(g *provider.PlannedGuest) string {
 	if g.Image == "" {
 		return p.config.Image
@@ -35,15 +35,15 @@ func (p *Provider) wantsMachines(plan *provider.Plan) bool {
 	return false
 }
 
-// image of a guest's containers.
+// image returns the image reference for a guest's containers.
 func (p *Provider) image(g *provider.PlannedGuest) string {
 	return strings.TrimPrefix(p.imageOf(g), machineImage)
 }
 
-// isMachine tells it of what was made for a guest.
+// isMachine reports whether an object belongs to a guest that is a virtual machine.
 func isMachine(o metav1.Object) bool {
-	_, is := o.GetLabels()[labelMachine]
-	return is
+	_, ok := o.GetLabels()[labelMachine]
+	return ok
 }
 
 func (p *Provider) createMachine(ctx context.Context, m *kubevirt.VirtualMachineInstance) error {
@@ -55,9 +55,10 @@ func (p *Provider) createMachine(ctx context.Context, m *kubevirt.VirtualMachine
 	return err
 }
 
-// seeMachines that there are.
-func (p *Provider) seeMachines(ctx context.Context, s *observedObjects, of metav1.ListOptions) error {
-	list, err := p.others.Resource(machines).Namespace(p.config.Namespace).List(ctx, of)
+// listMachines adds the matching VirtualMachineInstances to s. It does nothing if KubeVirt is not
+// installed.
+func (p *Provider) listMachines(ctx context.Context, s *observedObjects, options metav1.ListOptions) error {
+	list, err := p.others.Resource(machines).Namespace(p.config.Namespace).List(ctx, options)
 	if apierrors.IsNotFound(err) {
 		return nil
 	}

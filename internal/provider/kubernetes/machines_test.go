@@ -15,38 +15,39 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider/providertest"
 )
 
-// Virtual machines are held to the contract as pods are. They are emulated, which takes minutes.
+// TestMachines runs the conformance suite with virtual machines. It takes minutes because they are
+// emulated.
 func TestMachines(t *testing.T) {
 	t.Parallel()
 	providertest.Run(t, func(t *testing.T) providertest.Harness {
 		t.Parallel()
 		h := harness(t)
-		h.Workload, h.Provider, h.Idle.Image = machine(), orderedAgain(h.Provider), machine().Image
+		h.Workload, h.Provider, h.Idle.Image = machine(), withRetries(h.Provider), machine().Image
 		return h
 	})
 }
 
-// A cloud image with systemd and cloud-init becomes a guest. The power button, by which KubeVirt ends
-// it, doesn't count as its own end; its own poweroff does.
+// TestCloudImage checks that a cloud image with systemd and cloud-init runs as a guest. A shutdown
+// by KubeVirt must not end the guest, but a power-off from inside must.
 func TestCloudImage(t *testing.T) {
 	w, key := newWorld(t), testguest.NewKey(t)
-	w.patience = 10 * time.Minute // emulated, it starts in two
+	w.startTimeout = 10 * time.Minute // An emulated machine takes about two minutes to start.
 	p, d := w.provider(), large("web", 1)
 	d.Spec.SSHAuthorizedKeys = []string{string(testguest.Line(key))}
 	d.Spec.Workloads[0] = v1alpha1.Workload{Name: "main", Image: "containerdisk://localhost/cloud:node", Storage: new(resource.MustParse("4Gi"))}
-	g := w.bring(p, d, 1, v1alpha1.GuestRunning)
-	if said := w.run(&g, key, "i-1", "systemctl is-system-running --wait >/dev/null; [ $(df -m --output=size / | tail -1) -gt 3000 ] && hostname | tee /srv/name"); said != "web-main-0\n" {
-		t.Errorf("the guest says %q", said)
+	g := w.reconcile(p, d, 1, v1alpha1.GuestRunning)
+	if output := w.run(&g, key, "i-1", "systemctl is-system-running --wait >/dev/null; [ $(df -m --output=size / | tail -1) -gt 3000 ] && hostname | tee /srv/name"); output != "web-main-0\n" {
+		t.Errorf("output = %q, want the hostname, which is printed only if the file system has grown", output)
 	}
 	if err := p.others.Resource(machines).Namespace(w.namespace).Delete(t.Context(), anchorName(d.Ref)+"-main-0", metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	w.await(p, d.Ref, v1alpha1.GuestStarting)
-	g = w.bring(p, d, 2, v1alpha1.GuestRunning)
-	if said := w.run(&g, key, "i-2", "cat /srv/name; systemd-run --quiet --on-active=5 --timer-property=AccuracySec=1 systemctl poweroff; exit 3"); !strings.HasPrefix(said, "web-main-0\n") {
-		t.Errorf("it has lost something: %q", said)
+	g = w.reconcile(p, d, 2, v1alpha1.GuestRunning)
+	if output := w.run(&g, key, "i-2", "cat /srv/name; systemd-run --quiet --on-active=5 --timer-property=AccuracySec=1 systemctl poweroff; exit 3"); !strings.HasPrefix(output, "web-main-0\n") {
+		t.Errorf("output = %q, want the content of the file from before the restart", output)
 	}
-	if g = w.bring(p, d, 2, v1alpha1.GuestEnded); g.ExitCode == nil || *g.ExitCode != 3 {
-		t.Errorf("its end: %+v", g)
+	if g = w.reconcile(p, d, 2, v1alpha1.GuestEnded); g.ExitCode == nil || *g.ExitCode != 3 {
+		t.Errorf("the ended guest is %+v, want exit code 3", g)
 	}
 }

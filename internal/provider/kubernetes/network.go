@@ -16,11 +16,11 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// policyName of the NetworkPolicy for all guests.
+// policyName is the name of the NetworkPolicy that applies to all guests.
 const policyName = "infra-guests"
 
-// Ranges that are no part of the internet: private and shared ones, those of a machine and of a
-// link, where clouds tell a node who it is.
+// These address ranges are not part of the internet. They include private, shared, loopback and
+// link-local ranges, and the metadata services of cloud providers.
 var (
 	private4 = []string{
 		"0.0.0.0/8", "10.0.0.0/8", "100.64.0.0/10", "127.0.0.0/8", "168.63.129.16/32", "169.254.0.0/16", "172.16.0.0/12", "192.0.0.0/24",
@@ -51,9 +51,10 @@ func (p *Provider) ensurePolicy(ctx context.Context, policy *networkingv1.Networ
 	return err
 }
 
-// policy lets a guest reach the internet and its nameservers. It says nothing of who reaches a guest,
-// which is everybody: some networks (kube-router's) take a rule that lets all reach the guests for one
-// that lets the guests reach each other.
+// policy returns the NetworkPolicy that lets guests reach the internet and their nameservers. It
+// has no ingress rules, so anyone can reach a guest. An ingress rule that allows everything is not
+// used, because some network plugins, such as kube-router, would then also let the guests reach
+// each other.
 func (p *Provider) policy() *networkingv1.NetworkPolicy {
 	block := func(cidr string, except ...string) networkingv1.NetworkPolicyPeer {
 		return networkingv1.NetworkPolicyPeer{IPBlock: &networkingv1.IPBlock{CIDR: cidr, Except: except}}

@@ -8,7 +8,8 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 )
 
-// allows tells whether a rule lets a guest reach a port of an address, as a network reads it.
+// allows reports whether an egress rule lets a guest reach an address and port, as a network plugin
+// would evaluate it.
 func allows(r *networkingv1.NetworkPolicyEgressRule, address netip.Addr, port int) bool {
 	within := func(cidr string) bool { return netip.MustParsePrefix(cidr).Contains(address) }
 	return slices.ContainsFunc(r.To, func(p networkingv1.NetworkPolicyPeer) bool {
@@ -16,7 +17,8 @@ func allows(r *networkingv1.NetworkPolicyEgressRule, address netip.Addr, port in
 	}) && (len(r.Ports) == 0 || slices.ContainsFunc(r.Ports, func(p networkingv1.NetworkPolicyPort) bool { return p.Port.IntValue() == port }))
 }
 
-// A guest reaches the internet and its nameservers, and nothing that is private.
+// TestPolicy checks that a guest can reach the internet and its nameservers, but no private
+// address.
 func TestPolicy(t *testing.T) {
 	p, err := newProvider(t, func(c *Config) { c.Nameservers = append(c.Nameservers, []byte{10, 0, 0, 53}) })
 	if err != nil {
@@ -30,7 +32,7 @@ func TestPolicy(t *testing.T) {
 	} {
 		to := netip.MustParseAddrPort(target)
 		if got := slices.ContainsFunc(rules, func(r networkingv1.NetworkPolicyEgressRule) bool { return allows(&r, to.Addr(), int(to.Port())) }); got != want {
-			t.Errorf("%s is reached: %t", target, got)
+			t.Errorf("%s: allowed = %t, want %t", target, got, want)
 		}
 	}
 }

@@ -24,13 +24,13 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// world is a namespace of the node that test/node/run.sh makes.
+// world is a test namespace in the single-node cluster that test/node/run.sh creates.
 type world struct {
 	testing.TB
-	config    Config
-	cluster   kubernetes.Interface
-	namespace string
-	patience  time.Duration // for the start of a guest
+	config       Config
+	cluster      kubernetes.Interface
+	namespace    string
+	startTimeout time.Duration // how long a guest may take to start
 }
 
 func newWorld(t testing.TB) *world {
@@ -38,7 +38,7 @@ func newWorld(t testing.TB) *world {
 	return newWorldAt(t, "baseline")
 }
 
-// newWorldAt a level of the Pod Security Standards.
+// newWorldAt creates a world that enforces a level of the Pod Security Standards.
 func newWorldAt(t testing.TB, level string) *world {
 	t.Helper()
 	file := os.Getenv("KUBECONFIG")
@@ -50,7 +50,7 @@ func newWorldAt(t testing.TB, level string) *world {
 		t.Fatal(err)
 	}
 	config.QPS, config.Burst = 1000, 1000
-	w := &world{TB: t, patience: testwait.Patience, cluster: kubernetes.NewForConfigOrDie(config), namespace: "guests-" + strings.ToLower(rand.Text()[:8])}
+	w := &world{TB: t, startTimeout: testwait.Patience, cluster: kubernetes.NewForConfigOrDie(config), namespace: "guests-" + strings.ToLower(rand.Text()[:8])}
 	w.config = Config{
 		Cluster: config, Namespace: w.namespace, Tenants: []string{AnyTenant}, Address: os.Getenv("NODE_ADDRESS"),
 		AgentImage: "localhost/infra-guest:node", Image: "localhost/guest:node", Nameservers: []net.IP{net.IPv4(192, 0, 2, 53)},
@@ -64,23 +64,23 @@ func newWorldAt(t testing.TB, level string) *world {
 		if err := w.cluster.CoreV1().Namespaces().Delete(context.Background(), w.namespace, metav1.DeleteOptions{}); err != nil {
 			t.Error(err)
 		}
-		transport, err := rest.TransportFor(config) // that of all clients
+		transport, err := rest.TransportFor(config) // All clients share this transport.
 		if err != nil {
 			t.Fatal(err)
 		}
 		utilnet.CloseIdleConnectionsFor(transport)
 	})
-	testwait.Until(t, "the namespace's service account", func() error { // no pod is admitted before
+	testwait.Until(t, "the namespace's service account", func() error { // No pod is admitted until it exists.
 		_, err := w.cluster.CoreV1().ServiceAccounts(w.namespace).Get(t.Context(), "default", metav1.GetOptions{})
 		return err
 	})
 	return w
 }
 
-// hostingUser is whom providers call the cluster as.
+// hostingUser is the user that the providers impersonate.
 const hostingUser = "infra-controller"
 
-// grant it, in the namespace, the role of artifacts/deploy.
+// grant gives hostingUser the role from artifacts/deploy in the namespace.
 func (w *world) grant() {
 	w.Helper()
 	manifests, err := os.ReadFile("../../../artifacts/deploy/base/controller-rbac.yaml")
@@ -107,7 +107,7 @@ func (w *world) grant() {
 	}
 }
 
-// provider of one controller, with the rights that the manifests have for it.
+// provider returns a new provider that has only the permissions from the deployment manifests.
 func (w *world) provider(change ...func(*rest.Config)) *Provider {
 	w.Helper()
 	c := w.config
@@ -123,12 +123,12 @@ func (w *world) provider(change ...func(*rest.Config)) *Provider {
 	return p
 }
 
-// stop a guest as the end of its node does: the pod is gone.
+// stop deletes a guest's pod, as the loss of its node would.
 func (w *world) stop(r provider.Ref, guest string) {
 	w.Helper()
 	api, now := w.cluster.CoreV1().Pods(w.namespace), int64(1)
-	of := metav1.ListOptions{LabelSelector: labelDeployment + "=" + anchorName(r) + "," + labelGuest + "=" + guest}
-	if err := api.DeleteCollection(w.Context(), metav1.DeleteOptions{GracePeriodSeconds: &now}, of); err != nil {
+	options := metav1.ListOptions{LabelSelector: labelDeployment + "=" + anchorName(r) + "," + labelGuest + "=" + guest}
+	if err := api.DeleteCollection(w.Context(), metav1.DeleteOptions{GracePeriodSeconds: &now}, options); err != nil {
 		w.Fatal(err)
 	}
 }

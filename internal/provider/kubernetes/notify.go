@@ -15,23 +15,23 @@ import (
 // Notify implements provider.Provider.
 func (p *Provider) Notify(changed func(provider.Ref)) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
-	tell := func(is any) {
-		if last, ok := is.(cache.DeletedFinalStateUnknown); ok {
-			is = last.Obj
+	notify := func(obj any) {
+		if last, ok := obj.(cache.DeletedFinalStateUnknown); ok {
+			obj = last.Obj
 		}
-		if o, ok := is.(metav1.Object); ok {
+		if o, ok := obj.(metav1.Object); ok {
 			if r := refOf(o); r != nil {
 				changed(*r)
 			}
 		}
 	}
 	guests, anchors := p.informers(labelGuest), p.informers(labelDeployment+",!"+labelGuest+",!"+labelRoot)
-	each := cache.ResourceEventHandlerFuncs{AddFunc: tell, UpdateFunc: func(_, is any) { tell(is) }, DeleteFunc: tell}
+	each := cache.ResourceEventHandlerFuncs{AddFunc: notify, UpdateFunc: func(_, obj any) { notify(obj) }, DeleteFunc: notify}
 	for _, i := range []cache.SharedIndexInformer{guests.Core().V1().Pods().Informer(), guests.Core().V1().Services().Informer()} {
-		_, _ = i.AddEventHandler(each) // it fails once the informer has ended
+		_, _ = i.AddEventHandler(each) // This fails only if the informer has stopped.
 	}
-	_, _ = anchors.Core().V1().ConfigMaps().Informer().AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: func(is any) {
-		if anchor, ok := is.(*corev1.ConfigMap); ok {
+	_, _ = anchors.Core().V1().ConfigMaps().Informer().AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: func(obj any) {
+		if anchor, ok := obj.(*corev1.ConfigMap); ok {
 			if l, err := ledgerOf(anchor); err == nil && !l.Deleted {
 				changed(l.Ref)
 			}
@@ -44,7 +44,8 @@ func (p *Provider) Notify(changed func(provider.Ref)) (stop func()) {
 		defer close(done)
 		guests.StartWithContext(ctx)
 		guests.WaitForCacheSyncWithContext(ctx)
-		// A guest may have gone before it was seen here: every deployment is told of once.
+		// A guest may have been deleted before the informers started, so every deployment is
+		// reported once.
 		anchors.StartWithContext(ctx)
 		select {
 		case <-p.machines:
@@ -62,14 +63,15 @@ func (p *Provider) Notify(changed func(provider.Ref)) (stop func()) {
 	}
 }
 
-// informers of what has labels, without what it holds that nobody asks for here.
+// informers returns an informer factory for the objects that match a label selector. It drops their
+// managed fields, which are not needed.
 func (p *Provider) informers(labels string) informers.SharedInformerFactory {
 	return informers.NewSharedInformerFactoryWithOptions(p.cluster, 0, informers.WithNamespace(p.config.Namespace),
 		informers.WithTweakListOptions(func(o *metav1.ListOptions) { o.LabelSelector = labels }),
-		informers.WithTransform(func(is any) (any, error) {
-			if o, ok := is.(metav1.Object); ok {
+		informers.WithTransform(func(obj any) (any, error) {
+			if o, ok := obj.(metav1.Object); ok {
 				o.SetManagedFields(nil)
 			}
-			return is, nil
+			return obj, nil
 		}))
 }

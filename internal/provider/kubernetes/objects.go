@@ -18,17 +18,17 @@ import (
 )
 
 const (
-	// labelDeployment is on all that is made for a deployment, with the name of its anchor.
+	// labelDeployment is set on every object of a deployment. Its value is the name of the anchor.
 	labelDeployment = "hosting.socialweb.computer/deployment"
-	// labelGuest is on all that is made for a guest, with its name.
+	// labelGuest is set on every object of a guest. Its value is the guest's name.
 	labelGuest = "hosting.socialweb.computer/guest"
-	// labelMachine is on all that is made for a guest that is a virtual machine.
+	// labelMachine is set on every object of a guest that is a virtual machine.
 	labelMachine = "hosting.socialweb.computer/machine"
-	// annotationRef has the provider.Ref as JSON.
+	// annotationRef contains the provider.Ref as JSON.
 	annotationRef = "hosting.socialweb.computer/ref"
 )
 
-// The kinds that a guest consists of.
+// A guest consists of objects of these resources.
 var (
 	pods     = corev1.SchemeGroupVersion.WithResource("pods")
 	services = corev1.SchemeGroupVersion.WithResource("services")
@@ -37,8 +37,8 @@ var (
 	machines = kubevirt.SchemeGroupVersion.WithResource("virtualmachineinstances")
 )
 
-// anchorName of a deployment. Workspaces and identities of any length make a name that every
-// kind takes.
+// anchorName returns the name of a deployment's anchor. It uses a hash, so the name is valid for
+// every kind, however long the workspace and the identity are.
 func anchorName(r provider.Ref) string {
 	sum := sha256.Sum256([]byte(r.Workspace + "/" + r.Identity))
 	return "infra-" + hex.EncodeToString(sum[:8])
@@ -51,7 +51,7 @@ func objectName(l *provider.Ledger, g *provider.PlannedGuest) string {
 	return fmt.Sprintf("%s-%s-%d", anchorName(r), g.Workload, g.Replica)
 }
 
-// refOf the deployment that an object is of; nil: none.
+// refOf returns the deployment that an object belongs to, or nil.
 func refOf(o metav1.Object) *provider.Ref {
 	r := &provider.Ref{}
 	if json.Unmarshal([]byte(o.GetAnnotations()[annotationRef]), r) != nil {
@@ -60,70 +60,72 @@ func refOf(o metav1.Object) *provider.Ref {
 	return r
 }
 
-// object is one of a guest's, of any kind.
+// object is a Kubernetes object of any kind that belongs to a guest.
 type object struct {
 	kind schema.GroupVersionResource
 	metav1.Object
 }
 
-// observedObjects is what there is of a deployment's guests, each by its name.
+// observedObjects contains the existing objects of a deployment's guests, indexed by name.
 type observedObjects struct {
 	pods     map[string]*corev1.Pod
 	services map[string]*corev1.Service
 	claims   map[string]*corev1.PersistentVolumeClaim
 	secrets  map[string]*metav1.PartialObjectMetadata
-	machines map[string]*kubevirt.VirtualMachineInstance // nil: there is no KubeVirt, or nobody asked
+	machines map[string]*kubevirt.VirtualMachineInstance // nil if KubeVirt is not installed or was not queried
 	all      []object
-	// launchers are the pods by which KubeVirt runs the machines, by the uids of these.
+	// launchers contains the pods in which KubeVirt runs the machines, indexed by the machine's
+	// UID.
 	launchers map[types.UID]*corev1.Pod
-	// boot is the ledger's current boot.
+	// boot is the ledger's current boot counter.
 	boot int64
 }
 
-// see what there is, as it is now.
-func (p *Provider) see(ctx context.Context, l *ledger) (*observedObjects, error) {
-	of := metav1.ListOptions{LabelSelector: labelDeployment + "=" + anchorName(l.Ref) + "," + labelGuest}
+// listObjects reads a deployment's objects from the API server, without a cache.
+func (p *Provider) listObjects(ctx context.Context, l *ledger) (*observedObjects, error) {
+	options := metav1.ListOptions{LabelSelector: labelDeployment + "=" + anchorName(l.Ref) + "," + labelGuest}
 	core := p.cluster.CoreV1()
 	s := &observedObjects{
 		pods: map[string]*corev1.Pod{}, services: map[string]*corev1.Service{},
 		claims: map[string]*corev1.PersistentVolumeClaim{}, secrets: map[string]*metav1.PartialObjectMetadata{},
 		launchers: map[types.UID]*corev1.Pod{}, boot: l.Boot,
 	}
-	if l.Machines { // before the pods: who ends a machine from outside begins with its pod
-		if err := p.seeMachines(ctx, s, of); err != nil {
+	if l.Machines { // Machines are listed first, because an external shutdown affects the pod first.
+		if err := p.listMachines(ctx, s, options); err != nil {
 			return nil, fmt.Errorf("virtual machines: %w", err)
 		}
 	}
-	podList, err := core.Pods(p.config.Namespace).List(ctx, of)
+	podList, err := core.Pods(p.config.Namespace).List(ctx, options)
 	if err != nil {
 		return nil, fmt.Errorf("pods: %w", err)
 	}
 	for i := range podList.Items {
 		pod := &podList.Items[i]
-		// A launcher is KubeVirt's. One whose machine isn't there has to go before another starts.
+		// KubeVirt manages the launchers. A launcher whose machine no longer exists is treated as
+		// an ordinary pod, because it must be deleted before another machine starts.
 		if owner := rootOf(pod); s.hasMachine(owner) {
 			s.launchers[owner] = pod
 		} else {
 			put(s, pods, s.pods, pod)
 		}
 	}
-	serviceList, err := core.Services(p.config.Namespace).List(ctx, of)
+	serviceList, err := core.Services(p.config.Namespace).List(ctx, options)
 	if err != nil {
 		return nil, fmt.Errorf("services: %w", err)
 	}
 	add(s, services, s.services, serviceList.Items)
-	claimList, err := core.PersistentVolumeClaims(p.config.Namespace).List(ctx, of)
+	claimList, err := core.PersistentVolumeClaims(p.config.Namespace).List(ctx, options)
 	if err != nil {
 		return nil, fmt.Errorf("claims: %w", err)
 	}
 	add(s, claims, s.claims, claimList.Items)
-	secretList, err := p.objects.Resource(secrets).Namespace(p.config.Namespace).List(ctx, of)
+	secretList, err := p.objects.Resource(secrets).Namespace(p.config.Namespace).List(ctx, options)
 	if err != nil {
 		return nil, fmt.Errorf("secrets: %w", err)
 	}
 	add(s, secrets, s.secrets, secretList.Items)
 	if l.KeptDisk != "" {
-		err = p.seeKeptSecrets(ctx, s)
+		err = p.listKeptSecrets(ctx, s)
 	}
 	return s, err
 }
@@ -137,7 +139,7 @@ func (s *observedObjects) hasMachine(uid types.UID) bool {
 	return false
 }
 
-// add the items of a list to what is seen.
+// add records the items of a list in s.
 func add[T any, P interface {
 	*T
 	metav1.Object

@@ -15,60 +15,60 @@ func (p *Provider) Observe(ctx context.Context, r provider.Ref) (*provider.Obser
 	if err != nil {
 		return nil, err
 	}
-	if anchor == nil || l.Ref != r { // another's: an Apply says so
+	if anchor == nil || l.Ref != r { // Apply reports a ledger that belongs to another deployment.
 		return &provider.Observed{}, nil
 	}
 	o := &provider.Observed{Ledger: &l.Ledger}
 	if l.Plan == nil || l.Deleting {
 		return o, nil
 	}
-	s, err := p.see(ctx, l)
+	s, err := p.listObjects(ctx, l)
 	if err != nil {
 		return nil, err
 	}
 	for name, m := range s.machines {
-		if words := failure(m); words != "" {
-			klog.FromContext(ctx).V(2).Info("KubeVirt status message", "machine", name, "message", words)
+		if message := failure(m); message != "" {
+			klog.FromContext(ctx).V(2).Info("KubeVirt status message", "machine", name, "message", message)
 		}
 	}
 	for i := range l.Plan.Guests {
-		o.Guests = append(o.Guests, *p.look(s, &l.Ledger, &l.Plan.Guests[i]))
+		o.Guests = append(o.Guests, *p.observeGuest(s, &l.Ledger, &l.Plan.Guests[i]))
 	}
 	return o, nil
 }
 
-// look at a guest.
-func (p *Provider) look(s *observedObjects, l *provider.Ledger, planned *provider.PlannedGuest) *provider.Guest {
+// observeGuest derives the status of a guest from its objects.
+func (p *Provider) observeGuest(s *observedObjects, l *provider.Ledger, planned *provider.PlannedGuest) *provider.Guest {
 	name := objectName(l, planned)
 	out := &provider.Guest{GuestStatus: v1alpha1.GuestStatus{
 		Name: planned.Name, Workload: planned.Workload, Replica: planned.Replica, Phase: v1alpha1.GuestStarting,
 		Endpoints: p.endpoints(s.services[name], planned),
 	}}
-	if is := s.secrets[name]; is != nil {
-		out.SSHHostKeys = []string{is.Annotations[annotationHostKey]}
+	if existing := s.secrets[name]; existing != nil {
+		out.SSHHostKeys = []string{existing.Annotations[annotationHostKey]}
 	}
-	is, made := s.runOf(name), s.services[name] != nil
+	existing, made := s.runOf(name), s.services[name] != nil
 	switch {
-	case is != nil && is.end != nil && is.boot == l.Boot:
+	case existing != nil && existing.end != nil && existing.boot == l.Boot:
 		out.Phase, out.Reason = l.PoweredOff()
-		out.ExitCode = is.end.ExitCode
+		out.ExitCode = existing.end.ExitCode
 	case (made || l.KeptDisk != "") && lost(s.claims[name]):
 		out.Phase, out.Reason, out.DiskLost = v1alpha1.GuestLost, provider.CodeDiskLost, true
-	case is == nil && l.Plan.Power.Off():
+	case existing == nil && l.Plan.Power.Off():
 		out.Phase, out.Reason = v1alpha1.GuestStopped, l.Plan.Power.Reason()
-	case is == nil:
+	case existing == nil:
 		out.Down = true
 		if made && s.pods[name] == nil {
 			out.Phase, out.Reason = v1alpha1.GuestLost, "Stopped"
 		}
-	case is.deleting, is.ending, l.Plan.Power.Off(), is.boot != l.Boot: // another one can't be made before it is gone
+	case existing.deleting, existing.ending, l.Plan.Power.Off(), existing.boot != l.Boot: // A new run cannot start until this one is deleted.
 		out.Phase, out.Reason = v1alpha1.GuestLost, "Stopping"
-	case is.finished:
-		out.Phase, out.Reason, out.Down, out.NotBefore = v1alpha1.GuestLost, provider.StopReason(is.short), true, is.notBefore()
-	case is.answers && len(out.Endpoints) > 0 && len(out.SSHHostKeys) > 0:
+	case existing.finished:
+		out.Phase, out.Reason, out.Down, out.NotBefore = v1alpha1.GuestLost, provider.StopReason(existing.short), true, existing.notBefore()
+	case existing.sshReady && len(out.Endpoints) > 0 && len(out.SSHHostKeys) > 0:
 		out.Phase = v1alpha1.GuestRunning
 	default:
-		out.Reason = is.hindrance
+		out.Reason = existing.blockedReason
 	}
 	return out
 }

@@ -33,8 +33,8 @@ func newProvider(t *testing.T, change func(*Config)) (*Provider, error) {
 	return New(c)
 }
 
-// podThat is as a kubelet writes it.
-func podThat(phase corev1.PodPhase, change func(*corev1.Pod)) *corev1.Pod {
+// podInPhase returns a pod with a status like one that the kubelet writes.
+func podInPhase(phase corev1.PodPhase, change func(*corev1.Pod)) *corev1.Pod {
 	p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(created), Annotations: map[string]string{}}, Status: corev1.PodStatus{Phase: phase}}
 	if change != nil {
 		change(p)
@@ -52,32 +52,32 @@ func unschedulable(p *corev1.Pod) {
 
 func deleted(p *corev1.Pod) { p.DeletionTimestamp = &metav1.Time{} }
 
-func says(message string) func(*corev1.Pod) {
+func terminatedWith(message string) func(*corev1.Pod) {
 	return func(p *corev1.Pod) {
 		p.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: guestContainer, State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{Message: message}}}}
 	}
 }
 
-// diskMaker is a pod that makes the disk of a machine.
+// diskMaker turns a pod into the pod that writes a machine's disk.
 func diskMaker(p *corev1.Pod) {
 	p.Labels = map[string]string{labelMachine: ""}
 	ready(p)
 }
 
-// machineThat is as KubeVirt writes it.
-func machineThat(phase kubevirt.VirtualMachineInstancePhase, ready corev1.ConditionStatus) *kubevirt.VirtualMachineInstance {
+// machineInPhase returns an instance with a status like one that KubeVirt writes.
+func machineInPhase(phase kubevirt.VirtualMachineInstancePhase, ready corev1.ConditionStatus) *kubevirt.VirtualMachineInstance {
 	return &kubevirt.VirtualMachineInstance{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(created)}, Status: kubevirt.VirtualMachineInstanceStatus{
 		Phase: phase, NodeName: "node", Conditions: []kubevirt.VirtualMachineInstanceCondition{{Type: kubevirt.VirtualMachineInstanceReady, Status: ready}},
 	}}
 }
 
-// How a guest is, by what there is of it.
-func TestLook(t *testing.T) {
+// TestObserveGuest checks the status that is derived from a guest's objects.
+func TestObserveGuest(t *testing.T) {
 	p, err := newProvider(t, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	refused := machineThat(kubevirt.Pending, corev1.ConditionFalse)
+	refused := machineInPhase(kubevirt.Pending, corev1.ConditionFalse)
 	refused.Status.Conditions[0].Type = kubevirt.VirtualMachineInstanceSynchronized
 	for name, c := range map[string]struct {
 		pod       *corev1.Pod
@@ -88,36 +88,36 @@ func TestLook(t *testing.T) {
 		noDisk    bool
 		want      string
 	}{
-		"runs":                     {pod: podThat(corev1.PodRunning, ready), want: "Running"},
-		"runs, has no address yet": {pod: podThat(corev1.PodRunning, ready), unreached: true, want: "Starting"},
-		"starts":                   {pod: podThat(corev1.PodRunning, nil), want: "Starting"},
-		"finds no node":            {pod: podThat(corev1.PodPending, unschedulable), want: "Starting NoRoom"},
-		"finds no image": {pod: podThat(corev1.PodPending, func(p *corev1.Pod) {
+		"runs":                     {pod: podInPhase(corev1.PodRunning, ready), want: "Running"},
+		"runs, has no address yet": {pod: podInPhase(corev1.PodRunning, ready), unreached: true, want: "Starting"},
+		"starts":                   {pod: podInPhase(corev1.PodRunning, nil), want: "Starting"},
+		"unschedulable":            {pod: podInPhase(corev1.PodPending, unschedulable), want: "Starting NoRoom"},
+		"image is missing": {pod: podInPhase(corev1.PodPending, func(p *corev1.Pod) {
 			p.Status.InitContainerStatuses = []corev1.ContainerStatus{{State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff"}}}}
 		}), want: "Starting ImageUnknown"},
 		"has no pod":                  {want: "Lost Stopped down"},
-		"was stopped":                 {pod: podThat(corev1.PodSucceeded, says("")), want: "Lost Stopped down"},
-		"stops again and again":       {pod: podThat(corev1.PodFailed, func(p *corev1.Pod) { p.Annotations[annotationShort] = "2" }), want: "Lost StopsAtOnce down"},
-		"was evicted":                 {pod: podThat(corev1.PodFailed, nil), want: "Lost Stopped down"},
-		"is being stopped":            {pod: podThat(corev1.PodRunning, deleted), want: "Lost Stopping"},
-		"powered itself off":          {pod: podThat(corev1.PodSucceeded, says(`{"reason":"poweroff","exitCode":3}`)), want: "Ended PoweredOff 3"},
-		"powered off, nothing to say": {pod: podThat(corev1.PodSucceeded, says(`{"reason":"poweroff"}`)), want: "Ended PoweredOff"},
-		"says what isn't JSON":        {pod: podThat(corev1.PodSucceeded, says("poweroff")), want: "Lost Stopped down"},
+		"was stopped":                 {pod: podInPhase(corev1.PodSucceeded, terminatedWith("")), want: "Lost Stopped down"},
+		"crashes repeatedly":          {pod: podInPhase(corev1.PodFailed, func(p *corev1.Pod) { p.Annotations[annotationShort] = "2" }), want: "Lost StopsAtOnce down"},
+		"was evicted":                 {pod: podInPhase(corev1.PodFailed, nil), want: "Lost Stopped down"},
+		"is being stopped":            {pod: podInPhase(corev1.PodRunning, deleted), want: "Lost Stopping"},
+		"powered itself off":          {pod: podInPhase(corev1.PodSucceeded, terminatedWith(`{"reason":"poweroff","exitCode":3}`)), want: "Ended PoweredOff 3"},
+		"powered off, no exit code":   {pod: podInPhase(corev1.PodSucceeded, terminatedWith(`{"reason":"poweroff"}`)), want: "Ended PoweredOff"},
+		"invalid termination message": {pod: podInPhase(corev1.PodSucceeded, terminatedWith("poweroff")), want: "Lost Stopped down"},
 		"has lost its disk":           {noDisk: true, want: "Lost DiskLost lost"},
 
-		"a machine whose disk is made":          {pod: podThat(corev1.PodRunning, diskMaker), want: "Starting"},
-		"a machine whose disk was made":         {pod: podThat(corev1.PodSucceeded, diskMaker), want: "Starting down"},
-		"a machine whose disk couldn't be made": {pod: podThat(corev1.PodFailed, diskMaker), want: "Lost Stopped down"},
-		"a machine that finds no node":          {machine: machineThat(kubevirt.Scheduling, ""), launcher: podThat(corev1.PodPending, unschedulable), want: "Starting NoRoom"},
-		"a machine whose pod isn't admitted":    {machine: refused, want: "Starting ProviderFailed"},
-		"a machine that starts":                 {machine: machineThat(kubevirt.Running, corev1.ConditionFalse), launcher: podThat(corev1.PodRunning, ready), want: "Starting"},
-		"a machine that runs":                   {machine: machineThat(kubevirt.Running, corev1.ConditionTrue), launcher: podThat(corev1.PodRunning, ready), want: "Running"},
-		"a machine that ended somehow":          {machine: machineThat(kubevirt.Succeeded, corev1.ConditionFalse), launcher: podThat(corev1.PodSucceeded, nil), want: "Lost Stopped down"},
-		"a machine that has just ended":         {machine: machineThat(kubevirt.Succeeded, corev1.ConditionFalse), launcher: podThat(corev1.PodRunning, nil), want: "Lost Stopping"},
-		"a machine that powered itself off":     {machine: machineThat(kubevirt.Succeeded, corev1.ConditionFalse), end: `{"reason":"poweroff","exitCode":3}`, want: "Ended PoweredOff 3"},
-		"a machine that did so long ago":        {end: `{"reason":"poweroff"}`, want: "Ended PoweredOff"},
-		"a machine whose node was deleted":      {machine: machineThat(kubevirt.Failed, corev1.ConditionFalse), want: "Lost Stopped down"},
-		"a machine that crashed":                {machine: machineThat(kubevirt.Failed, corev1.ConditionFalse), launcher: podThat(corev1.PodSucceeded, nil), want: "Lost Stopped down"},
+		"a machine whose disk is being written":      {pod: podInPhase(corev1.PodRunning, diskMaker), want: "Starting"},
+		"a machine whose disk was written":           {pod: podInPhase(corev1.PodSucceeded, diskMaker), want: "Starting down"},
+		"a machine whose disk could not be written":  {pod: podInPhase(corev1.PodFailed, diskMaker), want: "Lost Stopped down"},
+		"a machine that is unschedulable":            {machine: machineInPhase(kubevirt.Scheduling, ""), launcher: podInPhase(corev1.PodPending, unschedulable), want: "Starting NoRoom"},
+		"a machine whose pod isn't admitted":         {machine: refused, want: "Starting ProviderFailed"},
+		"a machine that starts":                      {machine: machineInPhase(kubevirt.Running, corev1.ConditionFalse), launcher: podInPhase(corev1.PodRunning, ready), want: "Starting"},
+		"a machine that runs":                        {machine: machineInPhase(kubevirt.Running, corev1.ConditionTrue), launcher: podInPhase(corev1.PodRunning, ready), want: "Running"},
+		"a machine that stopped without a report":    {machine: machineInPhase(kubevirt.Succeeded, corev1.ConditionFalse), launcher: podInPhase(corev1.PodSucceeded, nil), want: "Lost Stopped down"},
+		"a machine that has just ended":              {machine: machineInPhase(kubevirt.Succeeded, corev1.ConditionFalse), launcher: podInPhase(corev1.PodRunning, nil), want: "Lost Stopping"},
+		"a machine that powered itself off":          {machine: machineInPhase(kubevirt.Succeeded, corev1.ConditionFalse), end: `{"reason":"poweroff","exitCode":3}`, want: "Ended PoweredOff 3"},
+		"a machine that powered off and was deleted": {end: `{"reason":"poweroff"}`, want: "Ended PoweredOff"},
+		"a machine whose node was deleted":           {machine: machineInPhase(kubevirt.Failed, corev1.ConditionFalse), want: "Lost Stopped down"},
+		"a machine that crashed":                     {machine: machineInPhase(kubevirt.Failed, corev1.ConditionFalse), launcher: podInPhase(corev1.PodSucceeded, nil), want: "Lost Stopped down"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			object := objectName(&provider.Ledger{Ref: ref}, planned)
@@ -145,7 +145,7 @@ func TestLook(t *testing.T) {
 			if c.noDisk {
 				s.claims = nil
 			}
-			g := p.look(s, &provider.Ledger{Ref: ref, Plan: &provider.Plan{}}, planned)
+			g := p.observeGuest(s, &provider.Ledger{Ref: ref, Plan: &provider.Plan{}}, planned)
 			words := []string{string(g.Phase), g.Reason}
 			if g.ExitCode != nil {
 				words = append(words, fmt.Sprint(*g.ExitCode))
@@ -158,7 +158,7 @@ func TestLook(t *testing.T) {
 			}
 			got := strings.Join(strings.Fields(strings.Join(words, " ")), " ")
 			if got != c.want {
-				t.Errorf("it is %q, want %q", got, c.want)
+				t.Errorf("status = %q, want %q", got, c.want)
 			}
 			if want := "[{ssh lb.example.com 22} {http lb.example.com 80} {login lb.example.com 22}]"; !c.unreached && fmt.Sprint(g.Endpoints) != want {
 				t.Errorf("endpoints %v, want %s", g.Endpoints, want)
@@ -167,8 +167,9 @@ func TestLook(t *testing.T) {
 	}
 }
 
-// A guest that doesn't last rests longer each time before it is started again.
-func TestRest(t *testing.T) {
+// TestRestartBackoff checks that the delay before a restart doubles each time that a guest exits
+// soon after it starts.
+func TestRestartBackoff(t *testing.T) {
 	s := &start{guest: planned}
 	for _, want := range []time.Duration{0, time.Second, 2 * time.Second, 4 * time.Second} {
 		p, err := newProvider(t, nil)
@@ -181,18 +182,19 @@ func TestRest(t *testing.T) {
 		if at := run.notBefore(); want == 0 && !at.IsZero() || want > 0 && !at.Equal(created.Add(want)) {
 			t.Errorf("not before %s, want %s later than %s", at, want, created)
 		}
-		if s.made(run, created.Add(time.Second)) {
-			t.Error("it has finished, and stays")
+		if s.keepsRun(run, created.Add(time.Second)) {
+			t.Error("keepsRun = true for a finished run, want false")
 		}
 	}
-	if s.made(podRun(podThat(corev1.PodFailed, nil)), created.Add(time.Hour)) || s.short != 0 {
-		t.Errorf("after an hour it counts as short: %d", s.short)
+	if s.keepsRun(podRun(podInPhase(corev1.PodFailed, nil)), created.Add(time.Hour)) || s.short != 0 {
+		t.Errorf("after a run of an hour, short = %d, want 0 and the run to be replaced", s.short)
 	}
 }
 
-// A machine has powered itself off where nobody else can have ended it.
+// TestPoweredOff checks that a machine counts as powered off only if nothing else can have stopped
+// it.
 func TestPoweredOff(t *testing.T) {
-	ended := machineThat(kubevirt.Succeeded, corev1.ConditionFalse)
+	ended := machineInPhase(kubevirt.Succeeded, corev1.ConditionFalse)
 	gone := ended.DeepCopy()
 	gone.DeletionTimestamp = &metav1.Time{}
 	for name, c := range map[string]struct {
@@ -200,51 +202,53 @@ func TestPoweredOff(t *testing.T) {
 		launcher *corev1.Pod
 		want     bool
 	}{
-		"by itself":                          {machine: ended, launcher: podThat(corev1.PodSucceeded, nil), want: true},
-		"runs":                               {machine: machineThat(kubevirt.Running, corev1.ConditionTrue), launcher: podThat(corev1.PodRunning, nil)},
-		"crashed":                            {machine: machineThat(kubevirt.Failed, corev1.ConditionFalse), launcher: podThat(corev1.PodSucceeded, nil)},
-		"was deleted":                        {machine: gone, launcher: podThat(corev1.PodSucceeded, nil)},
-		"its node was drained":               {machine: ended, launcher: podThat(corev1.PodRunning, deleted)},
+		"by itself":                          {machine: ended, launcher: podInPhase(corev1.PodSucceeded, nil), want: true},
+		"runs":                               {machine: machineInPhase(kubevirt.Running, corev1.ConditionTrue), launcher: podInPhase(corev1.PodRunning, nil)},
+		"crashed":                            {machine: machineInPhase(kubevirt.Failed, corev1.ConditionFalse), launcher: podInPhase(corev1.PodSucceeded, nil)},
+		"was deleted":                        {machine: gone, launcher: podInPhase(corev1.PodSucceeded, nil)},
+		"its node was drained":               {machine: ended, launcher: podInPhase(corev1.PodRunning, deleted)},
 		"its node was drained some time ago": {machine: ended},
-		"ended with its node":                {machine: ended, launcher: podThat(corev1.PodFailed, nil)},
-		"nobody knows yet":                   {machine: ended, launcher: podThat(corev1.PodRunning, nil)},
+		"ended with its node":                {machine: ended, launcher: podInPhase(corev1.PodFailed, nil)},
+		"its launcher is still running":      {machine: ended, launcher: podInPhase(corev1.PodRunning, nil)},
 	} {
 		if got := poweredOff(c.machine, c.launcher); got != c.want {
-			t.Errorf("%s: %t", name, got)
+			t.Errorf("%s: poweredOff = %t, want %t", name, got, c.want)
 		}
 	}
 }
 
-// A machine that ends during an order isn't started again before its console was read.
-func TestEndDuringAnOrder(t *testing.T) {
+// A machine that stops during a provider call must not be restarted before its console has been
+// read.
+func TestMachineThatStopsDuringACallIsKept(t *testing.T) {
 	p, err := newProvider(t, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := machineThat(kubevirt.Succeeded, corev1.ConditionFalse)
-	s := &observedObjects{machines: map[string]*kubevirt.VirtualMachineInstance{m.Name: m}, launchers: map[types.UID]*corev1.Pod{m.UID: podThat(corev1.PodSucceeded, nil)}}
+	m := machineInPhase(kubevirt.Succeeded, corev1.ConditionFalse)
+	s := &observedObjects{machines: map[string]*kubevirt.VirtualMachineInstance{m.Name: m}, launchers: map[types.UID]*corev1.Pod{m.UID: podInPhase(corev1.PodSucceeded, nil)}}
 	o := &operation{ledger: &ledger{Ledger: provider.Ledger{Plan: &provider.Plan{}}}, Provider: p, starts: map[string]*start{m.Name: {guest: planned}}}
 	if !o.keep(s, object{machines, m}) {
-		t.Error("it goes unheard")
+		t.Error("keep = false before the console was read, want true")
 	}
 	if o.silent = []types.UID{m.UID}; o.keep(s, object{machines, m}) {
-		t.Error("it has told no end, and stays")
+		t.Error("keep = true although the console shows no power-off, want false")
 	}
 }
 
-// What an agent has said before its last start isn't the machine's end.
+// TestLastEnd checks that a termination status from before the agent's last start is ignored.
 func TestLastEnd(t *testing.T) {
 	const starts, ends = "login: \r\n" + `{"hostKey":"k"}` + "\r\n", `{"end":{"reason":"poweroff"}}` + "\r\n"
 	for console, want := range map[string]bool{
 		starts: false, starts + ends + "{}\r\nPower down": true, starts + ends + starts: false, starts + ends + starts + ends: true,
 	} {
 		if got := lastEnd([]byte(console)); (got != nil) != want {
-			t.Errorf("%q: %+v", console, got)
+			t.Errorf("lastEnd(%q) = %+v, want found = %t", console, got, want)
 		}
 	}
 }
 
-// Where there is no KubeVirt a virtual machine is refused before anything is made for it.
+// TestNoKubeVirt checks that without KubeVirt, a virtual machine is refused before any of its
+// objects are created.
 func TestNoKubeVirt(t *testing.T) {
 	p, err := newProvider(t, func(c *Config) { c.Image = "containerdisk://image" })
 	if err != nil {
@@ -253,11 +257,11 @@ func TestNoKubeVirt(t *testing.T) {
 	object := objectName(&provider.Ledger{Ref: ref}, planned)
 	o := &operation{Provider: p, ledger: &ledger{}, starts: map[string]*start{object: {guest: planned}}}
 	if code, refused := provider.CodeOf(o.ensure(t.Context(), &observedObjects{}, object)); !refused || code != provider.CodeImageUnknown {
-		t.Errorf("it is %q, %t", code, refused)
+		t.Errorf("code = %q and refused = %t, want a refusal with ImageUnknown", code, refused)
 	}
 }
 
-// What the provider can't do is refused before anything is made.
+// TestPlan checks that Plan refuses the deployments that the provider cannot run.
 func TestPlan(t *testing.T) {
 	p, err := newProvider(t, nil)
 	if err != nil {
@@ -279,12 +283,12 @@ func TestPlan(t *testing.T) {
 		change(d)
 		plan, err := p.Plan(d)
 		if code, _ := provider.CodeOf(err); code != want || err == nil && len(plan.Guests) != 2 {
-			t.Errorf("%q, %+v, want %q", code, plan, want)
+			t.Errorf("Plan returned code %q and plan %+v, want code %q, and 2 guests if it succeeds", code, plan, want)
 		}
 	}
 }
 
-// A setting that can't work is told by name.
+// TestNew checks that New rejects an invalid configuration.
 func TestNew(t *testing.T) {
 	for name, change := range map[string]func(*Config){
 		"namespace":  func(c *Config) { c.Namespace = "Guests" },
@@ -293,7 +297,7 @@ func TestNew(t *testing.T) {
 		"nameserver": func(c *Config) { c.Nameservers = nil },
 	} {
 		if _, err := newProvider(t, change); err == nil {
-			t.Errorf("%s: it is taken", name)
+			t.Errorf("New accepted an invalid %s, want an error", name)
 		}
 	}
 }

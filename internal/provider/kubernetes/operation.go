@@ -12,18 +12,20 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// operation is one that was admitted: until another one is, it may change what names its root.
+// operation is a provider call that has been admitted. It may change the objects that its root owns
+// until another call is admitted.
 type operation struct {
 	*Provider
-	anchor *corev1.ConfigMap // as this order has written it last
+	anchor *corev1.ConfigMap // as this call last wrote it
 	ledger *ledger
-	starts map[string]*start // by the names of objects: the guests that shall be
-	silent []types.UID       // machines that have ended, and whose consoles tell of no power-off
+	starts map[string]*start // the desired guests, by object name
+	silent []types.UID       // stopped machines whose consoles show no power-off
 }
 
-// admit an order: whoever comes with a lower token than was seen has lost the lease, and
-// changes nothing. begin writes into the ledger what is to be done. An order that makes
-// something needs a root.
+// admit checks the fencing token and starts an operation. A caller with a lower token than the
+// ledger's has lost its lease, and changes nothing. begin records the intended change in the
+// ledger. Unless the deployment is being deleted, admit creates a new root if there is none or if
+// the anchor is busy.
 func (p *Provider) admit(ctx context.Context, r provider.Ref, token int64, begin func(*ledger) error) (*operation, error) {
 	for {
 		anchor, l, err := p.read(ctx, r)
@@ -48,7 +50,7 @@ func (p *Provider) admit(ctx context.Context, r provider.Ref, token int64, begin
 		if err == nil {
 			return &operation{Provider: p, anchor: written, ledger: l}, nil
 		}
-		if made != nil { // nothing names it
+		if made != nil { // The new root does not own any objects yet.
 			err = errors.Join(err, p.removeRoot(ctx, *made))
 		}
 		if !apierrors.IsConflict(err) {
@@ -57,11 +59,12 @@ func (p *Provider) admit(ctx context.Context, r provider.Ref, token int64, begin
 	}
 }
 
-// end of an order. One that was carried out leaves the anchor free. One that has failed leaves it
-// busy, since a call of it may be under way; where another order has begun, that is why.
+// end finishes an operation. After a success, it clears Busy. After a failure, the anchor stays
+// busy, because a request to the cluster may still be in flight. If another call has started in the
+// meantime, end returns ErrStaleToken instead of the failure.
 func (o *operation) end(ctx context.Context, failed error) error {
 	if failed != nil {
-		if err := o.current(ctx); errors.Is(err, provider.ErrStaleToken) {
+		if err := o.checkCurrent(ctx); errors.Is(err, provider.ErrStaleToken) {
 			return err
 		}
 		return failed
@@ -70,7 +73,8 @@ func (o *operation) end(ctx context.Context, failed error) error {
 	return o.save(ctx)
 }
 
-// save the ledger, unless another order was admitted since.
+// save writes the ledger. It returns ErrStaleToken if another call has been admitted since this
+// one.
 func (o *operation) save(ctx context.Context) error {
 	written, err := o.write(ctx, o.anchor, o.ledger)
 	if apierrors.IsConflict(err) {
@@ -82,8 +86,8 @@ func (o *operation) save(ctx context.Context) error {
 	return err
 }
 
-// current is an error where another order was admitted since.
-func (o *operation) current(ctx context.Context) error {
+// checkCurrent returns ErrStaleToken if the ledger has changed since this call last wrote it.
+func (o *operation) checkCurrent(ctx context.Context) error {
 	anchor, l, err := o.read(ctx, o.ledger.Ref)
 	if err != nil {
 		return err

@@ -18,7 +18,7 @@ func TestParseToleration(t *testing.T) {
 		":NoSchedule":                  {}, "a b": {}, "a=b=c": {}, "a:noschedule": {},
 	} {
 		if got, err := ParseToleration(text); (err != nil) != (want.Key == "") || err == nil && got != want {
-			t.Errorf("%s: %+v, %v", text, got, err)
+			t.Errorf("ParseToleration(%q) = %+v, %v, want %+v (empty means an error)", text, got, err, want)
 		}
 	}
 }
@@ -35,17 +35,17 @@ func TestEveryKindOfGuestIsPlacedAsConfigured(t *testing.T) {
 	maker, pod, machine := p.diskMaker(meta, s).Spec, p.pod(meta, s).Spec, p.machine(meta, s).Spec
 	if !maps.Equal(pod.NodeSelector, nodes) || !maps.Equal(machine.NodeSelector, nodes) ||
 		!maps.Equal(maker.NodeSelector, map[string]string{"pool": "guests", kubevirt.NodeSchedulable: "true"}) {
-		t.Errorf("node selectors: %v, %v, %v", pod.NodeSelector, machine.NodeSelector, maker.NodeSelector)
+		t.Errorf("node selectors = %v, %v, %v, want each to include %v", pod.NodeSelector, machine.NodeSelector, maker.NodeSelector, nodes)
 	}
 	for _, got := range [][]corev1.Toleration{maker.Tolerations, pod.Tolerations, machine.Tolerations} {
 		if !slices.Equal(got, tolerations) {
-			t.Errorf("tolerations: %v", got)
+			t.Errorf("tolerations = %v, want %v", got, tolerations)
 		}
 	}
 	if class := p.claim(meta, planned).Spec.StorageClassName; class == nil || *class != "fast" {
-		t.Errorf("storage class: %v", class)
+		t.Errorf("storage class = %v, want fast", class)
 	}
 	if p.config.StorageClass = ""; p.claim(meta, planned).Spec.StorageClassName != nil {
-		t.Error("an empty class name disables the default class")
+		t.Error("the claim has a storage class although none is configured, want nil for the cluster's default")
 	}
 }

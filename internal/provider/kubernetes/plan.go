@@ -10,7 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// maxPlan in bytes leaves room for the rest of the ledger in the MiB of its ConfigMap.
+// maxPlan is the maximum size of a plan in bytes. The rest of the ledger must also fit in the 1 MiB
+// of a ConfigMap.
 const maxPlan = 960 << 10
 
 // Plan implements provider.Provider.

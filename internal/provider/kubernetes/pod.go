@@ -10,13 +10,13 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// guestContainer is the one that is the guest.
+// guestContainer is the name of the container that runs the guest.
 const guestContainer = "guest"
 
-// answersWithin is how many seconds a guest may take from its start until ssh answers.
-const answersWithin = 600
+// startupTimeoutSeconds is how long a guest may take to accept SSH connections after it starts.
+const startupTimeoutSeconds = 600
 
-// startMeta is that of what runs a guest.
+// startMeta returns the metadata of the Pod or VirtualMachineInstance that runs a guest.
 func startMeta(meta metav1.ObjectMeta, s *start) metav1.ObjectMeta {
 	meta = *meta.DeepCopy()
 	meta.Annotations[annotationStart] = s.fingerprint
@@ -29,10 +29,10 @@ func startMeta(meta metav1.ObjectMeta, s *start) metav1.ObjectMeta {
 	return meta
 }
 
-// pod of a guest. It is run once: who starts the guest again makes another.
+// pod returns the Pod of a guest. The Pod runs once, and a restart of the guest creates a new Pod.
 func (p *Provider) pod(meta metav1.ObjectMeta, s *start) *corev1.Pod {
-	rights := p.rootRights()
-	pod, image := p.podWithAgent(meta, s, rights), p.image(s.guest)
+	security := p.rootSecurityContext()
+	pod, image := p.podWithAgent(meta, s, security), p.image(s.guest)
 	volumes, mounts := volumes(meta.Name, s.guest)
 	pod.Spec.Hostname, pod.Spec.HostUsers = s.guest.Name, ptr.To(p.config.HostUsers)
 	if p.config.RuntimeClass != "" {
@@ -40,23 +40,24 @@ func (p *Provider) pod(meta metav1.ObjectMeta, s *start) *corev1.Pod {
 	}
 	pod.Spec.Volumes = append(pod.Spec.Volumes, volumes...)
 	pod.Spec.InitContainers = append(pod.Spec.InitContainers, corev1.Container{
-		Name: "disk", Image: image, Command: []string{agentDir + "/infra-guest", "fill", diskDir}, SecurityContext: rights, Resources: small,
+		Name: "disk", Image: image, Command: []string{agentDir + "/infra-guest", "fill", diskDir}, SecurityContext: security, Resources: small,
 		VolumeMounts: []corev1.VolumeMount{agentMount, {Name: diskVolume, MountPath: diskDir}},
 	})
 	pod.Spec.Containers = []corev1.Container{{
-		Name: guestContainer, Image: image, WorkingDir: "/", SecurityContext: rights, Resources: resources(s.guest.CPU, s.guest.Memory), VolumeMounts: mounts,
+		Name: guestContainer, Image: image, WorkingDir: "/", SecurityContext: security, Resources: resources(s.guest.CPU, s.guest.Memory), VolumeMounts: mounts,
 		Command: []string{agentDir + "/infra-guest", "serve", "--seed", seedDir, "--listen", ":" + strconv.Itoa(sshPort), "--end", corev1.TerminationMessagePathDefault},
-		// Once it has answered nobody asks any more.
+		// SSH is probed only until the first success.
 		StartupProbe: &corev1.Probe{
 			ProbeHandler:  corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt32(sshPort)}},
-			PeriodSeconds: 1, FailureThreshold: answersWithin,
+			PeriodSeconds: 1, FailureThreshold: startupTimeoutSeconds,
 		},
 	}}
 	return pod
 }
 
-// podWithAgent is one in whose containers infra-guest can be run, whatever their image.
-func (p *Provider) podWithAgent(meta metav1.ObjectMeta, s *start, rights *corev1.SecurityContext) *corev1.Pod {
+// podWithAgent returns a Pod with an init container that installs infra-guest, so that containers
+// of any image can run it.
+func (p *Provider) podWithAgent(meta metav1.ObjectMeta, s *start, security *corev1.SecurityContext) *corev1.Pod {
 	return &corev1.Pod{ObjectMeta: startMeta(meta, s), Spec: corev1.PodSpec{
 		RestartPolicy:                corev1.RestartPolicyNever,
 		AutomountServiceAccountToken: ptr.To(false), EnableServiceLinks: ptr.To(false),
@@ -69,7 +70,7 @@ func (p *Provider) podWithAgent(meta metav1.ObjectMeta, s *start, rights *corev1
 		},
 		InitContainers: []corev1.Container{{
 			Name: "agent", Image: p.config.AgentImage, Command: []string{"/infra-guest", "install", agentDir},
-			SecurityContext: rights, Resources: small, VolumeMounts: []corev1.VolumeMount{{Name: agentVolume, MountPath: agentDir}},
+			SecurityContext: security, Resources: small, VolumeMounts: []corev1.VolumeMount{{Name: agentVolume, MountPath: agentDir}},
 		}},
 	}}
 }
@@ -82,18 +83,20 @@ func (p *Provider) nameservers() *corev1.PodDNSConfig {
 	return &c
 }
 
-// What a guest gets whose plan says nothing: a core, if the node has one left, and memory.
+// These defaults apply to a guest that does not request CPU or memory. Such a guest can use up to
+// one core if the node has spare capacity.
 var (
 	leastCPU      = resource.MustParse("100m")
 	defaultCPU    = resource.MustParse("1")
 	defaultMemory = resource.MustParse("1Gi")
-	// scratch is how much it may write beside its disk: /tmp and /run.
+	// scratch limits what a guest can write outside its disk, in /tmp and /run.
 	scratch = resource.MustParse("1Gi")
-	// small is for what comes before it.
+	// small limits the init containers.
 	small = corev1.ResourceRequirements{Limits: corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("256Mi")}}
 )
 
-// resources of a guest with so many thousandths of a core and bytes of memory.
+// resources returns the requests and limits of a guest. cpu is in millicores, and memory is in
+// bytes.
 func resources(cpu, memory int64) corev1.ResourceRequirements {
 	request, limit, bytes := leastCPU, defaultCPU, defaultMemory
 	if cpu > 0 {

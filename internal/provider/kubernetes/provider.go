@@ -17,61 +17,62 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// Name by which ManagedDeployments and ComputeOffers call the provider.
+// Name is the name that ManagedDeployments and ComputeOffers use to select this provider.
 const Name = "kubernetes"
 
-// AnyTenant stands for every account in Config.Tenants.
+// AnyTenant matches every account in Config.Tenants.
 const AnyTenant = "*"
 
-// Config of a Provider.
+// Config configures a Provider.
 type Config struct {
-	// Cluster that runs the guests.
+	// Cluster is the client configuration for the cluster that runs the guests.
 	Cluster *rest.Config
-	// Namespace of the guests, and of nothing else. It has to be there.
+	// Namespace contains the guests. It must exist, and must not be used for anything else.
 	Namespace string
-	// Tenants are the accounts (DIDs) whose guests it runs, or AnyTenant.
+	// Tenants lists the accounts (DIDs) that may run guests, or AnyTenant.
 	Tenants []string
-	// Address at which the nodes' ports are reached from outside; "": each guest gets a load
-	// balancer.
+	// Address is the external address of the cluster's node ports. If it is empty, each guest gets
+	// a load balancer.
 	Address string
-	// AgentImage has /infra-guest.
+	// AgentImage is an image that contains /infra-guest.
 	AgentImage string
-	// Image of guests that ask for none.
+	// Image is the default image for guests that do not specify one.
 	Image string
-	// Nameservers of the guests. Those of the cluster tell of its Services.
+	// Nameservers lists the DNS servers that guests use. The cluster's own DNS server would reveal
+	// its Services.
 	Nameservers []net.IP
-	// HostUsers runs guests without a user namespace, for nodes that have none: root in a
-	// guest is root on its node then, without most capabilities.
+	// HostUsers runs guests without a user namespace, for nodes that do not support them. Root in a
+	// guest is then root on its node, but without most capabilities.
 	HostUsers bool
-	// Restricted runs pods as the level restricted of the Pod Security Standards admits: root is
-	// their only user. It doesn't go with HostUsers.
+	// Restricted makes pods comply with the restricted level of the Pod Security Standards. Root is
+	// then the only user in a guest. Restricted cannot be combined with HostUsers.
 	Restricted bool
-	// RuntimeClass of the guests' pods; "": the cluster's own runtime.
+	// RuntimeClass is the runtime class of the guests' pods. If it is empty, they use the cluster's
+	// default runtime.
 	RuntimeClass string
-	// StorageClass of new disks. It defaults to the cluster's default class.
+	// StorageClass is the storage class of new disks. It defaults to the cluster's default class.
 	StorageClass string
 	// NodeSelector and Tolerations choose the nodes for guests from their next start.
 	NodeSelector map[string]string
 	Tolerations  []corev1.Toleration
-	// Clock; nil: the real one.
+	// Clock defaults to the real clock.
 	Clock clock.PassiveClock
 }
 
-// Provider runs guests as pods and virtual machines. It has no memory: all that it knows is in the
-// cluster.
+// Provider runs guests as pods and virtual machines. It stores all of its state in the cluster.
 type Provider struct {
 	config  Config
 	cluster kubernetes.Interface
-	objects metadata.Interface // what all kinds have in common, without what Secrets hold
-	others  dynamic.Interface  // KubeVirt's
-	// machines is closed once KubeVirt has answered.
+	objects metadata.Interface // reads only metadata, and never the data of Secrets
+	others  dynamic.Interface  // for KubeVirt's resources
+	// machines is closed after the first successful request to KubeVirt's API.
 	machines     chan struct{}
 	haveMachines sync.Once
 }
 
 var _ provider.Provider = (*Provider)(nil)
 
-// New makes a Provider. Nothing is asked of the cluster yet.
+// New creates a Provider. It does not contact the cluster.
 func New(c Config) (*Provider, error) {
 	if errs := validation.IsDNS1123Label(c.Namespace); len(errs) > 0 {
 		return nil, fmt.Errorf("kubernetes provider: namespace %q: %s", c.Namespace, errs[0])
@@ -99,5 +100,6 @@ func New(c Config) (*Provider, error) {
 	return p, nil
 }
 
-// OwnDisk implements provider.Provider: the disks are the cluster's.
+// OwnDisk implements provider.Provider. It returns false because the disks are stored in the
+// cluster.
 func (*Provider) OwnDisk() bool { return false }

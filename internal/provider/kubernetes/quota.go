@@ -23,7 +23,8 @@ const quotaTimeout = 15 * time.Second
 // classInfix separates the storage class from the resource in the name of a limit.
 const classInfix = ".storageclass.storage.k8s.io/"
 
-// createClaim creates a claim. If a ResourceQuota refuses it, createClaim evicts kept disks where that helps.
+// createClaim creates a claim. If a ResourceQuota refuses the claim, createClaim evicts kept disks,
+// but only if that makes the claim fit.
 func (o *operation) createClaim(ctx context.Context, claim *corev1.PersistentVolumeClaim) error {
 	timeout := time.After(quotaTimeout)
 	for pause := firstPause; ; pause = min(2*pause, lastPause) {
@@ -31,7 +32,7 @@ func (o *operation) createClaim(ctx context.Context, claim *corev1.PersistentVol
 		if !apierrors.IsForbidden(refusal) || !strings.Contains(refusal.Error(), "exceeded quota") {
 			return refusal
 		}
-		if fits, err := o.makeRoom(ctx, claim, refusal.Error()); !fits {
+		if fits, err := o.evictForClaim(ctx, claim, refusal.Error()); !fits {
 			return errors.Join(refusal, err)
 		}
 		select {
@@ -44,9 +45,10 @@ func (o *operation) createClaim(ctx context.Context, claim *corev1.PersistentVol
 	}
 }
 
-// makeRoom evicts the kept disks that prevent a claim from fitting, and reports whether it now fits. It adds
-// up the claims itself, because the status of a quota still includes those that were just deleted.
-func (o *operation) makeRoom(ctx context.Context, claim *corev1.PersistentVolumeClaim, refusal string) (bool, error) {
+// evictForClaim evicts the kept disks that prevent a claim from fitting, and reports whether the
+// claim now fits. It adds up the claims itself, because the status of a quota still includes claims
+// that were just deleted.
+func (o *operation) evictForClaim(ctx context.Context, claim *corev1.PersistentVolumeClaim, refusal string) (bool, error) {
 	kept, err := o.Kept(ctx)
 	if err != nil {
 		return false, err
@@ -63,7 +65,7 @@ func (o *operation) makeRoom(ctx context.Context, claim *corev1.PersistentVolume
 	victims, fits := chooseVictims(claimLimits(quotas.Items, claim, refusal), claim, existing.Items, kept)
 	for i := range victims {
 		disk := &victims[i]
-		if err := o.current(ctx); err != nil {
+		if err := o.checkCurrent(ctx); err != nil {
 			return false, err
 		}
 		if err := o.DeleteKept(ctx, disk); err != nil {

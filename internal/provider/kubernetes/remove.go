@@ -11,44 +11,45 @@ import (
 )
 
 const (
-	// firstPause and lastPause bound the time between two looks at what is to go.
+	// firstPause and lastPause are the minimum and maximum intervals for polling the cluster.
 	firstPause = 50 * time.Millisecond
 	lastPause  = time.Second
-	// patience is how long it may take to go before the order fails. A pod whose node is lost
-	// goes once somebody says that it is.
-	patience = 2 * time.Minute
-	// destroyAfter is how many seconds a guest has to end whose disk is removed.
+	// removeTimeout is how long a provider call waits for objects to be deleted. A pod on an
+	// unreachable node remains until the node is declared lost.
+	removeTimeout = 2 * time.Minute
+	// destroyAfter is the grace period, in seconds, of a guest whose disk is also being deleted.
 	destroyAfter = 1
 )
 
-// remove what isn't kept, and wait until it is gone. It returns what there is then.
+// remove deletes the objects for which keep returns false, and waits until they are gone. It
+// returns the remaining objects.
 func (o *operation) remove(ctx context.Context, keep func(*observedObjects, object) bool) (*observedObjects, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("still exists after %s", patience))
+	ctx, cancel := context.WithTimeoutCause(ctx, removeTimeout, fmt.Errorf("still exists after %s", removeTimeout))
 	defer cancel()
 	for pause := firstPause; ; pause = min(2*pause, lastPause) {
-		s, err := o.see(ctx, o.ledger)
+		s, err := o.listObjects(ctx, o.ledger)
 		if err != nil {
 			return nil, err
 		}
 		var left *object
 		for i := range s.all {
-			is := &s.all[i]
-			ours := o.ledger.has(rootOf(is))
-			if ours && keep(s, *is) {
+			obj := &s.all[i]
+			owned := o.ledger.hasRoot(rootOf(obj))
+			if owned && keep(s, *obj) {
 				continue
 			}
-			left = is
-			if !ours || is.GetDeletionTimestamp() != nil {
-				continue // the cluster removes it
+			left = obj
+			if !owned || obj.GetDeletionTimestamp() != nil {
+				continue // The cluster will delete it.
 			}
-			if err := o.delete(ctx, s, *is); err != nil {
-				return nil, fmt.Errorf("removing %s %s: %w", is.kind.Resource, is.GetName(), err)
+			if err := o.delete(ctx, s, *obj); err != nil {
+				return nil, fmt.Errorf("removing %s %s: %w", obj.kind.Resource, obj.GetName(), err)
 			}
 		}
 		if left == nil {
 			return s, nil
 		}
-		if err := o.current(ctx); err != nil {
+		if err := o.checkCurrent(ctx); err != nil {
 			return nil, err
 		}
 		select {
@@ -59,16 +60,17 @@ func (o *operation) remove(ctx context.Context, keep func(*observedObjects, obje
 	}
 }
 
-// delete an object if it is still as it was read; else the next look shows what became of it.
-func (o *operation) delete(ctx context.Context, s *observedObjects, is object) error {
-	uid, version := is.GetUID(), is.GetResourceVersion()
+// delete deletes an object unless it has changed since it was read. In that case, the caller's next
+// poll reads it again.
+func (o *operation) delete(ctx context.Context, s *observedObjects, obj object) error {
+	uid, version := obj.GetUID(), obj.GetResourceVersion()
 	options, brief := metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &uid, ResourceVersion: &version}}, ptr.To[int64](destroyAfter)
-	destroyed := o.starts[is.GetName()] == nil
-	if is.kind == pods && destroyed {
+	destroyed := o.starts[obj.GetName()] == nil
+	if obj.kind == pods && destroyed {
 		options.GracePeriodSeconds = brief
 	}
-	err := o.objects.Resource(is.kind).Namespace(is.GetNamespace()).Delete(ctx, is.GetName(), options)
-	if err == nil && is.kind == machines && destroyed { // KubeVirt gives it its time, unless the pod that runs it ends
+	err := o.objects.Resource(obj.kind).Namespace(obj.GetNamespace()).Delete(ctx, obj.GetName(), options)
+	if err == nil && obj.kind == machines && destroyed { // KubeVirt waits for the full grace period unless the launcher is deleted.
 		if launcher := s.launchers[uid]; launcher != nil {
 			err = o.cluster.CoreV1().Pods(launcher.Namespace).Delete(ctx, launcher.Name, metav1.DeleteOptions{
 				GracePeriodSeconds: brief, Preconditions: &metav1.Preconditions{UID: &launcher.UID},
@@ -78,7 +80,7 @@ func (o *operation) delete(ctx context.Context, s *observedObjects, is object) e
 	return ignoreGone(err)
 }
 
-// ignoreGone ignores that an object isn't there any more, or is another.
+// ignoreGone returns nil if the error means that the object was deleted or has changed.
 func ignoreGone(err error) error {
 	if apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
 		return nil

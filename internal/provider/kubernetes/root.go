@@ -10,25 +10,25 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// labelRoot is on roots.
+// labelRoot marks a ConfigMap as a root.
 const labelRoot = "hosting.socialweb.computer/root"
 
-// warning to whoever looks at a root.
+// warning is stored in each root, for administrators who inspect it.
 const warning = "Without this ConfigMap the cluster deletes the guests that name it as their owner, with their disks."
 
-// root of the objects that an order makes.
+// root identifies the ConfigMap that owns the objects that a provider call creates.
 type root struct {
 	Name string    `json:"name"`
 	UID  types.UID `json:"uid"`
 }
 
-// owner is what an object names as its root.
+// owner returns the owner reference to the root.
 func (r root) owner() metav1.OwnerReference {
 	yes := true
 	return metav1.OwnerReference{APIVersion: "v1", Kind: "ConfigMap", Name: r.Name, UID: r.UID, Controller: &yes}
 }
 
-// rootOf an object is the uid of the one that it names; "": none.
+// rootOf returns the UID of an object's controller owner, or "" if it has none.
 func rootOf(o metav1.Object) types.UID {
 	if owner := metav1.GetControllerOfNoCopy(o); owner != nil {
 		return owner.UID
@@ -36,12 +36,12 @@ func rootOf(o metav1.Object) types.UID {
 	return ""
 }
 
-// has tells whether one of the roots has a uid.
-func (l *ledger) has(uid types.UID) bool {
+// hasRoot reports whether one of the ledger's roots has the UID.
+func (l *ledger) hasRoot(uid types.UID) bool {
 	return slices.ContainsFunc(l.Roots, func(r root) bool { return r.UID == uid })
 }
 
-// makeRoot for a deployment. It counts once the ledger names it.
+// makeRoot creates a root for a deployment. The root is used only after the ledger lists it.
 func (p *Provider) makeRoot(ctx context.Context, l *ledger) (*root, error) {
 	meta, err := p.meta(l.Ref, "")
 	if err != nil {
@@ -56,12 +56,14 @@ func (p *Provider) makeRoot(ctx context.Context, l *ledger) (*root, error) {
 	return &root{made.Name, made.UID}, nil
 }
 
-// removeRoot with all that still names it.
+// removeRoot deletes a root. The cluster then garbage collects the objects that the root still
+// owns.
 func (p *Provider) removeRoot(ctx context.Context, r root) error {
 	return ignoreGone(p.cluster.CoreV1().ConfigMaps(p.config.Namespace).Delete(ctx, r.Name, metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &r.UID}}))
 }
 
-// removeRoots of a deployment that is being deleted, also those that no ledger ever named.
+// removeRoots deletes all roots of a deployment, including roots that were never recorded in the
+// ledger.
 func (o *operation) removeRoots(ctx context.Context) error {
 	list, err := o.cluster.CoreV1().ConfigMaps(o.config.Namespace).List(ctx, metav1.ListOptions{LabelSelector: labelDeployment + "=" + anchorName(o.ledger.Ref) + "," + labelRoot})
 	if err != nil {

@@ -13,29 +13,33 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// annotationShort is on what runs a guest: how many runs before it in a row didn't last.
+// annotationShort is set on a guest's Pod or VirtualMachineInstance. It counts the consecutive
+// earlier runs that exited soon after they started.
 const annotationShort = "hosting.socialweb.computer/short-starts"
 
-// annotationBoot is on a guest's Pod or VirtualMachineInstance. It contains the ledger's boot, unless that is 0.
+// annotationBoot is set on a guest's Pod or VirtualMachineInstance. It contains the ledger's boot
+// counter, and is omitted if that is 0.
 const annotationBoot = "hosting.socialweb.computer/boot"
 
-// run of a guest, from a start to its end: a pod's, or a virtual machine's.
+// run describes one run of a guest, which is one Pod or one VirtualMachineInstance.
 type run struct {
 	created     time.Time
 	fingerprint string
 	short       int
 	boot        int64
-	// deleting: another run can't begin before this one is gone.
+	// deleting is true while the object is being deleted. A new run cannot start until it is gone.
 	deleting bool
 	finished bool
-	// ending: it has finished, and nobody knows yet whether the guest wanted that.
+	// ending is true if the machine has stopped, but it is not yet known whether the guest powered
+	// itself off.
 	ending bool
-	// end says how the guest has powered itself off; nil: it hasn't.
+	// end describes how the guest powered itself off. It is nil if the guest has not done so.
 	end *terminationStatus
-	// answers: ssh does.
-	answers bool
-	// hindrance is what keeps the guest from starting, as a code; "": nothing that is known.
-	hindrance string
+	// sshReady is true once the guest accepts SSH connections.
+	sshReady bool
+	// blockedReason is a code for the reason that the guest cannot start. It is empty if no reason
+	// is known.
+	blockedReason string
 }
 
 func newRun(o metav1.Object) *run {
@@ -47,7 +51,7 @@ func newRun(o metav1.Object) *run {
 	return &run{boot: boot, created: o.GetCreationTimestamp().Time, fingerprint: o.GetAnnotations()[annotationStart], short: short, deleting: o.GetDeletionTimestamp() != nil}
 }
 
-// runOf a guest; nil: nothing runs it.
+// runOf returns the current run of a guest, or nil if it has none.
 func (s *observedObjects) runOf(name string) *run {
 	if e := endOnDisk(s.claims[name], s.boot); e != nil {
 		return &run{end: e, boot: s.boot}
@@ -60,11 +64,11 @@ func (s *observedObjects) runOf(name string) *run {
 		return nil
 	}
 	r := podRun(pod)
-	if isMachine(pod) { // it makes the disk
+	if isMachine(pod) { // This pod only writes the machine's disk.
 		if pod.Status.Phase == corev1.PodSucceeded {
 			return nil
 		}
-		r.answers = false
+		r.sshReady = false
 	}
 	return r
 }
@@ -75,14 +79,14 @@ func podRun(pod *corev1.Pod) *run {
 	for i := range pod.Status.Conditions {
 		switch c := &pod.Status.Conditions[i]; {
 		case c.Type == corev1.PodReady:
-			r.answers = c.Status == corev1.ConditionTrue
+			r.sshReady = c.Status == corev1.ConditionTrue
 		case c.Type == corev1.PodScheduled && c.Reason == corev1.PodReasonUnschedulable:
-			r.hindrance = provider.CodeNoRoom
+			r.blockedReason = provider.CodeNoRoom
 		}
 	}
 	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 		if c.State.Waiting != nil && slices.Contains([]string{"ErrImagePull", "ImagePullBackOff", "InvalidImageName"}, c.State.Waiting.Reason) {
-			r.hindrance = provider.CodeImageUnknown
+			r.blockedReason = provider.CodeImageUnknown
 		}
 		if c.Name == guestContainer && c.State.Terminated != nil {
 			e := &terminationStatus{}
@@ -94,26 +98,28 @@ func podRun(pod *corev1.Pod) *run {
 	return r
 }
 
-// machineRun is that of a virtual machine, which a pod of KubeVirt's runs: the launcher.
+// machineRun returns the run of a virtual machine. launcher is the pod in which KubeVirt runs the
+// machine, and may be nil.
 func machineRun(m *kubevirt.VirtualMachineInstance, launcher *corev1.Pod) *run {
 	r := newRun(m)
 	r.finished = m.IsFinal()
 	for i := range m.Status.Conditions {
 		if c := &m.Status.Conditions[i]; c.Type == kubevirt.VirtualMachineInstanceReady {
-			r.answers = c.Status == corev1.ConditionTrue
+			r.sshReady = c.Status == corev1.ConditionTrue
 		}
 	}
 	if launcher != nil {
 		l := podRun(launcher)
-		r.hindrance, r.ending = l.hindrance, m.Status.Phase == kubevirt.Succeeded && !r.deleting && !l.deleting && !l.finished
+		r.blockedReason, r.ending = l.blockedReason, m.Status.Phase == kubevirt.Succeeded && !r.deleting && !l.deleting && !l.finished
 	}
-	if r.hindrance == "" && failure(m) != "" {
-		r.hindrance = provider.CodeFailed
+	if r.blockedReason == "" && failure(m) != "" {
+		r.blockedReason = provider.CodeFailed
 	}
 	return r
 }
 
-// failure is why KubeVirt can't run a machine, as where the cluster doesn't admit its pod; "": it can.
+// failure returns the reason that KubeVirt cannot run a machine, for example that the cluster
+// rejects its pod. It returns "" if there is no such failure.
 func failure(m *kubevirt.VirtualMachineInstance) string {
 	for i := range m.Status.Conditions {
 		if c := &m.Status.Conditions[i]; c.Type == kubevirt.VirtualMachineInstanceSynchronized && c.Status == corev1.ConditionFalse {
@@ -123,13 +129,13 @@ func failure(m *kubevirt.VirtualMachineInstance) string {
 	return ""
 }
 
-// notBefore is when a guest whose run has finished may be started again.
+// notBefore returns the earliest time at which the guest may be restarted after this run.
 func (r *run) notBefore() time.Time { return provider.NotBefore(r.created, r.short) }
 
-// terminationStatus of a guest that has powered itself off: what infra-guest leaves.
+// terminationStatus is the status that infra-guest writes when a guest powers itself off.
 type terminationStatus struct {
 	Reason   string `json:"reason"`
 	ExitCode *int32 `json:"exitCode"`
-	// Boot is the ledger's boot. It is set only in the annotation on a disk.
+	// Boot is the ledger's boot counter. It is set only in the annotation on a disk.
 	Boot int64 `json:"boot,omitempty"`
 }

@@ -20,34 +20,37 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// Keys of a guest's Secret, which is its seed.
+// These are the keys of a guest's Secret, which contains the guest's cloud-init seed.
 const (
 	metaDataKey = "meta-data"
-	userDataKey = "user-data" // a virtual machine's
+	userDataKey = "user-data" // only for virtual machines
 	hostKeyKey  = "ssh_host_ed25519_key"
 )
 
 const (
-	// annotationHostKey is on a guest's Secret: the public half, a line of authorized_keys.
+	// annotationHostKey is set on a guest's Secret. It contains the public host key in
+	// authorized_keys format.
 	annotationHostKey = "hosting.socialweb.computer/ssh-host-key"
-	// annotationTenants is on a Secret that guests may have: the accounts (DIDs) whose guests,
-	// between commas, or AnyTenant.
+	// annotationTenants marks a Secret that guests may mount. It contains a comma-separated list of
+	// the accounts (DIDs) whose guests may do so, or AnyTenant.
 	annotationTenants = "hosting.socialweb.computer/tenants"
-	// annotationVersion says which version of the secret it is.
+	// annotationVersion contains the version of a Secret that guests may mount.
 	annotationVersion = "hosting.socialweb.computer/version"
 )
 
-// secretStore is the one that there is: the Secrets of the guests' namespace.
+// secretStore is the name of the only secret store, which consists of the Secrets in the guests'
+// namespace.
 const secretStore = "kubernetes"
 
-// ensureSecret with a host key that stays, and what the guest is told. It is written anew where that may
-// be of another version of this program.
-func (o *operation) ensureSecret(ctx context.Context, is *metav1.PartialObjectMetadata, meta metav1.ObjectMeta, s *start, anew bool) error {
+// ensureSecret creates or updates the Secret with a guest's seed. The host key never changes. If
+// rewrite is true, the seed is written even if its fingerprint matches, because another release may
+// have written it.
+func (o *operation) ensureSecret(ctx context.Context, existing *metav1.PartialObjectMetadata, meta metav1.ObjectMeta, s *start, rewrite bool) error {
 	data := map[string][]byte{metaDataKey: s.metaData}
 	if isMachine(&meta) {
 		data[userDataKey] = userData(s.guest)
 	}
-	if is == nil {
+	if existing == nil {
 		private, public, err := newHostKey()
 		if err != nil {
 			return err
@@ -58,17 +61,17 @@ func (o *operation) ensureSecret(ctx context.Context, is *metav1.PartialObjectMe
 		_, err = o.cluster.CoreV1().Secrets(meta.Namespace).Create(ctx, &corev1.Secret{ObjectMeta: meta, Data: data}, metav1.CreateOptions{})
 		return err
 	}
-	if is.Annotations[annotationStart] == s.fingerprint && !anew {
+	if existing.Annotations[annotationStart] == s.fingerprint && !rewrite {
 		return nil
 	}
 	patch, err := json.Marshal(map[string]any{
-		"metadata": map[string]any{"resourceVersion": is.ResourceVersion, "annotations": map[string]string{annotationStart: s.fingerprint}},
+		"metadata": map[string]any{"resourceVersion": existing.ResourceVersion, "annotations": map[string]string{annotationStart: s.fingerprint}},
 		"data":     data,
 	})
 	if err != nil {
 		return err
 	}
-	_, err = o.objects.Resource(secrets).Namespace(is.Namespace).Patch(ctx, is.Name, types.MergePatchType, patch, metav1.PatchOptions{})
+	_, err = o.objects.Resource(secrets).Namespace(existing.Namespace).Patch(ctx, existing.Name, types.MergePatchType, patch, metav1.PatchOptions{})
 	return err
 }
 
@@ -81,15 +84,15 @@ func newHostKey() (private []byte, public string, err error) {
 	if err != nil {
 		return nil, "", err
 	}
-	half, err := ssh.NewPublicKey(key.Public())
+	publicKey, err := ssh.NewPublicKey(key.Public())
 	if err != nil {
 		return nil, "", err
 	}
-	return pem.EncodeToMemory(block), strings.TrimSpace(string(ssh.MarshalAuthorizedKey(half))), nil
+	return pem.EncodeToMemory(block), strings.TrimSpace(string(ssh.MarshalAuthorizedKey(publicKey))), nil
 }
 
-// checkSecrets that the plan refers to. One that isn't there and one that the tenant may not
-// have are told alike. What is in them is never read here.
+// checkSecrets verifies that the tenant may use the Secrets that the plan refers to. A missing
+// Secret and a forbidden Secret cause the same error. The data of the Secrets is never read.
 func (o *operation) checkSecrets(ctx context.Context) error {
 	checked := map[v1alpha1.SecretReference]bool{}
 	for i := range o.ledger.Plan.Guests {
@@ -98,11 +101,11 @@ func (o *operation) checkSecrets(ctx context.Context) error {
 				continue
 			}
 			checked[wanted] = true
-			is, err := o.objects.Resource(secrets).Namespace(o.config.Namespace).Get(ctx, wanted.Name, metav1.GetOptions{})
+			existing, err := o.objects.Resource(secrets).Namespace(o.config.Namespace).Get(ctx, wanted.Name, metav1.GetOptions{})
 			if err != nil && !apierrors.IsNotFound(err) {
 				return fmt.Errorf("secret %q: %w", wanted.Name, err)
 			}
-			if err != nil || !admits(is, o.ledger.Tenant) || wanted.Version != "" && wanted.Version != is.Annotations[annotationVersion] {
+			if err != nil || !admits(existing, o.ledger.Tenant) || wanted.Version != "" && wanted.Version != existing.Annotations[annotationVersion] {
 				return provider.Refuse(provider.CodeSecretUnknown, fmt.Errorf("secret %q, version %q: found no Secret with "+
 					"annotation %s for %s",
 					wanted.Name, wanted.Version, annotationTenants, o.ledger.Tenant))

@@ -5,14 +5,14 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// capabilities that root keeps: those by which one user becomes another, and packages are
-// installed. The level baseline of the Pod Security Standards admits them.
+// capabilities lists the capabilities that root keeps in a guest, so that it can switch users and
+// install packages. The baseline level of the Pod Security Standards allows them.
 var capabilities = []corev1.Capability{
 	"AUDIT_WRITE", "CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "NET_BIND_SERVICE", "SETFCAP", "SETGID", "SETPCAP", "SETUID", "SYS_CHROOT",
 }
 
-// restricted are the rights of a user at that level of the Pod Security Standards, which admits
-// root in a user namespace alone.
+// restricted returns a security context that complies with the restricted level of the Pod Security
+// Standards. That level allows root only in a user namespace.
 func restricted(user int64) *corev1.SecurityContext {
 	return &corev1.SecurityContext{
 		RunAsUser: &user, RunAsGroup: &user, RunAsNonRoot: ptr.To(user != 0), Privileged: ptr.To(false), AllowPrivilegeEscalation: ptr.To(false),
@@ -20,11 +20,11 @@ func restricted(user int64) *corev1.SecurityContext {
 	}
 }
 
-// rootRights are those of a guest that is a pod.
-func (p *Provider) rootRights() *corev1.SecurityContext {
-	rights := restricted(0)
+// rootSecurityContext returns the security context of a guest that runs as a pod.
+func (p *Provider) rootSecurityContext() *corev1.SecurityContext {
+	security := restricted(0)
 	if !p.config.Restricted {
-		rights.Capabilities.Add, rights.AllowPrivilegeEscalation = capabilities, nil // sudo escalates
+		security.Capabilities.Add, security.AllowPrivilegeEscalation = capabilities, nil // sudo requires privilege escalation
 	}
-	return rights
+	return security
 }

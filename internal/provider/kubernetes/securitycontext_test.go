@@ -10,21 +10,22 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// Where pod security is restricted a guest is a pod whose users all are root, without capabilities. Its
-// system is its own, also what the image keeps closed: see test/node/run.sh.
+// TestRestricted checks a pod under the restricted Pod Security level. Every user in the guest is
+// root, with only NET_BIND_SERVICE, and can write even to paths that the image makes read-only; see
+// test/node/run.sh.
 func TestRestricted(t *testing.T) {
 	t.Parallel()
 	w, key := newWorldAt(t, "restricted"), testguest.NewKey(t)
 	d := large("web", 1)
 	d.Spec.Workloads[0].CPU, d.Spec.SSHAuthorizedKeys = nil, []string{string(testguest.Line(key))}
 	if err := w.apply(w.provider(), d, 1); err == nil || !strings.Contains(err.Error(), "violates PodSecurity") {
-		t.Fatalf("a pod with capabilities: %v", err)
+		t.Fatalf("Apply without Restricted returned %v, want a PodSecurity violation", err)
 	}
 	w.config.Restricted = true
-	g := w.bring(w.provider(), d, 2, v1alpha1.GuestRunning)
-	said := w.run(&g, key, "i-1", `grep CapEff /proc/self/status; touch /usr/bin/installed /var/closed/file; echo x >> /etc/shadow
+	g := w.reconcile(w.provider(), d, 2, v1alpha1.GuestRunning)
+	output := w.run(&g, key, "i-1", `grep CapEff /proc/self/status; touch /usr/bin/installed /var/closed/file; echo x >> /etc/shadow
 		echo alice:x:1000:1000::/home/alice:/bin/sh >> /etc/passwd; sudo -u alice id -u`)
-	if said != "CapEff:\t0000000000000400\n0\n" {
-		t.Errorf("the guest says %q", said)
+	if output != "CapEff:\t0000000000000400\n0\n" {
+		t.Errorf("output = %q, want only NET_BIND_SERVICE and UID 0", output)
 	}
 }

@@ -11,13 +11,14 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// sshPort is where infra-guest listens.
+// sshPort is the port on which infra-guest listens.
 const sshPort = 22
 
-// launcherApp is the label kubevirt.AppLabel of the pods that run machines.
+// launcherApp is the value of kubevirt.AppLabel on the pods that run machines.
 const launcherApp = "virt-launcher"
 
-// service by which a guest is reached from outside. It keeps its ports as long as the guest.
+// service returns the Service that exposes a guest outside the cluster. The Service keeps its ports
+// for the lifetime of the guest.
 func (p *Provider) service(meta metav1.ObjectMeta, g *provider.PlannedGuest) *corev1.Service {
 	kind, ssh := corev1.ServiceTypeLoadBalancer, port(v1alpha1.EndpointSSH, sshPort)
 	selector := map[string]string{labelDeployment: meta.Labels[labelDeployment], labelGuest: meta.Labels[labelGuest]}
@@ -33,7 +34,7 @@ func (p *Provider) service(meta metav1.ObjectMeta, g *provider.PlannedGuest) *co
 		Ports: []corev1.ServicePort{ssh},
 	}}
 	for _, declared := range g.Ports {
-		if declared.Port != sshPort { // else it is the one that is there
+		if declared.Port != sshPort { // The SSH port is already in the list.
 			s.Spec.Ports = append(s.Spec.Ports, port(declared.Name, declared.Port))
 		}
 	}
@@ -44,10 +45,10 @@ func port(name string, number int32) corev1.ServicePort {
 	return corev1.ServicePort{Name: name, Protocol: corev1.ProtocolTCP, Port: number, TargetPort: intstr.FromInt32(number)}
 }
 
-// keepNodePorts gives the ports of a Service those that they have already.
-func keepNodePorts(want, is *corev1.Service) {
+// keepNodePorts copies the allocated node ports from the existing Service to the desired Service.
+func keepNodePorts(want, existing *corev1.Service) {
 	for i := range want.Spec.Ports {
-		if had := portOf(is, want.Spec.Ports[i].Port); had != nil {
+		if had := portOf(existing, want.Spec.Ports[i].Port); had != nil {
 			want.Spec.Ports[i].NodePort = had.NodePort
 		}
 	}
@@ -62,7 +63,7 @@ func portOf(s *corev1.Service, number int32) *corev1.ServicePort {
 	return nil
 }
 
-// endpoints of a guest; nil: it isn't reachable yet.
+// endpoints returns the endpoints of a guest, or nil if the guest is not reachable yet.
 func (p *Provider) endpoints(s *corev1.Service, g *provider.PlannedGuest) []v1alpha1.GuestEndpoint {
 	if s == nil {
 		return nil
@@ -78,13 +79,13 @@ func (p *Provider) endpoints(s *corev1.Service, g *provider.PlannedGuest) []v1al
 	}
 	var out []v1alpha1.GuestEndpoint
 	for _, wanted := range append([]v1alpha1.WorkloadPort{{Name: v1alpha1.EndpointSSH, Port: sshPort}}, g.Ports...) {
-		is := portOf(s, wanted.Port)
-		if is == nil {
+		existing := portOf(s, wanted.Port)
+		if existing == nil {
 			continue // the next Apply adds it
 		}
-		e := v1alpha1.GuestEndpoint{Name: wanted.Name, Address: address, Port: is.Port}
+		e := v1alpha1.GuestEndpoint{Name: wanted.Name, Address: address, Port: existing.Port}
 		if s.Spec.Type == corev1.ServiceTypeNodePort {
-			e.Port = is.NodePort
+			e.Port = existing.NodePort
 		}
 		out = append(out, e)
 	}

@@ -6,22 +6,23 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// annotationStart is on a guest's Secret and on what runs it: a fingerprint of what a guest is told
-// when it starts.
+// annotationStart is set on a guest's Secret and on its Pod or VirtualMachineInstance. It contains
+// a fingerprint of the configuration that the guest receives when it starts.
 const annotationStart = "hosting.socialweb.computer/start"
 
-// start of a guest: how its run is to be.
+// start describes the desired run of a guest.
 type start struct {
 	guest *provider.PlannedGuest
-	// metaData is the seed's.
+	// metaData is the meta-data file of the guest's seed.
 	metaData    []byte
 	fingerprint string
 	short       int
 	boot        int64
 }
 
-// plan the starts of the guests. Image, storage and ports are nothing that one has to start
-// again for: the first two are for the disk, the last for the Service.
+// plan computes the desired run of each guest. The fingerprint omits the image, the storage and the
+// ports, because changing them does not require a restart. The image and the storage affect only
+// the disk, and the ports affect only the Service.
 func (o *operation) plan() error {
 	o.starts = map[string]*start{}
 	for i := range o.ledger.Plan.Guests {
@@ -39,12 +40,13 @@ func (o *operation) plan() error {
 	return nil
 }
 
-// made tells whether a run is this start. Another one has to go first.
-func (s *start) made(r *run, now time.Time) bool {
+// keepsRun reports whether an existing run should remain. If not, the run must be deleted before a
+// new run starts.
+func (s *start) keepsRun(r *run, now time.Time) bool {
 	switch {
 	case r.deleting:
 		return false
-	case r.end != nil, r.ending: // perhaps for good
+	case r.end != nil, r.ending: // The guest may have powered itself off permanently.
 		return true
 	case r.finished:
 		s.short = 0

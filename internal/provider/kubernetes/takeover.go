@@ -10,8 +10,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// takeOver what orders have made that didn't come to their end, and take their roots away.
-// They may still be under way, and change nothing any more once this has ended.
+// takeOver transfers the objects of unfinished calls to this call's root, and deletes the earlier
+// roots. Those calls may still be running, but they cannot change anything after takeOver returns.
 func (o *operation) takeOver(ctx context.Context) error {
 	last := len(o.ledger.Roots) - 1
 	if last == 0 {
@@ -20,25 +20,25 @@ func (o *operation) takeOver(ctx context.Context) error {
 	own := o.ledger.Roots[last]
 	for again := true; again; {
 		again = false
-		s, err := o.see(ctx, o.ledger)
+		s, err := o.listObjects(ctx, o.ledger)
 		if err != nil {
 			return err
 		}
-		for _, is := range s.all {
-			if names := rootOf(is); names == own.UID || !o.ledger.has(names) {
-				continue // what names an unknown root is gone soon, or another order's
+		for _, obj := range s.all {
+			if owner := rootOf(obj); owner == own.UID || !o.ledger.hasRoot(owner) {
+				continue // An object with an unknown root will be garbage collected, or belongs to another call.
 			}
-			err := o.move(ctx, is, own)
-			if apierrors.IsConflict(err) { // its status has changed, as a rule
+			err := o.move(ctx, obj, own)
+			if apierrors.IsConflict(err) { // Usually the object's status has changed.
 				again = true
 				continue
 			}
 			if err != nil && !apierrors.IsNotFound(err) {
-				return fmt.Errorf("taking over %s %s: %w", is.kind.Resource, is.GetName(), err)
+				return fmt.Errorf("taking over %s %s: %w", obj.kind.Resource, obj.GetName(), err)
 			}
 		}
 	}
-	if err := o.current(ctx); err != nil {
+	if err := o.checkCurrent(ctx); err != nil {
 		return err
 	}
 	for _, old := range o.ledger.Roots[:last] {
@@ -50,19 +50,19 @@ func (o *operation) takeOver(ctx context.Context) error {
 	return o.save(ctx)
 }
 
-// move an object to a root, if it is still as it was read.
-func (o *operation) move(ctx context.Context, is object, to root) error {
-	return o.patchMeta(ctx, is, map[string]any{"ownerReferences": []metav1.OwnerReference{to.owner()}})
+// move makes a root the owner of an object, unless the object has changed since it was read.
+func (o *operation) move(ctx context.Context, obj object, to root) error {
+	return o.patchMeta(ctx, obj, map[string]any{"ownerReferences": []metav1.OwnerReference{to.owner()}})
 }
 
 // patchMeta merges fields into the metadata of an object. It returns a conflict if the object has changed
 // since it was read.
-func (p *Provider) patchMeta(ctx context.Context, is object, fields map[string]any) error {
-	fields["uid"], fields["resourceVersion"] = is.GetUID(), is.GetResourceVersion()
+func (p *Provider) patchMeta(ctx context.Context, obj object, fields map[string]any) error {
+	fields["uid"], fields["resourceVersion"] = obj.GetUID(), obj.GetResourceVersion()
 	patch, err := json.Marshal(map[string]any{"metadata": fields})
 	if err != nil {
 		return err
 	}
-	_, err = p.objects.Resource(is.kind).Namespace(is.GetNamespace()).Patch(ctx, is.GetName(), types.MergePatchType, patch, metav1.PatchOptions{})
+	_, err = p.objects.Resource(obj.kind).Namespace(obj.GetNamespace()).Patch(ctx, obj.GetName(), types.MergePatchType, patch, metav1.PatchOptions{})
 	return err
 }

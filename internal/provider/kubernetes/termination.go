@@ -16,13 +16,15 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest"
 )
 
-// annotationEnd is on the disk of a machine that has powered itself off: its end.
+// annotationEnd is set on the claim of a machine that has powered itself off. It contains the
+// terminationStatus as JSON.
 const annotationEnd = "hosting.socialweb.computer/end"
 
-// lastWords are how many lines of a console are looked at for how a guest has ended.
-const lastWords = 500
+// consoleTailLines is the number of console lines that are searched for a guest's termination
+// status.
+const consoleTailLines = 500
 
-// endOnDisk is what was written down of a machine that has powered itself off during the boot, or nil.
+// endOnDisk returns the termination status that is recorded on a claim for the given boot, or nil.
 func endOnDisk(disk *corev1.PersistentVolumeClaim, boot int64) *terminationStatus {
 	e := &terminationStatus{}
 	if disk == nil || json.Unmarshal([]byte(disk.Annotations[annotationEnd]), e) != nil || e.Boot != boot {
@@ -31,28 +33,31 @@ func endOnDisk(disk *corev1.PersistentVolumeClaim, boot int64) *terminationStatu
 	return e
 }
 
-// poweredOff tells whether a machine may have done so by itself. One that is told to end from outside
-// halts, and doesn't succeed: see userData. Not each image heeds that, so nobody may have deleted it, or
-// the pod that runs it. That pod succeeds some seconds later, when all of the console is in its log.
+// poweredOff reports whether a machine may have powered itself off. A machine that is stopped from
+// outside halts and does not reach the Succeeded phase; see userData. Some images ignore that
+// setting, so poweredOff also requires that neither the machine nor its launcher is being deleted.
+// The launcher succeeds a few seconds after the machine, when its log contains the complete console
+// output.
 func poweredOff(m *kubevirt.VirtualMachineInstance, launcher *corev1.Pod) bool {
 	return m.Status.Phase == kubevirt.Succeeded && m.DeletionTimestamp == nil &&
 		launcher != nil && launcher.DeletionTimestamp == nil && launcher.Status.Phase == corev1.PodSucceeded
 }
 
-// writeEnds of machines that have powered themselves off on their disks: instance and console may be
-// gone long before the guest is. An ended guest loses its disk, so its agent has to have said it, too:
-// that of a machine which was killed hasn't.
+// writeEnds records the termination status of each machine that has powered itself off on the
+// machine's claim, because the instance and its console log may be deleted long before the guest.
+// An ended guest loses its disk, so the agent must also have reported the power-off on the console.
+// The agent of a killed machine reports nothing.
 func (o *operation) writeEnds(ctx context.Context) error {
 	if !o.ledger.Machines {
 		return nil
 	}
-	s, err := o.see(ctx, o.ledger)
+	s, err := o.listObjects(ctx, o.ledger)
 	if err != nil {
 		return err
 	}
 	for name, m := range s.machines {
 		launcher, disk := s.launchers[m.UID], s.claims[name]
-		if !poweredOff(m, launcher) || disk == nil || !o.ledger.has(rootOf(disk)) || endOnDisk(disk, s.boot) != nil || newRun(m).boot != s.boot {
+		if !poweredOff(m, launcher) || disk == nil || !o.ledger.hasRoot(rootOf(disk)) || endOnDisk(disk, s.boot) != nil || newRun(m).boot != s.boot {
 			continue
 		}
 		e, err := o.endOnConsole(ctx, launcher.Name)
@@ -83,10 +88,11 @@ func (o *operation) writeEnds(ctx context.Context) error {
 	return nil
 }
 
-// endOnConsole is what the agent of a machine has said last; nil: nothing, or nobody knows any more.
+// endOnConsole returns the last termination status that a machine's agent wrote to the console. It
+// returns nil if there is none, or if the log no longer exists.
 func (o *operation) endOnConsole(ctx context.Context, launcher string) (*guest.End, error) {
-	said, err := o.cluster.CoreV1().Pods(o.config.Namespace).GetLogs(launcher, &corev1.PodLogOptions{
-		Container: "guest-console-log", TailLines: ptr.To[int64](lastWords),
+	output, err := o.cluster.CoreV1().Pods(o.config.Namespace).GetLogs(launcher, &corev1.PodLogOptions{
+		Container: "guest-console-log", TailLines: ptr.To[int64](consoleTailLines),
 	}).DoRaw(ctx)
 	if apierrors.IsNotFound(err) {
 		return nil, nil
@@ -94,11 +100,12 @@ func (o *operation) endOnConsole(ctx context.Context, launcher string) (*guest.E
 	if err != nil {
 		return nil, err
 	}
-	return lastEnd(said), nil
+	return lastEnd(output), nil
 }
 
-// lastEnd that an agent has told a console. It tells one whenever it stops, as for a reboot, and its
-// host key whenever it starts: then the end before was none.
+// lastEnd returns the last termination status in the console output. The agent writes a status
+// whenever it stops, including for a reboot, and writes its host key whenever it starts. A status
+// that is followed by a host key is therefore ignored.
 func lastEnd(console []byte) *guest.End {
 	var last *guest.End
 	for line := range bytes.Lines(console) {

@@ -10,25 +10,26 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// Volumes of a guest, and where they are.
+// These are the names and mount paths of a guest's volumes.
 const (
 	agentVolume = "agent"
 	agentDir    = "/run/infra-guest/agent"
 	diskVolume  = "disk"
-	diskDir     = "/run/infra-guest/disk" // while it is filled
+	diskDir     = "/run/infra-guest/disk" // only while the image is copied to the disk
 	seedVolume  = "seed"
 	seedDir     = "/run/infra-guest/seed"
 	secretsDir  = "/run/secrets/kubernetes"
 )
 
-// systemDirs are what `infra-guest fill` copies to the disk. Each is mounted at its place, so
-// that all that is installed and changed there lasts.
+// systemDirs lists the directories that `infra-guest fill` copies to the disk. Each is mounted from
+// the disk at its usual path, so that installed packages and other changes persist.
 var systemDirs = []string{"bin", "etc", "home", "lib", "lib64", "opt", "root", "sbin", "srv", "usr", "var"}
 
-// agentMount is where the containers of a guest find its agent.
+// agentMount makes the agent available in a guest's containers.
 var agentMount = corev1.VolumeMount{Name: agentVolume, MountPath: agentDir, ReadOnly: true}
 
-// volumes of a guest beside agent and disk, whose objects have a name; and the places of all.
+// volumes returns a guest's seed and Secret volumes, and the mounts of all its volumes. name is the
+// name of the guest's objects.
 func volumes(name string, g *provider.PlannedGuest) ([]corev1.Volume, []corev1.VolumeMount) {
 	more := []corev1.Volume{{Name: seedVolume, VolumeSource: secret(name)}}
 	mounts := []corev1.VolumeMount{agentMount, {Name: seedVolume, MountPath: seedDir, ReadOnly: true}}
@@ -42,7 +43,7 @@ func volumes(name string, g *provider.PlannedGuest) ([]corev1.Volume, []corev1.V
 	return more, mounts
 }
 
-// secretsOf a guest are the names of those that it gets, each once.
+// secretsOf returns the names of the Secrets that a guest mounts, without duplicates.
 func secretsOf(g *provider.PlannedGuest) []string {
 	var names []string
 	for _, s := range g.Secrets {
@@ -55,7 +56,7 @@ func secretsOf(g *provider.PlannedGuest) []string {
 
 func secretVolume(i int) string { return fmt.Sprint("secret-", i) }
 
-// secret as files that root alone reads.
+// secret returns a volume that contains a Secret as files that only root can read.
 func secret(name string) corev1.VolumeSource {
 	return corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: name, DefaultMode: ptr.To[int32](0o400)}}
 }

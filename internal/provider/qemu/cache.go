@@ -20,14 +20,14 @@ import (
 )
 
 const (
-	// keepFailure is how long the error of a download is returned before the download is retried. Every
-	// deployment that waits for the image asks within that time.
+	// keepFailure is how long the error of a download is returned before the download is retried.
+	// Every deployment that waits for the image is reconciled within that time.
 	keepFailure = 15 * time.Second
 	// keepUnused is how long an image stays after its last guest was deleted.
 	keepUnused = 7 * 24 * time.Hour
 	// expireInterval is how often the cache checks for unused images.
 	expireInterval = time.Hour
-	// partialPrefix starts the name of an unfinished download.
+	// partialPrefix is the prefix of the file name of an unfinished download.
 	partialPrefix = ".new-"
 )
 

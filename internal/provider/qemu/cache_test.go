@@ -19,7 +19,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// stalling returns an image whose server sends 2 of 8 MiB and then nothing, and its number of requests.
+// stalling returns an image whose server stalls after 2 of 8 MiB, and a counter of the server's
+// requests.
 func stalling(t *testing.T) (*image, *atomic.Int32) {
 	t.Helper()
 	requests := &atomic.Int32{}
@@ -44,7 +45,7 @@ func TestADownloadReportsProgressAndEndsWithTheProvider(t *testing.T) {
 	testwait.Until(t, "progress", func() error {
 		err := c.ensure(i)
 		if pending, ok := errors.AsType[*provider.PendingError](err); !ok || pending.Progress != "2 of 8 MiB received" {
-			return fmt.Errorf("got %w", err)
+			return fmt.Errorf("got %w, want a PendingError with 2 of 8 MiB", err)
 		}
 		return nil
 	})
@@ -52,7 +53,7 @@ func TestADownloadReportsProgressAndEndsWithTheProvider(t *testing.T) {
 	stop()
 	c.run(stopped)
 	if left, err := os.ReadDir(c.dir); err != nil || len(left) > 0 || requests.Load() != 1 {
-		t.Errorf("%d requests left %v, %v", requests.Load(), left, err)
+		t.Errorf("after %d requests, the cache contains %v (error %v), want 1 request and no files", requests.Load(), left, err)
 	}
 }
 
@@ -63,7 +64,7 @@ func TestAStalledDownloadFails(t *testing.T) {
 	testwait.Until(t, "a failure", func() error {
 		err := c.ensure(i)
 		if code, _ := provider.CodeOf(err); code != provider.CodeImageUnavailable || !strings.Contains(err.Error(), "received nothing") {
-			return fmt.Errorf("got %w", err)
+			return fmt.Errorf("got %w, want ImageUnavailable for a stalled download", err)
 		}
 		return nil
 	})
@@ -89,11 +90,11 @@ func TestOnlyUnusedImagesExpire(t *testing.T) {
 	expect := func(after time.Duration, fails bool, want map[string]bool) {
 		t.Helper()
 		if err := c.expire(time.Now().Add(after)); (err != nil) != fails {
-			t.Fatalf("after %s: %v", after, err)
+			t.Fatalf("after %s, expire returned %v, want failure = %t", after, err, fails)
 		}
 		for path, kept := range want {
 			if _, err := os.Stat(path); (err == nil) != kept {
-				t.Errorf("after %s: %s: %v", after, path, err)
+				t.Errorf("after %s, Stat(%s) returned %v, want kept = %t", after, path, err, kept)
 			}
 		}
 	}

@@ -19,7 +19,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// pauseTime is how long a machine stays paused, and so how far its clock falls behind.
+// pauseTime is how long a machine stays paused, which is also how far its clock falls behind.
 const pauseTime = 20 * time.Second
 
 // smallDisk returns a directory on a file system that a test can fill.

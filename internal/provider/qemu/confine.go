@@ -13,7 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// Reasons of the provider's warning.
+// These are the reasons that the provider's warning can have.
 const (
 	ReasonEmulated   = "KVMUnavailable"
 	ReasonUnconfined = "Unconfined"
@@ -31,11 +31,12 @@ const (
 // host describes how this host can confine machines.
 type host struct {
 	accelerator string
-	// users is true if each machine gets its own user, and scopes if it gets its own systemd scope.
+	// users is true if each machine gets its own user ID. scopes is true if each machine gets its
+	// own systemd scope.
 	users, scopes bool
 }
 
-// probeHost tries each means of confinement.
+// probeHost tests which isolation features work on this host.
 func probeHost(ctx context.Context, firstUID int) (*host, error) {
 	h, root := &host{}, os.Geteuid() == 0
 	var err error
@@ -55,7 +56,7 @@ func probeHost(ctx context.Context, firstUID int) (*host, error) {
 	return h, ctx.Err()
 }
 
-// warning returns what the host lacks, or nil.
+// warning describes the isolation features that the host lacks, or returns nil.
 func (h *host) warning() *provider.Warning {
 	reason := ReasonUnconfined
 	var problems []string

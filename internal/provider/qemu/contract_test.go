@@ -20,7 +20,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider/providertest"
 )
 
-// bin of `make build` and `make bin/machine/initrd`.
+// bin returns the path of a file that `make build` or `make bin/machine/initrd` creates.
 func bin(t *testing.T, name string) string {
 	t.Helper()
 	path, err := filepath.Abs("../../../bin/" + name)
@@ -30,13 +30,13 @@ func bin(t *testing.T, name string) string {
 	return path
 }
 
-// workload that starts from a real kernel.
+// workload returns a small workload that boots a real kernel.
 func workload(t *testing.T) v1alpha1.Workload {
 	t.Helper()
 	return v1alpha1.Workload{Image: "file://" + bin(t, "machine"), Memory: new(resource.MustParse("192Mi")), Storage: new(resource.MustParse("64Mi"))}
 }
 
-// start a provider over the guests in dir, which end with it.
+// start creates a provider for the guests in dir. The guests stop when the provider is closed.
 func start(t *testing.T, dir string, change ...func(*qemu.Config)) *supervisor.Provider {
 	t.Helper()
 	c := qemu.Config{
@@ -67,12 +67,12 @@ func names(t *testing.T, pattern string) []string {
 	return out
 }
 
-// machines that run below a directory, by their processes.
+// machines returns the /proc paths of the infra-vm processes that run the guests in a directory.
 func machines(t *testing.T, dir string) []string {
 	t.Helper()
 	var out []string
 	for _, path := range names(t, "/proc/[0-9]*/cmdline") {
-		line, err := os.ReadFile(path) // it may have ended
+		line, err := os.ReadFile(path) // The process may have exited.
 		if err == nil && strings.HasPrefix(string(line), bin(t, "infra-vm")) && strings.Contains(string(line), dir) {
 			out = append(out, path)
 		}
@@ -103,10 +103,10 @@ func harness(t *testing.T) providertest.Harness {
 		Inventory: func() (guests, others []string) {
 			return machines(t, dir), names(t, filepath.Join(dir, "ports", "*"))
 		},
-		Interrupt: func(steps int, order func(provider.Provider) error) bool {
+		Interrupt: func(steps int, call func(provider.Provider) error) bool {
 			step, run := providertest.CrashAfter(steps)
 			p := start(t, dir, func(c *qemu.Config) { c.Step = func(name string) { step(name) } })
-			crashed, err := run(func() error { return order(p) })
+			crashed, err := run(func() error { return call(p) })
 			step = func(string) {} // Close must not crash.
 			if err != nil {
 				t.Error(err)

@@ -24,8 +24,9 @@ ip address flush dev enp0s2
 ifup --interfaces /tmp/eni/etc/network/interfaces.d/50-cloud-init* enp0s2
 `
 
-// inScope starts a stand-in for infra-vm from a stand-in for the controller's unit, stops that unit, and
-// prints the limits of the surviving process. The script /tmp/controller contains the provider's command.
+// inScope starts a fake infra-vm from a fake controller unit, stops that unit, and prints the
+// cgroup limits of the surviving process. The script /tmp/controller contains the provider's
+// command.
 const inScope = `set -e
 cat > /tmp/vm <<'END'
 trap 'echo machine received SIGTERM > /dev/kmsg; exit' TERM

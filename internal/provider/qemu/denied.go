@@ -22,11 +22,12 @@ import (
 const (
 	// publishInterval is how often the deny list is compared with the host's public address.
 	publishInterval = time.Second
-	// resolveInterval is how often the advertised name is resolved, and resolveRetry how soon after a failure.
+	// resolveInterval is how often the advertised name is resolved. resolveRetry is the delay after
+	// a failure.
 	resolveInterval, resolveRetry = time.Minute, 5 * time.Second
 )
 
-// denyList keeps the file up to date from which all machines read their denied destinations.
+// denyList maintains the file from which all machines read their denied destinations.
 type denyList struct {
 	dir        string
 	advertised string
@@ -37,7 +38,8 @@ type denyList struct {
 	denied vm.Denied
 }
 
-// newDenyList starts with the addresses that the previous provider knew, because the network may still be down.
+// newDenyList starts with the addresses that the previous process wrote to the file, because the
+// network may still be down.
 func newDenyList(dir string, c *Config) *denyList {
 	l := &denyList{dir: dir, advertised: c.Advertised, public: c.PublicAddress, lookup: net.DefaultResolver.LookupNetIP}
 	var previous vm.Denied
@@ -99,7 +101,7 @@ func (l *denyList) resolve(ctx context.Context) error {
 	return nil
 }
 
-// run follows the host's addresses until ctx is canceled.
+// run updates the list when the host's addresses change, until ctx is canceled.
 func (l *denyList) run(ctx context.Context) {
 	log := klog.FromContext(ctx)
 	var resolving sync.WaitGroup

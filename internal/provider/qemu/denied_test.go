@@ -16,7 +16,8 @@ func TestTheDenyListFollowsTheHostsAddresses(t *testing.T) {
 	dir := t.TempDir()
 	deny, err := ParseDeny([]string{"11.9.0.1", "11.8.0.0/16"})
 	require.NoError(t, err)
-	// run runs a provider that learns the addresses, and returns the file. An empty address is unknown.
+	// run simulates a provider that discovers the addresses, and returns the content of the deny
+	// list. An empty argument means that the address cannot be discovered.
 	run := func(relay, public string) (content string) {
 		synctest.Test(t, func(t *testing.T) {
 			started := time.Now()

@@ -1,6 +1,6 @@
 // Package qemu is the provider that runs guests as virtual machines on this host, with one infra-vm
-// process each. Package local stores their state and handles everything that is not specific to
-// virtual machines. Downloaded images are cached in <dir>/images under their checksum.
+// process each. Package supervisor stores their state and handles everything that is not specific
+// to virtual machines. Downloaded images are cached in <dir>/images under their checksum.
 package qemu
 
 // Name is the name that ManagedDeployments and ComputeOffers use to select this provider.

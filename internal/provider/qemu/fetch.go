@@ -19,7 +19,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// fetchTimeout limits a whole download, and stallTimeout the time in which it receives nothing.
+// fetchTimeout limits the duration of a download. stallTimeout limits how long a download may
+// receive no data.
 const (
 	fetchTimeout = 2 * time.Hour
 	stallTimeout = time.Minute
@@ -140,7 +141,7 @@ func (i *image) get(ctx context.Context, header http.Header) (*http.Response, er
 // check verifies that a file is a self-contained qcow2 image. An image that refers to other files would expose
 // them to the guest.
 func check(ctx context.Context, path string) error {
-	said, err := exec.CommandContext(ctx, "qemu-img", "info", "--output=json", "-f", "qcow2", path).Output() //nolint:gosec // our own file
+	output, err := exec.CommandContext(ctx, "qemu-img", "info", "--output=json", "-f", "qcow2", path).Output() //nolint:gosec // our own file
 	if err != nil {
 		return errors.New("the image is not in qcow2 format")
 	}
@@ -152,7 +153,7 @@ func check(ctx context.Context, path string) error {
 			}
 		} `json:"format-specific"`
 	}
-	if err := json.Unmarshal(said, &info); err != nil {
+	if err := json.Unmarshal(output, &info); err != nil {
 		return fmt.Errorf("qemu-img: %w", err)
 	}
 	if info.Backing != "" || info.Specific.Data.File != "" {

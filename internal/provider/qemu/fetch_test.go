@@ -16,11 +16,11 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// qcow2 makes an image, and says its sha256.
+// qcow2 creates an image and returns its SHA-256 checksum.
 func qcow2(t *testing.T, path string, args ...string) string {
 	t.Helper()
-	if said, err := exec.CommandContext(t.Context(), "qemu-img", append([]string{"create", "-q", "-f", "qcow2"}, append(args, path, "1M")...)...).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, said)
+	if output, err := exec.CommandContext(t.Context(), "qemu-img", append([]string{"create", "-q", "-f", "qcow2"}, append(args, path, "1M")...)...).CombinedOutput(); err != nil {
+		t.Fatalf("qemu-img failed: %v: %s", err, output)
 	}
 	return digest(t, "sha256", path)
 }
@@ -38,7 +38,8 @@ func pending(err error) bool {
 	return code == provider.CodeImageDownloading
 }
 
-// An image that isn't what it should be is refused before a machine is made of it.
+// TestImagesThatAreRefused checks that Apply fails if an image is missing, invalid or has the wrong
+// checksum.
 func TestImagesThatAreRefused(t *testing.T) {
 	images := t.TempDir()
 	whole := qcow2(t, filepath.Join(images, "whole.qcow2"))
@@ -76,7 +77,7 @@ func TestImagesThatAreRefused(t *testing.T) {
 			return nil
 		})
 		if got, _ := provider.CodeOf(err); got != code {
-			t.Errorf("%s: %s, want %s", source, got, code)
+			t.Errorf("%s: code = %s, want %s", source, got, code)
 		}
 	}
 }

@@ -15,8 +15,8 @@ write_files:
 runcmd: [sleep 3, echo run >>/root/order]
 `
 
-// User data usually arrives while cloud-init is still running the first boot, whose end must not end a wait
-// for cloud-init's status. The check of the clock shares the boot.
+// User data usually arrives while cloud-init is still running the first boot. `cloud-init status
+// --wait` must then also wait for the user data. The test reuses the same boot to check the clock.
 func TestDebianReceivesUserDataWhileItBoots(t *testing.T) {
 	image, dir := bin(t, "machine/cloud.qcow2"), smallDisk(t, "900m")
 	r, p := rent(t, dir, "web", v1alpha1.Workload{Image: "file://" + image + "#sha256=" + digest(t, "sha256", image)}), start(t, dir)

@@ -19,7 +19,8 @@ import (
 const (
 	// probeTimeout limits the request that checks whether an image can be downloaded.
 	probeTimeout = 15 * time.Second
-	// probeInterval is how often that is checked for an image that is available but not downloaded yet.
+	// probeInterval is how often an image that is available but not downloaded yet is checked
+	// again.
 	probeInterval = 10 * time.Minute
 	// The delay after a failure doubles from firstRetry to lastRetry. If the attempt has downloaded more than
 	// costlyBytes, it doubles from lastRetry to lastCostlyRetry.
@@ -69,7 +70,8 @@ func imageProblem(source string, err error) provider.Problem {
 	}
 }
 
-// fetchError gives the error of a download a diagnostic code, and a message that is the same for each attempt.
+// fetchError adds a diagnostic code to the error of a download, and makes its message the same for
+// each attempt.
 func fetchError(i *image, err error) error {
 	if _, refused := provider.CodeOf(err); refused || err == nil {
 		return err
@@ -92,7 +94,7 @@ func fetchError(i *image, err error) error {
 	return &provider.Problem{Code: code, Message: fmt.Sprintf("cannot download %s (%s): %s", i, printable.Truncate(printable.Line(err.Error()), maxCause), remedy)}
 }
 
-// availability is what is known about the source of an image that is not in the cache.
+// availability records whether the source of an uncached image is reachable.
 type availability struct {
 	err error
 	// next is the time of the next attempt, and delay is the current backoff.
@@ -102,7 +104,8 @@ type availability struct {
 	probing, downloadFailed bool
 }
 
-// record stores the result of an attempt that has received some bytes.
+// record stores the result of an attempt and schedules the next attempt. received is the number of
+// downloaded bytes.
 func (a *availability) record(err error, received int64) {
 	switch a.err = err; {
 	case err == nil:
@@ -124,8 +127,8 @@ func (c *cache) availabilityOf(i *image) *availability {
 	return c.sources[i.key()]
 }
 
-// available returns why an image could not be fetched the last time, and checks again in the background when that
-// is due. It downloads the image only if a guest has asked for it before.
+// available returns the error of the last attempt to reach an image, and starts another attempt in
+// the background if one is due. It downloads the image only if a guest has requested it before.
 func (c *cache) available(i *image) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

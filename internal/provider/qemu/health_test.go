@@ -19,7 +19,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// settle makes the next attempt for an image due, and returns the image's problem after that attempt.
+// settle forces the next availability check of an image, and returns the image's problem after that
+// check.
 func settle(c *cache, i *image) provider.Problem {
 	c.running.Wait()
 	c.availabilityOf(i).next = time.Time{}

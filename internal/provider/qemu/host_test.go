@@ -219,7 +219,7 @@ func TestAFullDisk(t *testing.T) {
 		t.Error("the write succeeded on a full disk")
 	}
 	if o, err := p.Observe(t.Context(), r.Ref); err != nil || !o.Ledger.Deleted || len(machines(t, dir)) > 0 {
-		t.Errorf("after the deletion: %+v, %v", o, err)
+		t.Errorf("after Delete, Observe returned %+v, %v, want a Deleted ledger and no running machine", o, err)
 	}
 }
 
@@ -234,7 +234,7 @@ mmd -i "$1.raw@@1M" ::EFI ::EFI/BOOT
 mcopy -i "$1.raw@@1M" "$2" ::EFI/BOOT/BOOTX64.EFI
 qemu-img convert -O qcow2 "$1.raw" "$1"`
 	if output, err := exec.CommandContext(t.Context(), "sh", "-c", script, "sh", image, bin(t, "machine/vmlinuz")).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, output)
+		t.Fatalf("building the image failed: %v: %s", err, output)
 	}
 	dir := t.TempDir()
 	r := rent(t, dir, "web", v1alpha1.Workload{Image: "file://" + image + "#sha512=" + digest(t, "sha512", image), Memory: new(resource.MustParse("256Mi"))})

@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// An image is named with its bytes, and what isn't understood is told without its password.
+// TestParseImage checks that an image file requires a checksum, and that errors do not reveal the
+// password in a URL.
 func TestParseImage(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "debian.qcow2")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
@@ -25,7 +26,7 @@ func TestParseImage(t *testing.T) {
 	} {
 		i, err := parseImage(source)
 		if (err == nil) != fine || fine && i.from.Fragment != "" {
-			t.Errorf("%s: %+v, %v", source, i, err)
+			t.Errorf("parseImage(%q) = %+v, %v, want valid = %t and no fragment", source, i, err, fine)
 		}
 		if err != nil && strings.Contains(err.Error(), "secret") {
 			t.Errorf("the error shows a password: %v", err)

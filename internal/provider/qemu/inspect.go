@@ -10,7 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// maxExcerpt leaves space in a receipt's reason, and in the requester's message that quotes it.
+// maxExcerpt is the maximum length of a console excerpt. The excerpt must fit in a receipt's
+// reason, and in the requester's message that quotes the reason.
 const maxExcerpt = 600
 
 // outdated is the warning for a machine that has been running since before an upgrade.

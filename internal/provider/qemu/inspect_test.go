@@ -24,7 +24,7 @@ func TestExcerptIsOneShortLineOfText(t *testing.T) {
 
 func TestWarningNamesWhatTheHostLacks(t *testing.T) {
 	if w := (&host{vm.KVM, true, true}).warning(); w != nil {
-		t.Errorf("a complete host: %+v", w)
+		t.Errorf("warning = %+v for a host with all features, want nil", w)
 	}
 	for h, want := range map[host][2]string{
 		{vm.Emulation, true, true}:  {ReasonEmulated, "/dev/kvm"},

@@ -20,7 +20,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// A machine that used the provider's default image comes back after that image and that default are gone.
+// A machine that used the provider's default image can be undeleted after the image is deleted and
+// the default is unset.
 func TestAKeptMachineOutlivesItsImage(t *testing.T) {
 	dir, image, w := t.TempDir(), filepath.Join(t.TempDir(), "image"), workload(t)
 	require.NoError(t, os.Symlink(bin(t, "machine"), image))
@@ -38,7 +39,8 @@ func TestAKeptMachineOutlivesItsImage(t *testing.T) {
 	r.expect(&g, "cat /root/file", "unsynced")
 }
 
-// Kept disks give way when the host's disk fills, and a Keep call on a full disk evicts another disk first.
+// Kept disks are evicted when the host's disk fills up. On a full disk, Keep evicts another kept
+// disk before its own.
 func TestKeptDisksOnAFullDisk(t *testing.T) {
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=512m"); err != nil {
@@ -64,7 +66,7 @@ func TestKeptDisksOnAFullDisk(t *testing.T) {
 	watcher := start(t, dir)
 	testwait.Until(t, "an eviction", func() error {
 		if kept := names(t, filepath.Join(dir, "kept", "*", "*")); len(kept) > 0 {
-			return fmt.Errorf("the kept disks are %q", kept)
+			return fmt.Errorf("the kept disks are %q, want none", kept)
 		}
 		return nil
 	})

@@ -28,9 +28,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// A machine does what its requester says, is reached at its ports, comes back with its disk
-// after the end of its host, and stays off once it has powered itself off. It reaches its host
-// only where that is allowed.
+// TestMachine checks that a machine runs user data, serves its ports, keeps its disk when the
+// provider restarts, and stays off after it powers itself off. It can reach its host only if Reach
+// allows that.
 func TestMachine(t *testing.T) {
 	key, dir, w := testguest.NewKey(t), t.TempDir(), workload(t)
 	w.Name, w.Ports = "main", []v1alpha1.WorkloadPort{{Name: "http", Port: 8080}}
@@ -47,36 +47,37 @@ func TestMachine(t *testing.T) {
 		t.Fatal(err)
 	}
 	if s, err := c.Wait(t.Context()); err != nil || ptr.Deref(s.ExitCode, -1) != 3 {
-		t.Errorf("user data: %+v, %v", s, err)
+		t.Errorf("the status of the user data is %+v, %v, want exit code 3", s, err)
 	}
 	if got, err := fetch(t.Context(), "http://"+address(&g, "http")+"/kernel"); err != nil || got != "Linux\n" {
-		t.Errorf("at the port: %q, %v", got, err)
+		t.Errorf("the declared port returned %q, %v, want Linux", got, err)
 	}
-	_ = c.Close() // the machine ends
+	_ = c.Close() // The machine is about to stop.
 	if err := first.Close(); err != nil {
 		t.Fatal(err)
 	}
 
 	next := start(t, dir, func(c *qemu.Config) { c.Reach = []netip.Prefix{allowed} })
 	if again := run(t, next, d, 2, v1alpha1.GuestRunning); again.SSHHostKeys[0] != g.SSHHostKeys[0] || address(&again, "http") != address(&g, "http") {
-		t.Errorf("after the end of its host: %+v, was %+v", again, g)
+		t.Errorf("after a restart of the provider, the guest is %+v, want the host key and address of %+v", again, g)
 	}
 	c = dial(t, &g, key)
 	if s, err := c.Status(t.Context()); err != nil || s.InstanceID != "one" || ptr.Deref(s.ExitCode, -1) != 3 {
-		t.Errorf("what it was configured to: %+v, %v", s, err)
+		t.Errorf("after a restart, the status is %+v, %v, want instance one and exit code 3", s, err)
 	}
 	if _, err := c.Configure(t.Context(), guest.Configuration{InstanceID: "two", UserData: "#!/bin/sh\nwget -q -O /dev/null " + there + " && poweroff\n"}); err != nil {
 		t.Fatal(err)
 	}
-	_, _ = c.Wait(t.Context()) // the machine may end first
+	_, _ = c.Wait(t.Context()) // The machine may power off first.
 	_ = c.Acknowledge(t.Context())
 	_ = c.Close()
 	if end := run(t, next, d, 3, v1alpha1.GuestEnded); ptr.Deref(end.ExitCode, -1) != 0 {
-		t.Errorf("its end: %+v", end)
+		t.Errorf("the ended guest is %+v, want exit code 0", end)
 	}
 }
 
-// private is a server at the host's own address, and that address.
+// private starts an HTTP server on a non-loopback address of the host, and returns its URL and that
+// address.
 func private(t *testing.T) (url string, at netip.Prefix) {
 	t.Helper()
 	own, err := net.InterfaceAddrs()
@@ -103,7 +104,7 @@ func private(t *testing.T) (url string, at netip.Prefix) {
 	return "", at
 }
 
-// run a deployment until its guest is so.
+// run calls Apply repeatedly until the deployment's guest reaches a phase.
 func run(t *testing.T, p *supervisor.Provider, d *provider.Deployment, token int64, phase v1alpha1.GuestPhase) provider.Guest {
 	t.Helper()
 	plan, err := p.Plan(d)
@@ -111,11 +112,11 @@ func run(t *testing.T, p *supervisor.Provider, d *provider.Deployment, token int
 		t.Fatal(err)
 	}
 	var g provider.Guest
-	patience := testwait.Patience
+	timeout := testwait.Patience
 	if strings.Contains(d.Spec.Workloads[0].Image, "cloud.qcow2") {
-		patience = 10 * time.Minute
+		timeout = 10 * time.Minute
 	}
-	testwait.Within(t, patience, string(phase), func() error {
+	testwait.Within(t, timeout, string(phase), func() error {
 		if err := p.Apply(t.Context(), d, plan, token); pending(err) {
 			return err
 		} else if err != nil {
@@ -126,7 +127,7 @@ func run(t *testing.T, p *supervisor.Provider, d *provider.Deployment, token int
 			t.Fatal(err)
 		}
 		if g = o.Guests[0]; g.Phase != phase {
-			return fmt.Errorf("guest %+v", g)
+			return fmt.Errorf("the guest is %+v, want phase %s", g, phase)
 		}
 		return nil
 	})
@@ -142,7 +143,7 @@ func dial(t *testing.T, g *provider.Guest, key ssh.Signer) *client.Client {
 	return c
 }
 
-// address of an endpoint of a guest.
+// address returns the host and port of a guest's named endpoint.
 func address(g *provider.Guest, name string) string {
 	for _, e := range g.Endpoints {
 		if e.Name == name {

@@ -31,7 +31,7 @@ func fill(t *testing.T, p *supervisor.Provider, pool *provider.Pool) {
 	testwait.Within(t, 15*time.Minute, "a ready guest", func() error {
 		status, err := p.SetPool(t.Context(), pool)
 		if err == nil && status.Ready != 1 {
-			err = fmt.Errorf("status %+v", status)
+			err = fmt.Errorf("status = %+v, want 1 ready guest", status)
 		}
 		return err
 	})
@@ -71,7 +71,7 @@ func checkHandOver(t *testing.T, w v1alpha1.Workload, serve, identity string) {
 		testwait.Until(t, "the page at the declared port", func() error {
 			page, err := fetch(t.Context(), "http://"+address(&g, "http")+"/page")
 			if err == nil && page != "hello\n" {
-				err = fmt.Errorf("page %q", page)
+				err = fmt.Errorf("page = %q, want hello", page)
 			}
 			return err
 		})

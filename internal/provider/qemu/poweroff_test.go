@@ -14,7 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// A cloud image becomes a guest, and its own poweroff ends it.
+// TestCloudImage checks that a cloud image runs as a guest, and that a power-off from inside ends
+// the guest.
 func TestCloudImage(t *testing.T) {
 	path := bin(t, "machine/cloud.qcow2")
 	key := testguest.NewKey(t)
@@ -32,6 +33,6 @@ func TestCloudImage(t *testing.T) {
 		t.Fatal(err)
 	}
 	if end := run(t, p, d, 2, v1alpha1.GuestEnded); ptr.Deref(end.ExitCode, -1) != 0 {
-		t.Errorf("its end: %+v", end)
+		t.Errorf("the ended guest is %+v, want exit code 0", end)
 	}
 }

@@ -35,7 +35,8 @@ const (
 
 // Config configures the provider.
 type Config struct {
-	// Config configures the guests' host. Its Agent is infra-guest, which is copied into each machine.
+	// Config configures the process supervisor. Its Agent is infra-guest, which is copied into each
+	// machine.
 	supervisor.Config
 	// Program is the path of infra-vm.
 	Program string
@@ -67,7 +68,8 @@ type Config struct {
 	ShutdownTimeout time.Duration
 }
 
-// DefaultFirstUID starts a range that neither distributions nor systemd allocate.
+// DefaultFirstUID is the start of a range of user IDs that neither distributions nor systemd
+// allocate.
 const DefaultFirstUID = 0x70000000
 
 // DefaultLimits returns limits that suit untrusted guests. Port 25 is blocked to prevent spam.
@@ -234,8 +236,8 @@ func (k *kind) machine(g *supervisor.Guest) (*vm.Machine, error) {
 	return m, nil
 }
 
-// setImage sets what a machine boots from. An undeleted machine keeps what it had, because the provider's
-// default image may have changed since.
+// setImage sets the files that a machine boots from. An undeleted machine keeps its previous files,
+// because the provider's default image may have changed since it was created.
 func (k *kind) setImage(m *vm.Machine, g *supervisor.Guest) error {
 	if g.Undeleted {
 		last, err := vm.ReadMachine(g.Dir)

@@ -14,7 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// A guest can lower its MTU, and an older kernel ignores the one that the host announces.
+// The test uses two MTUs, because a guest can lower its MTU, and an older kernel ignores the MTU
+// that the host announces.
 func TestDataArrivesIntactWithAnyMTU(t *testing.T) {
 	dir, w := t.TempDir(), workload(t)
 	w.Ports = []v1alpha1.WorkloadPort{{Name: "echo", Port: 8080}}

@@ -85,28 +85,28 @@ func (p *Provider) ensure(ctx context.Context, at deploymentDir, planned *provid
 	if err := p.choosePortsOrEvict(ctx, g, planned); err != nil {
 		return err
 	}
-	told := p.describe(g, planned)
-	told.SSHAuthorizedKeys, told.Boot, told.Undeleted = l.Plan.SSHAuthorizedKeys, l.Boot, l.KeptDisk != ""
+	desc := p.describe(g, planned)
+	desc.SSHAuthorizedKeys, desc.Boot, desc.Undeleted = l.Plan.SSHAuthorizedKeys, l.Boot, l.KeptDisk != ""
 	if g.record.Pooled != nil {
-		if err := p.completeHandOver(ctx, g, told); err != nil {
+		if err := p.completeHandOver(ctx, g, desc); err != nil {
 			return err
 		}
 	}
-	return p.run(at, g, told)
+	return p.run(at, g, desc)
 }
 
 // describe returns the description of a guest for the Kind, without the fields that come from a ledger.
 func (p *Provider) describe(g *guest, planned *provider.PlannedGuest) *Guest {
-	told := &Guest{PlannedGuest: planned, Dir: g.dir, Address: p.config.Address, SSH: g.record.Port, Ports: g.record.Ports}
+	desc := &Guest{PlannedGuest: planned, Dir: g.dir, Address: p.config.Address, SSH: g.record.Port, Ports: g.record.Ports}
 	if g.record.Origin != "" {
-		told.PoolName = filepath.Base(g.record.Origin)
+		desc.PoolName = filepath.Base(g.record.Origin)
 	}
-	return told
+	return desc
 }
 
 // run writes a guest's seed and starts its process, unless the process is running with that seed.
-func (p *Provider) run(at deploymentDir, g *guest, told *Guest) error {
-	files, err := g.changedSeed(p.kind, told)
+func (p *Provider) run(at deploymentDir, g *guest, desc *Guest) error {
+	files, err := g.changedSeed(p.kind, desc)
 	if err != nil {
 		return err
 	}
@@ -140,7 +140,7 @@ func (p *Provider) run(at deploymentDir, g *guest, told *Guest) error {
 		}
 		return nil
 	}
-	return g.start(p.kind.Command(told), p.config.Clock.Now())
+	return g.start(p.kind.Command(desc), p.config.Clock.Now())
 }
 
 // removeOthers removes the guests that are not in the plan.
@@ -199,7 +199,7 @@ func (p *Provider) remove(at deploymentDir, name string) error {
 		return err
 	}
 	p.step("process")
-	if err := g.moveRecordOut(); err != nil { // The record must outlive the disk, because it names the port's owner.
+	if err := g.moveRecordOut(); err != nil { // The record must outlive the disk, because it identifies the owner of the SSH port.
 		return err
 	}
 	if err := errors.Join(os.RemoveAll(g.dir), os.RemoveAll(g.dir+".log")); err != nil {

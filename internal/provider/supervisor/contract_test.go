@@ -45,11 +45,11 @@ func harness(t *testing.T) providertest.Harness {
 			}
 			return guests, w.files("ports")
 		},
-		Interrupt: func(steps int, order func(provider.Provider) error) bool {
+		Interrupt: func(steps int, call func(provider.Provider) error) bool {
 			step, run := providertest.CrashAfter(steps)
 			p := w.provider(func(c *Config) { c.Step = step })
 			defer w.close(p)
-			crashed, err := run(func() error { return order(p) })
+			crashed, err := run(func() error { return call(p) })
 			if err != nil {
 				t.Error(err)
 			}

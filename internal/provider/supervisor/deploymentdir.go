@@ -25,9 +25,9 @@ type deploymentDir struct {
 	step func(string)
 }
 
-// place returns the directory of a deployment. The workspace and the identity become path elements, so place
-// validates them again.
-func (p *Provider) place(r provider.Ref) (deploymentDir, error) {
+// dirOf returns the directory of a deployment. It validates the workspace and the identity again,
+// because they become path elements.
+func (p *Provider) dirOf(r provider.Ref) (deploymentDir, error) {
 	for _, name := range []string{r.Workspace, r.Identity} {
 		if len(validation.IsDNS1123Label(name)) > 0 {
 			return deploymentDir{}, fmt.Errorf("%q is not a DNS label", name)
@@ -85,7 +85,7 @@ func (at deploymentDir) admit(r provider.Ref, token int64) (*provider.Ledger, er
 
 // withLedger calls change while it holds the deployment's lock, if the ledger admits the token.
 func (p *Provider) withLedger(ctx context.Context, r provider.Ref, token int64, change func(deploymentDir, *provider.Ledger) error) error {
-	at, err := p.place(r)
+	at, err := p.dirOf(r)
 	if err != nil {
 		return err
 	}

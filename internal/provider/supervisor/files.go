@@ -44,8 +44,9 @@ func exists(path string) (bool, error) {
 	return err == nil, err
 }
 
-// GuestDirs returns the directories of all guests and kept disks in a provider's directory. It fails if that
-// contains neither deployments nor pools, because its volume may not be mounted.
+// GuestDirs returns the directories of all guests and kept disks in a provider's directory. It
+// fails if the directory contains neither deployments nor pools, because its volume may not be
+// mounted.
 func GuestDirs(dir string) ([]string, error) {
 	// A disk can be kept or undeleted in the meantime, so the kept disks are listed twice.
 	before, beforeErr := keptDirs(dir)
@@ -79,8 +80,8 @@ func guestDirsIn(root string) ([]string, error) {
 	return dirsBelow(root, "", "", "guests") // workspaces, identities and guests
 }
 
-// dirsBelow returns the directories that are some levels below root. Each level names an optional subdirectory
-// to list, or is empty.
+// dirsBelow descends from root once for each entry in levels, and returns the directories at the
+// last level. A non-empty entry names a subdirectory to enter before listing, which may be missing.
 func dirsBelow(root string, levels ...string) ([]string, error) {
 	dirs := []string{root}
 	for _, below := range levels {

@@ -41,11 +41,11 @@ type record struct {
 	// provider.Steady.
 	StartedAt time.Time `json:"startedAt,omitzero"`
 	Short     int       `json:"short,omitempty"`
-	// Killed is true if a stop had to kill that process.
+	// Killed is true if the process had to be killed because it did not stop in time.
 	Killed bool `json:"killed,omitempty"`
-	// Boot is the ledger's boot that the process and any power-off belong to.
+	// Boot is the value of the ledger's boot counter that the process and any power-off belong to.
 	Boot int64 `json:"boot,omitempty"`
-	// End is the power-off of that boot, once consumePowerOff has moved it here.
+	// End is the power-off report for that boot, after consumePowerOff has moved it here.
 	End *agent.End `json:"end,omitempty"`
 	// Origin is set if the guest was started in a pool. It is the directory that the guest had there, relative
 	// to the provider's directory. That path remains the owner of the SSH port.
@@ -60,14 +60,14 @@ func (at deploymentDir) guest(name string) (*guest, error) {
 	return g, err
 }
 
-// read reads the guest's record. The record of a guest without one remains empty.
+// read reads the guest's record. If the guest has no record, g.record remains empty.
 func (g *guest) read() error {
 	found, err := readJSON(g.dir+".json", &g.record)
 	if found || err != nil {
 		return err
 	}
 	g.inside, err = readJSON(filepath.Join(g.dir, pooledFile+".json"), &g.record)
-	if errors.Is(err, syscall.ENOTDIR) { // A stray file has no record.
+	if errors.Is(err, syscall.ENOTDIR) { // The entry is a plain file, so it has no record.
 		return nil
 	}
 	return err
@@ -155,8 +155,8 @@ func (g *guest) awaitUnlocked() error {
 }
 
 // changedSeed returns the files that the guest's process reads when it starts, except those that are up to date.
-func (g *guest) changedSeed(k Kind, told *Guest) (map[string][]byte, error) {
-	files, err := k.Files(told)
+func (g *guest) changedSeed(k Kind, desc *Guest) (map[string][]byte, error) {
+	files, err := k.Files(desc)
 	maps.DeleteFunc(files, func(name string, content []byte) bool {
 		was, err := os.ReadFile(filepath.Join(g.dir, name))
 		return err == nil && bytes.Equal(was, content)

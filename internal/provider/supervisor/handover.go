@@ -98,8 +98,8 @@ func (g *guest) moveRecordOut() error {
 
 // completeHandOver gives a guest from a pool its identity. If the running guest does not accept the identity,
 // completeHandOver stops it, so that it starts again with the new seed.
-func (p *Provider) completeHandOver(ctx context.Context, g *guest, told *Guest) error {
-	files, err := g.changedSeed(p.kind, told)
+func (p *Provider) completeHandOver(ctx context.Context, g *guest, desc *Guest) error {
+	files, err := g.changedSeed(p.kind, desc)
 	if err != nil {
 		return err
 	}
@@ -108,14 +108,14 @@ func (p *Provider) completeHandOver(ctx context.Context, g *guest, told *Guest) 
 	}
 	p.step("seed")
 	if k, ok := p.kind.(Warmer); ok && g.running() != nil {
-		err = k.HandOver(ctx, told)
+		err = k.HandOver(ctx, desc)
 		p.step("process")
 	}
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	if err != nil {
-		klog.FromContext(ctx).Error(err, "Failed to hand over a running guest from the warm pool, restarting it", "guest", told.Name)
+		klog.FromContext(ctx).Error(err, "Failed to hand over a running guest from the warm pool, restarting it", "guest", desc.Name)
 		if err := g.stop(p.stopTimeout()); err != nil {
 			return err
 		}
@@ -132,7 +132,8 @@ const (
 	maxRefillPause = time.Minute
 )
 
-// refillDelay is the period in which no pooled guest starts. It is zero once a refill was allowed.
+// refillDelay is the period in which no pooled guest starts. It is reset to zero when a refill is
+// allowed.
 type refillDelay struct{ since, until time.Time }
 
 func (p *Provider) delayRefill() {

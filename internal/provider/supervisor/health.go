@@ -46,7 +46,7 @@ func (p *Provider) Health(ctx context.Context, images []string) []provider.Probl
 	return problems
 }
 
-// volumeProblem returns why the volume cannot take new guests, or nil.
+// volumeProblem returns the reason that the volume cannot store new guests, or nil.
 func (p *Provider) volumeProblem() *provider.Problem {
 	if p.checkVolume() != nil {
 		return &provider.Problem{Code: provider.CodeLedgerMissing, Message: p.config.Dir + " no longer contains the guests: mount their volume"}
@@ -68,7 +68,7 @@ func (p *Provider) volumeProblem() *provider.Problem {
 func (p *Provider) diskProblem(err error) *provider.Problem {
 	switch {
 	case isFull(err):
-		space, _ := p.config.space(p.config.Dir) // after an error, the amount is only too low
+		space, _ := p.config.space(p.config.Dir) // An error only makes the amount in the message too low.
 		return &provider.Problem{Code: provider.CodeHostDiskFull, Message: fmt.Sprintf(
 			"the volume of %s is full: delete files or guests, or enlarge it, until more than %d MiB are available", p.config.Dir, reserve(space)>>20+1)}
 	case errors.Is(err, syscall.EROFS):
@@ -110,8 +110,8 @@ func (p *Provider) checkProblem(ctx context.Context) *provider.Problem {
 	return problem
 }
 
-// checkStart returns why a guest's process would fail at once. A start that is not attempted reports its real
-// cause, and does not count toward the guest's backoff.
+// checkStart returns an error if a guest's process would fail immediately. Skipping such a start
+// reports the real cause, and does not increase the guest's backoff.
 func (p *Provider) checkStart() error {
 	if space, err := p.config.space(p.config.Dir); err == nil && space.Usable() < 0 {
 		return p.diskProblem(syscall.ENOSPC)

@@ -36,7 +36,7 @@ func TestAGuestWaitsForSpaceWithoutABackoff(t *testing.T) {
 	require.Empty(t, w.processes())
 	require.Zero(t, w.observe(p).Guests[0].NotBefore)
 
-	free.Store(800 << 20) // This is between the floor and the reserve.
+	free.Store(800 << 20) // This is enough to run a guest, but less than the reserve.
 	require.NoError(t, apply(t, p, deployment(), 1))
 	w.await(p, v1alpha1.GuestRunning)
 	problems := p.Health(t.Context(), nil)
@@ -78,6 +78,6 @@ func TestAResumptionBetweenTwoPollsIsNotified(t *testing.T) {
 	p, paused := &Provider{watches: map[string]*watch{"guest": {}}}, Report{Paused: provider.CodeHostDiskFull}
 	require.True(t, p.noteReport("guest", paused, true))
 	p.noteReport("guest", Report{}, false)
-	require.True(t, p.noteReport("guest", paused, true), "a controller has seen the guest run, and misses the second pause")
+	require.True(t, p.noteReport("guest", paused, true), "the second pause must be reported, because Observe saw the guest resume")
 	require.False(t, p.noteReport("guest", paused, true))
 }

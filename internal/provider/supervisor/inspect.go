@@ -16,11 +16,12 @@ import (
 // inspectInterval is how often running guests are inspected for changes.
 const inspectInterval = 2 * time.Second
 
-// Inspector is a Kind that knows more about its guests than whether their processes run.
+// Inspector is a Kind that can report details about its guests, beyond whether their processes are
+// running.
 type Inspector interface {
 	// Inspect returns the report for the guest in a directory. It is called often, so it must be cheap.
 	Inspect(dir string) Report
-	// Warning returns what Check found to limit the guests' isolation, or nil.
+	// Warning describes the isolation problems that Check found, or returns nil.
 	Warning() *provider.Warning
 }
 
@@ -32,11 +33,12 @@ type Report struct {
 	BootProblem string
 	// PowerCut is true if the guest's last run ended because it did not shut down in time.
 	PowerCut bool
-	// Warning is what limits the isolation of this guest while it runs.
+	// Warning describes an isolation problem of this guest while it runs.
 	Warning provider.Warning
 }
 
-// Warning checks the host, and returns what limits the isolation of its guests, or nil.
+// Warning checks the host and describes any problem with the isolation of its guests, or returns
+// nil.
 func (p *Provider) Warning(ctx context.Context) (*provider.Warning, error) {
 	k, ok := p.kind.(Inspector)
 	if !ok {
@@ -76,8 +78,9 @@ func (p *Provider) inspect(at deploymentDir, o *provider.Observed) {
 	}
 }
 
-// noteReport records a guest's report, and reports whether it has changed since the last call that polled. An
-// observation can see a state that does not last until the next poll, so it counts as a change too.
+// noteReport records a guest's report, and returns whether it has changed since the last poll.
+// polled is false if Observe is the caller. Observe can see a state that is gone by the next poll,
+// so that state also counts as a change.
 func (p *Provider) noteReport(dir string, report Report, polled bool) (changed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -98,7 +101,7 @@ func (p *Provider) pollReports(k Inspector) {
 		p.mu.Unlock()
 		for _, dir := range dirs {
 			if p.noteReport(dir, k.Inspect(dir), true) {
-				p.tell(deploymentDir{dir: filepath.Dir(filepath.Dir(dir))})
+				p.notifyAll(deploymentDir{dir: filepath.Dir(filepath.Dir(dir))})
 			}
 		}
 	}, inspectInterval)

@@ -52,8 +52,9 @@ func (at deploymentDir) keepable(l *provider.Ledger) (*guest, error) {
 	return g, nil
 }
 
-// keepDisk records the decision to keep a disk, stops the guest and moves the disk. If the host's disk is
-// full, it evicts other kept disks. It gives up this disk only when no others are left.
+// keepDisk records the decision to keep a disk, stops the guest and moves the disk. If the host's
+// disk is full, it evicts other kept disks. It deletes this disk only if no other kept disks
+// remain.
 func (p *Provider) keepDisk(ctx context.Context, at deploymentDir, l *provider.Ledger) error {
 	for {
 		err := p.moveToKept(ctx, at, l)
@@ -103,7 +104,8 @@ func (p *Provider) moveToKept(ctx context.Context, at deploymentDir, l *provider
 	return at.moveDisk(g.dir, to)
 }
 
-// halt kills a guest whose disk is kept. A Flusher first gets a moment to write what it has cached.
+// halt kills a guest whose disk is kept. If the Kind is a Flusher, the guest can first write its
+// cached data.
 func (p *Provider) halt(g *guest) error {
 	if k, ok := p.kind.(Flusher); ok {
 		if err := g.running().endWith(k.FlushSignal()); err != nil {
@@ -165,8 +167,9 @@ func (p *Provider) takeKept(ctx context.Context, at deploymentDir, l *provider.L
 	return at.moveDisk(from, filepath.Join(at.guests(), e.Plan.Guests[0].Name))
 }
 
-// completeUndelete gives a disk that has moved to the deployment its record, and gives the ledger the disk's
-// plan. It reports whether there is such a disk. The caller must write the ledger.
+// completeUndelete writes the guest record for a disk that has been moved to the deployment, and
+// copies the disk's plan to the ledger. It reports whether there is such a disk. The caller must
+// write the ledger.
 func (at deploymentDir) completeUndelete(l *provider.Ledger, d *provider.Deployment) (bool, error) {
 	names, err := at.names()
 	if err != nil || len(names) == 0 {

@@ -58,7 +58,7 @@ func TestANewProviderEvictsOnlyAsMuchAsIsMissing(t *testing.T) {
 	defer w.close(p)
 	testwait.Until(t, "enough space", func() error {
 		if !checked.Load() {
-			return fmt.Errorf("the kept disks are %q", w.files("kept/default"))
+			return fmt.Errorf("the kept disks are %q, want old to be evicted", w.files("kept/default"))
 		}
 		return nil
 	})
@@ -90,13 +90,13 @@ func TestAnUndeletedGuestWaitsForItsDeclaredPort(t *testing.T) {
 		s.Workloads[0].Ports = []v1alpha1.WorkloadPort{{Name: "http", Port: int32(netip.MustParseAddrPort(address).Port())}}
 	}
 	w.keep(p, named("first", withPort), 0)
-	other, heir := named("other", withPort), named("heir", withPort, func(s *v1alpha1.ManagedDeploymentSpec) { s.KeptDisk = "first" })
+	other, successor := named("other", withPort), named("heir", withPort, func(s *v1alpha1.ManagedDeploymentSpec) { s.KeptDisk = "first" })
 	require.NoError(t, apply(t, p, other, 1))
-	require.NoError(t, p.Undelete(t.Context(), heir, 1))
-	code, _ := provider.CodeOf(apply(t, p, heir, 1))
+	require.NoError(t, p.Undelete(t.Context(), successor, 1))
+	code, _ := provider.CodeOf(apply(t, p, successor, 1))
 	require.Equal(t, provider.CodePortTaken, code)
 	require.NoError(t, p.Delete(t.Context(), other.Ref, 1))
-	require.NoError(t, apply(t, p, heir, 1))
+	require.NoError(t, apply(t, p, successor, 1))
 }
 
 func TestEarlierReleasesCannotReadTheLedgerOfAnUndeletedGuest(t *testing.T) {
@@ -109,10 +109,10 @@ func TestEarlierReleasesCannotReadTheLedgerOfAnUndeletedGuest(t *testing.T) {
 		return json.Unmarshal(content, &provider.Ledger{})
 	}
 	w.keep(p, named("first"), 0)
-	heir := named("heir", func(s *v1alpha1.ManagedDeploymentSpec) { s.KeptDisk = "first" })
-	require.NoError(t, p.Undelete(t.Context(), heir, 1))
+	successor := named("heir", func(s *v1alpha1.ManagedDeploymentSpec) { s.KeptDisk = "first" })
+	require.NoError(t, p.Undelete(t.Context(), successor, 1))
 	require.NoError(t, readAsBefore("first"))
 	require.Error(t, readAsBefore("heir"))
-	require.NoError(t, p.Delete(t.Context(), heir.Ref, 1))
+	require.NoError(t, p.Delete(t.Context(), successor.Ref, 1))
 	require.NoError(t, readAsBefore("heir"))
 }

@@ -72,7 +72,7 @@ type keptCache struct {
 	mu      sync.Mutex
 	entries map[string]*cachedEntry // keyed by directory
 
-	// untidy is set if a disk may have to be measured, or garbage to be removed.
+	// untidy is set if there may be disks to measure or leftover directories to remove.
 	untidy atomic.Bool
 	watch  sync.Once
 }

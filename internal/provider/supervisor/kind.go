@@ -36,7 +36,7 @@ type Guest struct {
 	Dir string
 	// SSHAuthorizedKeys lists the keys that can log in to the guest.
 	SSHAuthorizedKeys []string
-	// Boot is the ledger's current boot.
+	// Boot is the ledger's current boot counter.
 	Boot int64
 	// Address is the host address at which clients reach the guest.
 	Address string

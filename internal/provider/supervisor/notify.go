@@ -12,7 +12,7 @@ import (
 
 // Notify implements provider.Provider.
 func (p *Provider) Notify(changed func(provider.Ref)) (stop func()) {
-	tell := func(dir string) {
+	notify := func(dir string) {
 		if l, err := (deploymentDir{dir: dir}).ledger(); err == nil && l != nil && !l.Deleted {
 			changed(l.Ref)
 		}
@@ -20,12 +20,12 @@ func (p *Provider) Notify(changed func(provider.Ref)) (stop func()) {
 	p.mu.Lock()
 	id := p.next
 	p.next++
-	p.changed[id] = tell
+	p.changed[id] = notify
 	p.mu.Unlock()
 	stopWaiting := p.whenPopulated(func() {
-		places, _ := fs.Glob(os.DirFS(p.config.Dir), "deployments/*/*") // it fails only for an invalid pattern
-		for _, dir := range places {
-			tell(filepath.Join(p.config.Dir, dir))
+		dirs, _ := fs.Glob(os.DirFS(p.config.Dir), "deployments/*/*") // it fails only for an invalid pattern
+		for _, dir := range dirs {
+			notify(filepath.Join(p.config.Dir, dir))
 		}
 	})
 	return func() {
@@ -36,8 +36,8 @@ func (p *Provider) Notify(changed func(provider.Ref)) (stop func()) {
 	}
 }
 
-// tell notifies all subscribers that a deployment's guests have changed.
-func (p *Provider) tell(at deploymentDir) {
+// notifyAll notifies all subscribers that a deployment's guests have changed.
+func (p *Provider) notifyAll(at deploymentDir) {
 	p.mu.Lock()
 	all := slices.Collect(maps.Values(p.changed))
 	p.mu.Unlock()

@@ -14,7 +14,7 @@ import (
 
 // Observe implements provider.Provider.
 func (p *Provider) Observe(ctx context.Context, r provider.Ref) (*provider.Observed, error) {
-	at, err := p.place(r)
+	at, err := p.dirOf(r)
 	if err != nil {
 		return nil, err
 	}
@@ -30,7 +30,7 @@ func (p *Provider) Observe(ctx context.Context, r provider.Ref) (*provider.Obser
 		return o, nil
 	}
 	for i := range l.Plan.Guests {
-		g, err := p.look(ctx, at, l, &l.Plan.Guests[i])
+		g, err := p.observeGuest(ctx, at, l, &l.Plan.Guests[i])
 		if err != nil {
 			return nil, err
 		}
@@ -50,8 +50,8 @@ func (p *Provider) Observe(ctx context.Context, r provider.Ref) (*provider.Obser
 	return o, nil
 }
 
-// look returns the state of a guest, and starts to monitor its process if it is running.
-func (p *Provider) look(ctx context.Context, at deploymentDir, l *provider.Ledger, planned *provider.PlannedGuest) (*provider.Guest, error) {
+// observeGuest returns the state of a guest, and starts to monitor its process if it is running.
+func (p *Provider) observeGuest(ctx context.Context, at deploymentDir, l *provider.Ledger, planned *provider.PlannedGuest) (*provider.Guest, error) {
 	g, err := at.guest(planned.Name)
 	if err != nil {
 		return nil, err

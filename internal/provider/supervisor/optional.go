@@ -20,8 +20,8 @@ type SlowStopper interface {
 
 // Flusher is a Kind whose guests lose recent writes when they are killed.
 type Flusher interface {
-	// FlushSignal returns the signal that makes a guest's process write them to the disk and exit, and how long
-	// that may take. The provider uses it before it keeps a disk.
+	// FlushSignal returns the signal that makes a guest's process flush its writes to the disk and
+	// exit, and how long that may take. The provider sends the signal before it keeps a disk.
 	FlushSignal() (syscall.Signal, time.Duration)
 }
 

@@ -164,8 +164,9 @@ func (p *Provider) upToDate(g *guest) bool {
 	return err == nil && len(changed) == 0
 }
 
-// mayStillBoot reports whether to keep a pooled guest that is not ready. A guest that has exited keeps its
-// place for provider.Steady, so that a broken image does not boot in a tight loop.
+// mayStillBoot reports whether to keep a pooled guest that is not ready. A guest that has exited is
+// not replaced until provider.Steady has passed since its start, so that a broken image does not
+// boot in a tight loop.
 func (p *Provider) mayStillBoot(g *guest) bool {
 	age := p.config.Clock.Since(g.record.StartedAt)
 	return p.upToDate(g) && (age.Abs() < provider.Steady || age < poolBootTimeout && g.record.Process.alive())
@@ -173,9 +174,9 @@ func (p *Provider) mayStillBoot(g *guest) bool {
 
 func (p *Provider) describePooled(g *guest) *Guest {
 	size := g.record.Pooled
-	told := p.describe(g, &provider.PlannedGuest{Name: filepath.Base(g.dir), Image: size.Image, CPU: size.CPU, Memory: size.Memory, Storage: size.Storage})
-	told.Pooled = true
-	return told
+	desc := p.describe(g, &provider.PlannedGuest{Name: filepath.Base(g.dir), Image: size.Image, CPU: size.CPU, Memory: size.Memory, Storage: size.Storage})
+	desc.Pooled = true
+	return desc
 }
 
 // startPooled starts a guest in a pool. After a crash, trimPool deletes the incomplete guest.
@@ -226,8 +227,8 @@ func (p *Provider) deletePools() error {
 	return err
 }
 
-// choosePortsOrEvict allocates the ports of a deployment's guest. While no port is free, it deletes pooled
-// guests, each of which has one.
+// choosePortsOrEvict allocates the ports of a deployment's guest. If no port is free, it deletes
+// pooled guests to free their ports.
 func (p *Provider) choosePortsOrEvict(ctx context.Context, g *guest, planned *provider.PlannedGuest) error {
 	for {
 		err := p.choosePorts(ctx, g, planned)

@@ -69,7 +69,7 @@ func (w world) fillPool(p *Provider) {
 	w.Helper()
 	testwait.Until(w, "a ready guest", func() error {
 		if status := w.setPool(p); status.Ready != 1 {
-			return fmt.Errorf("status %+v", status)
+			return fmt.Errorf("status = %+v, want 1 ready guest", status)
 		}
 		return nil
 	})
@@ -87,10 +87,10 @@ func poolHarness(t *testing.T) providertest.Harness {
 		Provider:  func() provider.Provider { return w.warmProvider() },
 		Disks:     func() []string { return testguest.Disks(t, w.dir) },
 		Inventory: func() (guests, others []string) { return w.pids(), append(w.files("ports"), w.pooled()...) },
-		Interrupt: func(steps int, order func(provider.Provider) error) bool {
+		Interrupt: func(steps int, call func(provider.Provider) error) bool {
 			step, run := providertest.CrashAfter(steps)
 			p := w.warmProvider(func(c *Config) { c.Step = step })
-			crashed, err := run(func() error { return order(p) })
+			crashed, err := run(func() error { return call(p) })
 			if p.step = func(string) {}; err != nil {
 				t.Error(err)
 			}

@@ -34,8 +34,9 @@ func ClaimedPorts(dir string) ([]int, error) {
 	return ports, nil
 }
 
-// PortOwner returns a value that is the same for the ports of one guest in a provider's directory. It is empty
-// if the port is not claimed. The SSH port of a guest from a pool has a value of its own.
+// PortOwner identifies the guest that has claimed a port in a provider's directory, or returns ""
+// if the port is free. All ports of a guest have the same owner, except the SSH port of a guest
+// that came from a pool.
 func PortOwner(dir string, port int) string {
 	owner, _ := os.Readlink(filepath.Join(dir, "ports", strconv.Itoa(port))) // the port may have been freed
 	if i := strings.LastIndexByte(owner, '#'); i > strings.LastIndexByte(owner, '/') {

@@ -95,8 +95,8 @@ func (at deploymentDir) consumePowerOff(ctx context.Context, name string) error 
 	return g.removeReportedEnd()
 }
 
-// dropPrecaution lets a plan drop the policy that an undeleted guest was given, unless the guest has powered
-// itself off.
+// dropPrecaution lets a plan clear StopOnPowerOff, which is set as a precaution when a guest is
+// undeleted. The setting remains if the guest has powered itself off.
 func (at deploymentDir) dropPrecaution(l *provider.Ledger, plan *provider.Plan) error {
 	if !l.DropsPrecaution(plan) {
 		return nil

@@ -30,7 +30,7 @@ func TestRestartRecoversFrozenGuest(t *testing.T) {
 	require.NotEqual(t, frozen, w.processes())
 }
 
-// A virtual machine answers the power button with an ordinary power-off.
+// A virtual machine reports an ordinary power-off when a stop presses its power button.
 func TestPowerOffCausedByStopDoesNotEndGuest(t *testing.T) {
 	w := newWorld(t)
 	p := w.provider(stopping)

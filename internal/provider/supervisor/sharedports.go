@@ -14,9 +14,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// recordPlan writes a plan to the ledger. If guests share the host's network, it first refuses a plan
-// that adds a port which is in use: the guest could not listen on it, and its endpoint would lead to
-// another program. The ledgers record who has a port, so a stopped guest keeps its ports.
+// recordPlan writes a plan to the ledger. If guests share the host's network, it first refuses a
+// plan that adds a port that is in use, because the guest could not listen on the port and its
+// endpoint would lead to another program. The ledgers record which deployment uses each port, so a
+// stopped guest keeps its ports.
 func (p *Provider) recordPlan(ctx context.Context, at deploymentDir, l *provider.Ledger, generation int64, plan *provider.Plan) error {
 	if added := addedPorts(appliedPlan(l), plan); len(added) > 0 && !p.kind.OwnPorts() {
 		unlock, err := lockFile(ctx, filepath.Join(p.config.Dir, "ports.lock"))
@@ -34,7 +35,8 @@ func (p *Provider) recordPlan(ctx context.Context, at deploymentDir, l *provider
 	return at.write(l)
 }
 
-// appliedPlan returns the plan whose ports a ledger has. An undeleted guest has none before the first Apply call.
+// appliedPlan returns the plan whose ports a deployment has reserved. For an undeleted guest, it
+// returns nil until the first Apply call.
 func appliedPlan(l *provider.Ledger) *provider.Plan {
 	if l.KeptDisk != "" && l.Generation == 0 {
 		return nil

@@ -15,20 +15,21 @@ import (
 const (
 	// spaceInterval is how often the free space is checked once a disk has been kept.
 	spaceInterval = 500 * time.Millisecond
-	// Kept disks must leave a twentieth of the file system free, but at most maxFreeBytes and maxFreeInodes.
-	// That is more than several guests can write in spaceInterval.
+	// Kept disks must leave a twentieth of the file system free. That reserve is capped at
+	// maxFreeBytes and maxFreeInodes, which is more than several guests can write in spaceInterval.
 	freeFraction  = 20
 	maxFreeBytes  = 1 << 30
 	maxFreeInodes = 1000
 )
 
-// reserve returns how many bytes must be free before the provider keeps disks or accepts new guests. It is above
-// the floor at which running guests are paused.
+// reserve returns how many bytes must be free before the provider keeps disks or accepts new
+// guests. It exceeds the minimum free space below which running guests are paused.
 func reserve(s freespace.Space) int64 {
 	return max(min(s.Total/freeFraction, maxFreeBytes), s.Floor()+s.Floor()/4)
 }
 
-// shortage returns how many bytes kept disks must give up in the file system of a directory.
+// shortage returns how many bytes must be freed in the file system of a directory to restore the
+// reserve.
 func shortage(dir string) (int64, error) {
 	s, err := freespace.Of(dir)
 	if err != nil {
@@ -64,8 +65,9 @@ func (p *Provider) checkSpace(ctx context.Context) {
 	}
 }
 
-// evict deletes kept disks that together occupy the given bytes, and reports whether there was any kept disk.
-// It relies on their sizes, because a file system can report freed space late.
+// evict deletes kept disks until it has freed the given number of bytes, and reports whether any
+// kept disks existed. It adds up the sizes of the disks, because a file system can be slow to
+// report freed space.
 func (p *Provider) evict(ctx context.Context, bytes int64) (bool, error) {
 	disks, err := p.tidyKept(ctx)
 	if err != nil || len(disks) == 0 {

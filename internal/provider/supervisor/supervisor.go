@@ -32,8 +32,9 @@ type Config struct {
 	// ReservePort, if set, is called for each new port after ClaimedPorts lists it. If it returns false, another
 	// port is chosen.
 	ReservePort func(port int) bool
-	// StopGuestsOnExit stops the guests when the provider is closed. The next provider restarts them with the same
-	// disk, host keys and port. Pooled guests are deleted. If it is false, the guests keep running and the next provider takes them over.
+	// StopGuestsOnExit stops the guests and deletes pooled guests when the provider is closed. The
+	// next provider restarts the guests with the same disks, host keys and ports. If it is false,
+	// the guests keep running and the next provider takes them over.
 	StopGuestsOnExit bool
 	// Clock defaults to the real clock.
 	Clock clock.PassiveClock
@@ -113,7 +114,7 @@ func New(k Kind, c Config) (*Provider, error) {
 	p := &Provider{config: c, kind: k, step: c.Step, watches: map[string]*watch{}, changed: map[int]func(string){}}
 	p.ctx, p.stop = context.WithCancel(context.Background())
 	p.startKind()
-	if found, _ := exists(filepath.Join(c.Dir, keptDir)); found { // Otherwise the first Keep or Kept call does it.
+	if found, _ := exists(filepath.Join(c.Dir, keptDir)); found { // Otherwise the first Keep or Kept call starts the checks.
 		p.keptChanged()
 	}
 	return p, nil

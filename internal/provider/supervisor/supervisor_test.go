@@ -15,46 +15,47 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// Guests outlive a provider that doesn't stop them, and the next one takes them over. Those
-// that were stopped with it are started again, as they were.
-func TestGuestsOfTheNextProvider(t *testing.T) {
+// A new provider takes over the guests that the previous provider left running. Guests that were
+// stopped with their provider are restarted with the same endpoints and host keys.
+func TestNextProviderTakesOverGuests(t *testing.T) {
 	w := newWorld(t)
 	first := w.provider()
 	if err := apply(t, first, deployment(), 1); err != nil {
 		t.Fatal(err)
 	}
-	was := w.await(first, v1alpha1.GuestRunning)
+	want := w.await(first, v1alpha1.GuestRunning)
 	running := w.processes()
 	w.close(first)
 
 	second := w.provider(stopping)
-	if is := w.observe(second); !reflect.DeepEqual(is.Guests, []provider.Guest{was}) {
-		t.Errorf("taken over: %+v, was %+v", is.Guests, was)
+	if got := w.observe(second); !reflect.DeepEqual(got.Guests, []provider.Guest{want}) {
+		t.Errorf("after a takeover, the guests are %+v, want %+v", got.Guests, want)
 	}
 	if now := w.processes(); !reflect.DeepEqual(now, running) {
-		t.Errorf("processes %v, before %v", now, running)
+		t.Errorf("after a takeover, the processes are %v, want %v", now, running)
 	}
 	w.close(second)
 	if left := w.processes(); len(left) > 0 {
-		t.Errorf("not stopped: %v", left)
+		t.Errorf("after Close, the processes are %v, want none", left)
 	}
 
 	third := w.provider(stopping)
 	defer w.close(third)
 	down := w.observe(third).Guests[0]
 	if !down.Down || down.Phase != v1alpha1.GuestLost || !down.NotBefore.IsZero() {
-		t.Errorf("stopped: %+v", down)
+		t.Errorf("the stopped guest is %+v, want phase Lost, Down and no backoff", down)
 	}
 	if err := apply(t, third, deployment(), 2); err != nil {
 		t.Fatal(err)
 	}
-	if is := w.await(third, v1alpha1.GuestRunning); !reflect.DeepEqual(is, was) {
-		t.Errorf("started again: %+v, was %+v", is, was)
+	if got := w.await(third, v1alpha1.GuestRunning); !reflect.DeepEqual(got, want) {
+		t.Errorf("the restarted guest is %+v, want %+v", got, want)
 	}
 }
 
-// What comes with a lower token, or for somebody else, changes nothing.
-func TestWhoIsRefused(t *testing.T) {
+// A call with a lower token, for another deployment or with an invalid identity must not change
+// anything.
+func TestStaleAndForeignCallsAreRefused(t *testing.T) {
 	w := newWorld(t)
 	p := w.provider(stopping)
 	defer w.close(p)
@@ -63,30 +64,31 @@ func TestWhoIsRefused(t *testing.T) {
 	}
 	running := w.processes()
 	if err := apply(t, p, deployment(func(s *v1alpha1.ManagedDeploymentSpec) { s.Workloads[0].Replicas = ptr.To[int32](3) }), 4); !errors.Is(err, provider.ErrStaleToken) {
-		t.Errorf("a lower token applies: %v", err)
+		t.Errorf("Apply with a lower token returned %v, want ErrStaleToken", err)
 	}
 	if err := p.Delete(t.Context(), ref, 4); !errors.Is(err, provider.ErrStaleToken) {
-		t.Errorf("a lower token deletes: %v", err)
+		t.Errorf("Delete with a lower token returned %v, want ErrStaleToken", err)
 	}
 	others := deployment()
 	others.Name = "other"
 	if code, _ := provider.CodeOf(apply(t, p, others, 9)); code != provider.CodeIdentityTaken {
-		t.Errorf("another deployment applies: %s", code)
+		t.Errorf("Apply for another deployment returned code %q, want IdentityTaken", code)
 	}
 	if err := p.Delete(t.Context(), others.Ref, 9); err == nil {
-		t.Error("another deployment deletes")
+		t.Error("Delete for another deployment succeeded, want an error")
 	}
 	if l := w.observe(p).Ledger; l.Token != 5 || !reflect.DeepEqual(w.processes(), running) {
-		t.Errorf("ledger %+v, processes %v, before %v", l, w.processes(), running)
+		t.Errorf("the ledger is %+v and the processes are %v, want token 5 and processes %v", l, w.processes(), running)
 	}
-	away := deployment()
-	away.Identity = "../web"
-	if err := apply(t, p, away, 1); err == nil {
-		t.Error("an identity leads out of the directory")
+	traversal := deployment()
+	traversal.Identity = "../web"
+	if err := apply(t, p, traversal, 1); err == nil {
+		t.Error("Apply accepted the identity ../web, want an error")
 	}
 }
 
-// Guests follow the plan; those that stay keep running, unless others may log in to them.
+// TestPlansChange checks that guests are added and removed to match the plan. The remaining guests
+// keep running unless their authorized keys change.
 func TestPlansChange(t *testing.T) {
 	w := newWorld(t)
 	p := w.provider(stopping)
@@ -101,10 +103,10 @@ func TestPlansChange(t *testing.T) {
 		}
 		now := w.processes()
 		if len(now) != int(n) || len(w.files("ports")) != int(n) {
-			t.Errorf("%d replicas: processes %v, ports %v", n, now, w.files("ports"))
+			t.Errorf("%d replicas: the processes are %v and the ports are %v, want one of each per replica", n, now, w.files("ports"))
 		}
 		if len(before) > 0 && now[0] != before[0] {
-			t.Errorf("%d replicas: the first was started again", n)
+			t.Errorf("%d replicas: the first guest was restarted, want it to keep running", n)
 		}
 	}
 	before := w.processes()
@@ -113,11 +115,11 @@ func TestPlansChange(t *testing.T) {
 		t.Fatal(err)
 	}
 	if now := w.processes(); len(now) != 2 || now[0] == before[0] {
-		t.Errorf("other keys: processes %v, before %v", now, before)
+		t.Errorf("after the keys changed, the processes are %v, want 2 that replace %v", now, before)
 	}
 }
 
-// A disk that is lost isn't made anew.
+// TestALostDisk checks that Apply does not recreate a lost disk.
 func TestALostDisk(t *testing.T) {
 	w := newWorld(t)
 	p := w.provider()
@@ -137,14 +139,14 @@ func TestALostDisk(t *testing.T) {
 	}
 	g := w.observe(p).Guests[0]
 	if _, err := os.Stat(disk); !g.DiskLost || g.Phase != v1alpha1.GuestLost || !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("guest %+v, disk %v", g, err)
+		t.Errorf("the guest is %+v and Stat of its disk returned %v, want phase Lost, DiskLost and no disk", g, err)
 	}
 }
 
-// A guest that doesn't last rests before it is started again, longer each time.
-func TestAGuestThatDoesNotLastRests(t *testing.T) {
+// The delay before a restart doubles each time that a guest exits soon after it starts.
+func TestRestartBackoff(t *testing.T) {
 	w := newWorld(t)
-	// It says that it works here, and ends at once.
+	// This agent passes the sandbox check and then exits immediately.
 	w.agent = filepath.Join(w.dir, "agent")
 	if err := os.WriteFile(w.agent, []byte("#!/bin/sh\n"), 0o755); err != nil {
 		t.Fatal(err)
@@ -152,31 +154,32 @@ func TestAGuestThatDoesNotLastRests(t *testing.T) {
 	clk := clocktesting.NewFakePassiveClock(time.Unix(1e9, 0))
 	p := w.provider(func(c *Config) { c.Clock = clk })
 	defer w.close(p)
-	var rests []time.Duration
+	var backoffs []time.Duration
 	for token := range int64(4) {
 		if err := apply(t, p, deployment(), token+1); err != nil {
 			t.Fatal(err)
 		}
 		g := w.await(p, v1alpha1.GuestLost)
-		rest := time.Duration(0)
+		backoff := time.Duration(0)
 		if !g.NotBefore.IsZero() {
-			rest = g.NotBefore.Sub(clk.Now())
+			backoff = g.NotBefore.Sub(clk.Now())
 		}
-		rests = append(rests, rest)
+		backoffs = append(backoffs, backoff)
 	}
-	if want := []time.Duration{0, time.Second, 2 * time.Second, 4 * time.Second}; !reflect.DeepEqual(rests, want) {
-		t.Errorf("rests %v, want %v", rests, want)
+	if want := []time.Duration{0, time.Second, 2 * time.Second, 4 * time.Second}; !reflect.DeepEqual(backoffs, want) {
+		t.Errorf("backoffs = %v, want %v", backoffs, want)
 	}
 	clk.SetTime(clk.Now().Add(provider.Steady))
 	if err := apply(t, p, deployment(), 9); err != nil {
 		t.Fatal(err)
 	}
 	if g := w.await(p, v1alpha1.GuestLost); !g.NotBefore.IsZero() {
-		t.Errorf("one that has lasted rests until %s", g.NotBefore)
+		t.Errorf("after a long run, NotBefore = %s, want no backoff", g.NotBefore)
 	}
 }
 
-// Where the kernel refuses a sandbox nothing is started, and the code says it.
+// TestNoSandbox checks that Apply starts nothing and returns SandboxUnavailable if the kernel
+// refuses a sandbox.
 func TestNoSandbox(t *testing.T) {
 	w := newWorld(t)
 	w.agent = filepath.Join(w.dir, "agent")
@@ -187,12 +190,13 @@ func TestNoSandbox(t *testing.T) {
 	defer w.close(p)
 	err := apply(t, p, deployment(), 1)
 	if code, refused := provider.CodeOf(err); !refused || code != provider.CodeSandboxUnavailable || len(w.files("ports")) > 0 {
-		t.Errorf("%v; ports %v", err, w.files("ports"))
+		t.Errorf("Apply returned %v and claimed the ports %v, want a refusal with SandboxUnavailable and no ports", err, w.files("ports"))
 	}
 }
 
-// What a guest leaves in its directory leads to no file of the host, and keeps it from nothing.
-func TestAGuestShowsNothingOfTheHost(t *testing.T) {
+// A symbolic link in a guest's state directory must not expose a file of the host, and an invalid
+// report must not block Apply or Delete.
+func TestGuestStateFilesAreUntrusted(t *testing.T) {
 	w := newWorld(t)
 	p := w.provider(stopping)
 	defer w.close(p)
@@ -209,21 +213,21 @@ func TestAGuestShowsNothingOfTheHost(t *testing.T) {
 		t.Fatal(err)
 	}
 	if keys := w.observe(p).Guests[0].SSHHostKeys; len(keys) > 0 {
-		t.Errorf("host keys %q are read from another file", keys)
+		t.Errorf("host keys = %q, want none from a symbolic link", keys)
 	}
 	if err := os.WriteFile(filepath.Join(filepath.Dir(shown), "end.json"), []byte("{"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	w.observe(p)
 	if err := errors.Join(apply(t, p, deployment(), 2), p.Delete(t.Context(), ref, 3)); err != nil {
-		t.Errorf("what it says of its end keeps it: %v", err)
+		t.Errorf("with an invalid end.json, Apply or Delete returned %v, want no error", err)
 	}
 }
 
-// What the provider doesn't have is refused before anything is done.
+// TestPlanRefuses checks that Plan refuses the deployments that the provider cannot run.
 func TestPlanRefuses(t *testing.T) {
 	p := newWorld(t).provider()
-	defer p.Close() //nolint:errcheck // it has nothing
+	defer p.Close() //nolint:errcheck // the provider has no guests
 	for code, change := range map[string]func(*provider.Deployment){
 		provider.CodeRegionUnknown:      func(d *provider.Deployment) { d.Region = "moon" },
 		provider.CodeTenantRefused:      func(d *provider.Deployment) { d.Tenant = "did:web:c.example.com" },
@@ -234,7 +238,7 @@ func TestPlanRefuses(t *testing.T) {
 		change(d)
 		_, err := p.Plan(d)
 		if got, refused := provider.CodeOf(err); !refused || got != code {
-			t.Errorf("%v, want %s", err, code)
+			t.Errorf("Plan returned %v, want a refusal with code %s", err, code)
 		}
 	}
 }

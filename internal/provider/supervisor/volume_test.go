@@ -12,8 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// A volume that is mounted late reports its ledgers, so that orphans are found. Once it is
-// unmounted again, a deletion fails instead of writing a tombstone to the mount point.
+// If the volume is mounted late, Notify reports its ledgers so that orphans are found. After the
+// volume is unmounted again, Delete fails instead of writing a ledger to the mount point.
 func TestVolumeAppearsAndDisappears(t *testing.T) {
 	w := newWorld(t)
 	first := w.provider(stopping)
@@ -34,7 +34,7 @@ func TestVolumeAppearsAndDisappears(t *testing.T) {
 	var reported atomic.Bool
 	defer p.Notify(func(r provider.Ref) { reported.Store(r == ref) })()
 	move("hidden", "deployments")
-	testwait.Until(t, "the ledger", func() error {
+	testwait.Until(t, "Notify to report the ledger", func() error {
 		if !reported.Load() {
 			return errors.New("not reported")
 		}
@@ -42,6 +42,6 @@ func TestVolumeAppearsAndDisappears(t *testing.T) {
 	})
 	move("deployments", "hidden")
 	if err := p.Delete(t.Context(), ref, 2); !errors.Is(err, provider.ErrStorageUnavailable) {
-		t.Errorf("Delete returned %v", err)
+		t.Errorf("Delete returned %v, want ErrStorageUnavailable", err)
 	}
 }

@@ -14,18 +14,18 @@ import (
 )
 
 const (
-	// firstLook and lastLook are the minimum and the maximum interval between attempts to connect to a starting
-	// guest.
-	firstLook = 10 * time.Millisecond
-	lastLook  = 500 * time.Millisecond
+	// minProbeInterval and maxProbeInterval limit the time between attempts to connect to a
+	// starting guest.
+	minProbeInterval = 10 * time.Millisecond
+	maxProbeInterval = 500 * time.Millisecond
 	// greetingTimeout is how long a guest may take to send its SSH identification string.
 	greetingTimeout = time.Second
 )
 
 // watch monitors one process of a guest. It detects when the guest first responds and when the process exits.
 type watch struct {
-	process process
-	answers bool
+	process      process
+	hasResponded bool
 	// report is the most recent report, and reportChanged is true until the controllers are notified of it.
 	report        Report
 	reportChanged bool
@@ -35,16 +35,16 @@ type watch struct {
 // responds. It probes a guest that has not responded yet instead of waiting for the monitor. Otherwise, two
 // controllers that detected the response at different times would report conflicting states.
 func (p *Provider) follow(ctx context.Context, at deploymentDir, g *guest, running process) bool {
-	if p.answers(g, running, false) {
+	if p.hasResponded(g, running, false) {
 		return true
 	}
 	address := net.JoinHostPort(p.config.Address, strconv.Itoa(g.record.Port))
-	answers := greets(ctx, address)
+	hasResponded := probeSSH(ctx, address)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if w := p.watches[g.dir]; w != nil && w.process == running {
-		w.answers = w.answers || answers
-		return w.answers
+		w.hasResponded = w.hasResponded || hasResponded
+		return w.hasResponded
 	}
 	handle, err := running.open()
 	if handle == nil || err != nil || p.closed {
@@ -53,12 +53,12 @@ func (p *Provider) follow(ctx context.Context, at deploymentDir, g *guest, runni
 		}
 		return false // If the process has exited in the meantime, the next Observe call reports it.
 	}
-	p.watches[g.dir] = &watch{process: running, answers: answers}
+	p.watches[g.dir] = &watch{process: running, hasResponded: hasResponded}
 	watching, cancel := context.WithCancel(p.ctx)
 	p.wg.Go(func() { // Wait until the guest responds.
-		if !answers && greeted(watching, address) {
-			p.answers(g, running, true)
-			p.tell(at)
+		if !hasResponded && waitForSSH(watching, address) {
+			p.hasResponded(g, running, true)
+			p.notifyAll(at)
 		}
 	})
 	p.wg.Go(func() { // Wait until the process exits.
@@ -69,23 +69,23 @@ func (p *Provider) follow(ctx context.Context, at deploymentDir, g *guest, runni
 		_ = handle.Close() // nothing was written
 		p.forget(g, running)
 		if ended {
-			p.tell(at)
+			p.notifyAll(at)
 		}
 	})
-	return answers
+	return hasResponded
 }
 
-// answers reports whether a monitored process is known to respond. If now is true, it first records that the
-// process has responded.
-func (p *Provider) answers(g *guest, running process, now bool) bool {
+// hasResponded reports whether a monitored process is known to respond. If now is true, it first
+// records that the process has responded.
+func (p *Provider) hasResponded(g *guest, running process, now bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	w := p.watches[g.dir]
 	if w == nil || w.process != running {
 		return false
 	}
-	w.answers = w.answers || now
-	return w.answers
+	w.hasResponded = w.hasResponded || now
+	return w.hasResponded
 }
 
 func (p *Provider) forget(g *guest, ended process) {
@@ -96,10 +96,10 @@ func (p *Provider) forget(g *guest, ended process) {
 	}
 }
 
-// greeted waits until a guest responds at address. It returns false if ctx is canceled first.
-func greeted(ctx context.Context, address string) bool {
-	for pause := firstLook; ; pause = min(2*pause, lastLook) {
-		if greets(ctx, address) {
+// waitForSSH waits until a guest responds at address. It returns false if ctx is canceled first.
+func waitForSSH(ctx context.Context, address string) bool {
+	for pause := minProbeInterval; ; pause = min(2*pause, maxProbeInterval) {
+		if probeSSH(ctx, address) {
 			return true
 		}
 		select {
@@ -110,8 +110,8 @@ func greeted(ctx context.Context, address string) bool {
 	}
 }
 
-// greets reports whether an SSH server responds at address.
-func greets(ctx context.Context, address string) bool {
+// probeSSH reports whether an SSH server responds at address.
+func probeSSH(ctx context.Context, address string) bool {
 	ctx, cancel := context.WithTimeout(ctx, greetingTimeout)
 	defer cancel()
 	var d net.Dialer

@@ -13,7 +13,7 @@ import (
 )
 
 // The agent of a cloud image answers at once only if the client identifies itself first.
-func TestGreetsIdentifiesItself(t *testing.T) {
+func TestProbeSSHIdentifiesItself(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -32,8 +32,8 @@ func TestGreetsIdentifiesItself(t *testing.T) {
 		}
 	}()
 	testwait.Until(t, "the guest's greeting", func() error {
-		if !greets(t.Context(), listener.Addr().String()) {
-			return errors.New("there is none")
+		if !probeSSH(t.Context(), listener.Addr().String()) {
+			return errors.New("probeSSH received no greeting")
 		}
 		return nil
 	})

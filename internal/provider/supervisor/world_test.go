@@ -14,7 +14,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// world is a directory with guests, for one provider after the other.
+// world is a directory of guests that successive providers share.
 type world struct {
 	testing.TB
 	dir, agent string
@@ -23,7 +23,7 @@ type world struct {
 func newWorld(t testing.TB) world {
 	t.Helper()
 	w := world{t, t.TempDir(), testguest.Program(t)}
-	t.Cleanup(func() { // whatever the test has left
+	t.Cleanup(func() { // Kill any guests that the test left running.
 		for _, p := range w.processes() {
 			if err := p.end(0); err != nil {
 				t.Error(err)
@@ -59,7 +59,7 @@ func (w world) close(p *Provider) {
 
 func stopping(c *Config) { c.StopGuestsOnExit = true }
 
-// processes of guests in the world.
+// processes returns the running processes of the world's guests.
 func (w world) processes() []process {
 	w.Helper()
 	dirs, err := filepath.Glob(filepath.Join(w.dir, "deployments", "*", "*", "guests", "*"))
@@ -75,7 +75,7 @@ func (w world) processes() []process {
 	return out
 }
 
-// files that are in the world below a directory of it.
+// files returns the names of the entries in a subdirectory of the world.
 func (w world) files(below string) []string {
 	w.Helper()
 	entries, err := os.ReadDir(filepath.Join(w.dir, below))
@@ -117,14 +117,14 @@ func (w world) observe(p *Provider) *provider.Observed {
 	return o
 }
 
-// await a phase of the first guest.
+// await waits until the first guest reaches a phase.
 func (w world) await(p *Provider, phase v1alpha1.GuestPhase) provider.Guest {
 	w.Helper()
 	var g provider.Guest
 	testwait.Until(w, string(phase), func() error {
 		o := w.observe(p)
 		if len(o.Guests) == 0 || o.Guests[0].Phase != phase {
-			return fmt.Errorf("guests %+v; the log has %s", o.Guests, w.log())
+			return fmt.Errorf("the guests are %+v, want phase %s; log: %s", o.Guests, phase, w.log())
 		}
 		g = o.Guests[0]
 		return nil

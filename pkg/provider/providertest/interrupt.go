@@ -6,17 +6,17 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// leastSteps is the minimum number of steps that an Apply or Delete call must have.
-const leastSteps = 5
+// minSteps is the minimum number of steps that an Apply or Delete call must have.
+const minSteps = 5
 
-// cutOff crashes a controller at each step of an Apply call and of a Delete call. The next controller must reach
+// interruptedCalls crashes a controller at each step of an Apply call and of a Delete call. The next controller must reach
 // the desired state: no guest is duplicated, no guest is leaked, and a deletion that has begun is never undone.
-func (s *suite) cutOff() {
+func (s *suite) interruptedCalls() {
 	if s.Interrupt == nil {
 		s.Skip("provider calls are atomic, so there is nothing to interrupt")
 	}
 	for _, what := range []string{"apply", "delete"} {
-		for steps := 0; s.cutAt(what, steps); steps++ {
+		for steps := 0; s.crashAt(what, steps); steps++ {
 			if s.Failed() {
 				return
 			}
@@ -24,22 +24,22 @@ func (s *suite) cutOff() {
 	}
 }
 
-// cutAt crashes a call after the given number of steps and checks the recovery. It returns false if the call
+// crashAt crashes a call after the given number of steps and checks the recovery. It returns false if the call
 // completed before that step.
-func (s *suite) cutAt(what string, steps int) bool {
+func (s *suite) crashAt(what string, steps int) bool {
 	s.Helper()
 	d := s.deployment(func(d *provider.Deployment) {
 		d.Identity = fmt.Sprint(what, "-", steps)
 		d.Name = d.Identity
 	}, s.idle)
-	order := func(p provider.Provider) error { return s.apply(s.Context(), p, d, 1) }
+	call := func(p provider.Provider) error { return s.apply(s.Context(), p, d, 1) }
 	if what == "delete" {
-		s.must(order(s.Provider()))
-		order = func(p provider.Provider) error { return p.Delete(s.Context(), d.Ref, 1) }
+		s.must(call(s.Provider()))
+		call = func(p provider.Provider) error { return p.Delete(s.Context(), d.Ref, 1) }
 	}
-	more := s.Interrupt(steps, order)
-	if !more && steps < leastSteps {
-		s.Errorf("%s completed after %d steps, want at least %d", what, steps, leastSteps)
+	more := s.Interrupt(steps, call)
+	if !more && steps < minSteps {
+		s.Errorf("%s completed after %d steps, want at least %d", what, steps, minSteps)
 	}
 	next := s.Provider()
 	begun := s.observe(next, d.Ref).Ledger

@@ -25,7 +25,7 @@ func RunKeep(t *testing.T, harness func(t *testing.T) Harness) {
 		{"an undeleted guest inherits its plan and period", (*keepSuite).inherits},
 		{"the first call decides whether a disk is kept", (*keepSuite).firstCallDecides},
 		{"replayed and stale calls leave the disk alone", (*keepSuite).replays},
-		{"only the same tenant gets a disk", (*keepSuite).strangers},
+		{"only the same tenant gets a disk", (*keepSuite).otherTenants},
 		{"one of several concurrent calls gets a disk", (*keepSuite).concurrent},
 		{"a pooled guest can be kept, and never replaces a kept disk", (*keepSuite).withPool},
 		{"any call can follow an interrupted Keep", (*keepSuite).interruptedKeep},
@@ -41,7 +41,8 @@ func RunKeep(t *testing.T, harness func(t *testing.T) Harness) {
 	}
 }
 
-// tomorrow is until when the suite keeps disks. A provider never expires a disk, so the date does not matter.
+// tomorrow is the expiry time of the suite's kept disks. A provider never expires a disk, so the
+// date does not matter.
 var tomorrow = time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)
 
 type keepSuite struct {
@@ -97,14 +98,16 @@ func (s *keepSuite) entry(d *provider.Deployment) *provider.KeptDisk {
 	return nil
 }
 
-// heir returns a new deployment for a kept disk. Its workload and keys are placeholders.
-func (s *keepSuite) heir(id string, change ...func(*provider.Deployment)) *provider.Deployment {
+// successor returns a new deployment that requests a kept disk. Its workload and keys are
+// placeholders.
+func (s *keepSuite) successor(id string, change ...func(*provider.Deployment)) *provider.Deployment {
 	return s.deployment(append([]func(*provider.Deployment){s.unique, func(d *provider.Deployment) {
 		d.Spec.KeptDisk, d.Spec.SSHAuthorizedKeys, d.Spec.Workloads[0].Name = id, []string{authorizedKey(s.newKey())}, "placeholder"
 	}}, change...)...)
 }
 
-// undelete assigns a disk to its heir with token 5, and copies the ledger's plan to the spec as the controller does.
+// undelete assigns the kept disk to a deployment with token 5, and copies the ledger's plan to the
+// spec as the controller does.
 func (s *keepSuite) undelete(d *provider.Deployment) *provider.Ledger {
 	s.Helper()
 	s.must(s.k.Undelete(s.Context(), d, 5))
@@ -120,7 +123,7 @@ func (s *keepSuite) undelete(d *provider.Deployment) *provider.Ledger {
 // revive keeps the disk of a guest, undeletes it and waits until it runs.
 func (s *keepSuite) revive(g *powered, power provider.Power) *powered {
 	s.Helper()
-	next := &powered{suite: s.suite, p: s.p, d: s.heir(s.keep(g.d, tomorrow).ID), key: g.key, token: 5}
+	next := &powered{suite: s.suite, p: s.p, d: s.successor(s.keep(g.d, tomorrow).ID), key: g.key, token: 5}
 	power.CopyTo(next.d.Spec)
 	s.undelete(next.d)
 	next.set(power)
@@ -199,24 +202,24 @@ func (s *keepSuite) inherits() {
 		s.Errorf("the entry is %+v, want ID %q, both times and the plan %+v", disk, d.Identity, want)
 	}
 
-	heir := s.heir(disk.ID, func(d *provider.Deployment) {
+	successor := s.successor(disk.ID, func(d *provider.Deployment) {
 		d.Spec.KeepSeconds, d.Spec.OnPowerOff = new(int32(0)), v1alpha1.PowerOffStop
 	})
-	placeholder := &provider.Deployment{Ref: heir.Ref, Generation: 1, Spec: heir.Spec.DeepCopy()}
+	placeholder := &provider.Deployment{Ref: successor.Ref, Generation: 1, Spec: successor.Spec.DeepCopy()}
 	s.refused("Apply before Undelete", s.apply(s.Context(), s.p, placeholder, 1), provider.CodeDiskNotKept)
 	want.Power = provider.Power{Suspension: "unpaid", StopOnPowerOff: true}
-	l := s.undelete(heir)
+	l := s.undelete(successor)
 	if !reflect.DeepEqual(l.Plan, &want) || !reflect.DeepEqual(l.KeepSeconds, new(int32(60))) || l.Generation != 0 || l.Applied {
 		s.Errorf("after Undelete, the ledger is %+v with the plan %+v, want KeepSeconds 60, no Generation, Applied false and %+v", l, l.Plan, want)
 	}
 	s.refused("Apply of the placeholder", s.apply(s.Context(), s.p, placeholder, 5), provider.CodeDiskNotKept)
 	placeholder.Spec.KeptDisk = ""
 	s.refused("Apply without spec.keptDisk", s.apply(s.Context(), s.p, placeholder, 5), provider.CodeDiskNotKept)
-	s.must(s.apply(s.Context(), s.p, heir, 5))
-	if g := s.observe(s.p, heir.Ref).Guests[0]; g.Phase != v1alpha1.GuestStopped || len(g.Endpoints) == 0 {
+	s.must(s.apply(s.Context(), s.p, successor, 5))
+	if g := s.observe(s.p, successor.Ref).Guests[0]; g.Phase != v1alpha1.GuestStopped || len(g.Endpoints) == 0 {
 		s.Errorf("the suspended guest is %+v, want phase Stopped and its endpoints", g)
 	}
-	if again := s.keep(heir, tomorrow.Add(-time.Hour)); again.ID != disk.ID || !again.KeptUntil.Equal(tomorrow) {
+	if again := s.keep(successor, tomorrow.Add(-time.Hour)); again.ID != disk.ID || !again.KeptUntil.Equal(tomorrow) {
 		s.Errorf("after a second Keep with an earlier time, the entry is %+v, want ID %q and time %s", again, disk.ID, tomorrow)
 	}
 	s.hasDisks("after a second Keep", disks...)
@@ -225,7 +228,7 @@ func (s *keepSuite) inherits() {
 func (s *keepSuite) firstCallDecides() {
 	deleted, several, neverApplied := s.created(), s.created(replicas(2)), s.deployment(s.unique)
 	s.must(s.p.Delete(s.Context(), deleted.Ref, 5))
-	refused := s.heir("unknown")
+	refused := s.successor("unknown")
 	s.refused("Undelete of an unknown disk", s.k.Undelete(s.Context(), refused, 5), provider.CodeDiskNotKept)
 	for _, d := range []*provider.Deployment{deleted, several, neverApplied, refused} {
 		s.must(s.k.Keep(s.Context(), d.Ref, 6, tomorrow))
@@ -244,7 +247,7 @@ func (s *keepSuite) firstCallDecides() {
 		s.Errorf("a second Keep changed the time to %s, want %s", disk.KeptUntil, tomorrow)
 	}
 	s.must(errors.Join(s.k.DeleteKept(s.Context(), disk), s.k.DeleteKept(s.Context(), disk)))
-	s.refused("Undelete after DeleteKept", s.k.Undelete(s.Context(), s.heir(disk.ID), 5), provider.CodeDiskNotKept)
+	s.refused("Undelete after DeleteKept", s.k.Undelete(s.Context(), s.successor(disk.ID), 5), provider.CodeDiskNotKept)
 	s.hasDisks("after DeleteKept")
 }
 
@@ -255,7 +258,7 @@ func (s *keepSuite) replays() {
 		s.Fatalf("Keep with a stale token returned %v, want ErrStaleToken and no deletion", err)
 	}
 	disk := s.keep(d, tomorrow)
-	late := s.heir(disk.ID)
+	late := s.successor(disk.ID)
 	s.must(s.p.Delete(s.Context(), late.Ref, 5))
 	if err := s.k.Undelete(s.Context(), late, 4); !errors.Is(err, provider.ErrStaleToken) {
 		s.Errorf("Undelete with a stale token returned %v, want ErrStaleToken", err)
@@ -267,47 +270,47 @@ func (s *keepSuite) replays() {
 		s.must(errors.Join(s.p.Delete(s.Context(), d.Ref, 50), s.k.Keep(s.Context(), d.Ref, 50, tomorrow), s.k.DeleteKept(s.Context(), disk)))
 		s.hasDisks("after replayed calls", disks...)
 	}
-	heir := s.heir(disk.ID)
-	s.undelete(heir)
+	successor := s.successor(disk.ID)
+	s.undelete(successor)
 	replay()
-	s.must(s.apply(s.Context(), s.p, heir, 5))
+	s.must(s.apply(s.Context(), s.p, successor, 5))
 	replay()
-	if l, g := s.undelete(heir), s.firstGuest(s.p, heir.Ref); !l.Applied || g.DiskLost || s.entry(d) != nil {
+	if l, g := s.undelete(successor), s.firstGuest(s.p, successor.Ref); !l.Applied || g.DiskLost || s.entry(d) != nil {
 		s.Errorf("after replayed calls, the ledger is %+v and the guest is %+v, want Applied true, a disk and no entry", l, g)
 	}
-	s.keep(heir, tomorrow)
+	s.keep(successor, tomorrow)
 	replay()
-	s.refused("a replayed Undelete after Keep", s.k.Undelete(s.Context(), heir, 50), provider.CodeIdentityUsed)
-	s.keep(heir, tomorrow)
+	s.refused("a replayed Undelete after Keep", s.k.Undelete(s.Context(), successor, 50), provider.CodeIdentityUsed)
+	s.keep(successor, tomorrow)
 }
 
-func (s *keepSuite) strangers() {
+func (s *keepSuite) otherTenants() {
 	d := s.created()
 	disk := s.keep(d, tomorrow)
 	withGuest := s.created()
 	withGuest.Spec.KeptDisk = disk.ID
-	for name, heir := range map[string]*provider.Deployment{
-		"another tenant":            s.heir(disk.ID, func(d *provider.Deployment) { d.Tenant = "did:web:b.example.com" }),
-		"another workspace":         s.heir(disk.ID, func(d *provider.Deployment) { d.Workspace = "red" }),
-		"another region":            s.heir(disk.ID, func(d *provider.Deployment) { d.Region = "elsewhere" }),
-		"an invalid ID":             s.heir("../default/" + disk.ID),
-		"a disk that is in use":     s.heir(withGuest.Identity),
+	for name, successor := range map[string]*provider.Deployment{
+		"another tenant":            s.successor(disk.ID, func(d *provider.Deployment) { d.Tenant = "did:web:b.example.com" }),
+		"another workspace":         s.successor(disk.ID, func(d *provider.Deployment) { d.Workspace = "red" }),
+		"another region":            s.successor(disk.ID, func(d *provider.Deployment) { d.Region = "elsewhere" }),
+		"an invalid ID":             s.successor("../default/" + disk.ID),
+		"a disk that is in use":     s.successor(withGuest.Identity),
 		"a deployment with a guest": withGuest,
 	} {
-		s.refused("Undelete for "+name, s.k.Undelete(s.Context(), heir, 5), provider.CodeDiskNotKept)
+		s.refused("Undelete for "+name, s.k.Undelete(s.Context(), successor, 5), provider.CodeDiskNotKept)
 	}
 	// An identity is unique only in its workspace.
 	twin := s.created(func(twin *provider.Deployment) { twin.Workspace, twin.Identity = "red", d.Identity })
 	s.must(s.k.DeleteKept(s.Context(), s.keep(twin, tomorrow)))
-	s.undelete(s.heir(disk.ID))
+	s.undelete(s.successor(disk.ID))
 }
 
 func (s *keepSuite) concurrent() {
 	const calls = 4
 	disk, results := s.keep(s.created(), tomorrow), make(chan error, calls)
 	for range calls {
-		k, heir := s.keeper(s.Provider()), s.heir(disk.ID)
-		go func() { results <- k.Undelete(s.Context(), heir, 1) }()
+		k, successor := s.keeper(s.Provider()), s.successor(disk.ID)
+		go func() { results <- k.Undelete(s.Context(), successor, 1) }()
 	}
 	codes := make([]string, calls)
 	for i := range codes {

@@ -6,8 +6,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// atEachStep calls try for each step of a provider call, and for each of the calls that can follow it. try
-// passes the provider call to crash. It must leave no disk and no guest behind.
+// atEachStep calls try once for each combination of a crash point and a following call. try must
+// pass the call to interrupt to its crash argument, and must delete all disks and guests before it
+// returns.
 func (s *keepSuite) atEachStep(following []string, try func(crash func(func(provider.Keeper) error), next, when string)) {
 	if s.Interrupt == nil {
 		s.Skip("provider calls are atomic, so there is nothing to interrupt")
@@ -40,21 +41,21 @@ func (s *keepSuite) tryUndelete(d *provider.Deployment, when string) bool {
 }
 
 // recovers checks that a deployment gets the disk with its host keys and can start it, and then deletes it.
-func (s *keepSuite) recovers(heir *provider.Deployment, disks []string, when string) {
+func (s *keepSuite) recovers(successor *provider.Deployment, disks []string, when string) {
 	s.Helper()
-	s.undelete(heir)
-	s.must(s.apply(s.Context(), s.p, heir, 5))
-	if g := s.firstGuest(s.p, heir.Ref); g.DiskLost || s.entry(heir) != nil {
+	s.undelete(successor)
+	s.must(s.apply(s.Context(), s.p, successor, 5))
+	if g := s.firstGuest(s.p, successor.Ref); g.DiskLost || s.entry(successor) != nil {
 		s.Errorf("%s, the undeleted guest is %+v, want it to have a disk that is not kept", when, g)
 	}
 	s.hasDisks(when, disks...)
-	s.must(s.p.Delete(s.Context(), heir.Ref, 5))
+	s.must(s.p.Delete(s.Context(), successor.Ref, 5))
 }
 
 func (s *keepSuite) interruptedKeep() {
 	s.atEachStep([]string{"Keep", "Delete", "Undelete", "DeleteKept"}, func(crash func(func(provider.Keeper) error), next, when string) {
 		d := s.created()
-		disks, heir := s.Disks(), s.heir(d.Identity)
+		disks, successor := s.Disks(), s.successor(d.Identity)
 		crash(func(k provider.Keeper) error { return k.Keep(s.Context(), d.Ref, 5, tomorrow) })
 		begun, disk := s.observe(s.p, d.Ref).Ledger.Deleting, s.entry(d)
 		if begun {
@@ -65,7 +66,7 @@ func (s *keepSuite) interruptedKeep() {
 		case next == "Delete":
 			s.must(s.p.Delete(s.Context(), d.Ref, 6))
 			survives = begun
-		case next == "Undelete" && s.tryUndelete(heir, when) != (disk != nil):
+		case next == "Undelete" && s.tryUndelete(successor, when) != (disk != nil):
 			s.Errorf("%s, the result of Undelete contradicts the entry %+v", when, disk)
 		case next == "DeleteKept" && disk != nil:
 			s.must(s.k.DeleteKept(s.Context(), disk))
@@ -74,7 +75,7 @@ func (s *keepSuite) interruptedKeep() {
 		s.must(s.k.Keep(s.Context(), d.Ref, 7, tomorrow))
 		s.gone(s.p, d, 7)
 		if survives {
-			s.recovers(heir, disks, when)
+			s.recovers(successor, disks, when)
 		}
 	})
 }
@@ -84,35 +85,35 @@ func (s *keepSuite) interruptedUndelete() {
 	s.atEachStep(following, func(crash func(func(provider.Keeper) error), next, when string) {
 		d := s.created()
 		disks, disk := s.Disks(), s.keep(d, tomorrow)
-		heir, rival := s.heir(disk.ID), s.heir(disk.ID)
-		crash(func(k provider.Keeper) error { return k.Undelete(s.Context(), heir, 4) })
-		s.refused(when+", Apply of the placeholder", s.apply(s.Context(), s.p, heir, 5), provider.CodeDiskNotKept)
+		successor, rival := s.successor(disk.ID), s.successor(disk.ID)
+		crash(func(k provider.Keeper) error { return k.Undelete(s.Context(), successor, 4) })
+		s.refused(when+", Apply of the placeholder", s.apply(s.Context(), s.p, successor, 5), provider.CodeDiskNotKept)
 		assigned := s.entry(d) == nil
 		switch next {
 		case "Undelete":
-			s.recovers(heir, disks, when)
+			s.recovers(successor, disks, when)
 		case "Keep":
-			s.must(s.k.Keep(s.Context(), heir.Ref, 5, tomorrow.AddDate(0, 0, -1)))
-			if again := s.entry(heir); assigned != (again != nil) || assigned && !again.KeptUntil.Equal(tomorrow) {
+			s.must(s.k.Keep(s.Context(), successor.Ref, 5, tomorrow.AddDate(0, 0, -1)))
+			if again := s.entry(successor); assigned != (again != nil) || assigned && !again.KeptUntil.Equal(tomorrow) {
 				s.Errorf("%s, the entry is %+v, want one with the time %s only if the disk was assigned (%t)", when, again, tomorrow, assigned)
 			}
 			s.recovers(rival, disks, when)
 		case "Delete":
-			if s.must(s.p.Delete(s.Context(), heir.Ref, 5)); !assigned {
+			if s.must(s.p.Delete(s.Context(), successor.Ref, 5)); !assigned {
 				s.recovers(rival, disks, when)
 			}
 		case "DeleteKept":
 			if s.must(s.k.DeleteKept(s.Context(), disk)); assigned {
-				s.recovers(heir, disks, when)
+				s.recovers(successor, disks, when)
 			}
 		default:
-			if s.tryUndelete(rival, when) == assigned || s.tryUndelete(heir, when) != assigned {
+			if s.tryUndelete(rival, when) == assigned || s.tryUndelete(successor, when) != assigned {
 				s.Fatalf("%s, the wrong deployment got the disk, want the first only if the disk was assigned (%t)", when, assigned)
 			}
 			if assigned {
-				heir, rival = rival, heir
+				successor, rival = rival, successor
 			}
-			s.must(s.p.Delete(s.Context(), heir.Ref, 5))
+			s.must(s.p.Delete(s.Context(), successor.Ref, 5))
 			s.recovers(rival, disks, when)
 		}
 	})
@@ -124,13 +125,13 @@ func (s *keepSuite) interruptedDeleteKept() {
 		disks, disk := s.Disks(), s.keep(d, tomorrow)
 		crash(func(k provider.Keeper) error { return k.DeleteKept(s.Context(), disk) })
 		// The controller finds only the disks that are listed. The provider must remove the remains of others.
-		switch heir, listed := s.heir(disk.ID), s.entry(d) != nil; {
+		switch successor, listed := s.successor(disk.ID), s.entry(d) != nil; {
 		case next == "DeleteKept":
 			s.must(s.k.DeleteKept(s.Context(), disk))
-		case s.tryUndelete(heir, when) != listed:
+		case s.tryUndelete(successor, when) != listed:
 			s.Errorf("%s, Undelete contradicts whether the disk was listed (%t)", when, listed)
 		case listed:
-			s.recovers(heir, disks, when)
+			s.recovers(successor, disks, when)
 		}
 	})
 }

@@ -15,8 +15,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// answersIn is the timeout for opening a connection within one machine.
-const answersIn = 3 * time.Second
+// connectTimeout is the timeout for opening a connection within one machine.
+const connectTimeout = 3 * time.Second
 
 // RunNetwork checks that a guest can reach the addresses in internet and its tenant's other guests, and
 // that it can reach neither the addresses in closed nor another tenant's guests. A server must listen at
@@ -45,7 +45,7 @@ func RunNetwork(t *testing.T, h Harness, internet, closed []string) {
 	}
 	for _, address := range append(internet, closed...) {
 		testwait.Until(t, "waiting for "+address+" to accept a connection from the test", func() error {
-			return connect((&net.Dialer{Timeout: answersIn}).DialContext(t.Context(), "tcp", address))
+			return connect((&net.Dialer{Timeout: connectTimeout}).DialContext(t.Context(), "tcp", address))
 		})
 	}
 	c := s.login(guest, key)
@@ -98,7 +98,7 @@ func sshAddress(g *provider.Guest) string {
 // reach connects to an address from inside a guest. It uses SSH port forwarding, so the connection goes through
 // the guest's own network.
 func (s *suite) reach(guest *ssh.Client, address string) error {
-	ctx, cancel := context.WithTimeout(s.Context(), answersIn)
+	ctx, cancel := context.WithTimeout(s.Context(), connectTimeout)
 	defer cancel()
 	return connect(guest.DialContext(ctx, "tcp", address))
 }

@@ -9,21 +9,21 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// orphans starts a controller that knows of no deployment. Notify must report the existing deployment, and the
-// reported Ref must be enough to delete all of its resources.
+// orphans starts a controller that has no ManagedDeployments. Notify must report the existing
+// deployment, and the reported Ref must be enough to delete all of its resources.
 func (s *suite) orphans() {
 	d := s.deployment(s.idle)
 	s.must(s.apply(s.Context(), s.Provider(), d, 7))
 	next := s.Provider()
-	var told atomic.Pointer[provider.Ref]
-	defer next.Notify(func(r provider.Ref) { told.Store(&r) })()
+	var reported atomic.Pointer[provider.Ref]
+	defer next.Notify(func(r provider.Ref) { reported.Store(&r) })()
 	testwait.Until(s, "waiting for Notify to report the existing deployment", func() error {
-		if told.Load() == nil {
+		if reported.Load() == nil {
 			return errors.New("the callback was not called")
 		}
 		return nil
 	})
-	r := *told.Load()
+	r := *reported.Load()
 	l := s.observe(next, r).Ledger
 	if r != d.Ref || l == nil {
 		s.Fatalf("Notify reported %+v with ledger %+v, want %+v with a ledger", r, l, d.Ref)

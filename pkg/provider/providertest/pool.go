@@ -44,7 +44,7 @@ func (s *poolSuite) pooler(p provider.Provider) provider.Pooler {
 	return pooler
 }
 
-// setPool asks for a pool of n guests that fit the suite's deployments.
+// setPool requests a pool of n guests that match the suite's deployments.
 func (s *poolSuite) setPool(p provider.Provider, n int) (provider.PoolStatus, error) {
 	s.Helper()
 	plan, err := p.Plan(s.deployment())

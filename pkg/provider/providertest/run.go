@@ -30,7 +30,7 @@ type Harness struct {
 	PowerOff func(r provider.Ref, guest string)
 	// Interrupt makes a provider call that crashes after the given number of steps, and reports whether
 	// it crashed. See [CrashAfter]. Leave it nil if calls are atomic.
-	Interrupt func(steps int, order func(provider.Provider) error) bool
+	Interrupt func(steps int, call func(provider.Provider) error) bool
 	// Inventory lists the running guests and all other resources of all deployments, without using the
 	// provider. The entry of a guest must change when it restarts, as a process ID does.
 	Inventory func() (guests, others []string)
@@ -53,15 +53,15 @@ func Run(t *testing.T, harness func(t *testing.T) Harness) {
 		test func(*suite)
 	}{
 		{"a plan is bounded and depends only on the spec", (*suite).plans},
-		{"a replayed call changes nothing", (*suite).once},
+		{"a replayed call changes nothing", (*suite).replayed},
 		{"a lower token changes nothing", (*suite).stale},
 		{"a deletion is final", (*suite).final},
-		{"a deletion fences a delayed creation", (*suite).early},
-		{"a killed guest restarts unchanged", (*suite).drift},
+		{"a deletion fences a delayed creation", (*suite).delayedCreate},
+		{"a killed guest restarts unchanged", (*suite).killedGuest},
 		{"guests follow the plan", (*suite).follows},
-		{"the next call completes an interrupted call", (*suite).cutOff},
+		{"the next call completes an interrupted call", (*suite).interruptedCalls},
 		{"deployments are isolated", (*suite).isolated},
-		{"a canceled call can be repeated", (*suite).calledOff},
+		{"a canceled call can be repeated", (*suite).canceled},
 		{"orphans are reported", (*suite).orphans},
 		{"stop, start, restart and suspension keep the disk", (*suite).power},
 		{"a power-off follows the policy", (*suite).powerOff},
@@ -144,7 +144,7 @@ func (s *suite) running(p provider.Provider, r provider.Ref, n int) []provider.G
 	return guests
 }
 
-func (s *suite) once() {
+func (s *suite) replayed() {
 	p, d := s.Provider(), s.deployment()
 	s.must(s.apply(s.Context(), p, d, 1))
 	first := s.running(p, d.Ref, 1)
@@ -199,7 +199,7 @@ func (s *suite) final() {
 	s.nothingLeft("after Delete")
 }
 
-func (s *suite) early() {
+func (s *suite) delayedCreate() {
 	p, d := s.Provider(), s.deployment()
 	s.must(p.Delete(s.Context(), d.Ref, 2))
 	if err := s.apply(s.Context(), p, d, 1); !errors.Is(err, provider.ErrStaleToken) {
@@ -208,21 +208,21 @@ func (s *suite) early() {
 	s.gone(p, d, 3)
 }
 
-func (s *suite) drift() {
+func (s *suite) killedGuest() {
 	key := s.newKey()
 	p, d := s.Provider(), s.deployment(func(d *provider.Deployment) { d.Spec.SSHAuthorizedKeys = []string{authorizedKey(key)} })
 	s.must(s.apply(s.Context(), p, d, 1))
 	before := s.running(p, d.Ref, 1)
-	told := make(chan provider.Ref, 100)
+	reported := make(chan provider.Ref, 100)
 	defer p.Notify(func(r provider.Ref) {
 		select {
-		case told <- r:
+		case reported <- r:
 		default:
 		}
 	})()
 	notified := func() (r provider.Ref) {
 		select {
-		case r = <-told:
+		case r = <-reported:
 		case <-time.After(testwait.Patience):
 			s.Fatalf("Notify did not call its callback within %s", testwait.Patience)
 		}
@@ -293,7 +293,7 @@ func (s *suite) isolated() {
 	}
 }
 
-func (s *suite) calledOff() {
+func (s *suite) canceled() {
 	p, d := s.Provider(), s.deployment(replicas(2))
 	ctx, cancel := context.WithCancel(s.Context())
 	cancel()

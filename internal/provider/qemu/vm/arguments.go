@@ -11,8 +11,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm/network"
 )
 
-// The descriptors that QEMU inherits. The lock of the directory is held until both processes have
-// exited. The files of the machine follow it.
+// QEMU inherits these file descriptors, followed by the machine's files. Because QEMU inherits the
+// directory's lock, the lock is held until both infra-vm and QEMU have exited.
 const (
 	networkFD = 3 + iota
 	monitorFD

@@ -47,7 +47,7 @@ func DialFor(ctx context.Context, address string, client netip.Addr, firstUID in
 	}
 	user, err := peerUser(conn)
 	ofMachine := firstUID != 0 && user >= firstUID && user-firstUID <= math.MaxUint16
-	if err == nil && user != 0 && user != os.Geteuid() && !ofMachine { // Any user can take an unused name.
+	if err == nil && user != 0 && user != os.Geteuid() && !ofMachine { // Any user could have bound an unused socket name.
 		_ = conn.Close() // nothing was written
 		return dialer.DialContext(ctx, "tcp", address)
 	}

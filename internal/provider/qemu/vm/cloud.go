@@ -19,7 +19,7 @@ const (
 	legacyNetworkConfig = "cidata/network-config"
 )
 
-// userData finds the seed on the first partition of a disk.
+// userData is the cloud-config that installs the agent from the first partition of the seed disk.
 var userData = guest.CloudConfig(netip.PrefixFrom(guest.Network.Address, guest.Network.Prefix.Bits()), []string{
 	"mount -o ro -t vfat /dev/disk/by-id/virtio-seed-part1 /run/infra-seed",
 	"install -m 755 /run/infra-seed/infra-guest /usr/local/sbin/infra-guest.new",

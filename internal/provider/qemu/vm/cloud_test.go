@@ -35,7 +35,7 @@ func write(t *testing.T, path, content string) {
 	}
 }
 
-// Each start writes a new seed, which mtools and dosfstools accept.
+// TestCloudSeed checks that each start writes a new seed disk that mtools and dosfstools accept.
 func TestCloudSeed(t *testing.T) {
 	dir := t.TempDir()
 	agent, seed := filepath.Join(dir, "agent"), filepath.Join(dir, seedDisk)
@@ -50,14 +50,14 @@ func TestCloudSeed(t *testing.T) {
 		}
 		for name, want := range map[string]string{"infra-guest": string(content), "meta-data": fmt.Sprint(size), "user-data": userData} {
 			if got := read(name); got != want {
-				t.Errorf("size %d: %s contains %.80q", size, name, got)
+				t.Errorf("size %d: %s contains %.80q, want %.80q", size, name, got, want)
 			}
 		}
 		tool(t, "", "dd", "if="+seed, "of="+seed+".volume", "bs=1M", "skip=1", "conv=sparse")
 		tool(t, "", "fsck.vfat", "-n", seed+".volume")
 	}
 	if got := read("network-config"); !strings.Contains(got, "gateway: 192.168.127.1, dns_nameservers: [192.168.127.1]") {
-		t.Errorf("network-config: %s", got)
+		t.Errorf("network-config = %s, want the gateway as router and nameserver", got)
 	}
 	write(t, filepath.Join(dir, legacyNetworkConfig), "as before")
 	if err := new(Machine).makeCloudSeed(dir, agent); err != nil || read("network-config") != "as before" {
@@ -91,11 +91,11 @@ func TestOnlyImagesWithoutBIOSBootCodeGetUEFI(t *testing.T) {
 			sectors[0] = 0xeb
 		}
 		if got := needsUEFI(sectors); got != c.want {
-			t.Errorf("%+v: got %v", c, got)
+			t.Errorf("%+v: needsUEFI = %t, want %t", c, got, c.want)
 		}
 	}
 	if _, err := findFirmware(t.TempDir()); err == nil || !strings.Contains(err.Error(), "install ovmf") {
-		t.Errorf("without firmware: %v", err)
+		t.Errorf("without firmware, findFirmware returned %v, want advice to install ovmf", err)
 	}
 }
 
@@ -112,7 +112,7 @@ func TestOverlay(t *testing.T) {
 			}
 			info := tool(t, "", "qemu-img", "info", filepath.Join(dir, overlayDisk))
 			if base, err := os.Readlink(filepath.Join(dir, baseLink)); err != nil || base != image || !strings.Contains(info, fmt.Sprintf("(%d bytes)", want)) {
-				t.Errorf("%+v: base %s, %v: %s", m, base, err, info)
+				t.Errorf("%+v: base = %s, %v, want %s and a size of %d bytes: %s", m, base, err, image, want, info)
 			}
 			if err := os.Remove(filepath.Join(dir, baseLink)); err != nil {
 				t.Fatal(err)

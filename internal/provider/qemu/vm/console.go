@@ -14,7 +14,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
-// Files in the state directory.
+// These files are in the state directory.
 const (
 	// consoleFile contains the latest output of the console, including that of earlier starts.
 	consoleFile = "console.log"

@@ -20,7 +20,7 @@ func TestConsoleKeepsItsTailAndPublishesNothingAfterTheAgentStarted(t *testing.T
 	}
 	newConsole(state).record(strings.NewReader(strings.Repeat("x", 5*consoleSize) + "panic"))
 	if output, ok := BootOutput(dir); !ok || len(output) != bootSize || !strings.HasSuffix(string(output), "xpanic") {
-		t.Errorf("the report has %d bytes, %v", len(output), ok)
+		t.Errorf("BootOutput returned %d bytes and %v, want the last bootSize bytes and true", len(output), ok)
 	}
 
 	if err := os.WriteFile(filepath.Join(state, guest.HostKeyFile+".pub"), nil, 0o600); err != nil {
@@ -31,7 +31,7 @@ func TestConsoleKeepsItsTailAndPublishesNothingAfterTheAgentStarted(t *testing.T
 		t.Error("the console is reported after the agent has started")
 	}
 	if log, err := os.ReadFile(filepath.Join(state, consoleFile)); err != nil || len(log) != consoleSize || !strings.HasSuffix(string(log), "panicsecret") {
-		t.Errorf("the log has %d bytes, %v", len(log), err)
+		t.Errorf("the log has %d bytes (error %v), want the last consoleSize bytes of both starts", len(log), err)
 	}
 }
 
@@ -44,6 +44,6 @@ func TestReadTailFollowsNoLink(t *testing.T) {
 		t.Fatal(err)
 	}
 	if direct, linked := readTail(file, 2), readTail(file+".link", 2); string(direct) != "xt" || linked != nil {
-		t.Errorf("got %q and %q", direct, linked)
+		t.Errorf("read %q from the file and %q from the link, want xt and nothing", direct, linked)
 	}
 }

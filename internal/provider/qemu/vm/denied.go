@@ -32,7 +32,8 @@ func (d *Denied) leadsToHost(a netip.Addr) bool {
 	return a == d.Public || slices.Contains(d.Advertised, a)
 }
 
-// deniedReader follows DeniedFile. It still works after the process has switched to the machine's user.
+// deniedReader rereads DeniedFile periodically. It still works after the process has switched to
+// the machine's user.
 type deniedReader struct {
 	dir *os.Root
 

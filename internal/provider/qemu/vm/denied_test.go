@@ -16,7 +16,7 @@ import (
 func TestARunningMachineFollowsTheDenyList(t *testing.T) {
 	dir := t.TempDir()
 	_, err := openDenied(dir)
-	require.Error(t, err, "a machine can start without the list")
+	require.Error(t, err, "openDenied must fail if the list is missing")
 	require.NoError(t, os.Symlink("/guests/web", filepath.Join(dir, "20001")))
 	synctest.Test(t, func(t *testing.T) {
 		write := func(content string) {

@@ -11,10 +11,11 @@ import (
 )
 
 const (
-	// FlushSignal makes infra-vm end the machine without a shutdown, once it has written its cached data to the disk.
+	// FlushSignal makes infra-vm kill the machine without a shutdown, after the machine has written
+	// its cached data to the disk.
 	FlushSignal = syscall.SIGUSR1
-	// FlushTimeout is how long to wait for that before killing infra-vm. A machine that is paused or has an
-	// older agent never replies.
+	// FlushTimeout is how long to wait after FlushSignal before killing infra-vm. A machine that is
+	// paused or has an older agent never replies.
 	FlushTimeout = 2 * time.Second
 )
 

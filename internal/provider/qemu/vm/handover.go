@@ -94,7 +94,7 @@ type handOverServer struct {
 	ready, confirm sync.Once
 	confirmed      chan struct{}
 
-	// identity is the first one that was received, and result is the outcome of applying it.
+	// identity is the first Identity that was received, and result is the outcome of applying it.
 	identity *Identity
 	result   error
 }
@@ -128,7 +128,7 @@ func (h *handOverServer) serve(running context.Context, l net.Listener) {
 			if err := h.accept(running, identity); err != nil {
 				reply.Error = err.Error()
 			}
-			_ = json.NewEncoder(conn).Encode(reply) //nolint:errchkjson // a provider that has crashed asks again
+			_ = json.NewEncoder(conn).Encode(reply) //nolint:errchkjson // a provider that has crashed repeats the request
 		}
 		_ = conn.Close()
 	}

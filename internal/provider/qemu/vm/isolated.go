@@ -8,8 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// isolatedFile is locked by an infra-vm that hides nested virtualization, follows [Denied] and passes on the
-// addresses of clients. Processes of earlier releases do none of that.
+// isolatedFile is locked by every infra-vm process that hides nested virtualization, enforces
+// [Denied] and forwards the addresses of clients. Processes of earlier releases lack these features
+// and do not lock the file.
 const isolatedFile = "isolated"
 
 // markIsolated locks isolatedFile until the result is closed.

@@ -21,7 +21,8 @@ const pausedFile = "paused"
 // resumeInterval is how often a paused machine retries its write.
 const resumeInterval = 5 * time.Second
 
-// The free space is checked more often as it approaches the floor, for a disk that writes writeRate bytes a millisecond.
+// The less free space remains, the more often it is checked. The interval assumes that a machine
+// can write writeRate bytes per millisecond.
 const (
 	minSpaceInterval, maxSpaceInterval = 100 * time.Millisecond, time.Second
 	writeRate                          = 1 << 20
@@ -63,8 +64,9 @@ type event struct {
 
 // run handles events until QEMU exits, and reports whether the machine has powered itself off.
 //
-// It pauses a machine whose disk grows while the host's free space is below the floor. QEMU itself pauses a
-// machine whose write fails for lack of space. In both cases no write is lost, and run resumes the machine later.
+// It pauses a machine whose disk grows while the host's free space is below the reserved minimum.
+// QEMU itself pauses a machine whose write fails for lack of space. In both cases no write is lost,
+// and run resumes the machine later.
 func (m *monitor) run() (poweredOff bool) {
 	m.execute("qmp_capabilities")
 	events := make(chan event)
@@ -98,7 +100,7 @@ func (m *monitor) run() (poweredOff bool) {
 }
 
 func (m *monitor) markPaused() {
-	_ = unix.Flock(int(m.paused.Fd()), unix.LOCK_EX) // only the report depends on it
+	_ = unix.Flock(int(m.paused.Fd()), unix.LOCK_EX) // A failure affects only the result of Paused.
 	m.stopped, m.changedAt = true, time.Now()
 }
 

@@ -29,15 +29,16 @@ const minVersion = 7
 
 var versionLine = regexp.MustCompile(`version ((\d+)\.[\d.]+)`)
 
-// checked is the emulator whose version was last checked, and the result.
+// checked caches the result of the last version check, and identifies the QEMU binary that was
+// checked.
 var checked struct {
 	sync.Mutex
 	file os.FileInfo
 	err  error
 }
 
-// CheckPrograms returns an error that names the package to install if a required program is missing or too old.
-// It runs QEMU only if that has changed since the last call.
+// CheckPrograms returns an error that names the package to install if a required program is missing
+// or too old. It runs QEMU only if the binary has changed since the last call.
 func CheckPrograms() error {
 	for _, name := range []string{emulator, "qemu-img", "mke2fs"} {
 		if _, err := findProgram(name); err != nil {

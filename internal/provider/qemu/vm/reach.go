@@ -66,7 +66,8 @@ type policy struct {
 	denied func() *Denied
 	// own reports whether an address belongs to the host.
 	own func(netip.Addr) bool
-	// published has an entry for each port at host that leads to a guest. It may be nil.
+	// published contains an entry for each port on the host address that is forwarded to a guest.
+	// It may be nil.
 	published *os.Root
 	host      netip.Addr
 }
@@ -96,8 +97,9 @@ func (p *policy) route(protocol string, to netip.AddrPort) (netip.AddrPort, bool
 	return to, publicaddr.Is(a) && !slices.Contains(p.blocked, to.Port()) && !p.own(a)
 }
 
-// toGuest returns the host's address if to is the published port of a guest. A machine cannot send to the
-// host's loopback address, so the gateway stands for it.
+// toGuest returns the address to dial if the destination is the published port of a guest. A
+// machine cannot reach the host's loopback address directly, so it uses the gateway's address
+// instead.
 func (p *policy) toGuest(to netip.AddrPort) (netip.AddrPort, bool) {
 	if !p.isPublished(to.Port()) {
 		return to, false
@@ -121,8 +123,8 @@ func (p *policy) isPublished(port uint16) bool {
 	return err == nil
 }
 
-// ofThisHost reports whether an address belongs to the host. If that is unknown, it assumes so for
-// public addresses.
+// ofThisHost reports whether an address belongs to the host. If the interfaces cannot be listed, it
+// assumes that every public address does.
 func ofThisHost(a netip.Addr) bool {
 	own, err := net.InterfaceAddrs()
 	if err != nil {

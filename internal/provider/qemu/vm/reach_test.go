@@ -55,7 +55,7 @@ func TestRoute(t *testing.T) {
 			got = to.String()
 		}
 		if got != c.want {
-			t.Errorf("%+v: got %q", c, got)
+			t.Errorf("%+v: route = %q, want %q", c, got, c.want)
 		}
 	}
 }
@@ -67,7 +67,7 @@ func TestTheHostKnowsItsAddresses(t *testing.T) {
 	}
 	for _, a := range own {
 		if p := netip.MustParsePrefix(a.String()); !ofThisHost(p.Addr()) {
-			t.Errorf("%s is not recognized", p.Addr())
+			t.Errorf("ofThisHost(%s) = false, want true", p.Addr())
 		}
 	}
 }

@@ -217,15 +217,15 @@ func PowerWasCut(dir string) bool { return exists(filepath.Join(dir, stateDir, p
 // powerButtonDelay is how long the agent has to start the shutdown before the power button is pressed.
 const powerButtonDelay = 10 * time.Second
 
-// stopWith shuts the machine down once ctx is canceled. It asks the agent, then presses the power button
-// in case the agent is not running, and finally kills QEMU.
+// stopWith shuts the machine down once ctx is canceled. It sends a stop request to the agent, then
+// presses the power button in case the agent is not running, and finally kills QEMU.
 func (p *process) stopWith(ctx, running context.Context) error {
 	select {
 	case <-running.Done():
 		return nil
 	case <-ctx.Done():
 	}
-	// Without a cloud image, nothing runs before the agent that a power loss could damage.
+	// A machine without a cloud image can be killed safely until its agent has started.
 	if p.cloud || p.line.agentStarted() {
 		p.line.stop()
 		button := time.AfterFunc(min(powerButtonDelay, p.stopTimeout/2), func() { p.monitor.execute("system_powerdown") })
@@ -235,7 +235,7 @@ func (p *process) stopWith(ctx, running context.Context) error {
 			return nil
 		case <-time.After(p.stopTimeout):
 			_, _ = fmt.Fprintf(p.cmd.Stderr, "infra-vm: the machine did not shut down within %s and is killed\n", p.stopTimeout)
-			_ = os.WriteFile(powerCutFile, nil, 0o600) // only the report depends on it
+			_ = os.WriteFile(powerCutFile, nil, 0o600) // A failure affects only the result of PowerWasCut.
 		}
 	}
 	if err := p.cmd.Process.Kill(); !errors.Is(err, os.ErrProcessDone) {

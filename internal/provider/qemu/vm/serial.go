@@ -24,9 +24,9 @@ type serialLine struct {
 	// synced receives a value when the agent has replied to a Sync message.
 	synced chan struct{}
 
-	mu    sync.Mutex
-	there bool // true once the agent has sent its host key
-	last  *guest.End
+	mu      sync.Mutex
+	started bool // true once the agent has sent its host key
+	last    *guest.End
 }
 
 // read handles the agent's messages until QEMU exits. Root in the machine can send anything, so
@@ -43,7 +43,7 @@ func (l *serialLine) read(running context.Context) {
 			l.last = w.End
 		}
 		if w.HostKey != "" {
-			l.there, l.last = true, nil
+			l.started, l.last = true, nil
 		}
 		l.mu.Unlock()
 		if w.HostKey != "" && w.HostKey != saved {
@@ -78,7 +78,7 @@ func (l *serialLine) save(running context.Context, name, content string) {
 func (l *serialLine) agentStarted() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.there
+	return l.started
 }
 
 // stop asks the agent to shut the machine down. QEMU queues the message until the agent opens the port.

@@ -14,13 +14,15 @@ import (
 var (
 	thisNetwork = netip.MustParsePrefix("0.0.0.0/8")
 	carrierNAT  = netip.MustParsePrefix("100.64.0.0/10")
-	// StandIns contains the addresses that the machine sees for clients whose own address it cannot or must
-	// not see. The range is reserved, so it is neither private nor in use on the internet.
+	// StandIns contains the substitute addresses that the machine sees if a client's real address
+	// is unusable or must be hidden. The range is reserved, so it is neither private nor in use on
+	// the internet.
 	StandIns = netip.MustParsePrefix("240.0.0.0/5")
 )
 
-// AnnounceClient starts a connection to a Unix listener of Config.Listeners with the address of the client
-// that it is made for. The zero address means that the client is unknown.
+// AnnounceClient writes the address of the original client to a new connection. Every connection to
+// a Unix listener in Config.Listeners must start with this address. The zero address means that the
+// client is unknown.
 func AnnounceClient(conn io.Writer, client netip.Addr) error {
 	address := client.As16()
 	_, err := conn.Write(address[:])
@@ -46,14 +48,15 @@ func clientOf(conn net.Conn) (netip.Addr, error) {
 	return visibleAddress(netip.AddrFrom16(address).Unmap(), false), conn.SetReadDeadline(time.Time{})
 }
 
-// visibleAddress returns the address of a client, or its stand-in.
+// visibleAddress returns the address of a client, or a substitute address from StandIns.
 func visibleAddress(client netip.Addr, allowPrivate bool) netip.Addr {
 	usable := client.Is4() && client.IsGlobalUnicast() && !thisNetwork.Contains(client) && !guest.Network.Prefix.Contains(client)
 	private := client.IsPrivate() || carrierNAT.Contains(client)
 	if usable && (allowPrivate || !private) {
 		return client
 	}
-	// An IPv6 client can choose any address of its network, so the network has one stand-in.
+	// An IPv6 client can choose any address in its /64 network, so the whole network gets one
+	// substitute address.
 	network, _ := client.Prefix(min(client.BitLen(), 64)) // the length is valid
 	sum := sha256.Sum256(network.Addr().AsSlice())
 	sum[0] = StandIns.Addr().As4()[0] | sum[0]>>StandIns.Bits()

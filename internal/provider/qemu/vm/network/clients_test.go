@@ -13,7 +13,7 @@ import (
 	"gvisor.dev/gvisor/pkg/tcpip/network/ipv4"
 )
 
-// disguised is a listener whose clients appear to have the addresses that a channel provides.
+// disguised is a listener that takes the remote address of each connection from a channel.
 type disguised struct {
 	net.Listener
 	clients chan netip.Addr

@@ -23,7 +23,7 @@ var anywhere = netip.MustParseAddrPort("192.0.2.1:7")
 
 func allow(_ string, to netip.AddrPort) (netip.AddrPort, bool) { return to, true }
 
-// counted is a connection that counts its writes and whether it is open.
+// counted is a connection that updates counters of writes and of open connections.
 type counted struct {
 	net.Conn
 	open, writes *atomic.Int32
@@ -47,7 +47,7 @@ func TestManyDatagramsUseFewSockets(t *testing.T) {
 	var open, writes atomic.Int32
 	s := machine(t, Config{Route: allow, Connections: 32}, func(ctx context.Context, network, _ string) (net.Conn, error) {
 		if n := open.Add(1); n > 32/4+1 {
-			t.Errorf("%d sockets are open", n)
+			t.Errorf("%d sockets are open, want at most 9", n)
 		}
 		c, err := new(net.Dialer).DialContext(ctx, network, server)
 		return &counted{Conn: c, open: &open, writes: &writes}, err
@@ -59,13 +59,13 @@ func TestManyDatagramsUseFewSockets(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := say(t, c, "datagram"); got != "datagram" {
-			t.Errorf("got %q", got)
+		if got := roundTrip(t, c, "datagram"); got != "datagram" {
+			t.Errorf("echo = %q, want datagram", got)
 		}
 		_ = c.Close()
 	}
 	if writes.Load() != datagrams {
-		t.Errorf("%d datagrams were sent", writes.Load())
+		t.Errorf("%d datagrams were sent, want %d", writes.Load(), datagrams)
 	}
 }
 
@@ -107,7 +107,7 @@ func TestAOneWayFlowLastsUntilItIsIdle(t *testing.T) {
 			}
 		}()
 		if got, err := io.ReadAll(receiver); len(got) != 10 || err != nil {
-			t.Errorf("received %q, %v", got, err)
+			t.Errorf("received %q, %v, want 10 bytes", got, err)
 		}
 	})
 }
@@ -128,9 +128,9 @@ func TestBandwidthIsLimited(t *testing.T) {
 			_ = there.Close()
 		}()
 		start := time.Now()
-		_ = n.receive(t.Context(), here) // it ends with the pipe
+		_ = n.receive(t.Context(), here) // It returns when the pipe is closed.
 		if got := time.Since(start).Round(time.Second); got != 9*time.Second {
-			t.Errorf("1 MB, less the burst, took %s", got)
+			t.Errorf("receiving 1 MB took %s, want 9s", got)
 		}
 	})
 }

@@ -23,7 +23,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest"
 )
 
-// machine is the other end of a Network: a stack with the address that each machine has.
+// machine starts a Network and returns a TCP/IP stack that simulates the machine connected to it.
 func machine(t *testing.T, c Config, dial func(ctx context.Context, network, address string) (net.Conn, error)) *stack.Stack {
 	t.Helper()
 	m := &Network{link: channel.New(queued, minMTU+14, "\x02\x00\x00\x00\x00\x02")}
@@ -70,7 +70,7 @@ func full(a netip.AddrPort) tcpip.FullAddress {
 	return tcpip.FullAddress{NIC: nic, Addr: tcpip.AddrFrom4(a.Addr().As4()), Port: a.Port()}
 }
 
-// echo serves what it is told, on TCP and UDP.
+// echo starts a TCP and a UDP echo server, and returns their addresses.
 func echo(t *testing.T) (stream, datagrams string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -107,10 +107,10 @@ func echo(t *testing.T) (stream, datagrams string) {
 	return l.Addr().String(), p.LocalAddr().String()
 }
 
-// say something, and hear the answer to its end.
-func say(t *testing.T, c net.Conn, words string) string {
+// roundTrip writes a message and reads a reply of the same length.
+func roundTrip(t *testing.T, c net.Conn, message string) string {
 	t.Helper()
-	if _, err := io.WriteString(c, words); err != nil {
+	if _, err := io.WriteString(c, message); err != nil {
 		t.Fatal(err)
 	}
 	if half, ok := c.(interface{ CloseWrite() error }); ok {
@@ -118,15 +118,15 @@ func say(t *testing.T, c net.Conn, words string) string {
 			t.Fatal(err)
 		}
 	}
-	answer := make([]byte, len(words))
+	answer := make([]byte, len(message))
 	if _, err := io.ReadFull(c, answer); err != nil {
 		t.Fatal(err)
 	}
 	return string(answer)
 }
 
-// A machine connects to what it may reach, and to nothing else; a port of the host leads to
-// one of its own.
+// TestNetwork checks that a machine can connect only to allowed destinations, and that a host port
+// is forwarded to the machine.
 func TestNetwork(t *testing.T) {
 	stream, datagrams := echo(t)
 	inside, err := net.Listen("tcp", "127.0.0.1:0")
@@ -145,7 +145,7 @@ func TestNetwork(t *testing.T) {
 				return new(net.Dialer).DialContext(ctx, network, a.to)
 			}
 		}
-		t.Errorf("it connects to %s by %s", address, network)
+		t.Errorf("unexpected connection to %s over %s", address, network)
 		return nil, net.ErrClosed
 	})
 
@@ -153,8 +153,8 @@ func TestNetwork(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := say(t, c, "stream"); got != "stream" {
-		t.Errorf("TCP: %q", got)
+	if got := roundTrip(t, c, "stream"); got != "stream" {
+		t.Errorf("TCP echo = %q, want stream", got)
 	}
 	_ = c.Close()
 	for _, a := range []netip.AddrPort{server, netip.AddrPortFrom(guest.Network.Gateway, 53)} {
@@ -163,15 +163,15 @@ func TestNetwork(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := say(t, u, "datagram"); got != "datagram" {
-			t.Errorf("UDP to %s: %q", a, got)
+		if got := roundTrip(t, u, "datagram"); got != "datagram" {
+			t.Errorf("UDP echo from %s = %q, want datagram", a, got)
 		}
 		_ = u.Close()
 	}
 	for _, refused := range []string{"10.0.0.1:22", "169.254.169.254:80", "192.168.127.1:22", "192.168.127.9:22"} {
 		if c, err := gonet.DialContextTCP(t.Context(), s, full(netip.MustParseAddrPort(refused)), ipv4.ProtocolNumber); err == nil {
 			_ = c.Close()
-			t.Errorf("%s was reached", refused)
+			t.Errorf("the machine connected to %s, want the connection to be refused", refused)
 		}
 	}
 
@@ -191,8 +191,8 @@ func TestNetwork(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := say(t, c2, "into the machine"); got != "into the machine" {
-		t.Errorf("a port of the host: %q", got)
+	if got := roundTrip(t, c2, "into the machine"); got != "into the machine" {
+		t.Errorf("the forwarded port returned %q, want an echo of the message", got)
 	}
 	_, _ = c2.Close(), served.Close()
 }

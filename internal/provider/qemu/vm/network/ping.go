@@ -32,11 +32,13 @@ func OpenPingSocket() (net.PacketConn, error) {
 	return raw, nil
 }
 
-// pings holds back the machine's echo requests, which the stack would answer for any address. The host sends a
-// request of its own, and the stack receives the machine's request only after the destination has replied.
+// pings delays the machine's echo requests, because the stack would answer them for any address.
+// The host sends a copy of each request, and the stack receives the original only after the
+// destination has replied.
 type pings struct {
 	conn net.PacketConn
-	// ident distinguishes the replies on a raw socket. For the other kind of socket, the kernel does that.
+	// ident identifies this machine's replies on a raw socket. On a datagram socket, the kernel
+	// filters the replies.
 	ident uint16
 	raw   bool
 

@@ -17,7 +17,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// internet is a ping socket behind which every address replies, except for gone.
+// internet is a fake ping socket. Every destination replies, except the address in the constant
+// gone.
 type internet struct {
 	net.PacketConn
 	replies chan reply
