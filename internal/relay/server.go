@@ -24,7 +24,7 @@ const (
 	dialTimeout = 10 * time.Second
 )
 
-// errUnreachable means that no login was attempted.
+// errUnreachable means that the TCP connection to the relay failed, so no login was attempted.
 var errUnreachable = errors.New("cannot connect to the relay")
 
 // Server identifies an account on a relay.

@@ -25,8 +25,8 @@ import (
 // errCut simulates a lost connection to the cluster.
 var errCut = errors.New("cut")
 
-// interceptedConnection is a transport that counts requests. After at requests, it calls do before
-// it sends the next one.
+// interceptedConnection is a transport that counts requests. It runs the hook do once, when the
+// number of sent requests equals the field at.
 type interceptedConnection struct {
 	http.RoundTripper
 	requests, at int
@@ -43,7 +43,7 @@ func (l *interceptedConnection) RoundTrip(r *http.Request) (*http.Response, erro
 	return l.RoundTripper.RoundTrip(r)
 }
 
-// interceptRequest makes a provider call do after it has sent the given number of requests to the
+// interceptRequest makes a provider run a hook after it has sent the given number of requests to the
 // cluster.
 func interceptRequest(at int, do func() error) func(*rest.Config) {
 	return func(c *rest.Config) {
