@@ -38,28 +38,36 @@ func NewWriter(w io.Writer, secrets map[string][]byte) *Writer {
 
 // Write implements io.Writer.
 func (w *Writer) Write(p []byte) (int, error) {
+	if err := w.write(p, false); err != nil {
+		return 0, err
+	}
+	return len(p), nil
+}
+
+func (w *Writer) write(p []byte, last bool) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	text := slices.Concat(w.held, p)
-	w.held = nil
 	var out []byte
 	for {
+		safe := len(text)
+		if !last {
+			safe -= w.partialMatch(text)
+		}
+		// A secret in the held bytes may still turn out to be part of a longer one.
 		at, length := w.next(text)
-		if length == 0 {
+		if at >= safe {
+			out, w.held = append(out, text[:safe]...), bytes.Clone(text[safe:])
 			break
 		}
 		out = append(append(out, text[:at]...), mask...)
 		text = text[at+length:]
 	}
-	safe := len(text) - w.partialMatch(text)
-	out, w.held = append(out, text[:safe]...), bytes.Clone(text[safe:])
 	if len(out) == 0 {
-		return len(p), nil
+		return nil
 	}
-	if _, err := w.to.Write(out); err != nil {
-		return 0, err
-	}
-	return len(p), nil
+	_, err := w.to.Write(out)
+	return err
 }
 
 // next returns the position and length of the first secret in text. If several secrets start there,
@@ -88,14 +96,4 @@ func (w *Writer) partialMatch(text []byte) int {
 }
 
 // Flush writes the bytes that were held back. Call it after the last Write.
-func (w *Writer) Flush() error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	held := w.held
-	w.held = nil
-	if len(held) == 0 {
-		return nil
-	}
-	_, err := w.to.Write(held)
-	return err
-}
+func (w *Writer) Flush() error { return w.write(nil, true) }

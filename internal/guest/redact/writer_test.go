@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 )
 
@@ -34,4 +35,16 @@ func TestWriter(t *testing.T) {
 			t.Fatalf("without secrets %q became %q, %v", all.String(), whole.String(), err)
 		}
 	})
+}
+
+func TestWriterMasksTheLongerOfTwoSecretsWithOnePrefix(t *testing.T) {
+	t.Parallel()
+	var out bytes.Buffer
+	w := NewWriter(&out, map[string][]byte{"short": []byte("s3cr3t"), "long": []byte("s3cr3t-and-more")})
+	for _, b := range []byte("s3cr3t-and-more, s3cr3t-and") {
+		_, err := w.Write([]byte{b})
+		require.NoError(t, err)
+	}
+	require.NoError(t, w.Flush())
+	require.Equal(t, "***, ***-and", out.String())
 }
