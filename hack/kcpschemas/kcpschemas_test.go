@@ -10,12 +10,12 @@ import (
 	"k8s.io/kube-openapi/pkg/validation/spec"
 )
 
-// What was written is verified; what was changed, is missing or is too much isn't, and is
-// as it must be after the next run.
+// Verification accepts freshly generated files, and reports a changed, missing or extra file.
+// Generating again repairs each case.
 func TestDrift(t *testing.T) {
 	dir := t.TempDir()
 	if err := run(dir, true); err == nil {
-		t.Error("nothing is there, and it is verified")
+		t.Error("verification of an empty directory succeeded, want an error")
 	}
 	if err := run(dir, false); err != nil {
 		t.Fatal(err)
@@ -34,7 +34,7 @@ func TestDrift(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := run(dir, true); err == nil || !strings.Contains(err.Error(), name) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want an error that names the file", name, err)
 		}
 		if err := run(dir, false); err != nil {
 			t.Fatal(err)
@@ -42,7 +42,7 @@ func TestDrift(t *testing.T) {
 	}
 }
 
-// A name says what is in a schema: another content is another object.
+// A schema's name changes if and only if its content changes.
 func TestNameFollowsContent(t *testing.T) {
 	names := map[string]bool{}
 	for _, description := range []string{"a", "b", "a"} {
@@ -54,22 +54,22 @@ func TestNameFollowsContent(t *testing.T) {
 		names[s.Name] = true
 	}
 	if len(names) != 2 {
-		t.Errorf("names %v", names)
+		t.Errorf("names = %v, want 2 distinct names", names)
 	}
 }
 
-// A schema that can't be carried over is an error, never another schema.
-func TestNothingIsLost(t *testing.T) {
+// A schema that cannot be converted without loss causes an error.
+func TestLossyConversionFails(t *testing.T) {
 	minimum := 1.0
 	for name, s := range map[string]spec.SchemaProps{
-		"a bound":     {Type: []string{"integer"}, Minimum: &minimum},
-		"two types":   {Type: []string{"integer", "string"}},
-		"a choice":    {OneOf: []spec.Schema{{}}},
-		"no such one": {Ref: spec.MustCreateRef(refPrefix + "nothing")},
-		"deep inside": {Type: []string{"array"}, Items: &spec.SchemaOrArray{Schema: &spec.Schema{SchemaProps: spec.SchemaProps{MaxLength: new(int64)}}}},
+		"a bound":      {Type: []string{"integer"}, Minimum: &minimum},
+		"two types":    {Type: []string{"integer", "string"}},
+		"a choice":     {OneOf: []spec.Schema{{}}},
+		"unknown ref":  {Ref: spec.MustCreateRef(refPrefix + "nothing")},
+		"a nested max": {Type: []string{"array"}, Items: &spec.SchemaOrArray{Schema: &spec.Schema{SchemaProps: spec.SchemaProps{MaxLength: new(int64)}}}},
 	} {
 		if out, err := (definitions{}).convert(&spec.Schema{SchemaProps: s}); err == nil {
-			t.Errorf("%s became %v", name, out)
+			t.Errorf("%s: converted to %v, want an error", name, out)
 		}
 	}
 	if _, err := apiResourceSchema(definitions{}, "Gadget", "x"); err == nil {

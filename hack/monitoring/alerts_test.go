@@ -14,14 +14,14 @@ import (
 	"github.com/prometheus/prometheus/template"
 )
 
-// alerting is an alert rule at work, as Prometheus evaluates it: what its expression
-// yields is pending, and fires once it has been there for its time.
+// alerting evaluates an alert rule as Prometheus does. Each result of the expression is pending,
+// and fires after it has persisted for the rule's duration.
 type alerting struct {
 	rulefmt.Rule
 	active map[string]*alert // by labels
 }
 
-// alert is what one element of the expression's vector made.
+// alert is the alert for one element of the expression's result.
 type alert struct {
 	labels, annotations map[string]string
 	since               time.Time
@@ -40,7 +40,7 @@ func query(ctx context.Context, m memory, expr string, at time.Time) (promql.Vec
 	case promql.Scalar:
 		return promql.Vector{{T: v.T, F: v.V}}, res.Err
 	case promql.Vector:
-		return append(promql.Vector(nil), v...), res.Err // the query's own is reused
+		return append(promql.Vector(nil), v...), res.Err // copy the result, because the engine reuses its memory
 	default:
 		return nil, res.Err
 	}
@@ -88,7 +88,7 @@ func (r *alerting) eval(t *testing.T, m memory, at time.Time) {
 	}
 }
 
-// expand fills a label or an annotation in.
+// expand expands the template in a label or an annotation.
 func (r *alerting) expand(t *testing.T, m memory, text string, s promql.Sample, at time.Time) string {
 	t.Helper()
 	const names = "{{$labels := .Labels}}{{$externalLabels := .ExternalLabels}}{{$externalURL := .ExternalURL}}{{$value := .Value}}"

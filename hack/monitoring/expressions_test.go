@@ -19,10 +19,10 @@ type metric struct {
 	labels []string
 }
 
-// targetLabels are those that the scrape adds.
+// targetLabels are the labels that Prometheus adds when it scrapes a target.
 var targetLabels = []string{"job", "instance", "namespace", "pod"}
 
-// known are the metrics that server and controller have, by the names that expressions
+// known returns the metrics of the server and the controller, by the series names that expressions
 // use.
 func known(t *testing.T) map[string]metric {
 	t.Helper()
@@ -45,7 +45,7 @@ func known(t *testing.T) map[string]metric {
 	return out
 }
 
-// check parses an expression, and looks at each metric in it.
+// check parses an expression and validates each metric in it.
 func check(where, text string, known map[string]metric, used map[string]bool) (faults []string) {
 	complain := func(format string, args ...any) { faults = append(faults, where+": "+fmt.Sprintf(format, args...)) }
 	expr, err := promQL.ParseExpr(text)
@@ -72,7 +72,7 @@ func check(where, text string, known map[string]metric, used map[string]bool) (f
 			}
 		}
 		if !named["job"] {
-			complain("%s is asked of every job", s.Name)
+			complain("%s has no job label, so it matches every job", s.Name)
 		}
 		counts := m.kind == "counter" || m.kind == "histogram"
 		if counts != slices.ContainsFunc(path, func(n parser.Node) bool { _, ok := n.(*parser.MatrixSelector); return ok }) {
@@ -82,7 +82,7 @@ func check(where, text string, known map[string]metric, used map[string]bool) (f
 			if a, ok := n.(*parser.AggregateExpr); ok && !a.Without {
 				for _, l := range a.Grouping {
 					if !slices.Contains(m.labels, l) && !slices.Contains(targetLabels, l) {
-						complain("%s is grouped by %s, which it hasn't", s.Name, l)
+						complain("%s is grouped by %s, which is not one of its labels", s.Name, l)
 					}
 				}
 			}
@@ -92,7 +92,7 @@ func check(where, text string, known map[string]metric, used map[string]bool) (f
 	return faults
 }
 
-// dashboard is what the check needs of a Grafana dashboard.
+// dashboard contains the fields of a Grafana dashboard that the test uses.
 type dashboard struct {
 	UID        string
 	Panels     []panel
@@ -113,14 +113,14 @@ type panel struct {
 	Targets     []struct{ Expr, LegendFormat, RefID string }
 }
 
-// variables are put where the dashboard has Grafana's.
+// variables replaces Grafana's variables with sample values.
 var variables = strings.NewReplacer("$__rate_interval", "5m", "$__range", "1h", "$__interval", "1m", "$job", "infra-apiserver", "$workspace", ".*", "$instance", ".*")
 
 // variableQuery is the query of a dashboard's variable: label_values(metric, label).
 var variableQuery = regexp.MustCompile(`^label_values\((.*), *[a-z_]+\)$`)
 
-// TestExpressions: each expression of the rules and of the dashboard parses and asks
-// for metrics and labels that a server has, and every metric of ours is in one.
+// TestExpressions checks that every expression in the rules and the dashboard parses and uses only
+// existing metrics and labels, and that every infra_apiserver metric is used.
 func TestExpressions(t *testing.T) {
 	metrics, used := known(t), map[string]bool{}
 	var faults []string
@@ -143,14 +143,14 @@ func TestExpressions(t *testing.T) {
 			continue
 		}
 		if p.Title == "" || len(p.Targets) == 0 {
-			t.Errorf("panel %d %q shows nothing", p.ID, p.Title)
+			t.Errorf("panel %d %q has no title or no query", p.ID, p.Title)
 		}
 		for _, target := range p.Targets {
 			faults = append(faults, check("panel "+p.Title, variables.Replace(target.Expr), metrics, used)...)
 		}
 	}
 	if len(panels) < 20 {
-		t.Errorf("%d panels", len(panels))
+		t.Errorf("got %d panels, want at least 20", len(panels))
 	}
 	for _, v := range d.Templating.List {
 		query, _ := v.Query.(string)
@@ -159,10 +159,10 @@ func TestExpressions(t *testing.T) {
 		}
 		m := variableQuery.FindStringSubmatch(query)
 		if m == nil {
-			t.Errorf("variable %s asks %q", v.Name, query)
+			t.Errorf("variable %s has the query %q, want label_values(…)", v.Name, query)
 			continue
 		}
-		faults = append(faults, check("variable "+v.Name, "rate("+m[1]+"[1m])", gauges(metrics), used)...)
+		faults = append(faults, check("variable "+v.Name, "rate("+m[1]+"[1m])", asCounters(metrics), used)...)
 	}
 	for _, f := range faults {
 		t.Error(f)
@@ -178,8 +178,9 @@ func TestExpressions(t *testing.T) {
 	}
 }
 
-// gauges makes counters of all: a variable's query asks for series, not for values.
-func gauges(all map[string]metric) map[string]metric {
+// asCounters treats every metric as a counter. A variable's query selects series rather than
+// values, so the metric's type is irrelevant.
+func asCounters(all map[string]metric) map[string]metric {
 	out := map[string]metric{}
 	for name, m := range all {
 		out[name] = metric{"counter", m.labels}
@@ -187,7 +188,7 @@ func gauges(all map[string]metric) map[string]metric {
 	return out
 }
 
-// TestCheckFindsFaults: the check itself complains about what is wrong.
+// TestCheckFindsFaults checks that the function check reports each kind of mistake.
 func TestCheckFindsFaults(t *testing.T) {
 	metrics := map[string]metric{"a_total": {"counter", []string{"code"}}, "g": {"gauge", nil}}
 	for expr, want := range map[string]string{

@@ -11,7 +11,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-var update = flag.Bool("update", false, "write prometheusrule.yaml again")
+var update = flag.Bool("update", false, "regenerate prometheusrule.yaml")
 
 const ruleHead = `# Written from rules.yaml: cd hack/monitoring && go test ./... -update
 apiVersion: monitoring.coreos.com/v1
@@ -25,7 +25,7 @@ metadata:
 spec:
 `
 
-// TestPrometheusRule: the Prometheus Operator's rules are those of rules.yaml.
+// TestPrometheusRule checks that prometheusrule.yaml contains the same rules as rules.yaml.
 func TestPrometheusRule(t *testing.T) {
 	var b strings.Builder
 	b.WriteString(ruleHead)
@@ -38,7 +38,7 @@ func TestPrometheusRule(t *testing.T) {
 		Spec struct{ Groups []any }
 	}
 	if err := yaml.Unmarshal([]byte(b.String()), &parsed); err != nil || len(parsed.Spec.Groups) == 0 {
-		t.Fatalf("%d groups, %v", len(parsed.Spec.Groups), err)
+		t.Fatalf("got %d groups and the error %v, want at least one group", len(parsed.Spec.Groups), err)
 	}
 	path := filepath.Join(dir, "prometheusrule.yaml")
 	if *update {
@@ -47,12 +47,12 @@ func TestPrometheusRule(t *testing.T) {
 		}
 	}
 	if string(read(t, "prometheusrule.yaml")) != b.String() {
-		t.Errorf("%s is not what rules.yaml says: go test ./... -update", path)
+		t.Errorf("%s does not match rules.yaml: run go test ./... -update", path)
 	}
 }
 
-// TestRunbooks: each alert has a severity, says what it is about, and leads to the row of
-// docs/troubleshooting.md that names it.
+// TestRunbooks checks that each alert has a severity, a summary and a description, and links to its
+// row in docs/troubleshooting.md.
 func TestRunbooks(t *testing.T) {
 	doc, err := os.ReadFile("../../docs/troubleshooting.md")
 	if err != nil {
@@ -66,20 +66,20 @@ func TestRunbooks(t *testing.T) {
 		switch r.Labels["severity"] {
 		case "critical", "warning", "info":
 		default:
-			t.Errorf("%s: severity %q", r.Alert, r.Labels["severity"])
+			t.Errorf("%s: severity = %q, want critical, warning or info", r.Alert, r.Labels["severity"])
 		}
 		if r.Annotations["summary"] == "" || r.Annotations["description"] == "" {
-			t.Errorf("%s says nothing", r.Alert)
+			t.Errorf("%s has no summary or no description", r.Alert)
 		}
 		page, anchor, _ := strings.Cut(r.Annotations["runbook_url"], "#")
 		if !strings.HasSuffix(page, "/docs/troubleshooting.md") || !strings.Contains(rows[anchor], "`"+r.Alert+"`") {
-			t.Errorf("%s: runbook %s#%s doesn't name it", r.Alert, page, anchor)
+			t.Errorf("%s: runbook %s#%s does not mention the alert", r.Alert, page, anchor)
 		}
 	}
 }
 
-// TestServiceMonitor: Prometheus calls the job what the expressions call it, and
-// checks the server's certificate.
+// TestServiceMonitor checks that the ServiceMonitor produces the job name that the expressions use,
+// and verifies the server's certificate.
 func TestServiceMonitor(t *testing.T) {
 	monitor, _, _ := strings.Cut(string(read(t, "servicemonitor.yaml")), "\n---\n")
 	var m struct {
@@ -114,21 +114,22 @@ func TestServiceMonitor(t *testing.T) {
 		t.Fatal(err)
 	}
 	if m.Kind != "ServiceMonitor" || m.Spec.JobLabel != "" || s.Metadata.Name != "infra-apiserver" || len(m.Spec.Endpoints) != 1 {
-		t.Fatalf("%+v of %+v", m, s)
+		t.Fatalf("monitor = %+v, Service = %+v, want one endpoint and the job name infra-apiserver", m, s)
 	}
 	e := m.Spec.Endpoints[0]
 	if e.Port != s.Spec.Ports[0].Name || e.Scheme != "https" || e.Path != "/metrics" || e.TLSConfig.InsecureSkipVerify ||
 		e.TLSConfig.ServerName != s.Metadata.Name+"."+s.Metadata.Namespace+".svc" {
-		t.Errorf("endpoint %+v of %+v", e, s)
+		t.Errorf("endpoint = %+v, want verified HTTPS on the port of the Service %+v", e, s)
 	}
 	for k, v := range m.Spec.Selector.MatchLabels {
 		if s.Metadata.Labels[k] != v {
-			t.Errorf("it selects %s=%s, and the Service has %v", k, v, s.Metadata.Labels)
+			t.Errorf("the monitor selects %s=%s, and the Service has %v", k, v, s.Metadata.Labels)
 		}
 	}
 }
 
-// TestServiceMonitorOfTheController: it finds the controller's Service and its port.
+// TestServiceMonitorOfTheController checks that the controller's ServiceMonitor matches its Service
+// and port.
 func TestServiceMonitorOfTheController(t *testing.T) {
 	documents := strings.Split(string(read(t, "servicemonitor.yaml")), "\n---\n")
 	monitor := documents[len(documents)-1]

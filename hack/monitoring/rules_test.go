@@ -18,7 +18,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// dir is what is checked.
+// dir contains the files under test.
 const dir = "../../artifacts/monitoring"
 
 var (
@@ -28,7 +28,7 @@ var (
 	})
 )
 
-// testFile is promtool's format of tests of rules, as far as ours use it.
+// testFile is the subset of promtool's rule test format that rules_test.yaml uses.
 type testFile struct {
 	RuleFiles          []string       `json:"rule_files"`
 	EvaluationInterval model.Duration `json:"evaluation_interval"`
@@ -70,7 +70,7 @@ func unmarshal(t *testing.T, name string, into any) {
 	}
 }
 
-// alertRules are those of rules.yaml, checked as Prometheus checks them at its start.
+// alertRules parses rules.yaml, and validates it as Prometheus does at startup.
 func alertRules(t *testing.T) []rulefmt.Rule {
 	t.Helper()
 	groups, errs := rulefmt.Parse(read(t, "rules.yaml"), false, model.UTF8Validation, promQL, promslog.NewNopLogger())
@@ -87,9 +87,8 @@ func alertRules(t *testing.T) []rulefmt.Rule {
 	return out
 }
 
-// TestRules runs rules_test.yaml: each rule fires where it should, with the labels
-// and the text that it should, and nowhere else. Every rule has a test that it fires
-// and one that it doesn't.
+// TestRules runs rules_test.yaml, which checks when each rule fires, and with which labels and
+// annotations. Every rule must have one case in which it fires and one in which it does not.
 func TestRules(t *testing.T) {
 	var file testFile
 	unmarshal(t, "rules_test.yaml", &file)
@@ -124,12 +123,12 @@ func TestRules(t *testing.T) {
 	}
 	for _, r := range alertRules(t) {
 		if !fires[r.Alert] || !silent[r.Alert] {
-			t.Errorf("%s: a test that it fires: %v, that it doesn't: %v", r.Alert, fires[r.Alert], silent[r.Alert])
+			t.Errorf("%s: has a firing case: %v, has a silent case: %v, want both", r.Alert, fires[r.Alert], silent[r.Alert])
 		}
 	}
 }
 
-// compare what fires with what should.
+// compare compares the firing alerts with the expected ones.
 func compare(t *testing.T, what string, r *alerting, want []expected) {
 	t.Helper()
 	var is, should []string
@@ -146,7 +145,7 @@ func compare(t *testing.T, what string, r *alerting, want []expected) {
 	slices.Sort(is)
 	slices.Sort(should)
 	if !slices.Equal(is, should) {
-		t.Errorf("%s\n fires  %v\n should %v", what, is, should)
+		t.Errorf("%s\n got  %v\n want %v", what, is, should)
 	}
 }
 

@@ -40,7 +40,7 @@ func load(t *testing.T, interval time.Duration, input []inputSeries) memory {
 // Querier implements storage.Queryable.
 func (m memory) Querier(int64, int64) (storage.Querier, error) { return querier{memory: m}, nil }
 
-// querier answers selects; nothing that rules need asks for more.
+// querier implements only Select, which is all that the rules require.
 type querier struct {
 	storage.LabelQuerier
 	memory
@@ -71,7 +71,7 @@ func (s *seriesSet) At() storage.Series                { return s.series[s.at] }
 func (s *seriesSet) Err() error                        { return nil }
 func (s *seriesSet) Warnings() annotations.Annotations { return nil }
 
-// sample of a series, a number.
+// sample is a float sample of a series.
 type sample struct {
 	t int64
 	f float64

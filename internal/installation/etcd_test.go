@@ -10,8 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// What was written before a stop is there after the next start, whether the
-// sockets fit into the data directory or not.
+// Data survives a restart, whether or not the socket paths fit into the data directory.
 func TestEtcdKeepsData(t *testing.T) {
 	for name, dir := range map[string]string{
 		"short path": filepath.Join(t.TempDir(), "e"),
@@ -31,7 +30,7 @@ func TestEtcdKeepsData(t *testing.T) {
 					t.Fatal(err)
 				}
 				if len(r.Kvs) != 1 || string(r.Kvs[0].Value) != "1" {
-					t.Fatalf("after the restart: %v", r.Kvs)
+					t.Fatalf("after the restart: got %v, want a=1", r.Kvs)
 				}
 			})
 		})

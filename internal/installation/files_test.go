@@ -29,7 +29,7 @@ func TestPKIIsKept(t *testing.T) {
 				t.Fatal(err)
 			}
 			if st.Mode().Perm() != 0o600 {
-				t.Errorf("%s has mode %v", f, st.Mode())
+				t.Errorf("%s has mode %v, want 0600", f, st.Mode())
 			}
 			all = append(all, b...)
 		}
@@ -58,7 +58,7 @@ func TestPKIIsKept(t *testing.T) {
 	}
 	second := read(ensure())
 	if second == first {
-		t.Error("a lost key was not made anew")
+		t.Error("a lost key was not recreated")
 	}
 }
 
@@ -77,14 +77,14 @@ func TestKubeconfigIsPrivateAndSelfContained(t *testing.T) {
 		t.Fatal(err)
 	}
 	if st.Mode().Perm() != 0o600 {
-		t.Errorf("mode %v", st.Mode())
+		t.Errorf("mode = %v, want 0600", st.Mode())
 	}
 	c, err := clientcmd.BuildConfigFromFlags("", path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if c.Host != "https://127.0.0.1:7443" || len(c.CAData) == 0 || len(c.CertData) == 0 || len(c.KeyData) == 0 {
-		t.Errorf("host %q, %d, %d and %d bytes of CA, certificate and key", c.Host, len(c.CAData), len(c.CertData), len(c.KeyData))
+		t.Errorf("got host %q and %d, %d and %d bytes of CA, certificate and key, want all of them embedded", c.Host, len(c.CAData), len(c.CertData), len(c.KeyData))
 	}
 }
 
@@ -96,7 +96,7 @@ func TestLockExcludes(t *testing.T) {
 	}
 	_, err = AcquireLock(dir)
 	if !errors.Is(err, ErrLocked) {
-		t.Fatalf("second lock: %v", err)
+		t.Fatalf("second lock: got %v, want ErrLocked", err)
 	}
 	for _, want := range []string{dir, "--data-dir"} {
 		if !strings.Contains(err.Error(), want) {
@@ -134,6 +134,6 @@ func TestStepsPrintNameTimeAndResult(t *testing.T) {
 	boom := errors.New("boom")
 	err := s.Do(t.Context(), "PDS", func(context.Context) (string, error) { return "", boom })
 	if !errors.Is(err, boom) || !strings.Contains(err.Error(), "PDS") {
-		t.Errorf("error %v", err)
+		t.Errorf("error = %v, want the step's error with the step's name", err)
 	}
 }

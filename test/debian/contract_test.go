@@ -125,7 +125,7 @@ func TestFirewallKeepsTheContract(t *testing.T) {
 		`nft 'flush ruleset; table inet filter { chain input { type filter hook input priority 0; policy drop; }; }'`,
 		"nft insert rule inet filter input drop",
 	}
-	// The client is in a namespace of its own, so that the rules do not apply to its end.
+	// The client has its own network namespace, so that the firewall rules do not apply to it.
 	steps := []string{contract + `
 kill $agent; wait $agent; start_agent --system --listen :4022
 unshare --net sleep 1000 & client=$!

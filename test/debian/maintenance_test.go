@@ -16,8 +16,9 @@ cd /etc/systemd/system
 rm emergency.target.wants/infra-guest* rescue.target.wants/infra-guest* infra-guest-maintenance@.service
 sed -Ei '/^(DefaultDependencies|IgnoreOnIsolate|Conflicts)=/d; s/ emergency.target rescue.target//' infra-guest.service`
 
-// breakBoot adds a mount that fails, locks out OpenSSH's logins, and disables cloud-init and the network
-// service. It also records a power-off, as a guest has that the provider has just started again.
+// breakBoot adds a mount that fails, locks out OpenSSH's logins, and disables cloud-init and the
+// network service. It also writes the power-off record that a guest has when the provider has just
+// restarted it.
 const breakBoot = `set -e
 echo 'LABEL=root /mnt no-such-type defaults,noexec 0 0' >>/etc/fstab
 echo 'account required pam_deny.so' >>/etc/pam.d/sshd

@@ -51,7 +51,7 @@ func userDataFiles(t *testing.T, userData string, secrets map[string][]byte) map
 	return map[string]string{"user-data": userData, "configuration": string(configuration)}
 }
 
-// state prints what the cases change.
+// state prints the parts of the system that the test cases change.
 const state = `
 hostname; readlink /etc/localtime; cat /var/tmp/image
 awk -F: '$3 >= 1000 && $3 < 60000 { print $1, $3, $5, $6, $7 }' /etc/passwd
@@ -248,7 +248,8 @@ func TestUserDataMatchesCloudInit(t *testing.T) {
 	}
 }
 
-// A job that cloud-init takes part in keeps its exit code, its log and the redaction of its Secrets.
+// When cloud-init runs part of the user data, the agent still reports the exit code and the log,
+// and redacts Secrets.
 func TestResultsWithCloudInit(t *testing.T) {
 	t.Parallel()
 	const secret = "correct horse"

@@ -43,7 +43,7 @@ func request(t *testing.T, d *testdev.Dev, name string, ok func(*v1alpha1.Comput
 	testwait.Within(t, 5*time.Minute, name, func() error {
 		all := must(api.ComputeContracts().List(t.Context(), metav1.ListOptions{LabelSelector: v1alpha1.LabelContract + "=front"})).Items
 		if !slices.ContainsFunc(all, func(c v1alpha1.ComputeContract) bool { return ok(&c.Status) }) {
-			return fmt.Errorf("contracts %+v", all)
+			return fmt.Errorf("no contract has the expected status yet: %+v", all)
 		}
 		return nil
 	})
@@ -77,7 +77,7 @@ func TestDevRunsMachines(t *testing.T) {
 		testwait.Until(t, "a condition on the offer", func() error {
 			offer := must(d.Hosting.ComputeOffers().Get(t.Context(), "local", metav1.GetOptions{}))
 			if c := meta.FindStatusCondition(offer.Status.Conditions, hosting.ConditionIsolated); c == nil || c.Reason != "KVMUnavailable" {
-				return fmt.Errorf("conditions %+v", offer.Status.Conditions)
+				return fmt.Errorf("conditions = %+v, want the reason KVMUnavailable", offer.Status.Conditions)
 			}
 			return nil
 		})
@@ -92,7 +92,7 @@ func TestDevRunsMachines(t *testing.T) {
 	}
 	testwait.Until(t, "the release", func() error {
 		if left := must(d.Hosting.ManagedDeployments().List(t.Context(), metav1.ListOptions{})).Items; len(left) > 0 {
-			return fmt.Errorf("deployments %+v", left)
+			return fmt.Errorf("ManagedDeployments = %+v, want none", left)
 		}
 		return nil
 	})

@@ -26,7 +26,7 @@ func TestAContractGetsAMachineFromThePool(t *testing.T) {
 		testwait.Until(t, "the reason "+want, func() error {
 			status := must(offers.Get(t.Context(), "local", metav1.GetOptions{})).Status
 			if c := meta.FindStatusCondition(status.Conditions, hosting.ConditionWarmPoolReady); c == nil || c.Reason != want {
-				return fmt.Errorf("conditions %+v", status.Conditions)
+				return fmt.Errorf("conditions = %+v, want the reason %s", status.Conditions, want)
 			}
 			return nil
 		})

@@ -23,8 +23,8 @@ const (
 	offer      = "computeoffer/standalone"
 )
 
-// survivesOrdinaryLife takes the guest through the events of a home machine. The scripts on the host only cause
-// the events, read the state and free space.
+// survivesOrdinaryLife checks that the guest survives the disruptions that are common for a machine
+// at home. The scripts on the host only cause the disruptions, read the state and free disk space.
 func survivesOrdinaryLife(requester, host *machine) {
 	h := &home{requester, host, requester.run(readBootID)}
 	for _, event := range []struct {

@@ -23,7 +23,7 @@ import (
 type machine struct {
 	*testing.T
 	pid, home string
-	// router translates the machine's private address to public.
+	// router performs NAT from the machine's private address to the address in public.
 	router *machine
 	public string
 }

@@ -117,7 +117,7 @@ func testTutorial(t *testing.T, w *world) {
 	bob.await(condition("atprotorepo/default", "Streaming"), "Polling")
 	testwait.Until(t, "the host's connection to the Jetstream", func() error {
 		if _, found := w.jetstreamClients.Load(bob.public); !found {
-			return errors.New("there is none")
+			return errors.New("the host has not connected")
 		}
 		return nil
 	})

@@ -42,7 +42,8 @@ const (
 	version  = "v1.2.3"
 )
 
-// jetstreamHost is a stand-in here, under the name that the service uses by default.
+// jetstreamHost is the host name of the default public Jetstream. The tests serve a fake Jetstream
+// under that name.
 var jetstreamHost = strings.TrimPrefix(events.PublicJetstream, "wss://")
 
 // shims replace the two programs of the tutorial that require a booted system. systemctl starts the command
@@ -62,7 +63,8 @@ var shims = map[string]string{
 esac`,
 }
 
-// world is the internet: a nameserver, a reference PDS and its directory behind TLS, a Jetstream and a website.
+// world is a simulated internet: a nameserver, a reference PDS and its directory behind TLS, a
+// Jetstream and a website.
 type world struct {
 	root, dir, site, ca string
 	pds                 *testpds.Server

@@ -16,10 +16,11 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// deployed is where the chart and the kustomization lie.
+// deployed is the directory that contains the chart and the kustomization.
 const deployed = "../../../artifacts/deploy"
 
-// The variants there are, by how each tool is told to make it.
+// variants lists the supported installations, each with its kustomize components and the equivalent
+// Helm values.
 var variants = []struct {
 	name       string
 	components []string
@@ -41,7 +42,7 @@ func withDatabase() Values {
 	return Values{"database": Values{"secretName": "infra-apiserver-database"}}
 }
 
-// set a value by its path with a dot.
+// set sets a value by its name, which may have the form group.key.
 func set(values Values, name string, value any) Values {
 	group, key, nested := strings.Cut(name, ".")
 	if !nested {
@@ -57,7 +58,7 @@ func set(values Values, name string, value any) Values {
 	return values
 }
 
-// What lies there is what would be written, and nothing else was once.
+// The generated files match the chart, and no obsolete generated file remains.
 func TestFilesAreUpToDate(t *testing.T) {
 	files, err := Files(deployed)
 	if err != nil {
@@ -81,11 +82,12 @@ func TestFilesAreUpToDate(t *testing.T) {
 		}
 	}
 	for name := range files {
-		t.Errorf("%s isn't there: run make generate", name)
+		t.Errorf("%s is missing: run make generate", name)
 	}
 }
 
-// Kustomize and Helm make the same objects. The namespace of the release is Helm's to make.
+// Kustomize and Helm produce the same objects, except for the Namespace, which Helm creates outside
+// the chart.
 func TestSameObjects(t *testing.T) {
 	for _, v := range variants {
 		t.Run(v.name, func(t *testing.T) {
@@ -106,7 +108,7 @@ func kustomize(t *testing.T, components ...string) map[string]any {
 	return kustomizeText(t, "resources: ["+dir+"base]\ncomponents: ["+dir+"components/"+strings.Join(components, ", "+dir+"components/")+"]\n")
 }
 
-// kustomizeText builds a kustomization that lies two directories below a checkout.
+// kustomizeText builds a kustomization that is two directories below the root of a checkout.
 func kustomizeText(t *testing.T, text string) map[string]any {
 	t.Helper()
 	memory := filesys.MakeFsInMemory()
@@ -160,7 +162,7 @@ func helm(t *testing.T, values Values) map[string]any {
 	return out
 }
 
-// split reads objects, by what tells them apart.
+// split parses YAML documents, and returns the objects by API version, kind, namespace and name.
 func split(t *testing.T, text string) map[string]any {
 	t.Helper()
 	out := map[string]any{}
@@ -176,7 +178,7 @@ func split(t *testing.T, text string) map[string]any {
 		namespace, _ := meta["namespace"].(string)
 		id := fmt.Sprintf("%v %v %s/%v", tree["apiVersion"], tree["kind"], namespace, meta["name"])
 		if out[id] != nil {
-			t.Errorf("%s is there twice", id)
+			t.Errorf("%s is defined twice", id)
 		}
 		out[id] = tree
 	}
@@ -186,7 +188,7 @@ func split(t *testing.T, text string) map[string]any {
 func compare(t *testing.T, got, want map[string]any) {
 	t.Helper()
 	if len(want) < 15 {
-		t.Errorf("only %d objects", len(want))
+		t.Errorf("got %d objects, want at least 15", len(want))
 	}
 	if d := cmp.Diff(slices.Sorted(maps.Keys(want)), slices.Sorted(maps.Keys(got))); d != "" {
 		t.Errorf("objects (-want +got):\n%s", d)

@@ -10,8 +10,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// The kustomizations of docs/deploy.md are ones that kustomize builds, and do what
-// they are there for.
+// Each kustomization in docs/deploy.md builds, and has its documented effect.
 func TestKustomizationsOfTheDocs(t *testing.T) {
 	doc, err := os.ReadFile("../../../docs/deploy.md")
 	if err != nil {
@@ -19,7 +18,7 @@ func TestKustomizationsOfTheDocs(t *testing.T) {
 	}
 	wants := []string{"registry.example.com/infra-apiserver@sha256:", "--audit-policy-file=/etc/audit/policy.yaml", "cert-manager.io/v1 Certificate", "https://etcd-1.example.com:2379", "--database=/etc/infra-apiserver/database/uri"}
 	blocks := regexp.MustCompile("(?s)```yaml\n(.*?)```|<<EOF\n(resources:.*?)EOF\n").FindAllSubmatch(doc, -1)
-	// What the shell makes of the name that `make push` prints.
+	// Simulate the shell's expansion of the image name that `make push` prints.
 	pushed := strings.NewReplacer("${IMAGE%@*}", "registry.example.com/infra-apiserver", "${IMAGE#*@}", "sha256:"+strings.Repeat("0", 64))
 	for i, b := range blocks {
 		text := string(b[1]) + string(b[2])
@@ -35,17 +34,18 @@ func TestKustomizationsOfTheDocs(t *testing.T) {
 			got := fmt.Sprint(built, ids)
 			for j, want := range wants {
 				if (i == j) != strings.Contains(got, want) && (i == j || want != "registry.example.com/infra-apiserver@sha256:") {
-					t.Errorf("%q is there: %t", want, i != j)
+					t.Errorf("output contains %q = %t, want %t", want, i != j, i == j)
 				}
 			}
 		})
 	}
 	if len(blocks) != len(wants) {
-		t.Errorf("%d kustomizations, want %d", len(blocks), len(wants))
+		t.Errorf("got %d kustomizations, want %d", len(blocks), len(wants))
 	}
 }
 
-// In another namespace nothing of the chart names the usual one.
+// When the chart is installed in another namespace, no rendered file mentions the default
+// namespace.
 func TestHelmInAnotherNamespace(t *testing.T) {
 	for _, v := range variants {
 		rendered, err := Render(deployed, "elsewhere", v.values)
@@ -53,15 +53,15 @@ func TestHelmInAnotherNamespace(t *testing.T) {
 			t.Fatal(err)
 		}
 		for name, text := range rendered {
-			// Comments and the name of the chart's own files aside.
 			if strings.Contains(text, Namespace) {
-				t.Errorf("%s: %s names %s", v.name, name, Namespace)
+				t.Errorf("%s: %s mentions the default namespace %s", v.name, name, Namespace)
 			}
 		}
 	}
 }
 
-// The values of artifacts/kcp reach server and controller, and name files that are there.
+// The Helm values in artifacts/kcp configure both the server and the controller, and mount the
+// files that their flags refer to.
 func TestValuesForKCP(t *testing.T) {
 	text, err := os.ReadFile("../../../artifacts/kcp/host/values.yaml")
 	if err != nil {

@@ -19,14 +19,14 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// Names of the objects, and the labels of their pods. There is one such server in a cluster,
-// since there is one APIService of its name, so no name depends on a release.
+// Names of the objects, and the label that distinguishes their pods. The APIService's name is
+// fixed, so a cluster has only one installation, and no name depends on the release.
 const (
 	server, controller, etcd = "infra-apiserver", "infra-controller", "infra-apiserver-etcd"
 	componentLabel           = "app.kubernetes.io/component"
 )
 
-// objects are those that the chart makes by default.
+// objects returns the objects that the chart renders with its default values.
 func objects(t *testing.T) []runtime.Object {
 	t.Helper()
 	var out []runtime.Object
@@ -54,12 +54,12 @@ func find[T metav1.Object](t *testing.T) map[string]T {
 		}
 	}
 	if len(out) == 0 {
-		t.Fatal("there is none")
+		t.Fatalf("the chart has no objects of type %T", *new(T))
 	}
 	return out
 }
 
-// pods of the server, the controller and etcd.
+// pods returns the pod templates of the server, the controller and etcd.
 func pods(t *testing.T) map[string]corev1.PodTemplateSpec {
 	t.Helper()
 	out := map[string]corev1.PodTemplateSpec{}
@@ -70,7 +70,7 @@ func pods(t *testing.T) map[string]corev1.PodTemplateSpec {
 		out[name] = s.Spec.Template
 	}
 	if len(out) != 3 {
-		t.Fatalf("%d pods", len(out))
+		t.Fatalf("got %d pod templates, want 3", len(out))
 	}
 	return out
 }
@@ -79,51 +79,53 @@ func containers(pod corev1.PodSpec) []corev1.Container {
 	return slices.Concat(pod.InitContainers, pod.Containers)
 }
 
-// The APIServices are verified by an authority, whoever that is.
-func TestTrust(t *testing.T) {
+// Both APIServices verify the server's certificate, leave the caBundle to be injected, and refer to
+// an existing Service.
+func TestAPIServicesVerifyTheServer(t *testing.T) {
 	all := find[*apiregistrationv1.APIService](t)
 	if all["v1alpha1.socialweb.computer"] == nil || all["v1alpha1.hosting.socialweb.computer"] == nil || len(all) != 2 {
-		t.Errorf("there are %v", all)
+		t.Errorf("APIServices = %v, want one for each of the two API groups", all)
 	}
 	for _, a := range all {
 		if a.Spec.InsecureSkipTLSVerify || a.Spec.CABundle != nil || a.Name != a.Spec.Version+"."+a.Spec.Group {
-			t.Errorf("%+v", a.Spec)
+			t.Errorf("spec = %+v, want TLS verification, no caBundle, and a version and group that match the name", a.Spec)
 		}
 		service := find[*corev1.Service](t)[a.Spec.Service.Name]
 		if service == nil || service.Namespace != a.Spec.Service.Namespace || service.Spec.Ports[0].Port != *a.Spec.Service.Port {
-			t.Errorf("the APIService names %v, there is %v", a.Spec.Service, service)
+			t.Errorf("the APIService refers to %v, which does not match the Service %v", a.Spec.Service, service)
 		}
 	}
 }
 
-// What the standard "restricted" wants, and more.
-func TestPodsHaveNoRights(t *testing.T) {
+// All pods meet the restricted Pod Security Standard, and also have a read-only root file system
+// and resource limits.
+func TestPodsAreUnprivileged(t *testing.T) {
 	for name, p := range pods(t) {
 		s := p.Spec.SecurityContext
 		if !*s.RunAsNonRoot || *s.RunAsUser == 0 || *s.RunAsGroup == 0 || s.SeccompProfile.Type != corev1.SeccompProfileTypeRuntimeDefault {
-			t.Errorf("%s: %+v", name, s)
+			t.Errorf("%s: securityContext = %+v, want a non-root user and group and the default seccomp profile", name, s)
 		}
 		if p.Spec.HostNetwork || p.Spec.HostPID || p.Spec.HostIPC {
-			t.Errorf("%s is in a namespace of the host", name)
+			t.Errorf("%s uses the host's network, PID or IPC namespace", name)
 		}
 		for _, c := range containers(p.Spec) {
 			s := c.SecurityContext
 			if *s.AllowPrivilegeEscalation || !*s.ReadOnlyRootFilesystem || len(s.Capabilities.Add) > 0 || !slices.Equal(s.Capabilities.Drop, []corev1.Capability{"ALL"}) {
-				t.Errorf("%s, %s: %+v", name, c.Name, s)
+				t.Errorf("%s, %s: securityContext = %+v, want no privilege escalation, no capabilities and a read-only root", name, c.Name, s)
 			}
 			if c.Resources.Requests.Memory().IsZero() || c.Resources.Requests.Cpu().IsZero() || c.Resources.Limits.Memory().IsZero() {
-				t.Errorf("%s, %s: %+v", name, c.Name, c.Resources)
+				t.Errorf("%s, %s: resources = %+v, want CPU and memory requests and a memory limit", name, c.Name, c.Resources)
 			}
 			if strings.Contains(strings.Join(c.Args, " "), "insecure") {
-				t.Errorf("%s, %s: %v", name, c.Name, c.Args)
+				t.Errorf("%s, %s: args = %v, want no insecure flag", name, c.Name, c.Args)
 			}
 		}
 	}
 }
 
-// Selectors select the pods, ports lead to containers, mounts have their volumes,
-// variables are set, and every file that a flag names lies in a mount.
-func TestPartsFit(t *testing.T) {
+// References between objects resolve: selectors match pods, ports exist on containers, mounts have
+// volumes, variables are set, and every path in a flag is inside a mount.
+func TestReferencesResolve(t *testing.T) {
 	variable := regexp.MustCompile(`\$\(([A-Z_]+)\)`)
 	for name, p := range pods(t) {
 		var volumes []string
@@ -149,7 +151,7 @@ func TestPartsFit(t *testing.T) {
 				}
 				if _, value, _ := strings.Cut(arg, "="); strings.HasPrefix(value, "/") &&
 					!slices.ContainsFunc(mounts, func(m string) bool { return value == m || strings.HasPrefix(value, m+"/") }) {
-					t.Errorf("%s: %s is in no mount", name, arg)
+					t.Errorf("%s: %s refers to a path outside all mounts", name, arg)
 				}
 			}
 			for _, probe := range []*corev1.Probe{c.StartupProbe, c.LivenessProbe, c.ReadinessProbe} {
@@ -162,18 +164,18 @@ func TestPartsFit(t *testing.T) {
 	for name, s := range find[*corev1.Service](t) {
 		p, ok := pods(t)[name]
 		if !ok || !selects(s.Spec.Selector, p.Labels) || !hasPort(p.Spec.Containers[0], s.Spec.Ports[0].TargetPort) {
-			t.Errorf("Service %s leads nowhere", name)
+			t.Errorf("Service %s matches no pod or port", name)
 		}
 	}
 	for name, b := range find[*policyv1.PodDisruptionBudget](t) {
 		if !selects(b.Spec.Selector.MatchLabels, pods(t)[name].Labels) {
-			t.Errorf("PodDisruptionBudget %s protects nothing", name)
+			t.Errorf("PodDisruptionBudget %s selects no pods", name)
 		}
 	}
 	for name, n := range find[*networkingv1.NetworkPolicy](t) {
 		c := pods(t)[name].Spec.Containers[0]
 		if !selects(n.Spec.PodSelector.MatchLabels, pods(t)[name].Labels) || n.Spec.Ingress[0].Ports[0].Port.IntVal != c.Ports[0].ContainerPort {
-			t.Errorf("NetworkPolicy %s: %+v", name, n.Spec)
+			t.Errorf("NetworkPolicy %s: spec = %+v, want it to select its pods and allow their port", name, n.Spec)
 		}
 	}
 }
@@ -191,23 +193,23 @@ func selects(selector, labels map[string]string) bool {
 	return len(selector) > 0
 }
 
-// Only the server's pods are the server's: those of others have other labels.
+// The component label of each pod matches only that pod's own component.
 func TestSelectorsAreDisjoint(t *testing.T) {
 	components := map[string]string{server: "apiserver", etcd: "etcd", controller: "controller"}
 	for name, p := range pods(t) {
 		for other, component := range components {
 			if selects(map[string]string{componentLabel: component}, p.Labels) != (name == other) {
-				t.Errorf("the pods of %s are taken for those of %s", name, other)
+				t.Errorf("the pods of %s have the wrong result for the selector of %s", name, other)
 			}
 		}
 	}
 }
 
-// The port that the flag opens is the container's.
+// --secure-port matches the container's port.
 func TestSecurePort(t *testing.T) {
 	c := pods(t)[server].Spec.Containers[0]
 	if got := flagOf(c, "secure-port"); got != strconv.Itoa(int(c.Ports[0].ContainerPort)) {
-		t.Errorf("--secure-port=%s, container port %d", got, c.Ports[0].ContainerPort)
+		t.Errorf("--secure-port=%s, want the container port %d", got, c.Ports[0].ContainerPort)
 	}
 }
 
@@ -220,12 +222,13 @@ func flagOf(c corev1.Container, name string) string {
 	return ""
 }
 
-// watchGrace and requestTimeout are how long watches and requests may go on once the server
-// is told to end.
+// watchGrace and requestTimeout are how long watches and requests may continue after shutdown
+// begins.
 const watchGrace, requestTimeout = 10 * time.Second, 60 * time.Second
 
-// A pod gets the time that its end may take, and the replicas end one at a time.
-func TestEndOfAPod(t *testing.T) {
+// The termination grace period covers a full graceful shutdown, and a rolling update keeps all
+// replicas available.
+func TestGracefulShutdown(t *testing.T) {
 	d := find[*appsv1.Deployment](t)[server]
 	delay, err := time.ParseDuration(flagOf(d.Spec.Template.Spec.Containers[0], "shutdown-delay-duration"))
 	if err != nil {
@@ -233,12 +236,12 @@ func TestEndOfAPod(t *testing.T) {
 	}
 	readiness := d.Spec.Template.Spec.Containers[0].ReadinessProbe
 	if seen := time.Duration(readiness.PeriodSeconds*readiness.FailureThreshold) * time.Second; delay < seen {
-		t.Errorf("it stops to listen after %s, and endpoints learn of it after %s", delay, seen)
+		t.Errorf("shutdown delay = %s, want at least the %s that the readiness probe takes to fail", delay, seen)
 	}
 	if grace := time.Duration(*d.Spec.Template.Spec.TerminationGracePeriodSeconds) * time.Second; grace < delay+watchGrace+requestTimeout {
-		t.Errorf("killed after %s, needs up to %s", grace, delay+watchGrace+requestTimeout)
+		t.Errorf("termination grace period = %s, want at least %s", grace, delay+watchGrace+requestTimeout)
 	}
 	if *d.Spec.Replicas < 2 || d.Spec.Strategy.RollingUpdate.MaxUnavailable.IntVal != 0 {
-		t.Errorf("%d replicas, %+v", *d.Spec.Replicas, d.Spec.Strategy.RollingUpdate)
+		t.Errorf("got %d replicas and the strategy %+v, want at least 2 replicas and maxUnavailable 0", *d.Spec.Replicas, d.Spec.Strategy.RollingUpdate)
 	}
 }

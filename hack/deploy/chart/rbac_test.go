@@ -8,8 +8,8 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 )
 
-// rules that the objects give an account of ours, in every variant, by namespace;
-// "": the cluster.
+// rules returns the RBAC rules that the chart grants to a ServiceAccount, by namespace.
+// Cluster-wide rules have the key "".
 func rules(t *testing.T, account string) map[string][]rbacv1.PolicyRule {
 	t.Helper()
 	roles := map[string][]rbacv1.PolicyRule{}
@@ -21,8 +21,8 @@ func rules(t *testing.T, account string) map[string][]rbacv1.PolicyRule {
 			roles["Role/"+r.Namespace+"/"+r.Name] = r.Rules
 		}
 	}
-	// Of the cluster's own roles those that every aggregated API server has: what they
-	// allow is the cluster's.
+	// Every aggregated API server binds these two built-in roles. The cluster defines their rules,
+	// so use placeholders.
 	for key, name := range map[string]string{
 		"ClusterRole/system:auth-delegator":                          "system:auth-delegator",
 		"Role/kube-system/extension-apiserver-authentication-reader": "extension-apiserver-authentication-reader",
@@ -39,7 +39,7 @@ func rules(t *testing.T, account string) map[string][]rbacv1.PolicyRule {
 				continue
 			}
 			if roles[key] == nil {
-				t.Errorf("%s isn't there", key)
+				t.Errorf("the bound role %s does not exist", key)
 			}
 			out[namespace] = append(out[namespace], roles[key]...)
 		}
@@ -55,8 +55,9 @@ func rules(t *testing.T, account string) map[string][]rbacv1.PolicyRule {
 	return out
 }
 
-// C37: no wildcard anywhere, Secrets never in the whole cluster, and beyond those of
-// the credentials only by name. What writes is named one by one.
+// No rule has a wildcard or grants cluster-wide access to Secrets (case C37 in test/cases). Outside
+// the credentials namespace, rules for Secrets list resource names, and so do rules that allow
+// writes.
 func TestLeastPrivilege(t *testing.T) {
 	for _, account := range []string{server, etcd} {
 		for namespace, rules := range rules(t, account) {
@@ -88,8 +89,9 @@ func TestLeastPrivilege(t *testing.T) {
 	}
 }
 
-// Who keeps certificates reaches these Secrets and this APIService, each by its name.
-func TestKeepersOfCertificates(t *testing.T) {
+// The server and etcd, which manage their own certificates, can access only these Secrets and
+// APIServices by name.
+func TestCertificatePermissions(t *testing.T) {
 	var got []string
 	for _, account := range []string{server, etcd} {
 		for namespace, rules := range rules(t, account) {
@@ -109,11 +111,11 @@ func TestKeepersOfCertificates(t *testing.T) {
 		"infra-apiserver-etcd infra-system secrets infra-apiserver-etcd-client,infra-apiserver-etcd-server get,update",
 	}
 	if !slices.Equal(got, want) {
-		t.Errorf("by name:\n%s\nwant:\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+		t.Errorf("rules with resource names:\n%s\nwant:\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 }
 
-// exactly demands that an account may do this and nothing else.
+// exactly checks that a ServiceAccount has the given permissions and no others.
 func exactly(t *testing.T, account string, want []string) {
 	t.Helper()
 	var got []string
@@ -125,19 +127,19 @@ func exactly(t *testing.T, account string, want []string) {
 				}, " ")))
 			}
 			if len(r.NonResourceURLs) > 0 {
-				t.Errorf("in %q: %v", namespace, r.NonResourceURLs)
+				t.Errorf("namespace %q: nonResourceURLs = %v, want none", namespace, r.NonResourceURLs)
 			}
 		}
 	}
 	slices.Sort(got)
 	if !slices.Equal(got, want) {
-		t.Errorf("rights of %s:\n%s\nwant:\n%s", account, strings.Join(got, "\n"), strings.Join(want, "\n"))
+		t.Errorf("permissions of %s:\n%s\nwant:\n%s", account, strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 }
 
-// The server may do what every aggregated API server needs, read the credentials, and
-// keep its certificate. Nothing else.
-func TestRightsOfTheServer(t *testing.T) {
+// The server has only the permissions that every aggregated API server needs, plus those to read
+// credentials and manage its certificate.
+func TestServerPermissions(t *testing.T) {
 	exactly(t, server, []string{
 		"/ apiservices.apiregistration.k8s.io get,patch v1alpha1.hosting.socialweb.computer,v1alpha1.socialweb.computer",
 		"/ flowschemas.flowcontrol.apiserver.k8s.io get,list,watch",
@@ -157,9 +159,9 @@ func TestRightsOfTheServer(t *testing.T) {
 	})
 }
 
-// The controller may do this and nothing else: it reads no Secret, writes neither
-// repositories nor collections, deletes no Infra, and one Lease is its own.
-func TestRightsOfTheController(t *testing.T) {
+// The controller has exactly these permissions. It cannot read Secrets, write AtprotoRepos or
+// collections, or delete Infras, and it can update only its own Lease.
+func TestControllerPermissions(t *testing.T) {
 	exactly(t, controller, []string{
 		"/ atprotorepos.socialweb.computer get,list,watch",
 		"/ atprotorepos/evidence.socialweb.computer create",
@@ -181,11 +183,12 @@ func TestRightsOfTheController(t *testing.T) {
 	})
 }
 
-// reading are the verbs that change nothing.
+// reading lists the read-only verbs.
 var reading = []string{"get", "list", "watch"}
 
-// Who takes part in the market may do this; nobody is bound to it beforehand.
-func TestRightsInTheMarket(t *testing.T) {
+// The requester and bidder roles are not bound by default. They cannot access Secrets, or write
+// AtprotoRepos, Infras or ComputeContracts.
+func TestMarketRoles(t *testing.T) {
 	roles := []string{"infra-requester", "infra-bidder"}
 	for name, b := range find[*rbacv1.ClusterRoleBinding](t) {
 		if slices.Contains(roles, b.RoleRef.Name) || b.RoleRef.Name == "infra-guests" {
@@ -195,20 +198,21 @@ func TestRightsInTheMarket(t *testing.T) {
 	for _, name := range roles {
 		role := find[*rbacv1.ClusterRole](t)[name]
 		if role == nil {
-			t.Fatalf("there is no %s", name)
+			t.Fatalf("ClusterRole %s is missing", name)
 		}
 		for _, r := range role.Rules {
 			writes := slices.ContainsFunc(r.Verbs, func(v string) bool { return !slices.Contains(reading, v) })
 			if slices.Contains(r.Verbs, "*") || slices.Contains(r.Resources, "secrets") ||
 				writes && slices.ContainsFunc(r.Resources, func(s string) bool { return s == "atprotorepos" || s == "infras" || s == "computecontracts" }) {
-				t.Errorf("%s: %v", name, r)
+				t.Errorf("%s has the rule %v, want no wildcard, Secrets or writes to main resources", name, r)
 			}
 		}
 	}
 }
 
-// What each role for people adds, and into which of the cluster's roles it goes.
-func TestRolesForPeople(t *testing.T) {
+// The view, edit and admin roles aggregate to the built-in roles of the same names, and each adds
+// only the intended permissions.
+func TestUserRoles(t *testing.T) {
 	seen := 0
 	const group, hosting = "socialweb.computer", "hosting.socialweb.computer"
 	for _, r := range find[*rbacv1.ClusterRole](t) {
@@ -217,13 +221,13 @@ func TestRolesForPeople(t *testing.T) {
 			continue
 		}
 		if r.Labels["rbac.authorization.k8s.io/aggregate-to-"+name] != "true" {
-			t.Errorf("%s: labels %v", r.Name, r.Labels)
+			t.Errorf("%s: labels = %v, want an aggregation label", r.Name, r.Labels)
 		}
 		for _, rule := range r.Rules {
 			seen++
 			writes := slices.ContainsFunc(rule.Verbs, func(v string) bool { return !slices.Contains(reading, v) })
 			if writes != (name != "view") || slices.Contains(rule.Verbs, "*") || len(rule.APIGroups) != 1 || rule.APIGroups[0] != group && rule.APIGroups[0] != hosting {
-				t.Errorf("%s: %v", r.Name, rule)
+				t.Errorf("%s has the rule %v, want one of this project's API groups, no wildcard, and writes in every role except view", r.Name, rule)
 			}
 			recovers := slices.Equal(rule.Resources, []string{"atprotorepos/adopt", "atprotorepos/release", "atprotorepos/takeover"})
 			if writes && (recovers || slices.Contains(rule.Resources, "atprotorepos") || slices.Contains(rule.Verbs, "execute") || rule.APIGroups[0] == hosting) != (name == "admin") {
@@ -231,11 +235,11 @@ func TestRolesForPeople(t *testing.T) {
 			}
 			toGuests := slices.Equal(rule.Resources, []string{"computecontracts/ssh"}) || slices.Equal(rule.Resources, []string{"atprotorepos/guests", "computecontracts/log"})
 			if !toGuests && !recovers && slices.ContainsFunc(rule.Resources, func(s string) bool { return strings.Contains(s, "/") }) {
-				t.Errorf("%s: a person doesn't write statuses: %v", r.Name, rule.Resources)
+				t.Errorf("%s: users must not have access to these subresources: %v", r.Name, rule.Resources)
 			}
 		}
 	}
 	if seen != 9 {
-		t.Errorf("%d rules", seen)
+		t.Errorf("got %d rules, want 9", seen)
 	}
 }

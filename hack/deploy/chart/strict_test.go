@@ -11,7 +11,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// strictly decodes objects of known kinds, without a field that they don't have.
+// strictly returns a decoder that rejects unknown kinds and unknown fields.
 func strictly(t *testing.T) runtime.Decoder {
 	t.Helper()
 	kinds := runtime.NewScheme()
@@ -23,7 +23,7 @@ func strictly(t *testing.T) runtime.Decoder {
 	return serializer.NewCodecFactory(kinds, serializer.EnableStrict).UniversalDeserializer()
 }
 
-// What the tools render is strictly typed.
+// The output of kustomize and Helm contains no unknown kinds or fields.
 func TestStrictlyTyped(t *testing.T) {
 	decoder := strictly(t)
 	for _, v := range variants {

@@ -10,8 +10,8 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// Every value that the chart offers changes what is rendered.
-func TestEveryValueCounts(t *testing.T) {
+// Changing any value in values.yaml changes the rendered output.
+func TestEveryValueChangesTheOutput(t *testing.T) {
 	other := map[string]any{
 		"image": "registry.test/other:1", "imagePullSecrets": []any{map[string]any{"name": "other-pull"}}, "replicas": 5,
 		"priorityClassName": "other-class", "resources": map[string]any{"limits": map[string]any{"memory": "77Mi"}},
@@ -43,7 +43,7 @@ func TestEveryValueCounts(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			value, ok := other[name]
 			if !ok {
-				t.Fatal("the test knows no other value of it")
+				t.Fatal("the test has no alternative for this value: add one to the map")
 			}
 			values := set(Values{}, name, value)
 			if strings.HasPrefix(name, "externalEtcd.") || name == "etcd.enabled" {
@@ -51,23 +51,23 @@ func TestEveryValueCounts(t *testing.T) {
 			}
 			after := text(t, helm(t, values))
 			if after == before {
-				t.Error("nothing changed")
+				t.Error("the rendered output did not change")
 			}
 			switch v := value.(type) {
 			case string:
 				if !strings.Contains(after, v) {
-					t.Errorf("%q is nowhere", v)
+					t.Errorf("the rendered output does not contain %q", v)
 				}
 			case []any, map[string]any:
 				if b, err := json.Marshal(v); err != nil || !strings.Contains(after, strings.Trim(string(b), "[]{}")) {
-					t.Errorf("%s is nowhere, error %v", b, err)
+					t.Errorf("the rendered output does not contain %s (error %v)", b, err)
 				}
 			}
 		})
 	}
 }
 
-// namesIn are the values that a user sets, with a dot where they are in a group.
+// namesIn returns the names of all values. A nested value has the form group.key.
 func namesIn(defaults map[string]any) []string {
 	var out []string
 	for name, v := range defaults {
@@ -83,7 +83,7 @@ func namesIn(defaults map[string]any) []string {
 	return out
 }
 
-func TestChartRefuses(t *testing.T) {
+func TestChartRejectsInvalidValues(t *testing.T) {
 	for _, c := range []struct {
 		values map[string]any
 		want   string

@@ -22,7 +22,7 @@ import (
 
 var at = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
-// options with programs that are built for the test, and do nothing.
+// options builds empty programs, and returns the Options for an image that contains them.
 func options(t *testing.T) Options {
 	t.Helper()
 	dir := t.TempDir()
@@ -48,8 +48,8 @@ func options(t *testing.T) Options {
 	return o
 }
 
-// The same inputs make the same bytes, file by file, and what stands in the
-// directory before has no part in it.
+// The same inputs produce identical files, regardless of what the output directory contained
+// before.
 func TestReproducible(t *testing.T) {
 	o, root := options(t), t.TempDir()
 	first, second := filepath.Join(root, "a"), filepath.Join(root, "b")
@@ -68,7 +68,7 @@ func TestReproducible(t *testing.T) {
 		t.Fatal(err)
 	}
 	if d1 != d2 {
-		t.Errorf("digests %s and %s", d1, d2)
+		t.Errorf("digests = %s and %s, want them to be equal", d1, d2)
 	}
 	a, b := contents(t, first), contents(t, second)
 	if !maps.Equal(a, b) {
@@ -76,7 +76,7 @@ func TestReproducible(t *testing.T) {
 	}
 	o.Revision = "other"
 	if d3, err := Write(second, o); err != nil || d3 == d1 {
-		t.Errorf("another revision has the digest %s, error %v", d3, err)
+		t.Errorf("with another revision: digest = %s, error = %v, want a different digest", d3, err)
 	}
 }
 
@@ -97,7 +97,7 @@ func contents(t *testing.T, dir string) map[string]string {
 	return out
 }
 
-// What a container runtime finds in the layout.
+// The layout is valid, and contains the expected image for each platform.
 func TestLayout(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "image")
 	digest, err := Write(dir, options(t))
@@ -116,7 +116,7 @@ func TestLayout(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(manifest.Manifests) != 1 || manifest.Manifests[0].Digest != digest || manifest.Manifests[0].Annotations[refName] != "v1.2.3" {
-		t.Fatalf("the layout names %+v", manifest.Manifests)
+		t.Fatalf("manifests = %+v, want only the image, named v1.2.3", manifest.Manifests)
 	}
 	all, err := index.ImageIndex(digest)
 	if err != nil {
@@ -136,7 +136,7 @@ func TestLayout(t *testing.T) {
 		checkImage(t, img, m.Platform)
 	}
 	if !slices.Equal(names, []string{"linux/amd64", "linux/arm64"}) {
-		t.Errorf("platforms %v", names)
+		t.Errorf("platforms = %v, want linux/amd64 and linux/arm64", names)
 	}
 }
 
@@ -147,7 +147,7 @@ func checkImage(t *testing.T, img v1.Image, platform *v1.Platform) {
 		t.Fatal(err)
 	}
 	if c.OS != platform.OS || c.Architecture != platform.Architecture || c.Config.User != "65532:65532" || !slices.Equal(c.Config.Entrypoint, []string{"/infra-apiserver"}) {
-		t.Errorf("config %+v", c)
+		t.Errorf("config = %+v, want the image's platform, the user 65532 and the entrypoint /infra-apiserver", c)
 	}
 	for _, l := range []string{"title", "description", "licenses", "version", "revision", "created"} {
 		if c.Config.Labels["org.opencontainers.image."+l] == "" {
@@ -155,18 +155,18 @@ func checkImage(t *testing.T, img v1.Image, platform *v1.Platform) {
 		}
 	}
 	if len(c.History) != len(c.RootFS.DiffIDs) || !c.Created.Equal(at) {
-		t.Errorf("history %v of layers %v, created %s", c.History, c.RootFS.DiffIDs, c.Created)
+		t.Errorf("history = %v, layers = %v, created = %s, want one entry per layer and the fixed time", c.History, c.RootFS.DiffIDs, c.Created)
 	}
 	files := unpack(t, img)
 	want := []string{"etc/", "etc/group", "etc/nsswitch.conf", "etc/passwd", "etc/ssl/", "etc/ssl/certs/", "etc/ssl/certs/ca-certificates.crt", "infra-apiserver", "infra-controller", "infra-guest", VirtualWorkspaces}
 	if got := slices.Sorted(maps.Keys(files)); !slices.Equal(got, want) {
-		t.Errorf("files %v", got)
+		t.Errorf("files = %v, want %v", got, want)
 	}
 	if !strings.Contains(files["etc/passwd"], ":65532:65532:") {
-		t.Errorf("passwd %q", files["etc/passwd"])
+		t.Errorf("/etc/passwd = %q, want an entry for the user 65532", files["etc/passwd"])
 	}
 	if to := files[VirtualWorkspaces]; to != "-> infra-apiserver" {
-		t.Errorf("%s is %.40q", VirtualWorkspaces, to)
+		t.Errorf("%s is %.40q, want a link to infra-apiserver", VirtualWorkspaces, to)
 	}
 	for _, name := range Programs {
 		if err := checkProgram(strings.NewReader(files[name]), platform.Architecture); err != nil {
@@ -175,8 +175,8 @@ func checkImage(t *testing.T, img v1.Image, platform *v1.Platform) {
 	}
 }
 
-// unpack reads all layers. Everything must be root's, of one time, and for others
-// to read alone.
+// unpack reads all layers. It checks that every file is owned by root, has the fixed timestamp, and
+// is writable only by root.
 func unpack(t *testing.T, img v1.Image) map[string]string {
 	t.Helper()
 	layers, err := img.Layers()
@@ -216,7 +216,7 @@ func unpack(t *testing.T, img v1.Image) map[string]string {
 	return out
 }
 
-// Go reads the authorities, all of them.
+// Go can parse the CA bundle, and the bundle is complete.
 func TestAuthorities(t *testing.T) {
 	b, err := authorities()
 	if err != nil {
@@ -228,7 +228,7 @@ func TestAuthorities(t *testing.T) {
 	}
 	n := bytes.Count(b, []byte("BEGIN CERTIFICATE"))
 	if n < 100 || !bytes.Contains(b, []byte("ISRG Root X1")) {
-		t.Errorf("%d authorities, or Let's Encrypt isn't one", n)
+		t.Errorf("got %d CA certificates, want at least 100, including ISRG Root X1", n)
 	}
 }
 
@@ -244,10 +244,10 @@ func TestRefusedPrograms(t *testing.T) {
 		programs map[string]string
 		want     string
 	}{
-		"none":                    {nil, "no programs"},
-		"of another architecture": {map[string]string{"amd64": good.Programs["arm64"], "arm64": good.Programs["arm64"]}, "not for amd64"},
-		"not a program":           {map[string]string{"amd64": text, "arm64": good.Programs["arm64"]}, "bad magic"},
-		"not there":               {map[string]string{"amd64": "nowhere", "arm64": good.Programs["arm64"]}, "nowhere"},
+		"none":                     {nil, "no programs"},
+		"a different architecture": {map[string]string{"amd64": good.Programs["arm64"], "arm64": good.Programs["arm64"]}, "not for amd64"},
+		"not a program":            {map[string]string{"amd64": text, "arm64": good.Programs["arm64"]}, "bad magic"},
+		"missing directory":        {map[string]string{"amd64": "nowhere", "arm64": good.Programs["arm64"]}, "nowhere"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := good
@@ -259,7 +259,7 @@ func TestRefusedPrograms(t *testing.T) {
 	}
 }
 
-// A program that needs a loader would start nowhere.
+// A dynamically linked program is rejected, because the image has no loader.
 func TestDynamicProgramIsRefused(t *testing.T) {
 	shell, err := os.ReadFile("/bin/sh")
 	if err != nil {
@@ -267,7 +267,7 @@ func TestDynamicProgramIsRefused(t *testing.T) {
 	}
 	for _, arch := range []string{"amd64", "arm64"} {
 		if err := checkProgram(bytes.NewReader(shell), arch); err == nil {
-			t.Errorf("accepted for %s", arch)
+			t.Errorf("checkProgram accepted /bin/sh for %s, want an error", arch)
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/validate"
 )
 
-// What a registry got is the image of the layout, for both platforms.
+// Push uploads the layout's image for both platforms to a registry.
 func TestPush(t *testing.T) {
 	server := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))
 	defer server.Close()
@@ -26,7 +26,7 @@ func TestPush(t *testing.T) {
 	host := strings.TrimPrefix(server.URL, "http://")
 	pushed, err := Push(t.Context(), dir, host+"/some/infra-apiserver:v1")
 	if err != nil || pushed != host+"/some/infra-apiserver@"+digest.String() {
-		t.Fatalf("pushed %s, error %v", pushed, err)
+		t.Fatalf("Push = %s, %v, want a reference with the image's digest", pushed, err)
 	}
 	ref, err := name.ParseReference(pushed)
 	if err != nil {
@@ -41,7 +41,7 @@ func TestPush(t *testing.T) {
 	}
 	for to, layout := range map[string]string{"No Reference": dir, host + "/x:v1": t.TempDir()} {
 		if _, err := Push(t.Context(), layout, to); err == nil {
-			t.Errorf("pushed %s to %q", layout, to)
+			t.Errorf("pushing %s to %q succeeded, want an error", layout, to)
 		}
 	}
 }

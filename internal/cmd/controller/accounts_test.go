@@ -11,7 +11,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// onlyBob knows the handle bob.example.com.
+// onlyBob resolves only the handle bob.example.com.
 type onlyBob struct{ atproto.IdentitySource }
 
 func (onlyBob) ResolveHandle(_ context.Context, handle string) (*identity.Identity, error) {

@@ -33,16 +33,16 @@ func lease(t *testing.T, cluster *fake.Clientset) *coordinationv1.Lease {
 	return l
 }
 
-// Outside a pod somebody has to say where the cluster is.
+// Outside a pod, --kubeconfig is required.
 func TestNeedsAKubeconfig(t *testing.T) {
 	t.Setenv("KUBERNETES_SERVICE_HOST", "")
 	if err := Run(t.Context(), NewOptions()); err == nil || !strings.Contains(err.Error(), "--kubeconfig is required") {
-		t.Errorf("without a kubeconfig: %v", err)
+		t.Errorf("Run = %v, want an error that requires --kubeconfig", err)
 	}
 }
 
-// The lease is held while something runs, and given back once it has ended.
-func TestLeaseIsGivenBack(t *testing.T) {
+// The lease is held while the controllers run, and released after they have stopped.
+func TestLeaseIsReleased(t *testing.T) {
 	cluster := fake.NewClientset()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -51,7 +51,7 @@ func TestLeaseIsGivenBack(t *testing.T) {
 		cancel()
 		<-running.Done()
 		if l := lease(t, cluster); l.Spec.HolderIdentity == nil || *l.Spec.HolderIdentity == "" {
-			t.Error("given back while it runs")
+			t.Error("the lease was released before the controllers stopped")
 		}
 		return nil
 	})
@@ -59,11 +59,11 @@ func TestLeaseIsGivenBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	if l := lease(t, cluster); *l.Spec.HolderIdentity != "" {
-		t.Errorf("held by %s", *l.Spec.HolderIdentity)
+		t.Errorf("the lease is still held by %s, want it released", *l.Spec.HolderIdentity)
 	}
 }
 
-// Who can't renew its lease ends with an error, and what it runs ends first.
+// If the lease cannot be renewed, lead stops the controllers and then returns errLost.
 func TestLostLease(t *testing.T) {
 	cluster := fake.NewClientset()
 	var away atomic.Bool
@@ -78,11 +78,11 @@ func TestLostLease(t *testing.T) {
 		return nil
 	})
 	if !errors.Is(err, errLost) || !ended {
-		t.Errorf("err %v, ended %t", err, ended)
+		t.Errorf("error = %v, controllers stopped = %t, want errLost and true", err, ended)
 	}
 }
 
-// Who never was elected ends without a word.
+// A replica that is canceled before it is elected returns no error.
 func TestNeverElected(t *testing.T) {
 	cluster := fake.NewClientset()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -91,7 +91,7 @@ func TestNeverElected(t *testing.T) {
 		return true, nil, errors.New("away")
 	})
 	if err := lead(ctx, cluster, election(time.Minute), newHealth(nil, time.Minute), func(context.Context) error {
-		t.Error("it runs")
+		t.Error("the controllers ran without the lease")
 		return nil
 	}); err != nil {
 		t.Error(err)
@@ -107,15 +107,15 @@ func TestHealth(t *testing.T) {
 		return w.Code
 	}
 	if c := code(); c != http.StatusOK {
-		t.Errorf("waiting for its turn: %d", c)
+		t.Errorf("on standby: status = %d, want 200", c)
 	}
 	h.leading.Store(true)
 	if c := code(); c != http.StatusServiceUnavailable {
-		t.Errorf("leading, nothing seen: %d", c)
+		t.Errorf("leading before the caches have synced: status = %d, want 503", c)
 	}
 	close(seen)
 	if c := code(); c != http.StatusOK {
-		t.Errorf("at work: %d", c)
+		t.Errorf("leading with synced caches: status = %d, want 200", c)
 	}
 	end, err := h.serve(t.Context(), "127.0.0.1:0")
 	if err != nil {
@@ -123,7 +123,7 @@ func TestHealth(t *testing.T) {
 	}
 	end()
 	if _, err := h.serve(t.Context(), "nowhere:x"); err == nil || !strings.Contains(err.Error(), "--health-address") {
-		t.Errorf("an address that isn't one: %v", err)
+		t.Errorf("invalid address: got %v, want an error that names --health-address", err)
 	}
 }
 
@@ -141,11 +141,11 @@ func TestValidate(t *testing.T) {
 		o := NewOptions()
 		spoil(o)
 		if err := o.Validate(); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v", want, err)
+			t.Errorf("Validate = %v, want an error that contains %q", err, want)
 		}
 		o.Election.LeaderElect = false
 		if strings.HasPrefix(want, "--leader") && o.Validate() != nil {
-			t.Errorf("%s counts without an election", want)
+			t.Errorf("%s is validated although leader election is disabled", want)
 		}
 	}
 }

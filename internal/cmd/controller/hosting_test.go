@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// What is missing or wrong for providers is told by the flag that gives it.
+// Each error in a provider's settings names the responsible flag.
 func TestFlagsOfProviders(t *testing.T) {
 	const whole = "--controllers=hosting --kubernetes-guests-namespace=guests --kubernetes-guests-for=* --kubernetes-guests-agent-image=image"
 	for flags, want := range map[string]string{
@@ -43,7 +43,7 @@ func TestFlagsOfProviders(t *testing.T) {
 			err = o.Validate()
 		}
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v", flags, err)
+			t.Errorf("%s: error = %v, want %q", flags, err, want)
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// What can't work with a kcp is told before anything starts.
+// Invalid kcp options are reported before anything starts.
 func TestOptionsOfKCP(t *testing.T) {
 	dir := t.TempDir()
 	none, bad, good := filepath.Join(dir, "none"), filepath.Join(dir, "bad"), filepath.Join(dir, "good")
@@ -37,7 +37,7 @@ func TestOptionsOfKCP(t *testing.T) {
 			_, err = o.managerConfig(&rest.Config{}, nil)
 		}
 		if (err == nil) != (c.want == "") || err != nil && (!strings.Contains(err.Error(), c.want) || !strings.Contains(err.Error(), "--kcp-kubeconfig")) {
-			t.Errorf("%+v: %v", c, err)
+			t.Errorf("%+v: error = %v, want %q", c, err, c.want)
 		}
 	}
 }

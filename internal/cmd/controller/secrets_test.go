@@ -14,9 +14,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A guest of a workspace of a kcp gets a Secret that the workspace shows. What it doesn't get
-// is told as such, and the password of an account is nothing for guests: who may edit
-// deployments may not read it.
+// A guest in a kcp workspace receives only the Secrets that the workspace shares, and the error
+// explains why another Secret is unavailable. An account's password is never delivered, because
+// users who can edit deployments must not be able to read it.
 func TestSecretsOfWorkspaces(t *testing.T) {
 	k := testkcp.Start(t, 1)
 	k.Shard(0).Bind("shop", true)
@@ -34,10 +34,10 @@ func TestSecretsOfWorkspaces(t *testing.T) {
 		switch {
 		case says == "":
 			if err != nil || string(data["key"]) != "k" {
-				t.Errorf("%s: %q, %v", name, data, err)
+				t.Errorf("%s: got %q, %v, want the Secret's data", name, data, err)
 			}
 		case data != nil || !errors.Is(err, requester.ErrNoSecret) || !strings.Contains(err.Error(), says):
-			t.Errorf("%s: %d entries, %v", name, len(data), err)
+			t.Errorf("%s: got %d entries and %v, want ErrNoSecret with %q", name, len(data), err, says)
 		}
 	}
 }

@@ -18,11 +18,11 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// commits of an account, as its PDS announces them.
+// commits counts an account's commits on the firehose of its PDS.
 type commits struct {
 	mu      sync.Mutex
-	revs    []string // announced since counted
-	counted string   // the last that was counted, or was there at the start
+	revs    []string // the revs received after counted
+	counted string   // the last rev that was counted, or the initial head
 }
 
 func watchCommits(t *testing.T, d *testdev.Dev) *commits {
@@ -61,11 +61,11 @@ func watchCommits(t *testing.T, d *testdev.Dev) *commits {
 	return c
 }
 
-// since the last call, up to what the repository is now. A commit can be read before it
-// is announced: that nothing was announced doesn't say that nothing came.
+// since returns the number of commits between the previous call and the current head. It waits
+// until the firehose delivers the head, because a commit is readable before its event arrives.
 func (c *commits) since(t *testing.T, d *testdev.Dev) (n int) {
 	t.Helper()
-	eventually(t, "announcement", func(ctx context.Context) (bool, error) {
+	eventually(t, "the head commit on the firehose", func(ctx context.Context) (bool, error) {
 		head, err := d.Repo.LatestCommit(ctx)
 		if err != nil {
 			return false, err
@@ -85,8 +85,8 @@ func (c *commits) since(t *testing.T, d *testdev.Dev) (n int) {
 	return n
 }
 
-// inRecord is the status that the record of web shows: the deployment's phase and its
-// contract's.
+// inRecord returns the phases of the deployment web and of its contract, as published in the
+// record.
 func inRecord(ctx context.Context, d *testdev.Dev) (string, error) {
 	r, err := d.Repo.GetRecord(ctx, atproto.Key{Collection: "computer.socialweb.infra", RKey: "web"})
 	if err != nil {
@@ -101,8 +101,8 @@ func inRecord(ctx context.Context, d *testdev.Dev) (string, error) {
 	return fmt.Sprintf("%v %v", status["phase"], front["phase"]), nil
 }
 
-// What a lifecycle costs the repository: one commit for each write of the declaration,
-// and one for each final phase. A transitional phase that does not last causes none.
+// A lifecycle causes one commit for each write of the declaration, and one for each final phase. A
+// brief transitional phase causes no commit.
 func TestCommitsOfALifecycle(t *testing.T) {
 	d := testdev.Start(t, testdev.Options{Controller: true})
 	l, c := lifecycle{t, d.Client.SocialwebV1alpha1()}, watchCommits(t, d)
@@ -135,7 +135,7 @@ func TestCommitsOfALifecycle(t *testing.T) {
 			time.Sleep(2 * batchDelay)
 			l.fulfil(name, `{"phase":"Released"}`)
 		}, "released released", 2},
-		{"labelled, which no record shows", func() { l.patch("web", `{"metadata":{"labels":{"a":"b"}}}`) }, "released released", 0},
+		{"labeled, which is a private write", func() { l.patch("web", `{"metadata":{"labels":{"a":"b"}}}`) }, "released released", 0},
 	} {
 		step.act()
 		eventually(t, step.name, func(ctx context.Context) (bool, error) {
@@ -149,7 +149,7 @@ func TestCommitsOfALifecycle(t *testing.T) {
 	if err := l.api.Infras().Delete(t.Context(), "web", metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the end", func(ctx context.Context) (bool, error) {
+	eventually(t, "the deletion of the Infra", func(ctx context.Context) (bool, error) {
 		_, err := l.api.Infras().Get(ctx, "web", metav1.GetOptions{})
 		return apierrors.IsNotFound(err), nil
 	})

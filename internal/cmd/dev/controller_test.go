@@ -20,7 +20,7 @@ import (
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 )
 
-// eventually waits for what the controller does, on a slow machine too.
+// eventually polls until is returns true.
 func eventually(t *testing.T, what string, is func(ctx context.Context) (bool, error)) {
 	t.Helper()
 	testwait.Until(t, what, func() error {
@@ -32,8 +32,8 @@ func eventually(t *testing.T, what string, is func(ctx context.Context) (bool, e
 	})
 }
 
-// soon is eventually while a controller's clock moves a little, far from any deadline: what
-// it tries again it waits for by that clock.
+// soon is like eventually, but advances the controller's clock slightly at each poll, because the
+// controller's retries use that clock. The steps are too small to reach a deadline.
 func soon(t *testing.T, clk *testclock.FakeClock, what string, is func(ctx context.Context) (bool, error)) {
 	t.Helper()
 	eventually(t, what, func(ctx context.Context) (bool, error) {
@@ -42,7 +42,7 @@ func soon(t *testing.T, clk *testclock.FakeClock, what string, is func(ctx conte
 	})
 }
 
-// lifecycle is one Infra on dev, with the test as the fulfiller.
+// lifecycle drives an Infra on the dev server. The test acts as the fulfiller.
 type lifecycle struct {
 	*testing.T
 	api typed.SocialwebV1alpha1Interface
@@ -90,7 +90,7 @@ func (l lifecycle) contracts() []v1alpha1.ComputeContract {
 
 const held = `{"phase":"Held","winner":"did:plc:ewvi7nxzyoun6zhxrhs64oiz","receipt":{"uri":"at://did:plc:ewvi7nxzyoun6zhxrhs64oiz/computer.socialweb.market.receipt/1"}}`
 
-// One contract from staged to released, and the deletion of its deployment.
+// A contract goes from Staged to Deployed, and is released when its deployment is deleted.
 func TestLifecycle(t *testing.T) {
 	d := testdev.Start(t, testdev.Options{Controller: true})
 	l := lifecycle{t, d.Client.SocialwebV1alpha1()}
@@ -102,7 +102,7 @@ func TestLifecycle(t *testing.T) {
 	}
 	l.phase("web", v1alpha1.PhaseStaged, v1alpha1.ContractPhaseStaged)
 	if all := l.contracts(); len(all) > 0 {
-		t.Fatalf("staged, and there are %v", all)
+		t.Fatalf("ComputeContracts = %v, want none while the contract is staged", all)
 	}
 
 	l.patch("web", `{"spec":{"contracts":[{"name":"front","vmName":"vm-1","state":"Requested"}]}}`)
@@ -112,14 +112,14 @@ func TestLifecycle(t *testing.T) {
 	ref := metav1.GetControllerOf(&cc)
 	if cc.Name != "infra-web-front" || ref == nil || ref.UID != got.UID || !ptr.Deref(ref.BlockOwnerDeletion, false) || cc.Labels[v1alpha1.LabelName] != "web" ||
 		cc.Spec.VMName != "vm-1" || cc.Spec.SecretsRef == nil || cc.Spec.SecretsRef.Name != "token" || cc.Spec.Release {
-		t.Errorf("ComputeContract %+v", cc)
+		t.Errorf("ComputeContract = %+v, want the contract's name, owner, labels and spec", cc)
 	}
 
 	l.fulfil(cc.Name, `{"phase":"Requesting"}`)
 	l.fulfil(cc.Name, held)
 	got = l.phase("web", v1alpha1.PhaseDeployed, v1alpha1.ContractPhaseDeployed)
 	if c := got.Status.Contracts[0]; c.Winner != "did:plc:ewvi7nxzyoun6zhxrhs64oiz" || c.Receipt == "" {
-		t.Errorf("contract %+v", c)
+		t.Errorf("contract status = %+v, want a winner and a receipt", c)
 	}
 
 	if err := l.api.Infras().Delete(t.Context(), "web", metav1.DeleteOptions{}); err != nil {
@@ -129,16 +129,17 @@ func TestLifecycle(t *testing.T) {
 	eventually(t, "release", func(context.Context) (bool, error) { return l.contracts()[0].Spec.Release, nil })
 	l.fulfil(cc.Name, `{"phase":"Releasing"}`)
 	l.fulfil(cc.Name, `{"phase":"Released"}`)
-	eventually(t, "the end", func(ctx context.Context) (bool, error) {
+	eventually(t, "the deletion of the Infra", func(ctx context.Context) (bool, error) {
 		_, err := l.api.Infras().Get(ctx, "web", metav1.GetOptions{})
 		return apierrors.IsNotFound(err), nil
 	})
 	if all := l.contracts(); len(all) > 0 {
-		t.Errorf("left: %v", all)
+		t.Errorf("ComputeContracts = %v, want none", all)
 	}
 }
 
-// What may not be executed waits, and goes on once it may: the repository wakes it.
+// With ObserveOnly, a requested contract waits. Changing the AtprotoRepo's policy requeues the
+// deployment. Setting ObserveOnly again does not release an existing request.
 func TestExecutionWaits(t *testing.T) {
 	data := t.TempDir()
 	d := testdev.Start(t, testdev.Options{DataDir: data})
@@ -150,7 +151,8 @@ func TestExecutionWaits(t *testing.T) {
 		}
 	}
 	execution(`"ObserveOnly"`)
-	// A controller that runs meanwhile may see a new deployment before it sees that.
+	// Start the controller only now. A running controller could see the new deployment before it
+	// sees the new policy.
 	d.Stop(t)
 	d = testdev.Start(t, testdev.Options{DataDir: data, Controller: true})
 	l.api = d.Client.SocialwebV1alpha1()
@@ -161,24 +163,24 @@ func TestExecutionWaits(t *testing.T) {
 	}
 	got := l.phase("web", v1alpha1.PhaseStaged, v1alpha1.ContractPhaseStaged)
 	if c := meta.FindStatusCondition(got.Status.Conditions, v1alpha1.ConditionExecuting); c == nil || c.Reason != "ObserveOnly" || len(got.Finalizers) > 0 || len(l.contracts()) > 0 {
-		t.Errorf("condition %+v, finalizers %v, contracts %v", c, got.Finalizers, l.contracts())
+		t.Errorf("condition = %+v, finalizers = %v, contracts = %v, want the reason ObserveOnly and neither finalizers nor contracts", c, got.Finalizers, l.contracts())
 	}
 	execution("null")
 	l.phase("web", v1alpha1.PhaseDeploying, v1alpha1.ContractPhaseRequesting)
 	execution(`"ObserveOnly"`)
 	l.patch("web", `{"spec":{"description":"seen"}}`)
-	eventually(t, "the change is seen", func(ctx context.Context) (bool, error) {
+	eventually(t, "the controller to observe the change", func(ctx context.Context) (bool, error) {
 		var err error
 		got, err = l.api.Infras().Get(ctx, "web", metav1.GetOptions{})
 		return err == nil && got.Status.ObservedGeneration == got.Generation, err
 	})
 	if got.Status.Phase != v1alpha1.PhaseDeploying || len(l.contracts()) != 1 || l.contracts()[0].Spec.Release {
-		t.Errorf("what was requested doesn't go on: %s, %v", got.Status.Phase, l.contracts())
+		t.Errorf("phase = %s, contracts = %v, want Deploying with one unreleased contract", got.Status.Phase, l.contracts())
 	}
 }
 
-// An EphemeralInfra ends at its deadline by the controller's clock, and goes with its
-// record. Nobody has taken its contract on, so it is released at once.
+// An EphemeralInfra is deleted when the controller's clock reaches its deadline. No fulfiller has
+// claimed its contract, so the contract is released immediately.
 func TestEphemeralDeadline(t *testing.T) {
 	clk := testclock.NewFakeClock(time.Now())
 	d := testdev.Start(t, testdev.Options{Controller: true, Deadlines: clk})
@@ -191,18 +193,18 @@ func TestEphemeralDeadline(t *testing.T) {
 	}
 	soon(t, clk, "request", func(context.Context) (bool, error) { return len(l.contracts()) == 1, nil })
 	if name := l.contracts()[0].Name; name != "einfra-job-run" {
-		t.Errorf("ComputeContract %s", name)
+		t.Errorf("ComputeContract name = %s, want einfra-job-run", name)
 	}
 	clk.Step(time.Minute)
 	if got, err := l.api.EphemeralInfras().Get(t.Context(), "job", metav1.GetOptions{}); err != nil || got.Status.EndedAt != nil {
-		t.Errorf("before its deadline: %+v, %v", got, err)
+		t.Errorf("before the deadline: got %+v, %v, want no endedAt", got, err)
 	}
-	eventually(t, "the end", func(ctx context.Context) (bool, error) {
-		clk.Step(time.Minute) // again, lest it was stepped before the deadline was set
+	eventually(t, "the deletion of the EphemeralInfra", func(ctx context.Context) (bool, error) {
+		clk.Step(time.Minute) // repeat the step, in case the timer was set after the previous one
 		_, err := l.api.EphemeralInfras().Get(ctx, "job", metav1.GetOptions{})
 		return apierrors.IsNotFound(err), nil
 	})
 	if all := l.contracts(); len(all) > 0 {
-		t.Errorf("left: %v", all)
+		t.Errorf("ComputeContracts = %v, want none", all)
 	}
 }

@@ -18,13 +18,13 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// cached reads ask no PDS.
+// cached reads from the watch cache, without contacting the PDS.
 var cached = metav1.GetOptions{ResourceVersion: "0"}
 
-// A deadline comes and goes while the PDS is away. The end is recorded at once and the
-// contract released; object and record go on the PDS's return, and the end is the one
-// that was recorded.
-func TestDeadlineWhilePDSIsAway(t *testing.T) {
+// If a deadline passes during a PDS outage, the controller records the end and releases the
+// contract immediately. The recorded end time does not change. The object and its record are
+// deleted when the PDS recovers.
+func TestDeadlineDuringPDSOutage(t *testing.T) {
 	clk := testclock.NewFakeClock(time.Now())
 	proxy, d := behindProxy(t, testdev.Options{Controller: true, Deadlines: clk})
 	l := lifecycle{t, d.Client.SocialwebV1alpha1()}
@@ -48,13 +48,13 @@ func TestDeadlineWhilePDSIsAway(t *testing.T) {
 	proxy.SetStreams(testproxy.StreamCut)
 	proxy.Set(testproxy.Fault{Kind: testproxy.Refused})
 	var ended *v1alpha1.EphemeralInfra
-	eventually(t, "the end", func(ctx context.Context) (done bool, err error) {
-		clk.Step(time.Minute) // again, lest it was stepped before the deadline was set
+	eventually(t, "status.endedAt", func(ctx context.Context) (done bool, err error) {
+		clk.Step(time.Minute) // repeat the step, in case the timer was set after the previous one
 		ended, err = state(ctx)
 		return err == nil && ended.Status.EndedAt != nil, err
 	})
 	if ended.Status.EndReason != v1alpha1.EndedDeadline || ended.Status.Phase != v1alpha1.PhaseEnding {
-		t.Errorf("ended: %+v", ended.Status)
+		t.Errorf("status = %+v, want the phase Ending because of the deadline", ended.Status)
 	}
 	soon(t, clk, "release", func(context.Context) (bool, error) { return l.contracts()[0].Spec.Release, nil })
 	l.fulfil("einfra-job-run", `{"phase":"Released"}`)
@@ -63,25 +63,25 @@ func TestDeadlineWhilePDSIsAway(t *testing.T) {
 		return err == nil && got.Status.Contracts[0].Phase == v1alpha1.ContractPhaseReleased, err
 	})
 	if got, err := state(t.Context()); err != nil || !got.Status.EndedAt.Equal(ended.Status.EndedAt) {
-		t.Errorf("the end was written again: %+v, %v", got, err)
+		t.Errorf("got %+v, %v, want an unchanged endedAt", got, err)
 	}
 
 	proxy.Clear()
 	proxy.SetStreams(testproxy.StreamPass)
-	eventually(t, "it goes", func(ctx context.Context) (bool, error) {
-		clk.Step(time.Minute) // what the controller waits with is its clock's too
+	eventually(t, "the deletion of the EphemeralInfra", func(ctx context.Context) (bool, error) {
+		clk.Step(time.Minute) // the controller's retries also use this clock
 		_, err := jobs.Get(ctx, "job", metav1.GetOptions{})
 		return apierrors.IsNotFound(err), nil
 	})
 	if rec, err := d.Repo.GetRecord(t.Context(), atproto.Key{Collection: "computer.socialweb.ephemeralInfra", RKey: "job"}); !errors.Is(err, atproto.ErrRecordNotFound) {
-		t.Errorf("its record: %+v, %v", rec, err)
+		t.Errorf("record = %+v, %v, want ErrRecordNotFound", rec, err)
 	}
 	if all := l.contracts(); len(all) > 0 {
-		t.Errorf("left: %v", all)
+		t.Errorf("ComputeContracts = %v, want none", all)
 	}
 }
 
-// behindProxy is dev on a PDS that it reaches by a proxy.
+// behindProxy starts a dev server that reaches its PDS through a fault-injecting proxy.
 func behindProxy(t *testing.T, o testdev.Options) (*testproxy.Proxy, *testdev.Dev) {
 	t.Helper()
 	pds := testpds.StartDev(t, testpds.Options{})
@@ -89,15 +89,15 @@ func behindProxy(t *testing.T, o testdev.Options) (*testproxy.Proxy, *testdev.De
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = proxy.Close() }) // the server's own connections are cut, as it should
+	t.Cleanup(func() { _ = proxy.Close() }) // this also closes the server's connections
 	proxied := *pds
 	proxied.URL = proxy.URL()
 	o.PDS = &proxied
 	return proxy, testdev.Start(t, o)
 }
 
-// A record that is unbound stays, and what was deployed runs on (plan 0029, U1).
-func TestUnboundRunsOn(t *testing.T) {
+// Unbinding a deployment from its record leaves the record unchanged and keeps the guest running.
+func TestUnboundDeploymentKeepsItsGuest(t *testing.T) {
 	d := testdev.Start(t, testdev.Options{Controller: true})
 	l := lifecycle{t, d.Client.SocialwebV1alpha1()}
 	web := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "web"}}
@@ -111,16 +111,16 @@ func TestUnboundRunsOn(t *testing.T) {
 	uid := l.contracts()[0].UID
 
 	l.patch("web", `{"spec":{"record":null,"description":"private now"}}`)
-	eventually(t, "the change is seen", func(ctx context.Context) (bool, error) {
+	eventually(t, "the controller to observe the change", func(ctx context.Context) (bool, error) {
 		got, err := l.api.Infras().Get(ctx, "web", metav1.GetOptions{})
 		return err == nil && got.Status.ObservedGeneration == got.Generation, err
 	})
 	l.phase("web", v1alpha1.PhaseDeployed, v1alpha1.ContractPhaseDeployed)
 	if all := l.contracts(); len(all) != 1 || all[0].UID != uid || all[0].Spec.Release {
-		t.Errorf("unbound: %v", all)
+		t.Errorf("ComputeContracts = %v, want the original one, not released", all)
 	}
 	rec, err := d.Repo.GetRecord(t.Context(), atproto.Key{Collection: "computer.socialweb.infra", RKey: "web"})
 	if err != nil || rec.Value["description"] == "private now" {
-		t.Errorf("its record: %+v, %v", rec, err)
+		t.Errorf("record = %+v, %v, want it unchanged", rec, err)
 	}
 }

@@ -12,14 +12,14 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testpostgres"
 )
 
-// A server whose database has lost commits ends, and says so: nothing goes on with revisions, or
-// fencing tokens, that were given out before.
-func TestALossEndsTheServer(t *testing.T) {
+// A server whose database has lost commits stops with ErrLost, so that it never reuses a revision
+// or a fencing token.
+func TestLostCommitsStopTheServer(t *testing.T) {
 	db, o := testpostgres.New(t), dev.NewOptions()
 	o.DataDir, o.Port, o.PDSPort, o.Controller, o.Out, o.Database = t.TempDir(), 0, 0, false, io.Discard, db.DSN()
-	// As another replica marks it, which has found out.
+	// Set the marker that another replica would set after detecting the loss.
 	o.Ready = func(dev.Info) { db.Exec(t, "UPDATE infra.store SET missing = 7") }
 	if err := dev.Run(t.Context(), o); !errors.Is(err, pgetcd.ErrLost) {
-		t.Errorf("it ended: %v", err)
+		t.Errorf("Run = %v, want ErrLost", err)
 	}
 }

@@ -18,7 +18,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The claim is taken without a requester, and the records of other software get no second guest.
+// The installation acquires the executor claim even without a requester, and requests no second
+// guest for a record that other software runs.
 func TestExecutorClaimAndForeignStatus(t *testing.T) {
 	d := testdev.Start(t, testdev.Options{Controller: true})
 	ctx, api := t.Context(), d.Client.SocialwebV1alpha1()
@@ -39,7 +40,7 @@ func TestExecutorClaimAndForeignStatus(t *testing.T) {
 				return err
 			}
 			if c := meta.FindStatusCondition(infra.Status.Conditions, v1alpha1.ConditionExecuting); c == nil || c.Reason != reason {
-				return fmt.Errorf("%+v", infra.Status)
+				return fmt.Errorf("status = %+v, want the Executing reason %s", infra.Status, reason)
 			}
 			return nil
 		})
@@ -79,7 +80,7 @@ func TestExecutorClaimAndForeignStatus(t *testing.T) {
 	require.NoError(t, api.AtprotoRepos().Delete(ctx, "default", metav1.DeleteOptions{}))
 	testwait.Until(t, "deleting the AtprotoRepo gives up the claim", func() error {
 		if holder() != "" {
-			return errors.New("it is still held")
+			return errors.New("the claim is still held")
 		}
 		return nil
 	})

@@ -14,8 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A record that is no valid EphemeralInfra at first, and becomes one, gets its deadline
-// then: nothing that is ephemeral runs for ever.
+// An EphemeralInfra whose record is invalid at first gets its deadline when the record becomes
+// valid, so that it cannot run forever.
 func TestDeadlineOfARecordThatWasInvalid(t *testing.T) {
 	d := testdev.Start(t, testdev.Options{})
 	created := time.Now().UTC().Add(-time.Minute).Truncate(time.Second)

@@ -30,7 +30,7 @@ func TestFlagsOfMachines(t *testing.T) {
 		o.DataDir, o.Guests, o.QEMUImage, o.QEMUReach = t.TempDir(), c.guests, c.image, strings.Fields(c.reach)
 		if err := o.Validate(); err != nil || c.err != "" {
 			if err == nil || c.err == "" || !strings.Contains(err.Error(), c.err) {
-				t.Errorf("%+v: %v", c, err)
+				t.Errorf("%+v: error = %v, want %q", c, err, c.err)
 			}
 			continue
 		}
@@ -39,7 +39,7 @@ func TestFlagsOfMachines(t *testing.T) {
 			err = qemu.CheckSource(image.Source)
 		}
 		if err != nil || image.Source != c.source {
-			t.Errorf("%+v: source %s, %v", c, image.Source, err)
+			t.Errorf("%+v: source = %s, error = %v, want %s", c, image.Source, err, c.source)
 		}
 	}
 }

@@ -21,10 +21,12 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 )
 
-// releases have a directory each: a dev server's data, its objects and its OpenAPI document.
+// releases has a subdirectory for each release, with a dev server's data, its objects and its
+// OpenAPI documents.
 const releases = "../../../test/released"
 
-// What was stored with a release opens, whole, and its routes and fields are there.
+// The data that each release stored is still fully readable, and the release's routes and fields
+// still exist.
 func TestReleasedDataAndAPI(t *testing.T) { testReleases(t, false) }
 
 func testReleases(t *testing.T, postgres bool) {
@@ -73,7 +75,8 @@ func testRelease(t *testing.T, from string, postgres bool) {
 	}
 }
 
-// wantObject compares what a user has stored; statuses go on.
+// wantObject checks that an object still has its stored identity and spec. It ignores most of the
+// status, which may change.
 func wantObject(t *testing.T, client dynamic.Interface, was *unstructured.Unstructured) {
 	t.Helper()
 	resource := map[string]string{
@@ -105,7 +108,8 @@ func wantObject(t *testing.T, client dynamic.Interface, was *unstructured.Unstru
 	}
 }
 
-// wantWithin: a later version may add fields, and changes none.
+// wantWithin checks that every field in was has the same value in is. A later version may add
+// fields.
 func wantWithin(t *testing.T, at string, was, is any) {
 	t.Helper()
 	switch was := was.(type) {
@@ -117,7 +121,7 @@ func wantWithin(t *testing.T, at string, was, is any) {
 	case []any:
 		is, _ := is.([]any)
 		if len(is) != len(was) {
-			t.Errorf("%s: %v, was %v", at, is, was)
+			t.Errorf("%s = %v, want the released value %v", at, is, was)
 			return
 		}
 		for i := range was {
@@ -125,7 +129,7 @@ func wantWithin(t *testing.T, at string, was, is any) {
 		}
 	default:
 		if is != was {
-			t.Errorf("%s: %v, was %v", at, is, was)
+			t.Errorf("%s = %v, want the released value %v", at, is, was)
 		}
 	}
 }
@@ -153,16 +157,16 @@ func (is *openAPI) wantAll(t *testing.T, was *openAPI) {
 		for field, had := range s.Properties {
 			fields++
 			if now, ok := is.Components.Schemas[name].Properties[field]; !ok || now != had {
-				t.Errorf("%s.%s: %+v, was %+v", name, field, now, had)
+				t.Errorf("%s.%s = %+v, want the released schema %+v", name, field, now, had)
 			}
 		}
 	}
 	if len(was.Paths) < 8 || fields < 100 {
-		t.Errorf("the release had %d routes and %d fields: its document is another", len(was.Paths), fields)
+		t.Errorf("the release had %d routes and %d fields, want at least 8 and 100: the OpenAPI document is incomplete", len(was.Paths), fields)
 	}
 }
 
-// open a file that may be compressed.
+// open opens a file, and decompresses it if its name ends in .gz.
 func open(t *testing.T, name string) io.Reader {
 	t.Helper()
 	f, err := os.Open(name)
@@ -199,7 +203,7 @@ func unpack(t *testing.T, name, dir string) {
 			t.Fatal(err)
 		}
 		if !filepath.IsLocal(h.Name) || !slices.Contains([]byte{tar.TypeDir, tar.TypeReg}, h.Typeflag) {
-			t.Fatalf("%s has %s", name, h.Name)
+			t.Fatalf("%s contains the unexpected entry %s", name, h.Name)
 		}
 		to := filepath.Join(dir, h.Name)
 		if h.Typeflag == tar.TypeDir {

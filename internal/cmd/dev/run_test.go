@@ -22,9 +22,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A second start goes on with the data, the account and the credentials of the
-// first, at other ports too.
-func TestASecondStartContinues(t *testing.T) {
+// A restart keeps the data, the account and the credentials, even if the ports change.
+func TestRestartKeepsData(t *testing.T) {
 	dir := t.TempDir()
 	d := testdev.Start(t, testdev.Options{DataDir: dir})
 	first := d.PDS
@@ -49,14 +48,14 @@ func TestASecondStartContinues(t *testing.T) {
 
 	d = testdev.Start(t, testdev.Options{DataDir: dir})
 	if d.PDS.DID != first.DID || d.PDS.Handle != first.Handle {
-		t.Errorf("account %+v, before %+v", d.PDS, first)
+		t.Errorf("account = %+v, want %+v", d.PDS, first)
 	}
 	again, err := d.Client.SocialwebV1alpha1().Infras().Get(t.Context(), "a", metav1.GetOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if again.UID != made.UID {
-		t.Errorf("uid %s, before %s", again.UID, made.UID)
+		t.Errorf("UID = %s, want %s", again.UID, made.UID)
 	}
 	if now, err := os.ReadFile(filepath.Join(dir, "pki", "admin.crt")); err != nil || !bytes.Equal(now, admin) {
 		t.Errorf("the admin's certificate changed (%v)", err)
@@ -66,11 +65,12 @@ func TestASecondStartContinues(t *testing.T) {
 		t.Fatal(err)
 	}
 	if repo.Spec.PDS != d.PDS.URL {
-		t.Errorf("the AtprotoRepo is at %s, the PDS at %s", repo.Spec.PDS, d.PDS.URL)
+		t.Errorf("the AtprotoRepo's spec.pds = %s, want %s", repo.Spec.PDS, d.PDS.URL)
 	}
 }
 
-// Scripts find both sides by the files, which nobody else can read.
+// The dev server writes the files that scripts need to reach the API server and the PDS, and only
+// the owner can read them.
 func TestFilesForScripts(t *testing.T) {
 	dir := t.TempDir()
 	d := testdev.Start(t, testdev.Options{DataDir: dir})
@@ -83,7 +83,7 @@ func TestFilesForScripts(t *testing.T) {
 		t.Fatal(err)
 	}
 	if info["url"] != d.PDS.URL || info["did"] != d.PDS.DID || info["handle"] != d.PDS.Handle || !filepath.IsAbs(info["passwordFile"]) {
-		t.Errorf("pds.json: %v", info)
+		t.Errorf("pds.json = %v, want the account's URL, DID and handle, and an absolute password path", info)
 	}
 	secret := []string{
 		"pds.json", "admin.kubeconfig", info["passwordFile"], "pki/ca.key", "pki/admin.key", "pki/server.key",
@@ -94,19 +94,19 @@ func TestFilesForScripts(t *testing.T) {
 			f = filepath.Join(dir, f)
 		}
 		if st, err := os.Stat(f); err != nil || st.Mode().Perm() != 0o600 {
-			t.Errorf("%s: %v, %v", f, st, err)
+			t.Errorf("%s: got %v, %v, want the mode 0600", f, st, err)
 		}
 	}
 }
 
-// Whatever keeps dev from starting is told in words that say what to do.
-func TestRefusals(t *testing.T) {
+// Each startup error names the flag or address that the user must change.
+func TestStartupErrors(t *testing.T) {
 	var lc net.ListenConfig
 	taken, err := lc.Listen(t.Context(), "tcp4", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer taken.Close() //nolint:errcheck // only its port counted
+	defer taken.Close() //nolint:errcheck // the listener only occupies the port
 	port := taken.Addr().(*net.TCPAddr).Port
 	pds := testpds.StartDev(t, testpds.Options{})
 	wrong := filepath.Join(t.TempDir(), "password")
@@ -119,8 +119,8 @@ func TestRefusals(t *testing.T) {
 	}{
 		"the API server's port is taken": {func(o *dev.Options) { o.Port = port }, []string{"--secure-port", "in use"}},
 		"the PDS's port is taken":        {func(o *dev.Options) { o.PDSPort = port }, []string{"--pds-port", "in use"}},
-		"no port":                        {func(o *dev.Options) { o.Port = 70000 }, []string{"--secure-port"}},
-		"half a PDS":                     {func(o *dev.Options) { o.PDS = pds.URL }, []string{"--identifier", "--password-file"}},
+		"an invalid port":                {func(o *dev.Options) { o.Port = 70000 }, []string{"--secure-port"}},
+		"--pds without login":            {func(o *dev.Options) { o.PDS = pds.URL }, []string{"--identifier", "--password-file"}},
 		"no data directory":              {func(o *dev.Options) { o.DataDir = "" }, []string{"--data-dir"}},
 		"no password file": {func(o *dev.Options) {
 			o.PDS, o.Identifier, o.PasswordFile = pds.URL, "alice.test", filepath.Join(t.TempDir(), "none")
@@ -128,7 +128,7 @@ func TestRefusals(t *testing.T) {
 		"a wrong password": {func(o *dev.Options) {
 			o.PDS, o.Identifier, o.PasswordFile = pds.URL, pds.Accounts[0].DID, wrong
 		}, []string{"log in", "not authorized", "--password-file"}},
-		"a PDS that isn't there": {func(o *dev.Options) {
+		"an unreachable PDS": {func(o *dev.Options) {
 			o.PDS, o.Identifier, o.PasswordFile = "http://127.0.0.1:1", "alice.test", wrong
 		}, []string{"127.0.0.1:1"}},
 	} {
@@ -138,7 +138,7 @@ func TestRefusals(t *testing.T) {
 			c.change(o)
 			err := dev.Run(t.Context(), o)
 			if err == nil {
-				t.Fatal("it started")
+				t.Fatal("Run succeeded, want an error")
 			}
 			for _, want := range c.want {
 				if !strings.Contains(err.Error(), want) {
@@ -146,24 +146,24 @@ func TestRefusals(t *testing.T) {
 				}
 			}
 			if strings.Contains(err.Error(), "not-the-password") {
-				t.Errorf("%q holds the password", err)
+				t.Errorf("%q contains the password", err)
 			}
 		})
 	}
-	t.Run("two on one directory", func(t *testing.T) {
+	t.Run("two servers with one data directory", func(t *testing.T) {
 		dir := t.TempDir()
 		testdev.Start(t, testdev.Options{DataDir: dir})
 		o := dev.NewOptions()
 		o.DataDir, o.Port, o.PDSPort, o.Out = dir, 0, 0, io.Discard
 		if err := dev.Run(t.Context(), o); !errors.Is(err, installation.ErrLocked) {
-			t.Errorf("the second: %v", err)
+			t.Errorf("second server: Run = %v, want ErrLocked", err)
 		}
 	})
 }
 
-// A PDS of one's own serves as the embedded one does, and a start goes well while
-// it is away, once its account is known.
-func TestPDSOfOnesOwn(t *testing.T) {
+// The dev server works with an external PDS. Once the account's DID is recorded, the server also
+// starts during an outage of that PDS.
+func TestExternalPDS(t *testing.T) {
 	data := t.TempDir()
 	pds := testpds.StartDev(t, testpds.Options{DataDir: t.TempDir()})
 	d := testdev.Start(t, testdev.Options{DataDir: data, PDS: pds})
@@ -173,12 +173,12 @@ func TestPDSOfOnesOwn(t *testing.T) {
 		t.Fatal(err)
 	}
 	if d.PDS.DID != pds.Accounts[0].DID || made.Status.Record == nil {
-		t.Errorf("account %s, record %v", d.PDS.DID, made.Status.Record)
+		t.Errorf("account = %s, record = %v, want the external account and a record", d.PDS.DID, made.Status.Record)
 	}
 	for file, want := range map[string]string{"identifier": d.PDS.DID, "pds": pds.URL} {
 		b, err := os.ReadFile(filepath.Join(data, "credentials", "default", "default", file))
 		if err != nil || strings.TrimSpace(string(b)) != want {
-			t.Errorf("%s: %q, %v", file, b, err)
+			t.Errorf("%s = %q, %v, want %q", file, b, err, want)
 		}
 	}
 	d.Stop(t)
@@ -186,20 +186,20 @@ func TestPDSOfOnesOwn(t *testing.T) {
 
 	d = testdev.Start(t, testdev.Options{DataDir: data, PDS: pds, PDSAway: true})
 	if !strings.Contains(d.Out.String(), "is not ready yet (NotReachable)") {
-		t.Errorf("the start says nothing of the PDS: %s", d.Out)
+		t.Errorf("the startup output does not report the unreachable PDS: %s", d.Out)
 	}
 	infras = d.Client.SocialwebV1alpha1().Infras()
 	again, err := infras.Get(t.Context(), "a", metav1.GetOptions{ResourceVersion: "0"})
 	if err != nil || again.UID != made.UID {
-		t.Errorf("from the cache: %v, %v", again, err)
+		t.Errorf("cached read = %v, %v, want the original object", again, err)
 	}
-	// Without the client's own retries, which a Retry-After asks for.
+	// Disable the client's retries, which the Retry-After header would trigger.
 	raw := d.Client.SocialwebV1alpha1().RESTClient()
 	if err := raw.Get().Resource("infras").Name("a").MaxRetries(0).Do(t.Context()).Error(); !apierrors.IsServiceUnavailable(err) {
-		t.Errorf("a consistent read: %v", err)
+		t.Errorf("consistent read: got %v, want 503", err)
 	}
 	body := []byte(`{"apiVersion":"socialweb.computer/v1alpha1","kind":"Infra","metadata":{"name":"b"}}`)
 	if err := raw.Post().Resource("infras").Body(body).MaxRetries(0).Do(t.Context()).Error(); !apierrors.IsServiceUnavailable(err) {
-		t.Errorf("a creation: %v", err)
+		t.Errorf("create: got %v, want 503", err)
 	}
 }

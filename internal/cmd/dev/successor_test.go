@@ -12,14 +12,14 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 )
 
-// A collection that was granted to run what the records of an AtprotoRepo ask for keeps
-// the grant when that is made anew, for any account: so it is not made by who may not
-// execute. By the door of a workspace nobody may.
+// A collection keeps its execute grant if its AtprotoRepo is recreated, even for another account.
+// Creating that AtprotoRepo therefore requires the execute permission, which no request through a
+// workspace endpoint has.
 func TestGrantedCollectionsGetNoOtherRepo(t *testing.T) {
 	d := testdev.Start(t, testdev.Options{Workspaces: true})
-	door := rest.CopyConfig(d.Config)
-	door.Host += "/clusters/default"
-	tenant, err := versioned.NewForConfig(door)
+	workspace := rest.CopyConfig(d.Config)
+	workspace.Host += "/clusters/default"
+	tenant, err := versioned.NewForConfig(workspace)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,7 +28,7 @@ func TestGrantedCollectionsGetNoOtherRepo(t *testing.T) {
 		c.Spec.RepoRef.Name, c.Spec.Execution = name, e
 		c, err := d.Client.SocialwebV1alpha1().EphemeralInfraCollections().Create(t.Context(), c, metav1.CreateOptions{})
 		if err != nil || c.Status.ExecuteGranted != (name == "granted") {
-			t.Fatalf("%+v, %v", c, err)
+			t.Fatalf("got %+v, %v, want executeGranted only for the collection that follows", c, err)
 		}
 	}
 	create := func(client versioned.Interface, name string) error {
@@ -42,9 +42,9 @@ func TestGrantedCollectionsGetNoOtherRepo(t *testing.T) {
 		t.Errorf("an AtprotoRepo for a collection with a grant: %v, want 403", err)
 	}
 	if err := create(tenant, "shown"); err != nil {
-		t.Errorf("for one that only shows: %v", err)
+		t.Errorf("an AtprotoRepo for an ObserveOnly collection: %v, want success", err)
 	}
 	if err := create(d.Client, "granted"); err != nil {
-		t.Errorf("by who may execute: %v", err)
+		t.Errorf("an AtprotoRepo created with the execute permission: %v, want success", err)
 	}
 }

@@ -138,7 +138,7 @@ func TestVouches(t *testing.T) {
 	})
 	require.Equal(t, "running\n", m.plugin("ssh", "any", "--", "echo running"))
 
-	// The bidder still hears the release of an account that it no longer admits.
+	// The bidder still processes a release from an account that it no longer allows.
 	require.NoError(t, m.api.Infras().Delete(t.Context(), "any", metav1.DeleteOptions{}))
 	m.plugin("wait", "any", "--for=delete", "--timeout="+testwait.Patience.String())
 }

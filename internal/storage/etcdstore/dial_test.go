@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Whoever dials an etcd that is away is connected as soon as it is there.
-func TestDialWhatComesBack(t *testing.T) {
+// Dial retries while etcd is unavailable, and connects as soon as etcd listens again.
+func TestDialRetries(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("unix", filepath.Join(t.TempDir(), "etcd"))
 	if err != nil {
@@ -31,19 +31,19 @@ func TestDialWhatComesBack(t *testing.T) {
 	}()
 	select {
 	case err := <-connected:
-		t.Fatalf("connected to nobody: %v", err)
+		t.Fatalf("Dial returned %v before anything was listening, want it to retry", err)
 	case <-time.After(10 * time.Millisecond):
 	}
 	if l, err = net.Listen("unix", address); err != nil {
 		t.Fatal(err)
 	}
-	defer l.Close() //nolint:errcheck // of a test
+	defer l.Close() //nolint:errcheck // the test is over
 	if err := <-connected; err != nil {
 		t.Error(err)
 	}
 	gone, end := context.WithCancel(t.Context())
 	end()
 	if _, err := Dial(gone, "tcp", "127.0.0.1:1"); err == nil {
-		t.Error("connected after the end")
+		t.Error("Dial succeeded with a canceled context, want an error")
 	}
 }

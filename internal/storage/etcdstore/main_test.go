@@ -9,6 +9,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	// The log of a dependency of indigo's.
+	// A dependency of indigo starts this logger.
 	testleak.Main(m, goleak.IgnoreTopFunction("github.com/ipfs/go-log/writer.(*MirrorWriter).logRoutine"))
 }

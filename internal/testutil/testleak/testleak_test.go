@@ -6,15 +6,15 @@ import (
 	"time"
 )
 
-// A goroutine that ends late is none that is left; one that doesn't end is told.
+// Find reports a goroutine that keeps running, but not one that is slow to stop.
 func TestFind(t *testing.T) {
 	end := make(chan struct{})
 	go func() { <-end }()
 	if err := find(time.Now()); err == nil || !strings.Contains(err.Error(), "TestFind") {
-		t.Errorf("while one runs: %v", err)
+		t.Errorf("with a running goroutine: got %v, want an error that lists it", err)
 	}
-	time.AfterFunc(time.Second, func() { close(end) }) // goleak alone waits for half of it
+	time.AfterFunc(time.Second, func() { close(end) }) // goleak itself waits for only half a second
 	if err := Find(); err != nil {
-		t.Errorf("once it has ended: %v", err)
+		t.Errorf("after the goroutine has stopped: got %v, want nil", err)
 	}
 }

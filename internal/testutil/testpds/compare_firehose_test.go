@@ -21,10 +21,10 @@ func both(t *testing.T, o Options, f func(p *peer) []string) {
 	}
 }
 
-// live is a subscription that is at work: the reference subscribes some time after it
-// has accepted, and records are put until it tells of one. Each is heard of from sure,
-// which misses nothing, before the next: many at once would be more than a small buffer
-// takes. What the repository is then doesn't depend on how many there were.
+// live returns a subscription that is known to be active. The reference PDS subscribes some time
+// after it accepts the connection, so live writes probe records until one arrives. It waits for
+// each probe on sure, a stream that misses nothing, because a burst would overflow a small buffer.
+// The final state of the repository does not depend on the number of probes.
 func (p *peer) live(sure *stream) *stream {
 	p.t.Helper()
 	s := p.subscribe("")
@@ -50,7 +50,7 @@ func (p *peer) live(sure *stream) *stream {
 	}
 }
 
-// skip reads up to an event that holds part.
+// skip reads events until one contains part.
 func (s *stream) skip(part string) {
 	s.t.Helper()
 	for {
@@ -64,7 +64,7 @@ func (s *stream) skip(part string) {
 	}
 }
 
-// probe tells whether an event is of live.
+// probe reports whether an event comes from a probe record that live wrote.
 func probe(text string) bool { return strings.Contains(text, infraCollection+"/probe ") }
 
 // TestFirehoseAsReference compares the live stream, and the same events by cursor.
@@ -127,9 +127,9 @@ func TestFirehoseAsReference(t *testing.T) {
 	})
 }
 
-// TestLaggingSubscribersAsReference compares a cursor from before the back-fill
-// window (an #info, then the events that are within it), and what a subscriber
-// gets that doesn't read.
+// TestLaggingSubscribersAsReference compares two cases: a cursor from before the backfill window,
+// which yields an #info event and then the events within the window, and a subscriber that stops
+// reading.
 func TestLaggingSubscribersAsReference(t *testing.T) {
 	const window = 5 * time.Second
 	both(t, Options{Backfill: window, MaxBuffer: 5}, func(p *peer) []string {
@@ -145,7 +145,7 @@ func TestLaggingSubscribersAsReference(t *testing.T) {
 			out = []string{info, none.next()}
 			some := p.subscribe("?cursor=1")
 			out = append(out, some.next())
-			if late = time.Since(begin) > window/2; late { // it may be older than the window
+			if late = time.Since(begin) > window/2; late { // the record may have left the window
 				p.remove("new", "")
 				none.next()
 				time.Sleep(window + 500*time.Millisecond)
@@ -158,7 +158,7 @@ func TestLaggingSubscribersAsReference(t *testing.T) {
 		big := strings.Repeat("x", 500_000)
 		for i := range 30 { // 15 MB: more than the sockets' buffers hold
 			p.put("big", fmt.Sprintf(`{"x":"%d%s"}`, i, big), "")
-			quick.skip("/big ") // the slow one has been sent it too
+			quick.skip("/big ") // the event has then also been sent to the slow subscriber
 		}
 		for {
 			text := slow.next()

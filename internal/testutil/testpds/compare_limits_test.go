@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// limitText is what an answer says about rate limits. The reset time is told only
-// by whether it is ahead and within the window, the rest of the general limit by
-// how much was spent since the first answer (making the accounts spends too).
+// limitText describes a response's rate limit headers in a comparable form. It reports only whether
+// the reset time is plausible. It reports the remaining general limit relative to the first
+// response, because creating the accounts also uses some of it.
 func (p *peer) limitText(a answer) string {
 	reset, _ := strconv.ParseInt(a.header.Get("RateLimit-Reset"), 10, 64)
 	ahead := time.Until(time.Unix(reset, 0))

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// query is a call without token.
+// query returns a step that calls a query without authentication.
 func query(name, call string) step {
 	return step{name: name, run: func(p *peer) answer { p.as(""); return p.get(call) }}
 }
@@ -100,7 +100,7 @@ func syncSteps() []step {
 	}
 }
 
-// httpSteps compare what is below the calls.
+// httpSteps compare the HTTP layer: methods, content types and bodies.
 func httpSteps() []step {
 	return []step{
 		{name: "GET of a procedure", run: func(p *peer) answer { return p.get("com.atproto.repo.putRecord") }},

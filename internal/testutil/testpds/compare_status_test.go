@@ -24,7 +24,7 @@ func statusSteps() []step {
 	bobPut := func(p *peer) answer {
 		return p.post("com.atproto.repo.putRecord", `{"repo":"{bob}","collection":"`+infraCollection+`","rkey":"a","record":{"x":1}}`)
 	}
-	// What an inactive repository answers, to nobody and to its owner.
+	// inactive returns the steps that access an inactive repository, anonymously and as its owner.
 	inactive := func(state string) []step {
 		steps := []step{
 			query(state+": getRecord", "com.atproto.repo.getRecord?repo={bob}&collection="+infraCollection+"&rkey=a"),

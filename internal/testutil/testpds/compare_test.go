@@ -4,17 +4,17 @@ import (
 	"testing"
 )
 
-// step is one request that both PDSes get.
+// step is one request that is sent to both PDSes.
 type step struct {
 	name string
 	run  func(p *peer) answer
-	// loose compares all but the text of the message.
+	// loose excludes the text of the error message from the comparison.
 	loose bool
 }
 
-// TestEmbeddedAnswersAsReference sends the same requests, in the same order, to
-// the embedded and to the reference PDS: status, error name, message, headers
-// that matter, and the whole body must be equal, but for what is random.
+// TestEmbeddedAnswersAsReference sends the same sequence of requests to the embedded and the
+// reference PDS. The status, error name, message, relevant headers and body must be equal, except
+// for random values.
 func TestEmbeddedAnswersAsReference(t *testing.T) {
 	o := Options{Accounts: []string{"alice", "bob"}}
 	dev, ref := newPeer(t, StartDev(t, o)), newPeer(t, StartReference(t, o))

@@ -5,13 +5,13 @@ import (
 	"strings"
 )
 
-// otherCID is no record's.
+// otherCID is a valid CID that matches no record.
 const otherCID = "bafyreicrdk6urct4tswl7m2t5wtnftc3cejyoyvgtyjxbfpo2wcxuu4kr4"
 
-// rawCID is a CID of raw bytes, as blobs have it, of no blob.
+// rawCID is a CID with the raw codec, which blobs use. It matches no blob.
 const rawCID = "bafkreicrdk6urct4tswl7m2t5wtnftc3cejyoyvgtyjxbfpo2wcxuu4kr4"
 
-// putStep is a put by alice.
+// putStep returns a step in which alice writes a record.
 func putStep(name, rkey, record, more string) step {
 	return step{name: name, run: func(p *peer) answer {
 		p.as("alice")
@@ -26,16 +26,16 @@ func putStep(name, rkey, record, more string) step {
 	}}
 }
 
-// rawStep is a procedure by alice with a body.
+// rawStep returns a step in which alice calls a procedure with the given body.
 func rawStep(name, nsid, body string) step {
 	return step{name: name, run: func(p *peer) answer { p.as("alice"); return p.post(nsid, body) }}
 }
 
-// loosely compares all but messages.
+// loosely makes a step ignore the text of error messages.
 func loosely(st step) step { st.loose = true; return st }
 
-// putSteps compare com.atproto.repo.putRecord and createRecord: conditions,
-// callers, and who may.
+// putSteps compare com.atproto.repo.putRecord and createRecord: their swap conditions, input
+// validation and authorization.
 func putSteps() []step {
 	const put = "com.atproto.repo.putRecord"
 	const create = "com.atproto.repo.createRecord"
@@ -85,7 +85,7 @@ func putSteps() []step {
 	}
 }
 
-// recordContentSteps compare what records may hold, and under which keys.
+// recordContentSteps compare which record contents and record keys are accepted.
 func recordContentSteps() []step {
 	steps := []step{}
 	for i, record := range []string{

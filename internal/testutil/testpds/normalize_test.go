@@ -13,16 +13,17 @@ import (
 	"github.com/ipld/go-car"
 )
 
-// random names the fields whose values differ from run to run: what is compared
-// is that they are there, and their type.
+// random lists the fields whose values differ between runs. Only their presence and type are
+// compared.
 var random = map[string]bool{
 	"rev": true, "accessJwt": true, "refreshJwt": true, "head": true, "createdAt": true,
 	"password": true, "didDoc": true, "version": true,
-	// Blobs are not served here.
+	// The embedded PDS does not serve blobs.
 	"blobUploadLimit": true,
 }
 
-// normal is an answer in a form that is equal for two PDSes that behave alike.
+// normal returns a response in a normalized form that is equal for two PDSes with the same
+// behavior.
 func (p *peer) normal(a answer, loose bool) string {
 	var v any
 	switch {
@@ -76,13 +77,13 @@ func (p *peer) normalValue(key string, v any, loose bool) any {
 	}
 }
 
-// mask replaces what is this peer's own by names.
+// mask replaces the values that are specific to this PDS with their variable names.
 func (p *peer) mask(s string) string {
 	names := make([]string, 0, len(p.vars))
 	for name := range p.vars {
 		names = append(names, name)
 	}
-	// The longest value first: one may hold another.
+	// Replace the longest value first, because one value may contain another.
 	sort.Slice(names, func(i, j int) bool {
 		a, b := p.vars[names[i]], p.vars[names[j]]
 		return len(a) > len(b) || len(a) == len(b) && names[i] < names[j]
@@ -95,12 +96,12 @@ func (p *peer) mask(s string) string {
 	return ownState.ReplaceAllString(s, "$1(own)$2")
 }
 
-// ownState matches, in texts, what differs from run to run: a commit's CID, the
-// time in a cursor of listRepos.
+// ownState matches the parts of a string that differ between runs: a commit's CID, and the time in
+// a listRepos cursor.
 var ownState = regexp.MustCompile(`^(Commit was at )\w+$|^\d{13}(::.*)$`)
 
-// carBlocks is what is in a CAR, but for the commit: the other blocks depend only
-// on the records.
+// carBlocks returns the sorted CIDs of the blocks in a CAR file. It masks the commit, because only
+// the other blocks depend solely on the records.
 func carBlocks(raw []byte) any {
 	r, err := car.NewCarReader(bytes.NewReader(raw))
 	if err != nil {

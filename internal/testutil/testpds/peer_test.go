@@ -14,7 +14,7 @@ const infraCollection = "computer.socialweb.infra"
 // object is a JSON object.
 type object = map[string]any
 
-// peer is one PDS under comparison, and what the requests before left to use.
+// peer is one of the compared PDSes, together with the state that earlier requests saved.
 type peer struct {
 	t      *testing.T
 	server *Server
@@ -24,7 +24,7 @@ type peer struct {
 	vars map[string]string
 }
 
-// answer is what came back.
+// answer is an HTTP response.
 type answer struct {
 	status int
 	header http.Header
@@ -85,11 +85,11 @@ func (p *peer) fetch(method, target, contentType, body string) answer {
 	if out.raw, err = io.ReadAll(resp.Body); err != nil {
 		p.t.Fatalf("%s %s: %v", method, target, err)
 	}
-	_ = json.Unmarshal(out.raw, &out.body) // a CAR, or nothing
+	_ = json.Unmarshal(out.raw, &out.body) // the body may be a CAR file or empty
 	return out
 }
 
-// get calls a query: "nsid?a=b&c=d", values not yet escaped.
+// get calls a query of the form "nsid?a=b&c=d". It escapes the values.
 func (p *peer) get(call string) answer {
 	p.t.Helper()
 	nsid, query, _ := strings.Cut(call, "?")
@@ -102,7 +102,7 @@ func (p *peer) get(call string) answer {
 	return p.fetch(http.MethodGet, p.server.URL+"/xrpc/"+nsid+"?"+q.Encode(), "", "")
 }
 
-// post calls a procedure with a JSON body; "" is none.
+// post calls a procedure with a JSON body. An empty string sends no body.
 func (p *peer) post(nsid, body string) answer {
 	p.t.Helper()
 	contentType := ""
@@ -112,7 +112,8 @@ func (p *peer) post(nsid, body string) answer {
 	return p.fetch(http.MethodPost, p.server.URL+"/xrpc/"+nsid, contentType, p.expand(body))
 }
 
-// put writes a record of alice; more is the rest of the body, ",…".
+// put writes a record in alice's repository. more contains additional JSON fields, starting with a
+// comma.
 func (p *peer) put(rkey, record, more string) answer {
 	p.t.Helper()
 	return p.post("com.atproto.repo.putRecord",
@@ -154,7 +155,7 @@ func (p *peer) keep(name string, r answer) {
 	p.as(name)
 }
 
-// as uses a session that was opened before; "" is nobody.
+// as switches to an existing session. An empty name sends no credentials.
 func (p *peer) as(name string) {
 	if p.auth = ""; name != "" {
 		p.auth = "Bearer " + p.vars[name+".access"]

@@ -6,13 +6,13 @@ import (
 	"testing"
 )
 
-// TestReferenceSurvivesKill shows that accounts, records and DID documents are
-// there again after SIGKILL and a start with the same data.
+// TestReferenceSurvivesKill checks that accounts, records and DID documents survive SIGKILL and a
+// restart with the same data.
 func TestReferenceSurvivesKill(t *testing.T) {
 	dir := t.TempDir()
 	first := StartReference(t, Options{DataDir: dir, Accounts: []string{"alice", "bob"}})
 	if len(first.Accounts) != 2 || first.Accounts[1].Handle != "bob.test" {
-		t.Fatalf("accounts: %+v", first.Accounts)
+		t.Fatalf("accounts = %+v, want alice and bob", first.Accounts)
 	}
 	alice := first.Accounts[0]
 	p := newPeer(t, first)
@@ -25,10 +25,10 @@ func TestReferenceSurvivesKill(t *testing.T) {
 
 	second := StartReference(t, Options{DataDir: dir, Accounts: []string{"bob", "alice"}})
 	if second.URL != first.URL {
-		t.Errorf("URL %s after %s: the DID documents name the first", second.URL, first.URL)
+		t.Errorf("URL = %s, want %s, which the DID documents contain", second.URL, first.URL)
 	}
 	if second.Accounts[1] != alice {
-		t.Errorf("account %+v, before %+v", second.Accounts[1], alice)
+		t.Errorf("account = %+v, want %+v", second.Accounts[1], alice)
 	}
 	q := newPeer(t, second)
 	q.login("alice")

@@ -21,7 +21,8 @@ type stream struct {
 	t    *testing.T
 	p    *peer
 	conn *websocket.Conn
-	// last is the seq of the last event read; rev the last commit's, by DID.
+	// last is the seq of the last event that was read. rev is the rev of each account's last
+	// commit, by DID.
 	last int64
 	rev  map[string]string
 }
@@ -39,9 +40,8 @@ func (p *peer) subscribe(query string) *stream {
 	return &stream{t: p.t, p: p, conn: conn, rev: map[string]string{}}
 }
 
-// next reads one message and describes it so that two PDSes that behave alike
-// give the same text. Commits are verified. The end of the connection is its
-// close code and text.
+// next reads one message and describes it, so that two PDSes with the same behavior give the same
+// text. It verifies commits. For a closed connection, it returns the close code and text.
 func (s *stream) next() string {
 	s.t.Helper()
 	if err := s.conn.SetReadDeadline(time.Now().Add(2 * time.Minute)); err != nil {
@@ -118,7 +118,7 @@ func (s *stream) describe(op int, kind string, body []byte) string {
 // commit verifies and describes a commit.
 func (s *stream) commit(m *comatproto.SyncSubscribeRepos_Commit) string {
 	s.t.Helper()
-	if len(m.Ops) > 0 { // an empty commit of the reference lacks the MST's root
+	if len(m.Ops) > 0 { // the reference PDS omits the MST root from an empty commit
 		if _, err := repo.VerifyCommitMessage(context.Background(), m); err != nil {
 			s.t.Errorf("commit of %s: %v", s.p.server.URL, err)
 		}
@@ -148,11 +148,11 @@ func (s *stream) decode(err error) {
 	}
 }
 
-// order wants rising seqs.
+// order checks that sequence numbers increase.
 func (s *stream) order(seq int64) {
 	s.t.Helper()
 	if seq <= s.last {
-		s.t.Errorf("seq %d after %d", seq, s.last)
+		s.t.Errorf("seq = %d, want more than %d", seq, s.last)
 	}
 	s.last = seq
 }

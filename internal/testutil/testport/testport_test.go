@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// What one process has got no other gets, also while nothing listens there.
+// A reserved port cannot be reserved again, even while nothing listens on it.
 func TestPortsAreClaimed(t *testing.T) {
 	t.Parallel()
 	address, err := Free()
@@ -15,9 +15,9 @@ func TestPortsAreClaimed(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := claim(address); err == nil {
-		t.Errorf("%s was given away twice", address)
+		t.Errorf("%s was reserved twice", address)
 	}
-	l, err := Again(address) // its server
+	l, err := Again(address) // the owner can still listen on it
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,7 +26,7 @@ func TestPortsAreClaimed(t *testing.T) {
 	}
 }
 
-// What is free can be listened at, again and again, and isn't one that others get.
+// A reserved port can be listened on repeatedly, and is outside the ephemeral range.
 func TestPorts(t *testing.T) {
 	t.Parallel()
 	address, err := Free()
@@ -39,7 +39,7 @@ func TestPorts(t *testing.T) {
 			t.Fatal(err)
 		}
 		if port := l.Addr().(*net.TCPAddr).Port; port < first || port >= end {
-			t.Errorf("port %d", port)
+			t.Errorf("port = %d, want one from %d to %d", port, first, end-1)
 		}
 		if err := l.Close(); err != nil {
 			t.Error(err)
@@ -47,7 +47,7 @@ func TestPorts(t *testing.T) {
 	}
 }
 
-// Processes that start meanwhile keep a port for a moment, and no server from it.
+// Child processes that briefly inherit a socket do not prevent a server from listening on its port.
 func TestAgain(t *testing.T) {
 	t.Parallel()
 	var started sync.WaitGroup

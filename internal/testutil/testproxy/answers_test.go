@@ -2,8 +2,7 @@ package testproxy
 
 import "testing"
 
-// A request that has come is waited for until it has its answer; what nobody asks, or has
-// got an answer, isn't.
+// AwaitAnswers waits for a request in flight, and returns immediately if a method has none.
 func TestAwaitAnswers(t *testing.T) {
 	b, p, client := start(t)
 	p.AwaitAnswers(record)
@@ -22,9 +21,9 @@ func TestAwaitAnswers(t *testing.T) {
 	go close(release)
 	p.AwaitAnswers(record, "other.method")
 	if n := b.hits.Load(); n != 1 {
-		t.Errorf("%d requests have reached the PDS", n)
+		t.Errorf("%d requests reached the PDS, want 1", n)
 	}
 	if got := <-answer; got[:3] != "200" {
-		t.Errorf("answer %q", got)
+		t.Errorf("response = %q, want 200", got)
 	}
 }

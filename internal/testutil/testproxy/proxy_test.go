@@ -22,7 +22,7 @@ func TestMain(m *testing.M) { testleak.Main(m) }
 
 const record = "com.atproto.repo.getRecord"
 
-// backend is a PDS in a few lines. hits counts what reached it.
+// backend is a minimal fake PDS. hits counts the requests that reach it.
 type backend struct {
 	hits atomic.Int32
 	// events are sent to every stream.
@@ -78,7 +78,7 @@ func start(t *testing.T) (*backend, *Proxy, *http.Client) {
 	return b, p, &http.Client{Transport: transport}
 }
 
-// call answers "STATUS body" or "error".
+// call sends a request, and returns "STATUS body" or "error".
 func call(ctx context.Context, t *testing.T, c *http.Client, p *Proxy, method, token string) (string, http.Header) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, p.URL()+"/xrpc/"+method, http.NoBody)
@@ -100,13 +100,13 @@ func call(ctx context.Context, t *testing.T, c *http.Client, p *Proxy, method, t
 	return fmt.Sprintf("%d %s", resp.StatusCode, body), resp.Header
 }
 
-// Each fault does what it says, reaches the PDS or doesn't, spares the other
-// methods, and is over after Clear.
+// Each fault produces its documented response, forwards the request only if it should, leaves other
+// methods unaffected, and ends with Clear.
 func TestFaults(t *testing.T) {
 	const good = `200 {"cid":"bafyreal","value":{"description":"true","n":12345678901234567}}`
 	for _, c := range []struct {
 		fault   Fault
-		want    string // how the answer begins
+		want    string // the prefix of the response
 		lacks   string
 		reaches bool
 	}{
@@ -127,31 +127,31 @@ func TestFaults(t *testing.T) {
 			ctx, giveUp := context.WithCancel(t.Context())
 			defer giveUp()
 			if c.fault.Kind == Hung {
-				c.fault.Before = giveUp // the client's patience ends, once its request has come
+				c.fault.Before = giveUp // the client gives up once its request has arrived
 			}
 			p.Set(c.fault, record)
 			got, h := call(ctx, t, client, p, record, "")
 			if !strings.HasPrefix(got, c.want) || c.lacks != "" && strings.Contains(got, c.lacks) {
-				t.Errorf("answer %q", got)
+				t.Errorf("response = %q, want the prefix %q and not %q", got, c.want, c.lacks)
 			}
 			if c.fault.Kind == WrongCID && !strings.Contains(got, "12345678901234567") {
 				t.Errorf("numbers changed: %q", got)
 			}
 			if c.fault.Kind == Status429 && (h.Get("Retry-After") != "60" || h.Get("RateLimit-Reset") == "") {
-				t.Errorf("headers %v", h)
+				t.Errorf("headers = %v, want Retry-After: 60 and RateLimit-Reset", h)
 			}
 			if (b.hits.Load() > 0) != c.reaches {
-				t.Errorf("the PDS had %d requests", b.hits.Load())
+				t.Errorf("the PDS received %d requests, want forwarded = %t", b.hits.Load(), c.reaches)
 			}
 			if got, _ := call(t.Context(), t, client, p, "other.method", ""); got != good {
-				t.Errorf("another method: %q", got)
+				t.Errorf("another method: got %q, want the normal response", got)
 			}
 			p.Clear()
 			if got, _ := call(t.Context(), t, client, p, record, ""); got != good {
-				t.Errorf("after the fault: %q", got)
+				t.Errorf("after Clear: got %q, want the normal response", got)
 			}
 			if p.Calls(record) != 2 {
-				t.Errorf("%d calls counted", p.Calls(record))
+				t.Errorf("Calls = %d, want 2", p.Calls(record))
 			}
 		})
 	}
@@ -163,15 +163,15 @@ func TestTimesAndBefore(t *testing.T) {
 	p.Set(Fault{Kind: Status500, Times: 2, Before: func() { before++ }})
 	for i, want := range []string{"500", "500", "200"} {
 		if got, _ := call(t.Context(), t, client, p, record, ""); !strings.HasPrefix(got, want) {
-			t.Errorf("request %d: %q", i, got)
+			t.Errorf("request %d: got %q, want %s", i, got, want)
 		}
 	}
 	if before != 2 {
-		t.Errorf("Before was called %d times", before)
+		t.Errorf("Before was called %d times, want 2", before)
 	}
 }
 
-// Tokens of before are refused, also after Clear; later ones pass.
+// Tokens from before the fault are rejected, even after Clear. New tokens are accepted.
 func TestRevoked(t *testing.T) {
 	_, p, client := start(t)
 	for _, step := range []struct{ token, want string }{
@@ -184,31 +184,31 @@ func TestRevoked(t *testing.T) {
 			p.Clear()
 		default:
 			if got, _ := call(t.Context(), t, client, p, record, step.token); !strings.HasPrefix(got, step.want) {
-				t.Errorf("%q: %q", step.token, got)
+				t.Errorf("token %q: got %q, want %s", step.token, got, step.want)
 			}
 		}
 	}
 	if got := p.Tokens(); len(got) != 2 {
-		t.Errorf("tokens %q", got)
+		t.Errorf("tokens = %q, want 2", got)
 	}
 }
 
-// Without methods nothing listens, streams included, and the same address
-// serves again.
+// Refused for all methods closes the listener and the open streams. After Clear, the proxy serves
+// at the same address.
 func TestRefusedAltogether(t *testing.T) {
 	_, p, client := start(t)
 	s := subscribe(t, p)
 	p.Set(Fault{Kind: Refused})
 	if _, _, err := s.ReadMessage(); err == nil {
-		t.Error("the stream went on")
+		t.Error("the stream is still open, want it closed")
 	}
 	if c, err := net.Dial("tcp4", strings.TrimPrefix(p.URL(), "http://")); err == nil {
 		_ = c.Close()
-		t.Error("something listens")
+		t.Error("the proxy accepted a connection, want it refused")
 	}
 	p.Clear()
 	if got, _ := call(t.Context(), t, client, p, record, ""); !strings.HasPrefix(got, "200") {
-		t.Errorf("afterwards: %q", got)
+		t.Errorf("after Clear: got %q, want 200", got)
 	}
 }
 
@@ -244,7 +244,7 @@ func TestStreams(t *testing.T) {
 	}
 	p.SetStreams(StreamPass)
 	if text := <-read; text != "b" {
-		t.Errorf("held back: %q", text)
+		t.Errorf("withheld event = %q, want b", text)
 	}
 
 	p.SetStreams(StreamCut)

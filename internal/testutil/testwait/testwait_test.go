@@ -7,36 +7,36 @@ import (
 	"time"
 )
 
-// What comes ends the waiting; what doesn't is told by what was said last. It is looked at
-// once more when the time is over, for one look may have taken all of it.
+// until returns when the condition is met, and otherwise returns the last error. It polls once more
+// after the timeout, because a single slow poll may have used all of the time.
 func TestUntil(t *testing.T) {
 	const many = int(Patience/shortest) + 2
 	for name, c := range map[string]struct {
-		comes int           // at which look; 0: never
-		took  time.Duration // of a look
-		looks int
+		succeedsAt int           // the poll that succeeds, or 0 if none does
+		took       time.Duration // the duration of each poll
+		polls      int
 	}{
-		"at once":               {comes: 1, looks: 1},
-		"later":                 {comes: 3, looks: 3},
-		"never":                 {looks: many},
-		"after a slow look":     {comes: 2, took: 2 * Patience, looks: 2},
-		"never, by a slow look": {took: 2 * Patience, looks: 2},
+		"at once":                {succeedsAt: 1, polls: 1},
+		"later":                  {succeedsAt: 3, polls: 3},
+		"never":                  {polls: many},
+		"after a slow poll":      {succeedsAt: 2, took: 2 * Patience, polls: 2},
+		"never, with slow polls": {took: 2 * Patience, polls: 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				looks := 0
+				polls := 0
 				err := until(time.Now().Add(Patience), func() error {
 					time.Sleep(c.took)
-					if looks++; looks == c.comes {
+					if polls++; polls == c.succeedsAt {
 						return nil
 					}
-					return fmt.Errorf("look %d", looks)
+					return fmt.Errorf("look %d", polls)
 				})
-				if looks != c.looks {
-					t.Errorf("%d looks, want %d", looks, c.looks)
+				if polls != c.polls {
+					t.Errorf("got %d polls, want %d", polls, c.polls)
 				}
-				if want := fmt.Sprintf("look %d", c.looks); (err == nil) != (c.comes > 0) || err != nil && err.Error() != want {
-					t.Errorf("error %v", err)
+				if want := fmt.Sprintf("look %d", c.polls); (err == nil) != (c.succeedsAt > 0) || err != nil && err.Error() != want {
+					t.Errorf("error = %v, want nil on success and the last poll's error otherwise", err)
 				}
 			})
 		})

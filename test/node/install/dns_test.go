@@ -14,7 +14,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// serveDNS is the cluster's: it knows its Services, and nothing else.
+// serveDNS runs a minimal cluster DNS server that resolves only Services.
 func serveDNS(t *testing.T, address string, cluster kubernetes.Interface) {
 	t.Helper()
 	conn, err := net.ListenPacket("udp", net.JoinHostPort(address, "53"))
@@ -28,10 +28,10 @@ func serveDNS(t *testing.T, address string, cluster kubernetes.Interface) {
 		for {
 			n, from, err := conn.ReadFrom(question)
 			if err != nil {
-				return // it is closed
+				return // the connection is closed
 			}
 			if reply := answer(t.Context(), cluster, question[:n]); reply != nil {
-				_, _ = conn.WriteTo(reply, from) // who doesn't get it asks again
+				_, _ = conn.WriteTo(reply, from) // the client retries
 			}
 		}
 	}()
@@ -41,7 +41,7 @@ func serveDNS(t *testing.T, address string, cluster kubernetes.Interface) {
 	})
 }
 
-// answer a question; nil: it is none.
+// answer returns the response to a DNS query, or nil if the query is invalid.
 func answer(ctx context.Context, cluster kubernetes.Interface, question []byte) []byte {
 	var m dnsmessage.Message
 	if m.Unpack(question) != nil || len(m.Questions) != 1 {
@@ -67,7 +67,8 @@ func answer(ctx context.Context, cluster kubernetes.Interface, question []byte) 
 	return reply
 }
 
-// addressesOf a Service: its own, or those of the pods behind it.
+// addressesOf returns the cluster IP of a Service, or the addresses of a headless Service's ready
+// pods.
 func addressesOf(ctx context.Context, cluster kubernetes.Interface, host string) []string {
 	name, rest, _ := strings.Cut(host, ".")
 	namespace, zone, _ := strings.Cut(rest, ".")

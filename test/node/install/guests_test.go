@@ -17,8 +17,8 @@ import (
 	hosting "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned"
 )
 
-// guests of the provider kubernetes, a pod and a virtual machine: allowed by the commands of docs/deploy.md, and run by the
-// controller that is installed.
+// guests enables the kubernetes provider with the commands of docs/deploy.md, and checks that the
+// installed controller runs a pod guest and a virtual machine.
 func (n *node) guests(image string) {
 	n.Helper()
 	n.shell(n.root, n.docs("kubectl create namespace infra-guests\n"))
@@ -43,7 +43,7 @@ func (n *node) guests(image string) {
 	if _, err := api.Create(n.Context(), d, metav1.CreateOptions{}); err != nil {
 		n.Fatal(err)
 	}
-	testwait.Until(n, "a guest", func() error {
+	testwait.Until(n, "the ManagedDeployment to become ready", func() error {
 		is, err := api.Get(n.Context(), d.Name, metav1.GetOptions{})
 		if err != nil || is.Status.Phase != v1alpha1.DeploymentReady {
 			status, _ := json.Marshal(is.Status)
@@ -54,9 +54,9 @@ func (n *node) guests(image string) {
 	if err := api.Delete(n.Context(), d.Name, metav1.DeleteOptions{}); err != nil {
 		n.Fatal(err)
 	}
-	testwait.Until(n, "its end", func() error {
+	testwait.Until(n, "the deletion of the ManagedDeployment", func() error {
 		if _, err := api.Get(n.Context(), d.Name, metav1.GetOptions{}); !apierrors.IsNotFound(err) {
-			return fmt.Errorf("it is there: %w", err)
+			return fmt.Errorf("Get returned %w, want NotFound", err)
 		}
 		return nil
 	})

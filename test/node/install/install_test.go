@@ -26,13 +26,13 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 )
 
-// namespace of the installation.
+// namespace is the namespace of the installation.
 const namespace = "infra-system"
 
-// node is the one that test/node/run.sh makes, as its admin sees it.
+// node gives administrator access to the cluster that test/node/run.sh creates.
 type node struct {
 	*testing.T
-	root    string // of the module
+	root    string // the module's root directory
 	config  *rest.Config
 	cluster kubernetes.Interface
 	infra   versioned.Interface
@@ -54,14 +54,14 @@ func newNode(t *testing.T) *node {
 	return &node{t, root, config, kubernetes.NewForConfigOrDie(config), versioned.NewForConfigOrDie(config)}
 }
 
-// in a part of the test.
+// in returns a copy of n for a subtest.
 func (n *node) in(t *testing.T) *node {
 	part := *n
 	part.T = t
 	return &part
 }
 
-// shell runs commands as they stand in the docs, and returns what they print.
+// shell runs shell commands, such as those in the docs, and returns their output.
 func (n *node) shell(dir, commands string, env ...string) string {
 	n.Helper()
 	cmd := exec.Command("bash", "-euo", "pipefail", "-c", commands)
@@ -73,14 +73,14 @@ func (n *node) shell(dir, commands string, env ...string) string {
 	return string(out)
 }
 
-// state of the pods, for who has to find out what is wrong.
+// state returns the pods and events, for failure messages.
 func (n *node) state() string {
 	cmd := exec.Command(filepath.Join(n.root, "bin", "kubectl"), "-n", namespace, "get", "pods,events")
 	out, _ := cmd.CombinedOutput()
 	return string(out)
 }
 
-// image brings that of `make e2e` to the node, under the name that the docs give it.
+// image imports the image that `make e2e` built into the node, under the name that the docs use.
 func (n *node) image(name string) string {
 	n.Helper()
 	layout := filepath.Join(n.root, "dist", "node")
@@ -103,7 +103,7 @@ func (n *node) image(name string) string {
 	return image
 }
 
-// docs are the commands of docs/deploy.md that begin so.
+// docs returns the code block in docs/deploy.md that starts with begin.
 func (n *node) docs(begin string) string {
 	n.Helper()
 	doc, err := os.ReadFile(filepath.Join(n.root, "docs", "deploy.md"))
@@ -118,7 +118,7 @@ func (n *node) docs(begin string) string {
 	return begin + commands
 }
 
-// ready are the names of the pods of a part that are.
+// ready returns the names of a component's ready pods.
 func (n *node) ready(part string) []string {
 	n.Helper()
 	list, err := n.cluster.CoreV1().Pods(namespace).List(n.Context(), metav1.ListOptions{LabelSelector: "app.kubernetes.io/component=" + part})
@@ -137,7 +137,8 @@ func (n *node) ready(part string) []string {
 	return out
 }
 
-// volume for etcd, whose owner can be another than root, as of those that clouds have.
+// volume creates a local PersistentVolume for etcd. Like a cloud volume, it can be owned by a user
+// other than root.
 func (n *node) volume() {
 	n.Helper()
 	path := filepath.Join(os.Getenv("NODE_DIR"), "volume")
@@ -157,8 +158,8 @@ func (n *node) volume() {
 	}
 }
 
-// From an empty cluster to an object, by the commands of docs/deploy.md; then what happens to
-// every installation.
+// TestInstall follows docs/deploy.md from an empty cluster to the first object. It then checks a
+// rolling update, the loss of pods, and guests in the cluster.
 func TestInstall(t *testing.T) {
 	n := newNode(t)
 	serveDNS(t, os.Getenv("NODE_ADDRESS"), n.cluster)
@@ -195,24 +196,24 @@ func TestInstall(t *testing.T) {
 		n.shell(checkout, "kubectl -n infra-system rollout restart deployment/infra-apiserver && kubectl -n infra-system rollout status deployment/infra-apiserver")
 		updated()
 		if err := <-failed; err != nil || asked == 0 {
-			t.Errorf("%v, of %d", err, asked)
+			t.Errorf("got the error %v after %d requests, want at least one request and no error", err, asked)
 		}
 	})
 	for _, part := range []string{"apiserver", "etcd"} {
-		t.Run("it outlives a pod of "+part, func(t *testing.T) {
+		t.Run("the API survives the loss of a pod of "+part, func(t *testing.T) {
 			n := n.in(t)
 			before := n.ready(part)
 			lost, now := before[0], int64(0)
 			if err := n.cluster.CoreV1().Pods(namespace).Delete(t.Context(), lost, metav1.DeleteOptions{GracePeriodSeconds: &now}); err != nil {
 				t.Fatal(err)
 			}
-			testwait.Until(t, "as many pods as before", func() error {
+			testwait.Until(t, "the pod to be replaced", func() error {
 				if is := n.ready(part); len(is) < len(before) {
-					return fmt.Errorf("%v are ready, before %v\n%s", is, before, n.state())
+					return fmt.Errorf("ready pods = %v, want as many as %v\n%s", is, before, n.state())
 				}
 				return nil
 			})
-			testwait.Until(t, "an answer", func() error { return get(t.Context()) })
+			testwait.Until(t, "the API to respond", func() error { return get(t.Context()) })
 		})
 	}
 	t.Run("it runs guests in the cluster", func(t *testing.T) { n.in(t).guests(image) })

@@ -19,7 +19,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider/providertest"
 )
 
-// The machines of provider qemu. Those of kubernetes are tested beside it.
+// TestMachines checks the network isolation of the qemu provider's guests. The kubernetes provider
+// has the same test in its own package.
 func TestMachines(t *testing.T) {
 	root, err := testkubectl.ModuleRoot()
 	if err != nil {
@@ -29,7 +30,7 @@ func TestMachines(t *testing.T) {
 	internet := strings.Fields(os.Getenv("NODE_INTERNET"))
 	c := qemu.Config{Config: supervisor.Config{Dir: t.TempDir(), Agent: filepath.Join(bin, "infra-guest"), StopGuestsOnExit: true}, Program: filepath.Join(bin, "infra-vm")}
 	c.Address = os.Getenv("NODE_ADDRESS")
-	for _, address := range internet { // it is for documentation, and so no public one
+	for _, address := range internet { // the simulated internet uses a documentation address, which is not public
 		c.Reach = append(c.Reach, netip.PrefixFrom(netip.MustParseAddrPort(address).Addr(), 32))
 	}
 	p, err := qemu.New(c)
