@@ -8,6 +8,7 @@ import (
 	"io"
 
 	"github.com/spf13/cobra"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
@@ -33,6 +34,8 @@ func newLogs(f *factory, s Streams) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			declared, ok := g.(client.DeclaredGuest)
+			waited := follow && ok && declared.Deployment.AwaitsGuest(declared.Contract)
 			if follow {
 				if g, err = f.awaitRequested(cmd.Context(), s, c, g); err != nil {
 					return err
@@ -43,6 +46,9 @@ func newLogs(f *factory, s Streams) *cobra.Command {
 				return err
 			}
 			cc, err := c.ComputeContract(cmd.Context(), name)
+			if waited && apierrors.IsNotFound(err) { // The status can still list the ComputeContract of a canceled request.
+				return client.NeverHeldError(g)
+			}
 			if err != nil {
 				return err
 			}

@@ -104,3 +104,16 @@ func TestLogsFollowWaitsForTheGuest(t *testing.T) {
 		assert.Regexp(t, "is not requested|was canceled", f.err.String())
 	})
 }
+
+// testFollowCanceledRequest checks the error of `logs -f` if a request is canceled and the status still
+// lists its ComputeContract, which no longer exists.
+func testFollowCanceledRequest(t *testing.T, p plugin) {
+	p.create(t, "withdrawn", v1alpha1.Contract{Name: "job", State: v1alpha1.ContractRequested})
+	p.observe(t, "withdrawn", func(s *v1alpha1.InfraStatus) {
+		s.Requests = []v1alpha1.ContractRequest{{Contract: "job", ComputeContract: "infra-withdrawn-job"}}
+	})
+	f := p.follow(t, "withdrawn")
+	p.run(t, "stage", "withdrawn", "job")
+	assert.Equal(t, 1, <-f.code)
+	assert.Contains(t, f.err.String(), "was canceled before it had a guest")
+}

@@ -137,6 +137,7 @@ func TestPlugin(t *testing.T) {
 		"an invalid record":          testRecordInvalid,
 		"wait for a phase":           testWaitPhase,
 		"wait for a deletion":        testWaitDelete,
+		"logs of a canceled request": testFollowCanceledRequest,
 		"completion":                 testCompletion,
 		"tree of a collection":       testTreeCollection,
 		"tree":                       testTree,
