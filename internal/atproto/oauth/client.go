@@ -37,7 +37,9 @@ type Client struct {
 func (c *Client) AddFlags(flags *pflag.FlagSet) {
 	flags.StringVar(&c.ID, "client-id", "", "The https URL at which you publish the output of kubectl infra oauth-client. "+
 		"It makes an OAuth session last two years instead of two weeks.")
-	flags.StringVar(&c.KeyFile, "client-key", "", "The file with the private key for --client-id.")
+	flags.StringVar(&c.KeyFile, "oauth-client-key", "", "The file with the private key for --client-id. Its earlier name --client-key also works.")
+	flags.StringVar(&c.KeyFile, "client-key", "", "")
+	flags.Lookup("client-key").Hidden = true
 }
 
 // Metadata returns the document to publish at the client's ID. It creates the key file if it does not exist.
@@ -51,7 +53,7 @@ func (c Client) Metadata() ([]byte, error) {
 			return nil, err
 		}
 		if err := os.WriteFile(c.KeyFile, []byte(key.Multibase()+"\n"), 0o600); err != nil {
-			return nil, fmt.Errorf("--client-key: %w", err)
+			return nil, fmt.Errorf("--oauth-client-key: %w", err)
 		}
 	}
 	config, _, err := c.config()
@@ -68,7 +70,7 @@ func (c Client) validate() error {
 		return fmt.Errorf("--client-id %q: must be an https URL with a path and without a port, such as https://example.com/infra-client.json", c.ID)
 	}
 	if c.KeyFile == "" {
-		return errors.New("--client-key is required with --client-id: specify the key file of kubectl infra oauth-client")
+		return errors.New("--oauth-client-key is required with --client-id: specify the key file of kubectl infra oauth-client")
 	}
 	return nil
 }
@@ -80,11 +82,11 @@ func (c Client) config() (config *indigo.ClientConfig, key string, err error) {
 	}
 	data, err := os.ReadFile(c.KeyFile)
 	if err != nil {
-		return nil, "", fmt.Errorf("--client-key: %w: specify the key file of kubectl infra oauth-client", err)
+		return nil, "", fmt.Errorf("--oauth-client-key: %w: specify the key file of kubectl infra oauth-client", err)
 	}
 	config, key = new(indigo.NewPublicConfig(c.ID, c.ID, Scopes())), strings.Trim(string(data), "\ufeff \r\n")
 	if setClientKey(config, key) != nil {
-		return nil, "", fmt.Errorf("--client-key %q: not a P-256 private key in multibase format: specify the key file of kubectl infra oauth-client", c.KeyFile)
+		return nil, "", fmt.Errorf("--oauth-client-key %q: not a P-256 private key in multibase format: specify the key file of kubectl infra oauth-client", c.KeyFile)
 	}
 	return config, key, nil
 }

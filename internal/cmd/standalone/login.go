@@ -47,7 +47,7 @@ func (o *loginOptions) login(cmd *cobra.Command, c *Config) (map[string][]byte, 
 		}
 		flags := "--oauth"
 		if o.client.ID != "" {
-			flags = fmt.Sprintf("--client-id %q --client-key %q", o.client.ID, o.client.KeyFile)
+			flags = fmt.Sprintf("--client-id %q --oauth-client-key %q", o.client.ID, o.client.KeyFile)
 		}
 		fmt.Fprintf(out, "Log in again before %s, with:\n  infra-apiserver standalone login %s\n", session.ExpiresAt.Format(time.DateOnly), flags)
 		data, err := json.Marshal(session) //nolint:gosec // only the service can read the file
