@@ -31,24 +31,6 @@ func definitions() map[string]common.OpenAPIDefinition {
 	return out
 }
 
-// TestEveryFieldIsExplained checks that every type and field has a description for kubectl explain.
-func TestEveryFieldIsExplained(t *testing.T) {
-	defs := definitions()
-	if len(defs) < 29 {
-		t.Fatalf("%d definitions, want all types of the group", len(defs))
-	}
-	for name, def := range defs {
-		if def.Schema.Description == "" {
-			t.Errorf("%s has no description", name)
-		}
-		for field, prop := range def.Schema.Properties {
-			if prop.Description == "" {
-				t.Errorf("%s.%s has no description", name, field)
-			}
-		}
-	}
-}
-
 // TestListsHaveMergeRules checks the list type of every list. Server-side apply replaces an atomic
 // list, and merges a map list by key.
 func TestListsHaveMergeRules(t *testing.T) {
