@@ -232,7 +232,7 @@ soak: build $(KUBE_PROGRAMS) $(REFERENCE_PDS) bin/machine/cloud.qcow2 ## Run the
 .PHONY: simulation
 simulation: ## Run the seeded simulations with more schedules than the gate does
 	$(GO_TEST) -timeout 30m ./test/simulation -chain.seeds=1000 -rapid.checks=1000 $(ARGS)
-	$(GO_TEST) -timeout 30m ./internal/storage/repostore -run '^TestSchedules$$' -schedules=250
+	$(GO_TEST) -timeout 30m ./internal/storage/repostore -run '^TestSchedules$$' -schedules=500
 
 .PHONY: race
 race: $(if $(filter ./...,$(PKGS)),needs-race) bin/kubectl $(REFERENCE_PDS) ## Run the tests with the race detector (PKGS=./internal/…)

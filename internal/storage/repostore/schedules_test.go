@@ -42,7 +42,7 @@ func TestSchedules(t *testing.T) {
 		{"slow owners", plan{writers: 3, edits: 2, kinds: all, jumps: 3}},
 		{"finalizers", plan{writers: 3, edits: 3, kinds: []string{"delete", "finalize", "both", "priv"}, finalizer: true, drops: true}},
 		{"bindings", plan{writers: 4, edits: 3, readers: 1, kinds: []string{"unbind", "bind", "bind to", "follow", "unfollow", "both", "priv", "delete", "create"}, bindings: true}},
-		{"private objects", plan{writers: 4, edits: 2, readers: 1, kinds: []string{"hide", "hide", "bind", "both", "priv", "sweep"}, crashes: 1, faults: 2, jumps: 2, bindings: true}},
+		{"private objects", privateObjects},
 		{"bindings, crashes and lost answers", plan{writers: 4, edits: 2, kinds: []string{"unbind", "unbind", "bind", "bind to", "follow", "both", "delete", "sweep"}, crashes: 1, faults: 2, jumps: 2, bindings: true}},
 		{"a collection", plan{writers: 3, edits: 3, readers: 2, kinds: []string{"create", "both", "priv", "delete", "ssa"}, collection: 100, crashes: 1, drops: true}},
 		{"a full collection", plan{writers: 2, edits: 4, readers: 1, kinds: []string{"create", "delete", "priv"}, editKinds: []string{"add", "other", "delete", "otherGone"}, collection: 1, crashes: 1}},
@@ -67,6 +67,16 @@ func TestSchedules(t *testing.T) {
 			}
 			t.Logf("%d schedules, %s each", n, (time.Since(begun) / time.Duration(n)).Round(time.Microsecond))
 		})
+	}
+}
+
+var privateObjects = plan{writers: 4, edits: 2, readers: 1, kinds: []string{"hide", "hide", "bind", "both", "priv", "sweep"}, crashes: 1, faults: 2, jumps: 2, bindings: true}
+
+// In this schedule, a private write bypasses the intent of a write that changes the binding.
+func TestRolledForwardBindingIncrementsTheGeneration(t *testing.T) {
+	t.Parallel()
+	if found, _ := newScheduler(t).run(privateObjects, seeded(339)); len(found) > 0 {
+		t.Error(strings.Join(found, "\n"))
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/klog/v2"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
@@ -81,6 +82,11 @@ func (s *Store) applyBinding(ctx context.Context, ref objectdb.Ref, v objectdb.V
 	}
 	obj := v.Obj.DeepCopyObject()
 	s.mapper.SetBinding(obj, s.mapper.Binding(meant))
+	accessor, err := meta.Accessor(obj)
+	if err != nil {
+		return err
+	}
+	s.translate.BumpGeneration(accessor) // The binding is part of the spec.
 	if rec == nil {
 		return s.writeView(ctx, ref, v, it, obj, rev, g, nil)
 	}
