@@ -90,7 +90,7 @@ func printWorkspaces(out io.Writer, all []release.Workspace, showBindings bool, 
 		if showBindings {
 			cells = append(cells, binds(workspace.Name, bound, listErr))
 		}
-		cells = append(cells, fmt.Sprintf("%d/%d", workspace.Flagged, workspace.Telling))
+		cells = append(cells, fmt.Sprintf("%d/%d", workspace.Flagged, workspace.Reporting))
 		for _, r := range release.Resources {
 			cells = append(cells, strconv.Itoa(workspace.Objects[r]))
 		}

@@ -12,9 +12,9 @@ import (
 // A workspace that kcp does not list is shown as unbound only if kcp's list is complete.
 func TestPrintWorkspaces(t *testing.T) {
 	all := []release.Workspace{
-		{Name: "default", Telling: 1, Objects: map[string]int{"infras": 1}},
-		{Name: "here", Telling: 2, Objects: map[string]int{"infras": 2, "atprotorepos": 1}},
-		{Name: "there", Telling: 2, Flagged: 2, Objects: map[string]int{"ephemeralinfras": 2}},
+		{Name: "default", Reporting: 1, Objects: map[string]int{"infras": 1}},
+		{Name: "here", Reporting: 2, Objects: map[string]int{"infras": 2, "atprotorepos": 1}},
+		{Name: "there", Reporting: 2, Flagged: 2, Objects: map[string]int{"ephemeralinfras": 2}},
 	}
 	for _, c := range []struct {
 		showBindings bool

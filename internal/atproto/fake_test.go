@@ -86,7 +86,7 @@ func (f *fakePDS) config(t testing.TB) Config {
 	transport := pdsnet.NewTransport(true)
 	transport.DialContext = new(net.Dialer).DialContext
 	t.Cleanup(transport.CloseIdleConnections)
-	return Config{PDS: f.URL, DID: testDID, HTTP: &http.Client{Transport: transport, CheckRedirect: pdsnet.NoRedirect}, Keys: noKeys{}, Timeout: testwait.Patience}
+	return Config{PDS: f.URL, DID: testDID, HTTP: &http.Client{Transport: transport, CheckRedirect: pdsnet.NoRedirect}, Keys: noKeys{}, Timeout: testwait.Timeout}
 }
 
 func (f *fakePDS) client(t testing.TB, change func(*Config)) *Client {

@@ -87,7 +87,7 @@ func (o *Observed) conditions(m mode, results []result, next *Decision) []metav1
 // outdated describes the contracts that changed after they were requested. The reason is empty if
 // there are none.
 func outdated(results []result) (reason, message string) {
-	var said []string
+	var messages []string
 	for _, of := range []struct {
 		reason, follows string
 		is              func(result) bool
@@ -103,9 +103,9 @@ func outdated(results []result) (reason, message string) {
 		if reason == "" {
 			reason = of.reason
 		}
-		said = append(said, "these contracts changed after they were requested: "+joinNames(names)+of.follows)
+		messages = append(messages, "these contracts changed after they were requested: "+joinNames(names)+of.follows)
 	}
-	return reason, strings.Join(said, ". ")
+	return reason, strings.Join(messages, ". ")
 }
 
 // ready computes the Ready condition. It requires every contract to be in its desired phase, and the

@@ -197,7 +197,7 @@ func etcd(t *testing.T) *clientv3.Client {
 }
 
 // waitTimeout is how long a test waits for an expected event.
-const waitTimeout = testwait.Patience
+const waitTimeout = testwait.Timeout
 
 // waitFor waits until ok returns nil.
 func waitFor(t testing.TB, what string, ok func() error) {

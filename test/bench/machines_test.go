@@ -88,7 +88,7 @@ func warmPoolRows(b *testing.B) []measure.Row {
 		login, err := two.requester.requestLogin(b.Context(), fmt.Sprint("warm-", i))
 		require.NoError(b, err)
 		reachable = append(reachable, time.Since(begin))
-		require.NoError(b, runAsRoot(login.Endpoint, login.Signer, "true", testwait.Patience))
+		require.NoError(b, runAsRoot(login.Endpoint, login.Signer, "true", testwait.Timeout))
 		shell = append(shell, time.Since(begin))
 		require.NoError(b, two.requester.held(b.Context(), fmt.Sprint("warm-", i), 1))
 		for j, c := range cloudConfigs {
@@ -194,8 +194,8 @@ func networkRow(b *testing.B) measure.Row {
 	sink := fmt.Sprintf(`echo 'busybox dd of=/dev/null bs=256k status=noxfer 2>/dev/null; busybox awk "/^rchar/ {print \$2}" /proc/$$/io' > /sink
 		busybox setsid nc -ll -p %d -e sh /sink < /dev/null > /dev/null 2>&1 &
 		until busybox netstat -ltn | busybox grep -q :%[1]d; do sleep 1; done`, sinkPort)
-	awaitLogin(b, address(g.Endpoints[0]), key, sink, testwait.Patience)
-	awaitLogin(b, fmt.Sprint("127.0.0.1:", sshPort), key, sink, testwait.Patience)
+	awaitLogin(b, address(g.Endpoints[0]), key, sink, testwait.Timeout)
+	awaitLogin(b, fmt.Sprint("127.0.0.1:", sshPort), key, sink, testwait.Timeout)
 
 	supervisor, emulator := machineProcesses(b, guestDir)
 	before := cpuOf(b, supervisor)

@@ -101,7 +101,7 @@ func (e *env) account(t testing.TB) *testpds.Client {
 }
 
 // waitTimeout is how long a test waits for an expected event.
-const waitTimeout = testwait.Patience
+const waitTimeout = testwait.Timeout
 
 // waitFor waits until ok returns nil.
 func waitFor(t testing.TB, what string, ok func() error) {

@@ -118,8 +118,8 @@ func (l *invariants) checkWrite(a *account, key atproto.Key, r *atproto.Record) 
 	if l.instructed[key.RKey] {
 		return
 	}
-	for _, asker := range l.requesters {
-		if c := asker.held(key.RKey); c != nil && !l.tampered[a.did] {
+	for _, r := range l.requesters {
+		if c := r.held(key.RKey); c != nil && !l.tampered[a.did] {
 			l.fail("M1: the award of %s is released in phase %s", c.Name, c.Status.Phase)
 		}
 	}

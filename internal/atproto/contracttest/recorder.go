@@ -14,7 +14,7 @@ import (
 )
 
 // waitTimeout is how long a case waits for an event or a response.
-const waitTimeout = testwait.Patience
+const waitTimeout = testwait.Timeout
 
 // recorder collects the events that a handler receives.
 type recorder struct {

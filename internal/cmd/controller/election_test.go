@@ -66,13 +66,13 @@ func TestLeaseIsReleased(t *testing.T) {
 // If the lease cannot be renewed, lead stops the controllers and then returns errLost.
 func TestLostLease(t *testing.T) {
 	cluster := fake.NewClientset()
-	var away atomic.Bool
+	var unavailable atomic.Bool
 	cluster.PrependReactor("*", "leases", func(core.Action) (bool, runtime.Object, error) {
-		return away.Load(), nil, errors.New("away")
+		return unavailable.Load(), nil, errors.New("away")
 	})
 	ended := false
 	err := lead(t.Context(), cluster, election(500*time.Millisecond), newHealth(nil, time.Minute), func(running context.Context) error {
-		away.Store(true)
+		unavailable.Store(true)
 		<-running.Done()
 		ended = true
 		return nil

@@ -29,15 +29,15 @@ func TestSecretsOfWorkspaces(t *testing.T) {
 	}
 	t.Cleanup(client.CloseIdle)
 	secrets := NewOptions().secrets(&manager.Config{KCP: client}, fake.NewClientset())
-	for name, says := range map[string]string{"tls": "", "hidden": "labels", "none": "no Secret default/none", "account": "account password"} {
+	for name, want := range map[string]string{"tls": "", "hidden": "labels", "none": "no Secret default/none", "account": "account password"} {
 		data, err := secrets.Secret(t.Context(), "shop", v1alpha1.SecretReference{Name: name})
 		switch {
-		case says == "":
+		case want == "":
 			if err != nil || string(data["key"]) != "k" {
 				t.Errorf("%s: got %q, %v, want the Secret's data", name, data, err)
 			}
-		case data != nil || !errors.Is(err, requester.ErrNoSecret) || !strings.Contains(err.Error(), says):
-			t.Errorf("%s: got %d entries and %v, want ErrNoSecret with %q", name, len(data), err, says)
+		case data != nil || !errors.Is(err, requester.ErrNoSecret) || !strings.Contains(err.Error(), want):
+			t.Errorf("%s: got %d entries and %v, want ErrNoSecret with %q", name, len(data), err, want)
 		}
 	}
 }

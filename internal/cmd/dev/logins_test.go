@@ -19,8 +19,8 @@ func TestRestartDoesNotLogIn(t *testing.T) {
 	require.NoError(t, err)
 	defer proxy.Close() //nolint:errcheck // the test is over
 	pds.URL = proxy.URL()
-	// With PDSAway, the test itself does not log in.
-	o := testdev.Options{DataDir: t.TempDir(), PDS: &pds, PDSAway: true}
+	// With PDSUnavailable, the test itself does not log in.
+	o := testdev.Options{DataDir: t.TempDir(), PDS: &pds, PDSUnavailable: true}
 	startAndWrite := func(name string) (logins int) {
 		d := testdev.Start(t, o)
 		defer d.Stop(t)

@@ -184,7 +184,7 @@ func TestExternalPDS(t *testing.T) {
 	d.Stop(t)
 	pds.Stop()
 
-	d = testdev.Start(t, testdev.Options{DataDir: data, PDS: pds, PDSAway: true})
+	d = testdev.Start(t, testdev.Options{DataDir: data, PDS: pds, PDSUnavailable: true})
 	if !strings.Contains(d.Out.String(), "is not ready yet (NotReachable)") {
 		t.Errorf("the startup output does not report the unreachable PDS: %s", d.Out)
 	}

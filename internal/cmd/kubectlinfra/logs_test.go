@@ -37,7 +37,7 @@ func (p plugin) follow(t *testing.T, name string) *follower {
 
 func awaitText(t *testing.T, b *testbinary.Buffer, want string) {
 	t.Helper()
-	require.Eventually(t, func() bool { return strings.Contains(b.String(), want) }, testwait.Patience, testwait.Patience/10000, "waiting for %q", want)
+	require.Eventually(t, func() bool { return strings.Contains(b.String(), want) }, testwait.Timeout, testwait.Timeout/10000, "waiting for %q", want)
 }
 
 func TestLogsFollowWaitsForTheGuest(t *testing.T) {

@@ -160,7 +160,7 @@ func (m *machine) awaitTree(name, want string) {
 
 func (m *machine) awaitGuest(name string) {
 	m.Helper()
-	m.plugin("wait", name, "--for=phase=Deployed", "--timeout="+testwait.Patience.String())
+	m.plugin("wait", name, "--for=phase=Deployed", "--timeout="+testwait.Timeout.String())
 }
 
 // awaitRequesters waits until the offer allows a number of accounts.

@@ -140,7 +140,7 @@ func TestVouches(t *testing.T) {
 
 	// The bidder still processes a release from an account that it no longer allows.
 	require.NoError(t, m.api.Infras().Delete(t.Context(), "any", metav1.DeleteOptions{}))
-	m.plugin("wait", "any", "--for=delete", "--timeout="+testwait.Patience.String())
+	m.plugin("wait", "any", "--for=delete", "--timeout="+testwait.Timeout.String())
 }
 
 func TestMainPasswordGetsAWarning(t *testing.T) {

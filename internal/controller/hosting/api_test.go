@@ -148,11 +148,11 @@ func TestWorkspacesHaveSeparateDeployments(t *testing.T) {
 		worlds = append(worlds, w)
 	}
 	seen := map[string]bool{}
-	for _, o := range p.Orders() {
+	for _, o := range p.Calls() {
 		seen[o.Ref.Workspace] = true
 	}
 	if len(seen) != 2 {
-		t.Errorf("provider calls = %+v, want calls for two workspaces", p.Orders())
+		t.Errorf("provider calls = %+v, want calls for two workspaces", p.Calls())
 	}
 	worlds[0].delete("web")
 	if left := p.Guests(); len(left) != 1 {

@@ -33,19 +33,19 @@ func TestFaultStaleLeaseHolderIsRefused(t *testing.T) {
 	expire(t, w.dev)
 	w.startController("b", p)
 	w.phase("web", v1alpha1.DeploymentReady)
-	before := p.Orders()
+	before := p.Calls()
 	close(resume)
 	testwait.Until(t, "the delayed provider call", func() error {
-		if len(p.Orders()) == len(before) {
+		if len(p.Calls()) == len(before) {
 			return errors.New("not yet")
 		}
 		return nil
 	})
-	late := p.Orders()[len(before)]
-	if !errors.Is(late.Answer, provider.ErrStaleToken) || late.Token >= before[0].Token {
+	late := p.Calls()[len(before)]
+	if !errors.Is(late.Err, provider.ErrStaleToken) || late.Token >= before[0].Token {
 		t.Errorf("delayed call = %+v after %+v, want a lower token and ErrStaleToken", late, before)
 	}
-	if made := p.Made(); made["web-main-0"] != 1 || len(made) != 1 {
+	if made := p.Creations(); made["web-main-0"] != 1 || len(made) != 1 {
 		t.Errorf("created guests = %v, want web-main-0 once", made)
 	}
 }
@@ -68,7 +68,7 @@ func TestFaultEditDuringApplyIsAppliedNext(t *testing.T) {
 	w := newWorld(t)
 	var once sync.Once
 	p := &fake.Provider{}
-	p.Before = func(ctx context.Context, _ fake.Order) error {
+	p.Before = func(ctx context.Context, _ fake.Call) error {
 		once.Do(func() {
 			d := w.get("web")
 			d.Spec.Workloads[0].Replicas = ptr.To[int32](2)
@@ -124,7 +124,7 @@ func TestFaultUnavailableProviderKeepsItsGuests(t *testing.T) {
 	w.startController("a", p)
 	w.create(newDeployment("web"))
 	is := w.phase("web", v1alpha1.DeploymentReady)
-	orders := len(p.Orders())
+	orders := len(p.Calls())
 
 	silent.Store(true)
 	w.touch("web", "1")
@@ -140,8 +140,8 @@ func TestFaultUnavailableProviderKeepsItsGuests(t *testing.T) {
 	restore()
 	w.touch("web", "3")
 	back := w.phase("web", v1alpha1.DeploymentReady)
-	if len(p.Orders()) != orders || back.Status.FencingToken != is.Status.FencingToken {
-		t.Errorf("provider calls = %v, want no new call and no new fencing token", p.Orders())
+	if len(p.Calls()) != orders || back.Status.FencingToken != is.Status.FencingToken {
+		t.Errorf("provider calls = %v, want no new call and no new fencing token", p.Calls())
 	}
 }
 
@@ -161,14 +161,14 @@ func (w world) touch(name, label string) {
 func TestFaultLostProviderResponseCreatesNoDuplicate(t *testing.T) {
 	w := newWorld(t)
 	var once sync.Once
-	p := &fake.Provider{After: func(context.Context, fake.Order) (err error) {
+	p := &fake.Provider{After: func(context.Context, fake.Call) (err error) {
 		once.Do(func() { err = context.DeadlineExceeded })
 		return err
 	}}
 	w.startController("a", p)
 	w.create(newDeployment("web"))
 	is := w.phase("web", v1alpha1.DeploymentReady)
-	if made := p.Made(); made["web-main-0"] != 1 || is.Status.DiagnosticCode != "" {
+	if made := p.Creations(); made["web-main-0"] != 1 || is.Status.DiagnosticCode != "" {
 		t.Errorf("created guests = %v, status = %+v, want one guest and no diagnostic code", made, is.Status)
 	}
 	w.delete("web")

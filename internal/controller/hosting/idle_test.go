@@ -62,7 +62,7 @@ func TestAThousandIdleGuestsCauseNoWrites(t *testing.T) {
 		w.phase(fmt.Sprint("web-", i), v1alpha1.DeploymentReady)
 	}
 	stop()
-	before, orders := versions(), len(p.Orders())
+	before, orders := versions(), len(p.Calls())
 	if n := len(p.Guests()); n != deployments*guests {
 		t.Fatalf("got %d guests, want %d", n, deployments*guests)
 	}
@@ -87,8 +87,8 @@ func TestAThousandIdleGuestsCauseNoWrites(t *testing.T) {
 			t.Errorf("%s was written", name)
 		}
 	}
-	if len(p.Orders()) != orders {
-		t.Errorf("provider calls for idle guests = %v, want none", p.Orders()[orders:])
+	if len(p.Calls()) != orders {
+		t.Errorf("provider calls for idle guests = %v, want none", p.Calls()[orders:])
 	}
 	if bytes.Contains(w.dump(), []byte("/leases/")) {
 		t.Error("the store contains a lease, want none")
@@ -115,7 +115,7 @@ func TestFaultProviderErrorsAppearOnlyInTheVerboseLog(t *testing.T) {
 	w.log = &log
 	answers := []error{errors.New(canary), provider.Refuse(provider.CodeNoRoom, errors.New(canary))}
 	var mu sync.Mutex
-	p := &fake.Provider{Before: func(context.Context, fake.Order) error {
+	p := &fake.Provider{Before: func(context.Context, fake.Call) error {
 		mu.Lock()
 		defer mu.Unlock()
 		if len(answers) > 1 {

@@ -91,7 +91,7 @@ func TestFaultWorkStopsWhenTheLeaseIsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStore()
 		writes, p := 0, &fake.Provider{}
-		p.After = func(ctx context.Context, _ fake.Order) error {
+		p.After = func(ctx context.Context, _ fake.Call) error {
 			s.expire()
 			<-ctx.Done() // The next renewal detects the loss.
 			writes = s.writes
@@ -101,7 +101,7 @@ func TestFaultWorkStopsWhenTheLeaseIsLost(t *testing.T) {
 		if !errors.Is(err, errLeaseLost) {
 			t.Errorf("Reconcile = %v, want errLeaseLost", err)
 		}
-		if n := len(p.Orders()); n != 1 || s.writes != writes {
+		if n := len(p.Calls()); n != 1 || s.writes != writes {
 			t.Errorf("got %d provider calls and %d writes after the loss, want 1 and 0", n, s.writes-writes)
 		}
 	})

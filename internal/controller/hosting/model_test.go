@@ -146,8 +146,8 @@ func (m *model) work(i, calls int, current bool) {
 // check verifies the invariants that must hold at all times.
 func (m *model) check() {
 	deleted, highest := false, int64(0)
-	for _, o := range m.provider.Orders() {
-		if o.Answer != nil {
+	for _, o := range m.provider.Calls() {
+		if o.Err != nil {
 			continue
 		}
 		if o.Token < highest {
@@ -159,7 +159,7 @@ func (m *model) check() {
 		}
 		deleted = deleted || o.Do == fake.Delete
 	}
-	for name, n := range m.provider.Made() {
+	for name, n := range m.provider.Creations() {
 		if n > 1 {
 			m.Fatalf("%s was created %d times, want once", name, n)
 		}
@@ -225,7 +225,7 @@ func (m *model) settle() {
 		_ = order() // The caller has crashed.
 	}
 	m.check()
-	writes, orders, is := m.store.writes, len(m.provider.Orders()), m.store.now()
+	writes, orders, is := m.store.writes, len(m.provider.Calls()), m.store.now()
 	if is != nil {
 		if s := is.Status; is.DeletionTimestamp != nil || s.ObservedGeneration != is.Generation || (s.Phase != v1alpha1.DeploymentReady && s.Phase != v1alpha1.DeploymentEnded) {
 			m.Fatalf("the deployment does not converge: %+v", is)
@@ -233,7 +233,7 @@ func (m *model) settle() {
 	}
 	m.work(0, -1, true)
 	m.work(1, -1, true)
-	if m.store.writes != writes || len(m.provider.Orders()) != orders {
-		m.Fatalf("after convergence: got %d writes and provider calls %v, want none", m.store.writes-writes, m.provider.Orders()[orders:])
+	if m.store.writes != writes || len(m.provider.Calls()) != orders {
+		m.Fatalf("after convergence: got %d writes and provider calls %v, want none", m.store.writes-writes, m.provider.Calls()[orders:])
 	}
 }

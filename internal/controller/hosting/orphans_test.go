@@ -65,10 +65,10 @@ func TestOrphans(t *testing.T) {
 	w.orphans(0)
 	w.delete("web")
 	stop()
-	if made := p.Made()[guest]; made != 1 || len(p.Guests()) > 0 {
+	if made := p.Creations()[guest]; made != 1 || len(p.Guests()) > 0 {
 		t.Errorf("the guest was created %d times and %v remain, want once and none", made, p.Guests())
 	}
-	if said := log.String(); strings.Count(said, "Found orphaned guests") != 1 || !strings.Contains(said, `provider="local" tenant="`+tenant+`" region="" identity="web"`) {
-		t.Errorf("want one report of the orphan, but the log is\n%s", said)
+	if logged := log.String(); strings.Count(logged, "Found orphaned guests") != 1 || !strings.Contains(logged, `provider="local" tenant="`+tenant+`" region="" identity="web"`) {
+		t.Errorf("want one report of the orphan, but the log is\n%s", logged)
 	}
 }

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// Every is the interval between polls.
-	Every = time.Minute
+	// PollInterval is the interval between polls.
+	PollInterval = time.Minute
 	// GracePeriod is how long a workspace must be missing from the polls before it counts as gone.
 	GracePeriod = 5 * time.Minute
 )
@@ -91,7 +91,7 @@ func (w *Watcher) State(workspace string) State {
 // Run polls every minute until ctx is canceled.
 func (w *Watcher) Run(ctx context.Context) {
 	ctx = klog.NewContext(ctx, klog.FromContext(ctx).WithValues("apiExport", w.Export.Export()))
-	ticker := w.Clock.NewTicker(Every)
+	ticker := w.Clock.NewTicker(PollInterval)
 	defer ticker.Stop()
 	for {
 		w.Poll(ctx)

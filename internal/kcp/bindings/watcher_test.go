@@ -89,7 +89,7 @@ func TestGone(t *testing.T) {
 	}
 	l.after(0, Bound, Bound, Bound)
 	l.kcp.Shard(0).Unbind("w1")
-	l.after(Every, Bound, Bound, Bound)
+	l.after(PollInterval, Bound, Bound, Bound)
 	l.after(GracePeriod-time.Second, Bound, Bound, Bound)
 	l.changed = nil
 	l.after(time.Second, Gone, Bound, Bound)
@@ -108,9 +108,9 @@ func TestGone(t *testing.T) {
 	}
 	// The grace period restarts if the workspace is listed in between.
 	l.kcp.Shard(1).Unbind("w1")
-	l.after(Every, Bound, Bound, Bound)
+	l.after(PollInterval, Bound, Bound, Bound)
 	l.kcp.Shard(1).Bind("w1", true)
-	l.after(Every, Bound, Bound, Bound)
+	l.after(PollInterval, Bound, Bound, Bound)
 	l.kcp.Shard(1).Unbind("w1")
 	l.after(GracePeriod, Bound, Bound, Bound)
 	l.after(GracePeriod, Gone, Bound, Bound)
@@ -248,7 +248,7 @@ func TestStart(t *testing.T) {
 	}
 	// The Watcher forgets a gone workspace once it has no objects.
 	l.of = nil
-	l.after(Every, Unknown, Bound, Bound)
+	l.after(PollInterval, Unknown, Bound, Bound)
 	if l.gone != 0 || l.bound != 2 {
 		t.Errorf("gone = %d, bound = %d; want 0, 2", l.gone, l.bound)
 	}
@@ -267,7 +267,7 @@ func TestRun(t *testing.T) {
 	}()
 	<-rounds
 	for range 3 {
-		l.clock.Step(Every)
+		l.clock.Step(PollInterval)
 		<-rounds
 	}
 	cancel()

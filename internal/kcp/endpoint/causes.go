@@ -12,11 +12,11 @@ const (
 	CauseShardsOnly metav1.CauseType = "ShardCertificateRequired"
 	// CauseName means that the shard CA signed the client's certificate, but the certificate's name
 	// is not allowed. Only clients with a certificate from the shard CA receive this cause or
-	// CauseElsewhere.
+	// CauseWrongPath.
 	CauseName metav1.CauseType = "ShardNameNotAllowed"
-	// CauseElsewhere means that the client is an allowed shard, but the path is outside the shard
+	// CauseWrongPath means that the client is an allowed shard, but the path is outside the shard
 	// endpoint.
-	CauseElsewhere metav1.CauseType = "NotTheDoor"
+	CauseWrongPath metav1.CauseType = "NotTheDoor"
 )
 
 // Details returns status details that contain the cause.
@@ -31,7 +31,7 @@ func Cause(s *metav1.Status) metav1.CauseType {
 	}
 	for _, c := range s.Details.Causes {
 		switch c.Type {
-		case CauseShardsOnly, CauseName, CauseElsewhere:
+		case CauseShardsOnly, CauseName, CauseWrongPath:
 			return c.Type
 		}
 	}

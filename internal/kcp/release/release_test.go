@@ -173,7 +173,7 @@ func (s *fixture) checkWorkspaceList() {
 	if own.Gone() || own.Flagged != 0 || own.Objects["infras"] != 1 || own.Objects["atprotorepos"] != 1 {
 		s.Errorf("default workspace = %+v, want one Infra and one AtprotoRepo, not gone", own)
 	}
-	if !goes.Gone() || goes.Telling != 6 || goes.Objects["infras"] != 3 || goes.Objects["ephemeralinfras"] != 1 ||
+	if !goes.Gone() || goes.Reporting != 6 || goes.Objects["infras"] != 3 || goes.Objects["ephemeralinfras"] != 1 ||
 		goes.Objects["infracollections"] != 1 || goes.Objects["computecontracts"] != 2 || goes.Objects["atprotorepos"] != 2 {
 		s.Errorf("unbound workspace = %+v, want it to be gone, with all populated objects", goes)
 	}

@@ -14,9 +14,9 @@ import (
 type Workspace struct {
 	// Name is the name of the workspace.
 	Name string
-	// Telling counts the Infras and EphemeralInfras, and all other objects that have a
+	// Reporting counts the Infras and EphemeralInfras, and all other objects that have a
 	// WorkspaceBound condition. Flagged counts the objects on which that condition is False.
-	Telling, Flagged int
+	Reporting, Flagged int
 	// Objects is the number of objects of each resource.
 	Objects map[string]int
 	// Orphans are the names of the AtprotoRepos that report orphans.
@@ -25,7 +25,7 @@ type Workspace struct {
 
 // Gone reports whether the workspace has objects that can report its binding, and all of them
 // report that it is gone.
-func (w *Workspace) Gone() bool { return w.Telling > 0 && w.Flagged == w.Telling }
+func (w *Workspace) Gone() bool { return w.Reporting > 0 && w.Flagged == w.Reporting }
 
 // Workspaces returns every workspace that has objects, sorted by name.
 func (s *Server) Workspaces(ctx context.Context) ([]Workspace, error) {
@@ -50,7 +50,7 @@ func (s *Server) Workspaces(ctx context.Context) ([]Workspace, error) {
 		}
 		is := bound(o)
 		if resource == infras || resource == ephemerals || is != "" {
-			w.Telling++
+			w.Reporting++
 		}
 		if is == metav1.ConditionFalse {
 			w.Flagged++

@@ -54,7 +54,7 @@ func (o *Options) shardFault(base string, a *probeResponse) *Finding {
 	names := fmt.Sprintf("--kcp-shard-allowed-names that match %q", name)
 	authority := fmt.Sprintf("a --kcp-shard-client-ca-file that contains the CA %q", issuer)
 	switch endpoint.Cause(a.failure) {
-	case endpoint.CauseElsewhere:
+	case endpoint.CauseWrongPath:
 		return &Finding{
 			fmt.Sprintf("this server recognizes the shard %q, but its shard endpoint is not at %s", name, base),
 			"serve with " + flagPrefix(base) + ", or use the server's current prefix in --url; a proxy in front of this server " +

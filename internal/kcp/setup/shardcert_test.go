@@ -44,7 +44,7 @@ func TestShardCertificate(t *testing.T) {
 		"a page":            {response{200, "<html></html>"}, "something other than this API"},
 		"another authority": {response{403, cause(403, endpoint.CauseShardsOnly)}, "--kcp-shard-client-ca-file that contains the CA"},
 		"another name":      {response{403, cause(403, endpoint.CauseName)}, "--kcp-shard-allowed-names"},
-		"another prefix":    {response{403, cause(403, endpoint.CauseElsewhere)}, `--kcp-path-prefix="/services/infra"`},
+		"another prefix":    {response{403, cause(403, endpoint.CauseWrongPath)}, `--kcp-path-prefix="/services/infra"`},
 		"unauthorized":      {response{401, ""}, "refuses the shard"},
 		"forbidden":         {response{403, ""}, "--kcp-shard-allowed-names"},
 		"not found":         {response{404, ""}, "responds to a shard's discovery request with 404"},

@@ -20,7 +20,7 @@ type keptGuest struct {
 
 // Keep implements provider.Keeper.
 func (p *Provider) Keep(ctx context.Context, r provider.Ref, token int64, until time.Time) error {
-	return p.call(ctx, Order{Do: Keep, Ref: r, Token: token}, func(l *provider.Ledger) error {
+	return p.call(ctx, Call{Do: Keep, Ref: r, Token: token}, func(l *provider.Ledger) error {
 		var g *v1alpha1.GuestStatus
 		if planned := l.OnlyGuest(); planned != nil {
 			g = p.guests[idOf(r, planned.Name)]
@@ -48,7 +48,7 @@ func (p *Provider) now() time.Time {
 
 // Undelete implements provider.Keeper.
 func (p *Provider) Undelete(ctx context.Context, d *provider.Deployment, token int64) error {
-	return p.call(ctx, Order{Do: Undelete, Ref: d.Ref, Token: token}, func(l *provider.Ledger) error {
+	return p.call(ctx, Call{Do: Undelete, Ref: d.Ref, Token: token}, func(l *provider.Ledger) error {
 		if done, err := l.BeginUndelete(d); done || err != nil {
 			return err
 		}
@@ -90,7 +90,7 @@ func (p *Provider) KeptDisks() []provider.KeptDisk {
 
 // DeleteKept implements provider.Keeper. The call is recorded with the disk's Ref and no token.
 func (p *Provider) DeleteKept(ctx context.Context, disk *provider.KeptDisk) error {
-	return p.intercept(ctx, Order{Do: DeleteKept, Ref: disk.Ref}, func() error {
+	return p.intercept(ctx, Call{Do: DeleteKept, Ref: disk.Ref}, func() error {
 		if id := idOf(disk.Ref, disk.ID); p.kept[id] != nil && p.kept[id].Ref == disk.Ref {
 			delete(p.kept, id)
 		}

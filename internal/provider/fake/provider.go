@@ -24,12 +24,12 @@ const (
 	DeleteKept = "DeleteKept"
 )
 
-// Order records a provider call and its result.
-type Order struct {
-	Do     string
-	Ref    provider.Ref
-	Token  int64
-	Answer error
+// Call records a provider call and its result.
+type Call struct {
+	Do    string
+	Ref   provider.Ref
+	Token int64
+	Err   error
 }
 
 // Provider keeps its guests in memory. The zero value is ready to use. Do not change its fields
@@ -38,7 +38,7 @@ type Provider struct {
 	// Before, if set, runs before each call, and an error from it fails the call without any
 	// change. After, if set, runs once the call has taken effect, and its error is added to the
 	// call's result.
-	Before, After func(ctx context.Context, o Order) error
+	Before, After func(ctx context.Context, o Call) error
 	// Observing, if set, runs before Observe and Kept. If it returns an error, they return that
 	// error.
 	Observing func() error
@@ -52,7 +52,7 @@ type Provider struct {
 	guests  map[string]*v1alpha1.GuestStatus
 	kept    map[string]*keptGuest // by workspace and ID
 	made    map[string]int
-	orders  []Order
+	orders  []Call
 	changed map[int]func(provider.Ref)
 	next    int
 }
@@ -69,7 +69,7 @@ func (*Provider) Plan(d *provider.Deployment) (*provider.Plan, error) {
 
 // Apply implements provider.Provider.
 func (p *Provider) Apply(ctx context.Context, d *provider.Deployment, plan *provider.Plan, token int64) error {
-	return p.call(ctx, Order{Do: Apply, Ref: d.Ref, Token: token}, func(l *provider.Ledger) error {
+	return p.call(ctx, Call{Do: Apply, Ref: d.Ref, Token: token}, func(l *provider.Ledger) error {
 		if err := l.BeginApply(d, plan); err != nil {
 			return err
 		}
@@ -140,7 +140,7 @@ func (p *Provider) remove(l *provider.Ledger, wanted map[string]bool) {
 
 // Delete implements provider.Provider.
 func (p *Provider) Delete(ctx context.Context, r provider.Ref, token int64) error {
-	return p.call(ctx, Order{Do: Delete, Ref: r, Token: token}, func(l *provider.Ledger) error {
+	return p.call(ctx, Call{Do: Delete, Ref: r, Token: token}, func(l *provider.Ledger) error {
 		p.remove(l, nil)
 		l.BeginDelete()
 		l.Deleted, l.Plan = true, nil
@@ -148,12 +148,12 @@ func (p *Provider) Delete(ctx context.Context, r provider.Ref, token int64) erro
 	})
 }
 
-func (p *Provider) call(ctx context.Context, o Order, perform func(*provider.Ledger) error) error {
+func (p *Provider) call(ctx context.Context, o Call, perform func(*provider.Ledger) error) error {
 	return p.intercept(ctx, o, func() error { return p.decide(o, perform) })
 }
 
 // intercept runs a call with the lock held, between the hooks, and records it.
-func (p *Provider) intercept(ctx context.Context, o Order, call func() error) error {
+func (p *Provider) intercept(ctx context.Context, o Call, call func() error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -163,17 +163,17 @@ func (p *Provider) intercept(ctx context.Context, o Order, call func() error) er
 		}
 	}
 	p.mu.Lock()
-	o.Answer = call()
+	o.Err = call()
 	p.orders = append(p.orders, o)
 	p.mu.Unlock()
 	if p.After != nil {
-		return errors.Join(o.Answer, p.After(ctx, o))
+		return errors.Join(o.Err, p.After(ctx, o))
 	}
-	return o.Answer
+	return o.Err
 }
 
 // decide checks a call's fencing token and then performs the call. The caller must hold the lock.
-func (p *Provider) decide(o Order, perform func(*provider.Ledger) error) error {
+func (p *Provider) decide(o Call, perform func(*provider.Ledger) error) error {
 	if p.ledgers == nil {
 		p.ledgers = map[string]*provider.Ledger{}
 	}
@@ -277,15 +277,15 @@ func (p *Provider) Guests() []string {
 	return slices.Sorted(maps.Keys(p.guests))
 }
 
-// Made returns how many times each guest was created.
-func (p *Provider) Made() map[string]int {
+// Creations returns how many times each guest was created.
+func (p *Provider) Creations() map[string]int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return maps.Clone(p.made)
 }
 
-// Orders returns the completed calls, oldest first.
-func (p *Provider) Orders() []Order {
+// Calls returns the completed calls, oldest first.
+func (p *Provider) Calls() []Call {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return slices.Clone(p.orders)

@@ -25,7 +25,7 @@ func harness(*testing.T) providertest.Harness {
 				names = append(names, idOf(disk.Ref, disk.Plan.Guests[0].Name))
 			}
 			for i, name := range names {
-				names[i] = fmt.Sprint(name, " ", p.Made()[name])
+				names[i] = fmt.Sprint(name, " ", p.Creations()[name])
 			}
 			return names
 		},

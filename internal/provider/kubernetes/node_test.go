@@ -50,7 +50,7 @@ func newWorldAt(t testing.TB, level string) *world {
 		t.Fatal(err)
 	}
 	config.QPS, config.Burst = 1000, 1000
-	w := &world{TB: t, startTimeout: testwait.Patience, cluster: kubernetes.NewForConfigOrDie(config), namespace: "guests-" + strings.ToLower(rand.Text()[:8])}
+	w := &world{TB: t, startTimeout: testwait.Timeout, cluster: kubernetes.NewForConfigOrDie(config), namespace: "guests-" + strings.ToLower(rand.Text()[:8])}
 	w.config = Config{
 		Cluster: config, Namespace: w.namespace, Tenants: []string{AnyTenant}, Address: os.Getenv("NODE_ADDRESS"),
 		AgentImage: "localhost/infra-guest:node", Image: "localhost/guest:node", Nameservers: []net.IP{net.IPv4(192, 0, 2, 53)},

@@ -200,7 +200,7 @@ func TestAFullDisk(t *testing.T) {
 		}()
 		select {
 		case <-notified:
-		case <-time.After(testwait.Patience):
+		case <-time.After(testwait.Timeout):
 			t.Fatal("the controller was not notified")
 		}
 		r.await(p, "a pause", func(g *provider.Guest) bool {

@@ -112,7 +112,7 @@ func run(t *testing.T, p *supervisor.Provider, d *provider.Deployment, token int
 		t.Fatal(err)
 	}
 	var g provider.Guest
-	timeout := testwait.Patience
+	timeout := testwait.Timeout
 	if strings.Contains(d.Spec.Workloads[0].Image, "cloud.qcow2") {
 		timeout = 10 * time.Minute
 	}

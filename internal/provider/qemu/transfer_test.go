@@ -29,7 +29,7 @@ func TestDataArrivesIntactWithAnyMTU(t *testing.T) {
 		_, _ = rand.Read(sent) // never fails
 		conn, err := net.Dial("tcp", address(&g, "echo"))
 		must(t, err)
-		must(t, conn.SetDeadline(time.Now().Add(testwait.Patience)))
+		must(t, conn.SetDeadline(time.Now().Add(testwait.Timeout)))
 		go func() { _, _ = conn.Write(sent) }() // the read reports a failure
 		received := make([]byte, len(sent))
 		if n, err := io.ReadFull(conn, received); err != nil || !bytes.Equal(received, sent) {

@@ -110,7 +110,7 @@ func TestWorkspacesErrors(t *testing.T) {
 		name, ws, secret string
 		fault            func(http.ResponseWriter, *http.Request) bool
 		want             error
-		says             string
+		message          string
 	}{
 		{"not there", "w1", "nobody", nil, ErrNotFound, "no Secret infra/nobody"},
 		{"without the label", "w1", "hidden", nil, ErrNotFound, "labels"},
@@ -139,8 +139,8 @@ func TestWorkspacesErrors(t *testing.T) {
 		w := NewWorkspaces(w.export, w.namespace, w.clock)
 		k.Fail(c.fault)
 		_, err := w.Get(t.Context(), c.ws, c.secret)
-		if err == nil || (c.want != nil && !errors.Is(err, c.want)) || errors.Is(err, ErrNotFound) != errors.Is(c.want, ErrNotFound) || !strings.Contains(err.Error(), c.says) {
-			t.Errorf("%s: Get = %v, want %v containing %q", c.name, err, c.want, c.says)
+		if err == nil || (c.want != nil && !errors.Is(err, c.want)) || errors.Is(err, ErrNotFound) != errors.Is(c.want, ErrNotFound) || !strings.Contains(err.Error(), c.message) {
+			t.Errorf("%s: Get = %v, want %v containing %q", c.name, err, c.want, c.message)
 			continue
 		}
 		if api := repostore.ToAPIError(err, schema.GroupResource{Resource: "infras"}, "web"); !errors.Is(c.want, ErrNotFound) && !apierrors.IsServiceUnavailable(api) {

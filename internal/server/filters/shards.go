@@ -122,7 +122,7 @@ func (d *Shards) admit(c caller, atPrefix, inWorkspace bool) *rejection {
 	case d == nil, c.shard && inWorkspace:
 		return nil
 	case c.shard:
-		return refuse(metrics.RejectedElsewhere, c, withCause(endpoint.CauseElsewhere, forbidden("a shard certificate is valid only for /clusters/<workspace>/apis/…")))
+		return refuse(metrics.RejectedElsewhere, c, withCause(endpoint.CauseWrongPath, forbidden("a shard certificate is valid only for /clusters/<workspace>/apis/…")))
 	case c.known && strings.HasPrefix(c.cn, kcpNamePrefix):
 		return refuse(metrics.RejectedName, c, withCause(endpoint.CauseName, forbidden("the certificate's name is not an allowed shard name")))
 	case !atPrefix:

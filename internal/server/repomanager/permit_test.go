@@ -143,7 +143,7 @@ func TestPasswordIsSentOnlyToOwnersPDS(t *testing.T) {
 		identifier, pin string
 		did, pds        string
 		want            error  // If want is nil, a login at pds is expected.
-		says            string // substring of the error
+		message         string // substring of the error
 	}{
 		"at the DID document's PDS":                 {ids: up, identifier: victim, did: victim, pds: honest.URL},
 		"by handle":                                 {ids: up, identifier: "victim.test", did: victim, pds: honest.URL},
@@ -168,8 +168,8 @@ func TestPasswordIsSentOnlyToOwnersPDS(t *testing.T) {
 			if !errors.Is(err, c.want) || errors.Is(err, atproto.ErrRepoNotFound) {
 				t.Errorf("error %v, want %v", err, c.want)
 			}
-			if err != nil && (!strings.Contains(err.Error(), c.says) || strings.Contains(err.Error(), password)) {
-				t.Errorf("%q, want %q in it, and no password", err, c.says)
+			if err != nil && (!strings.Contains(err.Error(), c.message) || strings.Contains(err.Error(), password)) {
+				t.Errorf("%q, want %q in it, and no password", err, c.message)
 			}
 			for l, n := range before {
 				if c.want == nil && l.URL == c.pds {

@@ -126,7 +126,7 @@ func (m *Manager) resolveOnce(ctx context.Context, k key, r *repo, obj *v1alpha1
 // mayHaveMovedLocked reports whether the DID document should be read again.
 func (r *repo) mayHaveMovedLocked(obj *v1alpha1.AtprotoRepo, state repostore.RepoState, now time.Time) bool {
 	since := awake.Elapsed(r.resolvedAt, now)
-	return obj.Spec.PDS == "" && (state.Err != nil && since >= resolveEvery || state.Told.After(r.resolvedAt) || since >= resolveAnyway)
+	return obj.Spec.PDS == "" && (state.Err != nil && since >= resolveEvery || state.AccountChangedAt.After(r.resolvedAt) || since >= resolveAnyway)
 }
 
 func (r *repo) mayHaveMoved(obj *v1alpha1.AtprotoRepo, state repostore.RepoState, now time.Time) bool {

@@ -71,15 +71,15 @@ func (r *repo) granted(spec *v1alpha1.AtprotoRepoSpec) repostore.Access {
 // compares it every second to avoid computing each status. It does not cover errors or lag, which
 // appear in the status as messages and durations.
 type observedState struct {
-	obj        *v1alpha1.AtprotoRepo // the cached object, which is immutable
-	reconciles int
-	rev        string // the rev that all views have reached
-	streaming  bool
-	polling    bool
-	told       time.Time
-	beyond     int
-	workspace  presence
-	executor   repostore.ExecutorState
+	obj              *v1alpha1.AtprotoRepo // the cached object, which is immutable
+	reconciles       int
+	rev              string // the rev that all views have reached
+	streaming        bool
+	polling          bool
+	accountChangedAt time.Time
+	beyond           int
+	workspace        presence
+	executor         repostore.ExecutorState
 }
 
 // snapshot returns the current inputs of the status. known is true if the status already reflects
@@ -90,7 +90,7 @@ func (r *repo) snapshot(obj *v1alpha1.AtprotoRepo, state repostore.RepoState, wo
 	if !state.CaughtUp || state.Err != nil || state.Rev != state.IngestedRev {
 		return observedState{}, false
 	}
-	s = observedState{obj, r.reconciles, state.Rev, state.Streaming, state.Polling, state.Told, state.Beyond, workspace, state.Executor}
+	s = observedState{obj, r.reconciles, state.Rev, state.Streaming, state.Polling, state.AccountChangedAt, state.Beyond, workspace, state.Executor}
 	return s, s == r.shown
 }
 

@@ -195,10 +195,10 @@ func TestPortHandover(t *testing.T) {
 	}
 	stop := serve(port.Borrow, "waiting")
 	var seen sync.Map
-	var askers sync.WaitGroup
+	var clients sync.WaitGroup
 	ctx, cancel := context.WithCancel(t.Context())
 	for range 4 {
-		askers.Go(func() {
+		clients.Go(func() {
 			client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 			for ctx.Err() == nil {
 				resp, err := client.Get("http://" + l.Addr().String())
@@ -235,7 +235,7 @@ func TestPortHandover(t *testing.T) {
 	stop = serve(port.Last, "last")
 	until("last")
 	cancel()
-	askers.Wait()
+	clients.Wait()
 	stop()
 	if _, err := net.Dial("tcp", l.Addr().String()); err == nil {
 		t.Error("the port is still open after the last server stopped")

@@ -32,7 +32,7 @@ func TestElectionEndsWithoutEtcd(t *testing.T) {
 		if err == nil {
 			t.Error("elected returned nil without etcd, want an error")
 		}
-	case <-time.After(testwait.Patience):
+	case <-time.After(testwait.Timeout):
 		t.Error("elected did not return after its context was canceled")
 	}
 }

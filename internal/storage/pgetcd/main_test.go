@@ -91,7 +91,7 @@ func dial(t testing.TB, s *pgetcd.Server) *clientv3.Client {
 
 func connect(t testing.TB, endpoint string) *clientv3.Client {
 	t.Helper()
-	c, err := clientv3.New(clientv3.Config{Endpoints: []string{endpoint}, DialTimeout: testwait.Patience, Logger: zap.NewNop()})
+	c, err := clientv3.New(clientv3.Config{Endpoints: []string{endpoint}, DialTimeout: testwait.Timeout, Logger: zap.NewNop()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -112,7 +112,7 @@ func TestUnreplicatedWrite(t *testing.T) {
 			}
 		})
 		requests.Go(func() {
-			ctx, cancel := context.WithTimeout(t.Context(), testwait.Patience)
+			ctx, cancel := context.WithTimeout(t.Context(), testwait.Timeout)
 			defer cancel()
 			if _, err := replicas[1].Grant(ctx, 600); err == nil || ctx.Err() != nil {
 				t.Errorf("a lease was not refused: %v", err)

@@ -19,7 +19,7 @@ func TestEventQueueIsBounded(t *testing.T) {
 	t.Parallel()
 	r := newReplicaWithObject(t)
 	r.repo.setDown(atproto.ErrUnavailable)
-	for i := range backlog.LineBound + 100 {
+	for i := range backlog.MaxQueuedCommits + 100 {
 		r.repo.editExternally(recordKey("o"), widgetRecord("x", string(rune('a'+i%26))))
 	}
 	for r.src.waiting() > 0 {
@@ -27,7 +27,7 @@ func TestEventQueueIsBounded(t *testing.T) {
 	}
 	p := r.m().progress
 	n, _ := p.Behind()
-	if _, g := p.Tasks(); n > backlog.LineBound || !g.Open() {
+	if _, g := p.Tasks(); n > backlog.MaxQueuedCommits || !g.Open() {
 		t.Errorf("got %d queued commits and an open gap: %v, want a bounded queue and an open gap", n, g.Open())
 	}
 	r.repo.setDown(nil)

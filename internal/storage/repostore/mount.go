@@ -168,7 +168,7 @@ func (m *mount) state() RepoState {
 	defer m.mu.Unlock()
 	st := RepoState{
 		Rev: max(m.head, known), IngestedRev: known, Reachable: m.err == nil, Err: m.err,
-		Told: m.accountChanged, Streaming: m.Source != nil && m.Source.Connected(), Polling: m.polling(),
+		AccountChangedAt: m.accountChanged, Streaming: m.Source != nil && m.Source.Connected(), Polling: m.polling(),
 		CaughtUp: known != "" && known >= m.head, Conflicts: maps.Clone(m.conflicts), Beyond: m.overQuotaLocked(),
 		Executor: m.executor(), RolledBack: m.holdsPersisted.Load(),
 	}

@@ -174,9 +174,9 @@ type RepoState struct {
 	// Reachable is true if the last call to the PDS succeeded. Otherwise Err is the error.
 	Reachable bool
 	Err       error
-	// Told is the time of the last account or identity event. After such an event, the account may
+	// AccountChangedAt is the time of the last account or identity event. After such an event, the account may
 	// be on another PDS.
-	Told time.Time
+	AccountChangedAt time.Time
 	// Streaming is true if the event source is connected.
 	Streaming bool
 	// Polling is true while the event source Auto polls instead of reading the firehose.

@@ -60,9 +60,9 @@ type Options struct {
 	// Postgres stores the objects in PostgreSQL instead of etcd. TEST_STORE=postgres in the
 	// environment does the same for all tests.
 	Postgres bool
-	// PDSAway means that the PDS is unavailable. Start then does not wait for it, and Dev.Repo is
+	// PDSUnavailable means that the PDS is unavailable. Start then does not wait for it, and Dev.Repo is
 	// nil.
-	PDSAway bool
+	PDSUnavailable bool
 }
 
 // Dev is a running dev server.
@@ -141,7 +141,7 @@ func Start(t testing.TB, o Options) *Dev {
 		t.Fatalf("dev did not start within %s\n%s", startTimeout, d.Out)
 	}
 	d.connect(t)
-	if !o.PDSAway {
+	if !o.PDSUnavailable {
 		d.settle(t)
 		d.login(t)
 	}

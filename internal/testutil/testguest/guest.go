@@ -111,7 +111,7 @@ func (g *Guest) Start(t testing.TB) {
 			return err
 		}
 		// A killed guest's listener can still accept a connection, but it sends no SSH banner.
-		deadlineErr := conn.SetDeadline(time.Now().Add(testwait.Patience))
+		deadlineErr := conn.SetDeadline(time.Now().Add(testwait.Timeout))
 		_, err = conn.Read(make([]byte, 1))
 		return errors.Join(deadlineErr, err, conn.Close())
 	})
@@ -157,7 +157,7 @@ func (g *Guest) Wait(t testing.TB) int {
 	select {
 	case <-g.ended:
 		return g.cmd.ProcessState.ExitCode()
-	case <-time.After(testwait.Patience):
+	case <-time.After(testwait.Timeout):
 		t.Fatalf("the guest did not exit: %s", g.Log.String())
 		return 0
 	}

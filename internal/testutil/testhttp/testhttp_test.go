@@ -176,7 +176,7 @@ func TestWatch(t *testing.T) {
 		}
 		w := c.Watch(t, r)
 		more <- `{"type":"ADDED","object":{"n":1}}`
-		if e, ok := w.Next(testwait.Patience); !ok || e.Type != "ADDED" {
+		if e, ok := w.Next(testwait.Timeout); !ok || e.Type != "ADDED" {
 			t.Errorf("Next = %+v, %t, want an ADDED event", e, ok)
 		}
 		more <- `{"type":"BOOKMARK","object":{}}`
@@ -186,7 +186,7 @@ func TestWatch(t *testing.T) {
 			t.Errorf("object = %s, want n=2", got.Object)
 		}
 		more <- ""
-		if e, ok := w.Next(testwait.Patience); ok || w.Err() != nil || len(w.Seen()) != 3 {
+		if e, ok := w.Next(testwait.Timeout); ok || w.Err() != nil || len(w.Seen()) != 3 {
 			t.Errorf("Next = %+v, %t, Err = %v, Seen = %q, want a clean end after 3 events", e, ok, w.Err(), w.Seen())
 		}
 	}

@@ -137,10 +137,10 @@ func (w *Watch) Next(atMost time.Duration) (Event, bool) {
 }
 
 // Until consumes events until ok returns true, and returns that event. It fails the test if the
-// watch ends first, or if only bookmarks arrive for testwait.Patience.
+// watch ends first, or if only bookmarks arrive for testwait.Timeout.
 func (w *Watch) Until(t testing.TB, what string, ok func(Event) bool) Event {
 	t.Helper()
-	late := time.NewTimer(testwait.Patience)
+	late := time.NewTimer(testwait.Timeout)
 	defer late.Stop()
 	for {
 		select {
@@ -151,7 +151,7 @@ func (w *Watch) Until(t testing.TB, what string, ok func(Event) bool) Event {
 			case ok(e):
 				return e
 			case e.Type != Bookmark:
-				late.Reset(testwait.Patience)
+				late.Reset(testwait.Timeout)
 			}
 		case <-late.C:
 			t.Fatalf("the watch %s did not show %s; events seen: %.3000q", w.path, what, w.Seen())

@@ -50,7 +50,7 @@ func (k *Kubectl) Follow(t testing.TB, args ...string) <-chan string {
 // line.
 func Expect(t testing.TB, lines <-chan string, want ...string) (seen []string) {
 	t.Helper()
-	timeout := time.After(testwait.Patience)
+	timeout := time.After(testwait.Timeout)
 	for {
 		select {
 		case line, ok := <-lines:
@@ -66,7 +66,7 @@ func Expect(t testing.TB, lines <-chan string, want ...string) (seen []string) {
 				return seen
 			}
 		case <-timeout:
-			t.Fatalf("no line with %v within %s: %q", want, testwait.Patience, seen)
+			t.Fatalf("no line with %v within %s: %q", want, testwait.Timeout, seen)
 		}
 	}
 }

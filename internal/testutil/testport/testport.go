@@ -34,7 +34,7 @@ func Listen() (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	return Again(address)
+	return Relisten(address)
 }
 
 // Free reserves a free port of 127.0.0.1 for this process, and returns its address.
@@ -102,8 +102,8 @@ func Await(address string) error {
 	}
 }
 
-// Again listens on an address that Listen or Free returned earlier.
-func Again(address string) (net.Listener, error) {
+// Relisten listens on an address that Listen or Free returned earlier.
+func Relisten(address string) (net.Listener, error) {
 	if err := Await(address); err != nil {
 		return nil, err
 	}

@@ -17,7 +17,7 @@ func TestPortsAreClaimed(t *testing.T) {
 	if err := claim(address); err == nil {
 		t.Errorf("%s was reserved twice", address)
 	}
-	l, err := Again(address) // the owner can still listen on it
+	l, err := Relisten(address) // the owner can still listen on it
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +34,7 @@ func TestPorts(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		l, err := Again(address)
+		l, err := Relisten(address)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -76,7 +76,7 @@ func TestAgain(t *testing.T) {
 		}
 		for _, listen := range []func(string) (net.Listener, error){
 			func(address string) (net.Listener, error) { return net.Listen("tcp4", address) }, // as a server does
-			Again,
+			Relisten,
 		} {
 			l, err := listen(address)
 			if err != nil {

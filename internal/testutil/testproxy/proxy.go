@@ -101,7 +101,7 @@ func (p *Proxy) Clear() {
 	if p.server != nil || p.closed {
 		return
 	}
-	l, err := testport.Again(p.addr)
+	l, err := testport.Relisten(p.addr)
 	if err != nil {
 		p.closeErr = errors.Join(p.closeErr, err) // the test sees refused connections, and Close reports the cause
 		return

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// Patience is the timeout for a condition that must eventually become true. It can be long, because
+// Timeout is the timeout for a condition that must eventually become true. It can be long, because
 // only a failing test waits for all of it.
-const Patience = 2 * time.Minute
+const Timeout = 2 * time.Minute
 
 // The polling interval equals the duration of the last check, within these bounds, so that polling
 // never dominates a server's load.
@@ -17,10 +17,10 @@ const (
 	longest  = 100 * time.Millisecond
 )
 
-// Until polls until ok returns nil. After Patience, it fails the test with the last error from ok.
+// Until polls until ok returns nil. After Timeout, it fails the test with the last error from ok.
 func Until(t testing.TB, what string, ok func() error) {
 	t.Helper()
-	Within(t, Patience, what, ok)
+	Within(t, Timeout, what, ok)
 }
 
 // Within is like Until with a custom timeout, for conditions that normally take minutes.

@@ -10,7 +10,7 @@ import (
 // until returns when the condition is met, and otherwise returns the last error. It polls once more
 // after the timeout, because a single slow poll may have used all of the time.
 func TestUntil(t *testing.T) {
-	const many = int(Patience/shortest) + 2
+	const many = int(Timeout/shortest) + 2
 	for name, c := range map[string]struct {
 		succeedsAt int           // the poll that succeeds, or 0 if none does
 		took       time.Duration // the duration of each poll
@@ -19,13 +19,13 @@ func TestUntil(t *testing.T) {
 		"at once":                {succeedsAt: 1, polls: 1},
 		"later":                  {succeedsAt: 3, polls: 3},
 		"never":                  {polls: many},
-		"after a slow poll":      {succeedsAt: 2, took: 2 * Patience, polls: 2},
-		"never, with slow polls": {took: 2 * Patience, polls: 2},
+		"after a slow poll":      {succeedsAt: 2, took: 2 * Timeout, polls: 2},
+		"never, with slow polls": {took: 2 * Timeout, polls: 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				polls := 0
-				err := until(time.Now().Add(Patience), func() error {
+				err := until(time.Now().Add(Timeout), func() error {
 					time.Sleep(c.took)
 					if polls++; polls == c.succeedsAt {
 						return nil

@@ -223,8 +223,8 @@ func (s *suite) killedGuest() {
 	notified := func() (r provider.Ref) {
 		select {
 		case r = <-reported:
-		case <-time.After(testwait.Patience):
-			s.Fatalf("Notify did not call its callback within %s", testwait.Patience)
+		case <-time.After(testwait.Timeout):
+			s.Fatalf("Notify did not call its callback within %s", testwait.Timeout)
 		}
 		return r
 	}

@@ -76,9 +76,9 @@ func TestForeignRecordsDoNotRun(t *testing.T) {
 		}
 		return phases(&o.Status, v1alpha1.PhaseStaged, "web=Staged")
 	})
-	said := plane.Kubectl(t).Fails(t, "", "patch", "infra", name, "--type=merge", "-p", `{"spec":{"description":"ours"}}`)
-	if !strings.Contains(said, "Forbidden") || !strings.Contains(said, foreign) {
-		t.Errorf("a write of the declaration returned %s, want Forbidden with the AtprotoRepo's name", said)
+	output := plane.Kubectl(t).Fails(t, "", "patch", "infra", name, "--type=merge", "-p", `{"spec":{"description":"ours"}}`)
+	if !strings.Contains(output, "Forbidden") || !strings.Contains(output, foreign) {
+		t.Errorf("a write of the declaration returned %s, want Forbidden with the AtprotoRepo's name", output)
 	}
 	plane.Kubectl(t).Run(t, "label", "infra", name, "seen=yes") // Labels are not part of the record, so they can be changed.
 	if all := h.of(t, name); len(all) > 0 {

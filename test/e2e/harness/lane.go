@@ -53,7 +53,7 @@ func (n *Lane) open() error {
 	if n.l != nil {
 		return nil
 	}
-	l, err := testport.Again(n.Addr)
+	l, err := testport.Relisten(n.Addr)
 	if err != nil {
 		return err
 	}

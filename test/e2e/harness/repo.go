@@ -65,14 +65,14 @@ func (p *Plane) newRepo(ctx context.Context, name string, a *Account, change ...
 		if err != nil {
 			return err
 		}
-		var said []string
+		var messages []string
 		for _, c := range r.Status.Conditions {
 			if c.Type == v1alpha1.ConditionReady && c.Status == metav1.ConditionTrue {
 				return nil
 			}
-			said = append(said, fmt.Sprintf("%s=%s %s", c.Type, c.Status, c.Message))
+			messages = append(messages, fmt.Sprintf("%s=%s %s", c.Type, c.Status, c.Message))
 		}
-		return fmt.Errorf("AtprotoRepo %s is not ready: %s", name, strings.Join(said, "; "))
+		return fmt.Errorf("AtprotoRepo %s is not ready: %s", name, strings.Join(messages, "; "))
 	}); err != nil {
 		return err
 	}

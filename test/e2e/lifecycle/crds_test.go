@@ -56,9 +56,9 @@ func TestHiddenCRDs(t *testing.T) {
 		plane.Shell(t, strings.ReplaceAll(command, "infra-apiserver", name))
 	}
 	both := "CustomResourceDefinitions gadgets." + group + ", widgets." + group
-	said := waitsFor(t, g, "kube-apiserver", both+" serve "+group+"/v1alpha1", "the APIService "+apiService+" hides their objects")
-	if strings.Contains(said, "Role") {
-		t.Errorf("permissions are still missing: %s", said)
+	output := waitsFor(t, g, "kube-apiserver", both+" serve "+group+"/v1alpha1", "the APIService "+apiService+" hides their objects")
+	if strings.Contains(output, "Role") {
+		t.Errorf("permissions are still missing: %s", output)
 	}
 	if s, err := secrets.Get(t.Context(), "serving", metav1.GetOptions{}); err != nil || len(s.Data) > 0 {
 		t.Errorf("the Secret has %d keys (error: %v), want it to be empty", len(s.Data), err)
@@ -73,7 +73,7 @@ func TestHiddenCRDs(t *testing.T) {
 		}
 	}
 
-	_, fix, _ := strings.Cut(said, "to fix: ")
+	_, fix, _ := strings.Cut(output, "to fix: ")
 	fix, _, _ = strings.Cut(fix, "; then")
 	plane.Shell(t, fix)
 	harness.Eventually(t, g.Ready)

@@ -29,8 +29,8 @@ func TestStartOrder(t *testing.T) {
 	}
 	waitsFor(t, g, "etcd", "etcd is not responding", "[-]kube-apiserver failed: kube-apiserver is not available yet")
 	alive("without both")
-	if said := waitsFor(t, g, "etcd"); strings.Contains(said, "127.") {
-		t.Errorf("readyz reveals addresses: %s", said)
+	if output := waitsFor(t, g, "etcd"); strings.Contains(output, "127.") {
+		t.Errorf("readyz reveals addresses: %s", output)
 	}
 	kube.Open(t)
 	harness.Eventually(t, func(ctx context.Context) error {

@@ -98,8 +98,8 @@ func quotaWorks(t *testing.T) {
 	k.Run(t, "wait", "--for=jsonpath={.status.used.count/configmaps}=1", "quota/q", "-n", ns, "--timeout=3m")
 	plane.QuotaInForce(t, ns)
 	k.Run(t, "create", "configmap", "second", "-n", ns)
-	if said := k.Fails(t, "", "create", "configmap", "third", "-n", ns); !strings.Contains(said, "exceeded quota") {
-		t.Errorf("exceeding the quota returned %s, want a quota error", said)
+	if output := k.Fails(t, "", "create", "configmap", "third", "-n", ns); !strings.Contains(output, "exceeded quota") {
+		t.Errorf("exceeding the quota returned %s, want a quota error", output)
 	}
 	deleteNamespace(t, ns)
 }

@@ -51,8 +51,8 @@ func TestLateRegistration(t *testing.T) {
 	}
 	k := plane.Kubectl(t)
 	k.Run(t, "get", "configmaps")
-	if said := k.Fails(t, "", "get", "infras"); !strings.Contains(said, "infras") {
-		t.Errorf("kubectl get infras returned %s, want an error that names the resource", said)
+	if output := k.Fails(t, "", "get", "infras"); !strings.Contains(output, "infras") {
+		t.Errorf("kubectl get infras returned %s, want an error that names the resource", output)
 	}
 	ns := namespaceWithContent(t)
 	deleteNamespace(t, ns)

@@ -41,8 +41,8 @@ func TestWithoutReplicas(t *testing.T) {
 		if err := f.OwnerErr(t.Context()); !apierrors.IsServiceUnavailable(err) {
 			t.Errorf("GET: %v, want 503", err)
 		}
-		if said := plane.Kubectl(t).Fails(t, "", "get", "infras", "--request-timeout=60s"); strings.Contains(said, "No resources found") {
-			t.Errorf("kubectl get infras printed %s, want an error", said)
+		if output := plane.Kubectl(t).Fails(t, "", "get", "infras", "--request-timeout=60s"); strings.Contains(output, "No resources found") {
+			t.Errorf("kubectl get infras printed %s, want an error", output)
 		}
 	})
 	t.Run("quota", func(t *testing.T) { quotaWorks(t) })

@@ -73,9 +73,9 @@ func newCluster(t *testing.T, apiServices ...runtime.Object) *cluster {
 		c.patches.Add(1)
 		return false, nil, nil
 	})
-	tell := sync.OnceFunc(func() { close(c.watched) })
+	notify := sync.OnceFunc(func() { close(c.watched) })
 	c.client.PrependWatchReactor("secrets", func(action clienttesting.Action) (bool, watch.Interface, error) {
-		defer tell()
+		defer notify()
 		w, err := c.client.Tracker().Watch(action.GetResource(), action.GetNamespace(), action.(clienttesting.WatchActionImpl).ListOptions)
 		return true, w, err
 	})

@@ -111,15 +111,15 @@ func (p *Progress) Add(e events.Event, now time.Time, wanted func(collection str
 	p.last = max(p.last, e.Rev)
 	p.pending = append(p.pending, c)
 	p.advanceLocked()
-	if len(p.pending) > LineBound {
+	if len(p.pending) > MaxQueuedCommits {
 		p.pending, p.last = nil, ""
 		p.openGapLocked("the event queue is full")
 	}
 }
 
-// LineBound is the maximum number of queued commits. It bounds memory use if a PDS keeps announcing
+// MaxQueuedCommits is the maximum number of queued commits. It bounds memory use if a PDS keeps announcing
 // commits that cannot be read.
-const LineBound = 8192
+const MaxQueuedCommits = 8192
 
 // PlausibleRev reports whether rev is a TID that is at most slightly in the future. Not every
 // source verifies its events, and a rev far in the future would make the views appear newer than

@@ -10,12 +10,12 @@ import (
 func TestCreatedAt(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
-	for said, want := range map[string]time.Time{
+	for text, want := range map[string]time.Time{
 		"2025-05-05T05:05:05.123Z": time.Date(2025, 5, 5, 5, 5, 5, 0, time.UTC),
 		"0001-01-01T00:00:00Z":     time.Unix(0, 0), "2027-01-01T00:00:00Z": now, "yesterday": now,
 	} {
-		if got := CreatedAt(map[string]any{"createdAt": said}, now); !got.Time.Equal(want) || got.IsZero() {
-			t.Errorf("%s: %v, want %v", said, got, want)
+		if got := CreatedAt(map[string]any{"createdAt": text}, now); !got.Time.Equal(want) || got.IsZero() {
+			t.Errorf("%s: %v, want %v", text, got, want)
 		}
 	}
 }

@@ -63,7 +63,7 @@ func TestOnlyReachableAddressesAnswerAPing(t *testing.T) {
 		endpoint, failed := s.NewEndpoint(icmp.ProtocolNumber4, ipv4.ProtocolNumber, &queue)
 		require.Nil(t, failed)
 		conn := gonet.NewUDPConn(&queue, endpoint)
-		require.NoError(t, conn.SetReadDeadline(time.Now().Add(testwait.Patience)))
+		require.NoError(t, conn.SetReadDeadline(time.Now().Add(testwait.Timeout)))
 		// Replies keep the order of the requests, so a false reply would arrive first.
 		for _, size := range []int{56, 4000} {
 			request := append([]byte{byte(header.ICMPv4Echo), 0, 0, 0, 0, 0, 0, 1}, bytes.Repeat([]byte("x"), size)...)
