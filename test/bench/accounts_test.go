@@ -50,7 +50,7 @@ type neighborhood struct {
 	// home is the PDS of the first allowed account, and host is the host's DID.
 	home *testpds.Server
 	host string
-	// flags are the controllers' flags for the Jetstream.
+	// flags are the flags that configure the controllers to use the Jetstream.
 	flags     []string
 	requester installation
 }
@@ -112,8 +112,8 @@ func startNeighborhood(b *testing.B, busy, jetstream bool) *neighborhood {
 	return n
 }
 
-// awaitChoice waits until the installations have switched to polling. No firehose may be open for
-// two seconds, which also lets the first polls finish.
+// awaitChoice waits until the installations have switched from firehoses to polling. It returns
+// once no firehose has been open for two seconds, which also gives the first polls time to finish.
 func (n *neighborhood) awaitChoice(b *testing.B) {
 	b.Helper()
 	seen := time.Now()
@@ -128,7 +128,8 @@ func (n *neighborhood) awaitChoice(b *testing.B) {
 	})
 }
 
-// shell measures one request, and deletes its guest.
+// shell measures the time from requesting a guest until a command has run in it, and then deletes
+// the guest.
 func (n *neighborhood) shell(ctx context.Context, i int) (time.Duration, error) {
 	begin, name := time.Now(), fmt.Sprint("guest-", i)
 	if err := n.requester.requestShell(ctx, name); err != nil {
@@ -138,7 +139,8 @@ func (n *neighborhood) shell(ctx context.Context, i int) (time.Duration, error) 
 	return took, n.requester.remove(ctx, name)
 }
 
-// BenchmarkBusyPDS measures an idle host whose PDSes carry strangers' posts, and then requests to that host.
+// BenchmarkBusyPDS measures an idle host while unrelated accounts write posts to the PDSes that the
+// host reads. It then measures how long it takes to get a guest from that host.
 func BenchmarkBusyPDS(b *testing.B) {
 	build(b)
 	with, without := startNeighborhood(b, true, true), startNeighborhood(b, true, false)
@@ -191,7 +193,8 @@ func BenchmarkStartWithPosts(b *testing.B) {
 	n := newMeteredNetwork(b, nil)
 	pds, clients := n.addPDS(b, "poster", "empty")
 	clients["poster"].Post(b, manyPosts)
-	// bytes contains the traffic of each side's starts. The first start has no data directory.
+	// bytes contains the network traffic of each server start, with one slice per account. The
+	// first start has no data directory yet.
 	var bytes [2][]int64
 	var sides []measure.Side
 	for i, account := range pds.Accounts {

@@ -23,7 +23,7 @@ import (
 // installations' sockets in both directions. The benchmark itself uses other, uncounted addresses.
 type meteredNetwork struct {
 	bytes, firehoses atomic.Int64
-	// delay, if set, wraps each counted handler.
+	// If delay is set, it wraps each handler whose traffic is counted.
 	delay     func(http.Handler) http.Handler
 	directory string
 	// homes maps DIDs to their PDSes. It is complete before the first installation starts.
@@ -73,7 +73,8 @@ func (n *meteredNetwork) serve(s *httptest.Server, h http.Handler) {
 	s.StartTLS()
 }
 
-// addPDS starts a PDS. It returns the PDS as an installation reaches it, and uncounted clients of its accounts.
+// addPDS starts a PDS. It returns the PDS with the URL that installations use, and a client for
+// each account. The traffic of these clients is not counted.
 func (n *meteredNetwork) addPDS(b *testing.B, names ...string) (*testpds.Server, map[string]*testpds.Client) {
 	b.Helper()
 	counted := n.listen(b)

@@ -71,9 +71,10 @@ func BenchmarkContention(b *testing.B) {
 	}, ratio(each, direct.median()))
 }
 
-// BenchmarkAnnotations measures private writes of one object by many clients, while its status is written 20
-// times a second and its record is edited 10 times a second. The baseline is one client that adds the same
-// annotations to another object, which nobody else writes.
+// BenchmarkAnnotations measures how long many clients take to add annotations to one object.
+// Meanwhile, the object's status is written 20 times a second and its record is edited 10 times a
+// second. The baseline is one client that adds the same annotations to another object, which nobody
+// else writes.
 func BenchmarkAnnotations(b *testing.B) {
 	const clients, patches = 50, 1000
 	e := start(b, func(e *env) {

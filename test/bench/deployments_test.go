@@ -67,8 +67,8 @@ func BenchmarkDeployments(b *testing.B) {
 		func(c *converged) float64 { return float64(c.memory-c.empty) / float64(c.size) }, func(f float64) string { return fmt.Sprintf("%.1f KiB", f/1024) })
 }
 
-// converged contains the time and resources that were used until all deployments of a repository
-// were Deployed.
+// A converged holds the time and resources that it took for all deployments of a repository to
+// become Deployed.
 type converged struct {
 	size                int
 	deployed, published time.Duration
@@ -160,7 +160,7 @@ func (e *env) fulfil(ctx context.Context) error {
 	return nil
 }
 
-// until waits until size objects satisfy the condition.
+// until waits for the given number of objects to satisfy the condition.
 func (e *env) until(b *testing.B, size int, condition func(*v1alpha1.Infra) bool) {
 	b.Helper()
 	ctx, cancel := context.WithTimeout(b.Context(), 20*time.Minute)
@@ -186,8 +186,9 @@ func (e *env) until(b *testing.B, size int, condition func(*v1alpha1.Infra) bool
 	b.Fatalf("the watch ended when %d objects satisfied the condition, want %d", len(matching), size)
 }
 
-// spent returns the number of requests that the server has answered (excluding watches), the number
-// that it has sent to the PDS, and how many of the latter were putRecord calls.
+// spent returns three counts: the API requests that the server has answered (excluding watches),
+// the requests that the server has sent to the PDS, and the putRecord calls among those PDS
+// requests.
 func (e *env) spent(b *testing.B) (api, pds, puts float64) {
 	b.Helper()
 	text, err := e.client.SocialwebV1alpha1().RESTClient().Get().AbsPath("/metrics").Do(b.Context()).Raw()

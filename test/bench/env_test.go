@@ -44,7 +44,7 @@ func cleanUp() {
 	}
 }
 
-// program returns the path of a program that build has built.
+// program returns the path of one of the programs that the build function compiles.
 func program(name string) string { return filepath.Join(filepath.Dir(binary), name) }
 
 // build builds the programs once.

@@ -23,8 +23,8 @@ import (
 )
 
 const (
-	// The benchmark creates hostedDeployments idle deployments, and then loses the guests of
-	// lostGuests of them, as a failed node would.
+	// The benchmark creates hostedDeployments idle deployments. It then simulates a node failure,
+	// in which lostGuests of these deployments lose their guests.
 	hostedDeployments, lostGuests = 10_000, 500
 	// hostedSingles is the number of samples for a single deployment.
 	hostedSingles = 21
@@ -227,8 +227,8 @@ func (h *hostedWorld) Notify(changed func(provider.Ref)) (stop func()) {
 	return func() {}
 }
 
-// idle returns the CPU time that the idle server and this process, which runs the controller, use
-// during restTime.
+// idle returns the CPU time that is used during restTime while nothing happens. It covers the
+// server and this process, which runs the controller.
 func (*hostedWorld) idle(b *testing.B, e *env) time.Duration {
 	b.Helper()
 	spent := func() time.Duration {

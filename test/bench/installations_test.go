@@ -40,8 +40,8 @@ type twoInstallations struct {
 	hosting         hostingclient.HostingV1alpha1Interface
 }
 
-// startTwoInstallations starts both installations and publishes the offer "bench" to the requester.
-// hostFlags returns the controller flags that enable the offer's provider for a tenant.
+// startTwoInstallations starts both installations and publishes an offer named "bench" for the
+// requester. hostFlags returns the controller flags that enable the offer's provider for a tenant.
 func startTwoInstallations(b *testing.B, offer *hosting.ComputeOfferSpec, hostFlags func(tenant string) []string) *twoInstallations {
 	b.Helper()
 	build(b)

@@ -42,7 +42,7 @@ const (
 
 var (
 	machineRows []measure.Row
-	// accelerator is the QEMU accelerator that both sides of a row use.
+	// accelerator is the QEMU accelerator that both the provider and the baseline use.
 	accelerator string
 )
 
@@ -65,10 +65,12 @@ func BenchmarkMachines(b *testing.B) {
 	}
 }
 
-// poolSamples is the number of pooled machines. Each takes one boot, and serves one sample of every row.
+// poolSamples is the number of machines in the warm pool. Each machine boots once, and provides one
+// sample for every row of the report.
 const poolSamples = 3
 
-// cloudConfigs are applied in this order. The agent writes plain files itself, and a user requires cloud-init.
+// cloudConfigs are applied in this order. The first only writes a plain file and runs a command,
+// which the agent does itself. The second creates a user, which requires cloud-init.
 var cloudConfigs = []struct{ what, userData string }{
 	{"one `write_files` entry and `runcmd`", "#cloud-config\nwrite_files: [{path: /etc/app.conf, content: hello}]\nruncmd: [grep hello /etc/app.conf]\n"},
 	{"one user, which cloud-init creates", "#cloud-config\nusers: [{name: app}]\nruncmd: [id app]\n"},
@@ -112,8 +114,8 @@ func warmPoolRows(b *testing.B) []measure.Row {
 	return rows
 }
 
-// startWarmPool returns when an offer's pool is full. The offer has no capacity for a refill, whose boot would
-// slow down the next sample.
+// startWarmPool returns when an offer's pool is full. The offer has no spare capacity to refill the
+// pool, because booting a replacement would slow down the next sample.
 func startWarmPool(b *testing.B, path string) *twoInstallations {
 	b.Helper()
 	dir := b.TempDir()
@@ -211,7 +213,8 @@ func networkRow(b *testing.B) measure.Row {
 	}
 }
 
-// streamMiB returns the size of one transfer, which must take many ticks of the CPU clock.
+// streamMiB returns the size of one transfer. A transfer must be large enough to last many ticks of
+// the CPU clock.
 func streamMiB() int {
 	if accelerator == vm.Emulation {
 		return 32
@@ -334,14 +337,16 @@ func awaitLogin(b *testing.B, address string, key ssh.Signer, command string, ti
 	})
 }
 
-// runAsRoot logs in as any SSH client does, so an image's OpenSSH serves the session.
+// runAsRoot runs a command as root. It logs in like an ordinary SSH client, so the image's own
+// OpenSSH serves the session.
 func runAsRoot(address string, key ssh.Signer, command string, greetingTimeout time.Duration) error {
 	conn, err := net.Dial("tcp", address)
 	if err != nil {
 		return err
 	}
 	defer conn.Close() //nolint:errcheck // the command has its own result
-	// QEMU accepts a connection even if the machine does not, so an attempt without a greeting must end early.
+	// QEMU accepts a connection even if nothing listens in the machine, so give up early if no SSH
+	// greeting arrives.
 	noGreeting := time.AfterFunc(greetingTimeout, func() { _ = conn.Close() })
 	defer noGreeting.Stop()
 	c, channels, requests, err := ssh.NewClientConn(&greetedConn{conn, noGreeting}, address, &ssh.ClientConfig{

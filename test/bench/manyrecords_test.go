@@ -30,7 +30,8 @@ func BenchmarkMany(b *testing.B) {
 	e.benchMemory(b, empty)
 }
 
-// benchStart compares a start with an empty store with one export of the repository.
+// benchStart measures how long the server takes to start with an empty store. The baseline is one
+// export of the repository.
 func (e *env) benchStart(b *testing.B) {
 	b.Helper()
 	var ours, theirs, rebuilt times
@@ -115,8 +116,8 @@ func (e *env) benchList(b *testing.B) {
 	}, ratio(rawOurs.median(), rawTheirs.median()))
 }
 
-// pages lists the collection at the PDS. It calls records for each page, which must return the
-// page's number of records.
+// pages lists the collection at the PDS and passes each page to the given function. That function
+// must return the number of records in the page.
 func (e *env) pages(ctx context.Context, records func(json.RawMessage) (int, error)) error {
 	for cursor := ""; ; {
 		var page struct {

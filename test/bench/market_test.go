@@ -30,7 +30,9 @@ import (
 const (
 	// idlePeriod is the interval at which an idle reference PDS polls for new events.
 	idlePeriod = time.Second
-	// pointsPerGuest and requestsPerGuest are the goals for both sides together, from creation to deletion.
+	// pointsPerGuest and requestsPerGuest are the goals for the PDS write points and the PDS
+	// requests that one guest costs from creation to deletion. They cover the requester and the
+	// host together.
 	pointsPerGuest, requestsPerGuest = 19, 30
 )
 
@@ -51,14 +53,16 @@ func BenchmarkMarket(b *testing.B) {
 		marketRows = append(marketRows, r)
 		r.Log(b)
 	}
-	// The first guest also causes the executor claim and the heartbeat.
+	// Rent one guest before measuring, because the first guest also makes the requester publish its
+	// executor claim and its heartbeat.
 	require.NoError(b, errors.Join(two.requester.requestShell(b.Context(), "first"), two.requester.remove(b.Context(), "first")))
 	floor := newFloor(b, two)
 
 	var all calls
 	var traces []string
 	times := measure.Alternate(b, 0, singleGuests, func(ctx context.Context, i int) (time.Duration, error) {
-		// Both firehoses become idle, and the samples are spread over their polling period.
+		// Wait until both firehoses are idle. The extra delay spreads the samples over the period
+		// at which an idle PDS polls for events.
 		time.Sleep(2*idlePeriod + time.Duration(i)*idlePeriod/singleGuests)
 		two.link.take()
 		begin, name := time.Now(), fmt.Sprintf("one-%d", i)
@@ -115,7 +119,7 @@ func (two *twoInstallations) finish(ctx context.Context, name string) error {
 	return two.requester.remove(ctx, name)
 }
 
-// each calls do concurrently with n different names.
+// each calls the given function concurrently with n different names.
 func each(n int, do func(name string) error) error {
 	var g errgroup.Group
 	for i := range n {
@@ -136,7 +140,8 @@ func costRows(when string, log calls, guests int) []measure.Row {
 	return []measure.Row{row("Write points", log.points(), pointsPerGuest), row("PDS requests", len(log.toPDS()), requestsPerGuest)}
 }
 
-// floor does only the necessary work for a guest. It uses each PDS's second account, which no controller follows.
+// A floor is the baseline, which does only the minimum work that a guest requires. It uses each
+// PDS's second account, which no controller follows.
 type floor struct {
 	requester, host *testpds.Client
 	// servers maps each account's client to its PDS.

@@ -27,7 +27,8 @@ const relayedMiB = 256
 
 var relayed []measure.Row
 
-// relayServer is an sshd with the tutorial's timeout and the usual file limit.
+// relayServer is an sshd that acts as the relay. It has the keepalive timeout from the tutorial and
+// the usual limit of 1024 open files.
 type relayServer struct {
 	user, key string
 	// port is where clients log in.
@@ -139,7 +140,7 @@ func readAll(conn net.Conn, buffer []byte) error {
 	return err
 }
 
-// exchange sends or receives the data, followed by an acknowledgment in the other direction.
+// exchange sends or receives the data of one transfer. The receiver then sends an acknowledgment.
 func exchange(conn net.Conn, send bool) error {
 	write := func(conn net.Conn, buffer []byte) error {
 		_, err := conn.Write(buffer)

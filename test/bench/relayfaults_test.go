@@ -16,9 +16,13 @@ import (
 	"socialweb.computer/infra-apiserver/test/bench/measure"
 )
 
-// BenchmarkRelayAfterANewAddress silently drops the connections to the relay, as a new public address does. The
-// baseline is the time after which the same sshd releases the port of an ssh -R that never returns. It is the
-// median of three, because sshd rounds its timer to seconds and can therefore skip a whole interval.
+// BenchmarkRelayAfterANewAddress measures how long the tunnel takes to recover after its
+// connections to the relay are silently dropped, as happens when the host gets a new public
+// address.
+//
+// The baseline is the time that the same sshd takes to free the port of an `ssh -R` client that
+// never reconnects. The baseline is the median of three such clients, because sshd rounds its timer
+// to seconds and can therefore skip a whole interval.
 func BenchmarkRelayAfterANewAddress(b *testing.B) {
 	const allowance = 15 * time.Second
 	server, guest, ours, theirs := startRelay(b), serveEcho(b), reservePort(b), []int{reservePort(b), reservePort(b), reservePort(b)}
@@ -35,7 +39,8 @@ func BenchmarkRelayAfterANewAddress(b *testing.B) {
 	var recovery time.Duration
 	var releases []time.Duration
 	lost := false
-	// A connection to a held port would restart sshd's timeout, so the benchmark tries to bind the ports instead.
+	// Connecting to a port that sshd still holds would restart sshd's timeout, so the benchmark
+	// detects a free port by binding it.
 	testwait.Within(b, 20*time.Minute, "the tunnel and the release of the baseline's ports", func() error {
 		theirs = slices.DeleteFunc(theirs, func(port int) bool {
 			listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
@@ -65,8 +70,8 @@ func BenchmarkRelayAfterANewAddress(b *testing.B) {
 	relayed = append(relayed, row)
 }
 
-// BenchmarkRelayWithABusyGuest opens more connections to one guest than the file limit of the
-// relay's sshd allows.
+// BenchmarkRelayWithABusyGuest opens so many connections to one guest that they exceed the open
+// file limit of the relay's sshd.
 func BenchmarkRelayWithABusyGuest(b *testing.B) {
 	const flood, attempts = 1500, 10
 	server, busy, other := startRelay(b), reservePort(b), reservePort(b)
@@ -154,7 +159,7 @@ func serveEcho(b *testing.B) (address string) {
 	return serveEach(b, func(conn net.Conn) { _, _ = io.Copy(conn, struct{ io.Reader }{conn}) }).String()
 }
 
-// echo sends a byte to a port of the relay, and waits until it returns.
+// echo sends a byte to a port of the relay, and waits until the byte is echoed back.
 func echo(port int, timeout time.Duration) error {
 	conn, err := net.DialTimeout("tcp", fmt.Sprint("127.0.0.1:", port), timeout)
 	if err != nil {

@@ -28,14 +28,16 @@ const linkDelay = 50 * time.Millisecond
 type call struct {
 	at   time.Time
 	took time.Duration
-	// method and collection lack their common prefixes. method is "resolve" for the directory.
+	// method and collection are stored without their common prefixes. For a request to the did:plc
+	// directory, method is "resolve".
 	method, collection string
 }
 
 // calls is a log of requests.
 type calls []call
 
-// points returns the write points that the reference PDS charges, even for a failed swap.
+// points returns the rate limit points that the reference PDS charges for the writes in c. The PDS
+// also charges for a write whose swap precondition fails.
 func (c calls) points() (n int) {
 	for _, one := range c {
 		n += map[string]int{"repo.createRecord": 3, "repo.putRecord": 2, "repo.deleteRecord": 1}[one.method]
@@ -43,12 +45,12 @@ func (c calls) points() (n int) {
 	return n
 }
 
-// toPDS omits the requests to the directory.
+// toPDS returns the calls without the requests to the did:plc directory.
 func (c calls) toPDS() calls {
 	return slices.DeleteFunc(slices.Clone(c), func(one call) bool { return one.method == "resolve" })
 }
 
-// summary lists the average number of calls of each kind.
+// summary lists the average number of calls per guest, for each method and collection.
 func (c calls) summary(guests int) string {
 	counts := map[string]int{}
 	for _, one := range c {
@@ -86,7 +88,8 @@ func (l *slowLink) take() calls {
 	return log
 }
 
-// startPDS starts a reference PDS whose URLs lead through the link. If plcURL is empty, it has its own directory.
+// startPDS starts a reference PDS whose URLs lead through the link. If plcURL is empty, the PDS
+// gets its own did:plc directory.
 func (l *slowLink) startPDS(b *testing.B, plcURL string, accounts ...string) *testpds.Server {
 	b.Helper()
 	public, servePDS := l.listen(b)

@@ -88,8 +88,9 @@ func storeCalls() []storeCall {
 	}
 }
 
-// storeSide is a client of a store, with two watches of watchedKey. seen uses the client's server,
-// and elsewhere uses another server on the same store.
+// storeSide is a client of a store, with two watches of watchedKey. The watch in the seen field
+// uses the same server as the client. The watch in the elsewhere field uses another server on the
+// same store.
 type storeSide struct {
 	*clientv3.Client
 	seen, elsewhere clientv3.WatchChan
@@ -97,8 +98,8 @@ type storeSide struct {
 
 const watchedKey = "/watched"
 
-// putToWatch writes watchedKey, and waits for the event on the given watch. The other watch keeps
-// its events queued.
+// putToWatch writes watchedKey, and waits for the event on the given watch. The event also stays
+// queued on the client's other watch.
 func putToWatch(ctx context.Context, c storeSide, seen clientv3.WatchChan) error {
 	r, err := c.Put(ctx, watchedKey, "")
 	if err != nil {
@@ -147,7 +148,7 @@ func newStoreSide(b *testing.B, endpoints ...string) storeSide {
 	return s
 }
 
-// each returns the total time divided by the number of calls.
+// each runs one sample of the operation, and returns the total time divided by the number of calls.
 func (c storeCall) each(ctx context.Context, on storeSide) (time.Duration, error) {
 	g, ctx := errgroup.WithContext(ctx)
 	begin := time.Now()

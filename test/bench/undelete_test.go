@@ -15,12 +15,14 @@ import (
 	"socialweb.computer/infra-apiserver/test/bench/measure"
 )
 
-// undeleteRows measures the time that keeping a disk adds to a release, and the time of an
-// undelete. The argument request is the time from a request to a shell.
+// undeleteRows measures how much longer a release takes if the host keeps the disk, and how long an
+// undelete takes. The request argument is the time from requesting a new guest to getting a shell
+// in it.
 func undeleteRows(b *testing.B, two *twoInstallations, request time.Duration) []measure.Row {
 	b.Helper()
 	e := two.requester
-	// Each sample starts with idle firehoses, at another point of their polling period.
+	// Each sample starts while the firehoses are idle, and at a different point of their polling
+	// period.
 	whenIdle := func(i int, do func() error) (time.Duration, error) {
 		time.Sleep(2*idlePeriod + time.Duration(i)*idlePeriod/singleGuests)
 		begin := time.Now()

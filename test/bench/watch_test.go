@@ -50,8 +50,9 @@ func BenchmarkWatchBusy(b *testing.B) {
 // warmPuts is the number of initial writes that are not measured.
 const warmPuts = 10
 
-// BenchmarkWatchIdle measures the same for a put that follows a pause. The bare subscriber is
-// measured while the server is stopped, because the server's requests can wake the PDS's sequencer.
+// BenchmarkWatchIdle is like BenchmarkWatchBusy, but pauses before each write. The plain firehose
+// subscriber is measured while the server is stopped, because the server's requests can wake the
+// PDS's sequencer.
 func BenchmarkWatchIdle(b *testing.B) {
 	const n, pause = 15, 2 * time.Second
 	var cid string

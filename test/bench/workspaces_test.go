@@ -21,8 +21,8 @@ var (
 	profiles   = flag.String("profiles", "", "directory for the heap and goroutine profiles of the idle server")
 )
 
-// fewWorkspaces is the number of workspaces in the baseline. The same number is opened sequentially
-// at the end, for comparison.
+// fewWorkspaces is the number of workspaces in the baseline. For comparison, the benchmark also
+// opens this many workspaces one after another at the end.
 const fewWorkspaces = 10
 
 var workspaceRows []measure.Row
@@ -148,7 +148,7 @@ var timed = []struct{ name, where string }{
 	{"External write to watch event in a workspace", "the event; two etcd transactions; the watch cache"},
 }
 
-// times measures the operations of timed in the first workspace.
+// times measures, in the first workspace, the operations that the timed variable lists.
 func (t *tenants) times(b *testing.B) [4]times {
 	b.Helper()
 	infras := t.clients[0].SocialwebV1alpha1().Infras()

@@ -33,16 +33,16 @@ type server struct {
 	restart func(t *testing.T) *server
 }
 
-// The tests run against the dev server, unless the e2e build tag replaces these variables. begin
-// returns a server without objects.
+// The tests run against the dev server, unless the e2e build tag replaces these variables. The
+// begin function returns a server that has no objects.
 var (
 	begin = beginDev
 	run   = func(m *testing.M) { testdev.Main(m) }
 	onDev = true
 )
 
-// devOnly skips a test on a real control plane. It is for tests that use a path or a user that the
-// aggregator does not forward.
+// devOnly skips the test if it runs on a real control plane. Call it if the test uses a path or a
+// user that the aggregator does not forward.
 func devOnly(t *testing.T, why string) {
 	t.Helper()
 	if !onDev {

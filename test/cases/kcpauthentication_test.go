@@ -55,7 +55,7 @@ func (a authority) client(t *testing.T, e *env, name string) *env {
 	roots.AppendCertsFromPEM(e.Config.CAData)
 	transport := &http.Transport{ForceAttemptHTTP2: true, TLSClientConfig: &tls.Config{
 		RootCAs: roots, MinVersion: tls.VersionTLS13,
-		// Send the certificate even if the server does not list its authority.
+		// Send the certificate even if its issuer is not among the CAs that the server asks for.
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			return &tls.Certificate{Certificate: [][]byte{p.Cert.Raw}, PrivateKey: p.Key}, nil
 		},

@@ -83,8 +83,9 @@ func TestListsAndPages(t *testing.T) {
 	}
 }
 
-// manyObjects is enough objects for several pages. populate creates them, and labels those that
-// half selects with half=yes. The e2e build tag replaces both variables.
+// manyObjects is a number of objects that fills several pages. The populate function creates the
+// objects, and adds the label half=yes to those that its filter selects. The e2e build tag replaces
+// both variables.
 var (
 	manyObjects = 250
 	populate    = create

@@ -25,9 +25,10 @@ func TestBookmarks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Write to another kind, so that the resourceVersion advances without an event. The cache would
-	// notice that only through etcd's progress notifications, which can take two intervals. A list
-	// at the new resourceVersion makes it catch up immediately.
+	// Write to another kind, so that the resourceVersion advances without an event. On its own, the
+	// cache would learn of the new version only from etcd's progress notifications, which can take
+	// two notification intervals. A list at the new resourceVersion makes the cache catch up
+	// immediately.
 	other, err := e.Client.SocialwebV1alpha1().EphemeralInfras().Create(t.Context(), &v1alpha1.EphemeralInfra{ObjectMeta: metav1.ObjectMeta{GenerateName: "e-"}}, metav1.CreateOptions{})
 	if err != nil {
 		t.Fatal(err)

@@ -7,8 +7,9 @@ import (
 	"testing"
 )
 
-// contract starts the agent with a certificate authority, and defines functions that print "in" or
-// "out" for an attempt to log in with the contract's certificate or with an ordinary key.
+// contract is a script that starts the agent with a certificate authority. It also defines shell
+// functions that try to log in with the contract's certificate or with an ordinary key. They print
+// "in" on success and "out" on failure.
 const contract = accounts + `
 ssh-keygen -q -t ed25519 -N '' -f /test/authority
 ssh-keygen -q -t ed25519 -N '' -f /test/owner
@@ -21,10 +22,12 @@ login() { ssh -F none -p 4022 -o BatchMode=yes -o ConnectTimeout=5 -o UserKnownH
 try() { [ "$(login $1 $2)" = ok ] && echo -n 'in ' || echo -n 'out '; }
 `
 
-// sshd_config applies to the guest's endpoint, but never locks out the contract's certificate for root.
+// The guest's SSH endpoint obeys sshd_config, but no setting prevents a login as root with the
+// contract's certificate.
 func TestSSHConfigurationKeepsTheContract(t *testing.T) {
 	t.Parallel()
-	// Each result lists the certificate for root and for app, then the ordinary key for root and for app.
+	// Each result lists the outcome of four logins: root and app with the certificate, and then
+	// root and app with the ordinary key.
 	cases := []struct{ config, want string }{
 		{"", "in in in in "},
 		{"PermitRootLogin no", "in in out in "},
@@ -90,7 +93,8 @@ func TestLoginsUnderSELinux(t *testing.T) {
 	}
 }
 
-// OpenSSH accepts a certificate without a start time, which the API server signs, until it expires.
+// The API server signs certificates that have no start time. OpenSSH must accept such a certificate
+// until it expires.
 func TestCertificatesWithoutAStartTime(t *testing.T) {
 	t.Parallel()
 	const sign = `ssh-keygen -q -s /test/authority -I owner -n attempt -V always:%s /test/owner.pub; try owner root; `
@@ -99,7 +103,8 @@ func TestCertificatesWithoutAStartTime(t *testing.T) {
 	}
 }
 
-// The contract's sshAuthorizedKeys admit the default user, whether or not cloud-init runs again.
+// A key in the contract's sshAuthorizedKeys can log in as the default user, whether or not
+// cloud-init runs again.
 func TestContractKeysAdmitTheDefaultUser(t *testing.T) {
 	t.Parallel()
 	const configure = `echo '{"instanceId": "%s", "userData": "%s", "sshAuthorizedKeys": ["'"$(cat /test/mine.pub)"'"]}' | infra-guest configure >/dev/null

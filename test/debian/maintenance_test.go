@@ -10,15 +10,16 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testkubectl"
 )
 
-// earlierUnits reverts the agent's units to what release 476aedf installed. The next boot must upgrade them.
+// earlierUnits is a script that reverts the agent's systemd units to those that version 476aedf
+// installed. The next boot must upgrade them.
 const earlierUnits = `set -e
 cd /etc/systemd/system
 rm emergency.target.wants/infra-guest* rescue.target.wants/infra-guest* infra-guest-maintenance@.service
 sed -Ei '/^(DefaultDependencies|IgnoreOnIsolate|Conflicts)=/d; s/ emergency.target rescue.target//' infra-guest.service`
 
-// breakBoot adds a mount that fails, locks out OpenSSH's logins, and disables cloud-init and the
-// network service. It also writes the power-off record that a guest has when the provider has just
-// restarted it.
+// breakBoot is a script that adds a failing mount, blocks OpenSSH logins, and disables cloud-init
+// and the network service. It also writes the file that records a power-off, which a guest has when
+// the provider has just restarted it.
 const breakBoot = `set -e
 echo 'LABEL=root /mnt no-such-type defaults,noexec 0 0' >>/etc/fstab
 echo 'account required pam_deny.so' >>/etc/pam.d/sshd

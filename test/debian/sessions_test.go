@@ -82,7 +82,8 @@ var sessions = []struct{ name, script, want string }{
 		scp app@guest:'new/c/*' .; cat d; cd ~app; stat -c '%n %a' new/c new/c/d old/c`, "x\nnew/c 700"},
 }
 
-// The agent's sessions behave as OpenSSH's do, whether or not it passes them to the image's sshd.
+// SSH sessions behave the same with the agent as with OpenSSH, whether the agent serves them itself
+// or passes them to the image's sshd.
 func TestSessionsMatchOpenSSH(t *testing.T) {
 	t.Parallel()
 	run := func(t *testing.T, server string) []string {

@@ -13,7 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest"
 )
 
-// cloudInit restricts cloud-init to a local seed, and defines a function that runs it as a boot does.
+// cloudInit is a script that restricts cloud-init to a local seed. It also defines a shell function
+// that runs cloud-init in the same way as a boot.
 const cloudInit = `
 printf '%s\n' 'datasource_list: [NoCloud]' 'network: {config: disabled}' 'growpart: {mode: "off"}' 'resize_rootfs: false' \
   'ssh_genkeytypes: [ed25519]' 'locale: false' 'datasource: {NoCloud: {fs_label: null, seedfrom: /test/provider/}}' >/etc/cloud/cloud.cfg.d/99-test.cfg
@@ -35,7 +36,8 @@ restart_agent() { # with the record of an earlier start
 }
 `
 
-// The ways to apply /test/user-data. A provider's guest boots before it receives its user data.
+// These scripts are the three ways to apply /test/user-data. withBoth resembles a provider's guest,
+// which boots before it receives its user data.
 const (
 	withCloudInit = cloudInit + "cp /test/user-data /test/provider/user-data; boot"
 	withAgent     = cloudInit + "/var/lib/cloud/scripts/per-once/image; start_agent; configure"
@@ -133,7 +135,7 @@ runcmd: [echo two >>/out/order]
 --next--
 `
 
-// opaque has parts that only cloud-init can read.
+// opaque is multipart user data with parts that only cloud-init can read.
 const opaque = `MIME-Version: 1.0
 Content-Type: multipart/mixed; boundary=next
 
@@ -162,7 +164,8 @@ echo script >>/out/order
 --next--
 `
 
-// odd contains mistakes and rare forms that cloud-init tolerates. It also lacks its closing boundary.
+// odd is multipart user data with mistakes and rare forms that cloud-init tolerates. It also lacks
+// its closing boundary.
 const odd = `MIME-Version: 1.0
 Content-Type: multipart/mixed; boundary=next
 
@@ -191,7 +194,8 @@ runcmd:
 // dialect is YAML that only cloud-init's parser accepts.
 const dialect = "#cloud-config\nbootcmd: [\"echo boot >>\\/out\\/order\"]\nruncmd:\n- |\n  \techo tab >>/out/order\n"
 
-// perOnce adds a script to a directory whose module the first boot has already run.
+// perOnce is user data that adds a script to the per-once directory. cloud-init has already run
+// that directory's scripts during the first boot.
 const perOnce = `#cloud-config
 bootcmd: [echo boot >>/out/order]
 write_files:
@@ -199,7 +203,7 @@ write_files:
 runcmd: [echo run >>/out/order]
 `
 
-// plainFiles is written by the agent even if the image has cloud-init.
+// plainFiles is user data whose files the agent writes itself, even if the image has cloud-init.
 const plainFiles = `#cloud-config
 bootcmd: ['echo boot >>/out/order; test -e /out/old || install -o nobody /dev/null /out/old']
 write_files:

@@ -26,8 +26,8 @@ import (
 type admitted struct {
 	label  string
 	infras typed.InfraInterface
-	// one is the Infra that the tests update. Deleting doomed must succeed, and deleting denied
-	// must fail.
+	// These are the names of three Infras. The tests update the first. Deleting the second must
+	// succeed, and deleting the third must fail.
 	one, doomed, denied string
 }
 
@@ -109,8 +109,8 @@ func (a *admitted) update(ctx context.Context, write func(*v1alpha1.Infra) error
 	})
 }
 
-// verb is one kind of write request. do writes the description, or the phase if it updates the
-// status. For a deletion, the description selects the object to delete.
+// verb is one kind of write request. Its do function writes the description, or writes the phase if
+// the request updates the status. For a deletion, the description selects the object to delete.
 type verb struct {
 	name string
 	do   func(ctx context.Context, description string, phase v1alpha1.DeploymentPhase) error

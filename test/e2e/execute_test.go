@@ -17,8 +17,8 @@ import (
 )
 
 // Permission to write collections is not enough to run the contracts in another account's records.
-// That requires the verb execute, which the admin role has and the edit role does not. The server
-// delegates this check to the cluster.
+// Running them requires the RBAC verb "execute", which the admin role has and the edit role lacks.
+// The server delegates this check to the cluster.
 func TestFollowNeedsExecute(t *testing.T) {
 	t.Parallel()
 	const editor, owner = harness.Namespace + ":collector", harness.Namespace + ":executor"

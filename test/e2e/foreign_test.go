@@ -109,7 +109,7 @@ func read(t *testing.T, rkey string) map[string]any {
 	return r.Value
 }
 
-// follow reads a watch until the named object satisfies is.
+// follow reads a watch until the named object satisfies the given predicate.
 func follow(t *testing.T, w watch.Interface, name string, is func(*v1alpha1.Infra) bool) {
 	t.Helper()
 	late := time.After(2 * time.Minute)

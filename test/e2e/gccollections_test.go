@@ -16,9 +16,9 @@ import (
 // collected is the name of the account and the AtprotoRepo in TestGarbageCollectionOfCollections.
 const collected = "collected"
 
-// Deleting a collection has the same result with the real garbage collector as without it. The
-// children and their records are deleted, unless the policy is Orphan, which keeps them without an
-// owner.
+// Deleting a collection has the same result whether or not the real garbage collector runs. The
+// children and their records are deleted. With the Orphan policy, they are kept instead, and the
+// children have no owner.
 func TestGarbageCollectionOfCollections(t *testing.T) {
 	t.Parallel()
 	a := plane.Account(t, collected)

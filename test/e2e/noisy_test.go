@@ -33,8 +33,9 @@ func TestNoisyUserIsHeldBack(t *testing.T) {
 	replica := plane.Replicas[0]
 	noisy := newGetter(t, replica.Direct(plane.ConfigFor(t, name)))
 	others := newGetter(t, replica.Direct(plane.Config()))
-	// Once the replica has seen the FlowSchema, it allows two concurrent requests and queues none.
-	// The test uses lists, because a watch counts only while it starts.
+	// Once the replica has seen the FlowSchema, the replica allows the user two concurrent requests
+	// and queues none. The test uses lists, because a watch counts against this limit only while it
+	// starts.
 	harness.Eventually(t, func(ctx context.Context) error {
 		var refused, served atomic.Int32
 		var wg sync.WaitGroup

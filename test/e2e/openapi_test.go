@@ -45,7 +45,8 @@ func TestOpenAPIIsMerged(t *testing.T) {
 		}
 	}
 	for _, entry := range logProblems(plane.Log(t, "kube-apiserver"), "openapi") {
-		// The aggregator of version 3 reports a server that is not available yet without the status code.
+		// When the server is not available yet, the OpenAPI v3 aggregator logs this message, which
+		// lacks the status code.
 		if strings.Contains(entry, "could not get list of group versions for APIService") {
 			continue
 		}

@@ -33,8 +33,8 @@ func TestVerbsOfPlainKinds(t *testing.T) {
 	}
 }
 
-// plainVerbs tests the verbs of one kind. name is the name of the main object, and the value of a
-// label on all test objects.
+// plainVerbs tests the verbs of one kind. The name field is the name of the main object. All test
+// objects also have a label with that value.
 type plainVerbs struct {
 	kind
 	c    caller

@@ -79,8 +79,8 @@ func (c caller) begin(t *testing.T, method, path, body string, headers ...string
 // kind describes one of this API's kinds for table-driven tests.
 type kind struct {
 	name, resource, short string
-	// spec is a valid spec. field names one of its fields, and other and another are two more
-	// values for that field.
+	// The spec field holds a valid spec as JSON. The remaining fields hold the name of one field of
+	// that spec, and two further values for it.
 	spec           string
 	field          string
 	other, another string
@@ -102,7 +102,8 @@ var plainKinds = []kind{
 	{"ComputeContract", "computecontracts", "cc", `{"image":"one"}`, "release", "true", "true"},
 }
 
-// manifest returns an object of this kind as JSON. more contains additional metadata fields.
+// manifest returns an object of this kind as JSON. The optional arguments are additional metadata
+// fields.
 func (k kind) manifest(name string, more ...string) string {
 	metadata := strings.Join(append([]string{fmt.Sprintf(`"name":%q`, name)}, more...), ",")
 	return fmt.Sprintf(`{"apiVersion":"socialweb.computer/v1alpha1","kind":%q,"metadata":{%s},"spec":%s}`, k.name, metadata, k.spec)

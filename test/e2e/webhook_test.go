@@ -133,8 +133,8 @@ type webhook struct {
 	asked map[string]int // by operation and subresource
 }
 
-// startWebhook starts a webhook server. review receives the new object, or the old object for a
-// deletion.
+// startWebhook starts a webhook server. The review function receives the new object or, for a
+// deletion, the old object.
 func startWebhook(t *testing.T, review func(*admissionv1.AdmissionRequest, *v1alpha1.Infra) *admissionv1.AdmissionResponse) *webhook {
 	t.Helper()
 	authority, err := harness.NewAuthority("webhook")

@@ -36,7 +36,8 @@ var scheme = func() *runtime.Scheme {
 	return s
 }()
 
-// api applies the registry's strategies to versioned objects, in place. It stores nothing.
+// api simulates the API server by applying the registry's strategies to versioned objects. It
+// modifies the objects in place and stores nothing.
 type api struct {
 	t     *testing.T
 	clock *clocktesting.FakeClock

@@ -25,7 +25,7 @@ type state struct {
 	name    string
 	history step
 	want    status.Status
-	// cause is a substring of the message that both tools show.
+	// cause is a substring of the message that both kstatus and Argo CD show.
 	cause string
 	// argo is Argo CD's verdict, if it differs from the kstatus verdict.
 	argo string
@@ -254,8 +254,9 @@ func managedStates() []state {
 		{name: "just edited", history: then(running, edit), want: inProgress},
 		{name: "unknown image", history: then(fresh, hosted(unknownImage)), want: failed, cause: "no such image"},
 		{name: "unknown image just corrected", history: then(fresh, hosted(unknownImage), edit), want: inProgress},
-		// status.observedGeneration is the generation that was applied. It is behind here, so
-		// kstatus reports InProgress without reading the conditions.
+		// status.observedGeneration is the last generation that was applied. In this case it is
+		// lower than metadata.generation, so kstatus reports InProgress without reading the
+		// conditions.
 		{name: "edit refused", history: then(running, edit, hosted(unknownImage, guest(hosting.GuestRunning))), want: inProgress, argo: "Degraded", cause: "no such image"},
 		{name: "image downloading", history: then(fresh, hosted(provider.Refuse(provider.CodeImageDownloading, nil))), want: inProgress, cause: "downloading"},
 		{name: "paused before it ran", history: then(fresh, edited(func(d *hosting.ManagedDeployment) { d.Spec.Paused = true }), hosted(nil)), want: failed, cause: "spec.paused"},

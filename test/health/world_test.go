@@ -72,7 +72,8 @@ func (w *world) setStatus(s v1alpha1.EphemeralInfraStatus) {
 	}
 }
 
-// stored changes the status as the storage does, bypassing the strategies.
+// stored returns a step that changes the status directly, as the storage layer does. It bypasses
+// the strategies.
 func stored(change func(*v1alpha1.EphemeralInfraStatus)) step {
 	return func(w *world) {
 		s := w.deployment().Status
@@ -92,7 +93,8 @@ func (w *world) find(name string) *v1alpha1.ComputeContract {
 	return nil
 }
 
-// reconciled runs the deployment controller until it has nothing left to write.
+// reconciled is a step that runs the deployment controller until the controller has nothing left to
+// write.
 func reconciled(w *world) {
 	for range 20 {
 		if !w.reconcileOnce() {
@@ -153,7 +155,8 @@ func (w *world) apply(a *lifecycle.Action) (wrote bool) {
 	return true
 }
 
-// fulfilled changes the status of the newest ComputeContract, and lets its deployment react.
+// fulfilled returns a step that changes the status of the newest ComputeContract, and lets its
+// deployment react.
 func fulfilled(change func(*world, *v1alpha1.ComputeContract)) step {
 	return func(w *world) {
 		cc := w.contracts[len(w.contracts)-1]
@@ -210,7 +213,8 @@ func guestReports(conditions ...metav1.Condition) step {
 	})
 }
 
-// reports writes conditions to an AtprotoRepo, a collection or a ComputeOffer, as their controllers do.
+// reports returns a step that writes conditions to an AtprotoRepo, a collection or a ComputeOffer,
+// as their controllers do.
 func reports(conditions ...metav1.Condition) step {
 	return func(w *world) {
 		status, err := json.Marshal(map[string]any{"status": map[string]any{
@@ -221,8 +225,9 @@ func reports(conditions ...metav1.Condition) step {
 	}
 }
 
-// hosted runs the hosting controller's decision function once. If guests are given, the provider
-// has a ledger, which matches the current spec unless refused is set.
+// hosted returns a step that runs the hosting controller's decision function once. If guests are
+// given, the provider has a ledger. The ledger matches the current spec, unless the refused
+// argument is an error.
 func hosted(refused error, guests ...hosting.GuestStatus) step {
 	return func(w *world) {
 		d := w.object.(*hosting.ManagedDeployment)

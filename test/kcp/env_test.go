@@ -42,8 +42,8 @@ func start(t testing.TB) *env {
 	return shared.env()
 }
 
-// slots limits the number of parallel tests. They share one PDS, and on a slow machine more tests
-// would make its responses exceed the server's timeout.
+// slots limits the number of parallel tests. The tests share one PDS. With more of them, the PDS
+// would take longer than the server's timeout on a slow machine.
 var slots = make(chan struct{}, 8)
 
 // parallel runs a test in parallel once a slot is free.
@@ -54,7 +54,7 @@ func parallel(t *testing.T) {
 	t.Cleanup(func() { <-slots })
 }
 
-// envOptions configures a test server. Only accounts is required.
+// envOptions configures a test server. Only the accounts field is required.
 type envOptions struct {
 	data     string // the data directory; the default is a temporary one
 	shardCA  string // the shard CA file; the default is a generated CA
@@ -103,7 +103,7 @@ func (e *env) account(t testing.TB) *testpds.Client {
 // waitTimeout is how long a test waits for an expected event.
 const waitTimeout = testwait.Timeout
 
-// waitFor waits until ok returns nil.
+// waitFor waits until the given function returns nil.
 func waitFor(t testing.TB, what string, ok func() error) {
 	t.Helper()
 	testwait.Until(t, what, ok)

@@ -12,8 +12,8 @@ import (
 )
 
 // A shard's certificate does not authorize executing the records of a read-only account, regardless
-// of identity headers. Only the server's --kcp-execute-dids does, and here it allows one account in
-// one workspace.
+// of identity headers. Only the server's --kcp-execute-dids flag authorizes that. In this test, the
+// flag allows one account in one workspace.
 func TestExecution(t *testing.T) {
 	parallel(t)
 	e := start(t)

@@ -19,7 +19,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 )
 
-// front simulates the side of kcp that users connect to. Like a shard, it forwards
+// A front simulates the part of kcp that users connect to. Like a shard, it forwards
 // /clusters/<workspace>/… to the server and removes the user's credentials.
 type front struct {
 	*httptest.Server
@@ -72,7 +72,7 @@ func kubeconfig(t testing.TB, s *front, workspace string) string {
 	return file
 }
 
-// consumer returns a tenant that uses a consumer's client config, whose URL ends with
+// consumer returns a tenant for a workspace that binds the APIExport. The URL in c ends with
 // /clusters/<workspace>.
 func consumer(t testing.TB, c *rest.Config, name string, a *testpds.Client) *tenant {
 	t.Helper()
@@ -120,9 +120,9 @@ func TestKubectl(t *testing.T) {
 			t.Errorf("kubectl printed %q, want %q", got, want)
 		}
 	}
-	// done is like wantOutput for a command that client-go may retry, for example after a slow PDS
-	// write. After a retry, it also accepts an error that contains before, which means that the
-	// first attempt succeeded.
+	// done is like wantOutput, but for a command that client-go may retry, for example after a slow
+	// PDS write. After a retry, it also accepts an error that contains its second argument. Such an
+	// error means that the first attempt succeeded.
 	done := func(want, before, stdin string, args ...string) {
 		t.Helper()
 		s.retried.Store(false)

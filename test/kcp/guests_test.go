@@ -26,13 +26,14 @@ import (
 
 const (
 	computeContracts = groupPath + "/computecontracts"
-	// secretName is a Secret in the workspace's default namespace that has the permission claim's
-	// label. Its key "token" has the value secretToken.
+	// secretName is the name of a Secret in the workspace's default namespace. The Secret has the
+	// label that the permission claim selects, and its key "token" has the value secretToken.
 	secretName, secretToken = "web-tls", "of-the-workspace"
 )
 
 // host runs infra-controller with all controllers, configured for kcp. The tenant's guests run as
-// local processes. kcp is the kubeconfig of the export's workspace.
+// local processes. The kcp argument is the kubeconfig for the workspace that contains the
+// APIExport.
 func (e *env) host(t *testing.T, tenant *tenant, kcp string) {
 	t.Helper()
 	const name = "hosts"

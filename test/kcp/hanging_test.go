@@ -16,7 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// hanging is a PDS that accepts login requests but does not respond until the test ends.
+// hanging is a PDS that accepts login requests but does not respond to them until the test ends.
 type hanging struct {
 	*httptest.Server
 	end chan struct{}
@@ -50,8 +50,8 @@ func (h *hanging) tried() int {
 	return len(h.logins)
 }
 
-// A workspace has many accounts on a PDS that never responds, more than the server checks
-// concurrently. An account in another workspace must still become ready.
+// One workspace has accounts on a PDS that never responds, and has more of them than the server
+// checks concurrently. An account in another workspace must still become ready.
 func TestAccountsThatHang(t *testing.T) {
 	parallel(t)
 	e := start(t)

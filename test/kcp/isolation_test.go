@@ -31,7 +31,7 @@ type side struct {
 	leaks   []string // the other side's data that those responses contained
 }
 
-// scan records any data of the other side that a response contains.
+// scan notes a leak if a response body contains any data of the other workspace.
 func (s *side) scan(what, body string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -256,8 +256,8 @@ func (s *side) forgedTokens(t *testing.T) {
 	}
 }
 
-// Every response treats an object that exists only in another workspace exactly like an object that
-// does not exist.
+// If an object exists only in another workspace, every response must be exactly the same as for an
+// object that does not exist at all.
 func TestOtherWorkspacesAreInvisible(t *testing.T) {
 	parallel(t)
 	e := start(t)
@@ -274,8 +274,8 @@ func TestOtherWorkspacesAreInvisible(t *testing.T) {
 	body := func(name, spec string) string {
 		return `{"apiVersion":"socialweb.computer/v1alpha1","kind":"Infra","metadata":{"name":"` + name + `"},"spec":` + spec + `}`
 	}
-	// Each request is sent twice: NAME is first an object in the other workspace, and then a name
-	// that exists nowhere.
+	// Each request is sent twice. The first time, NAME is replaced with the name of an object in
+	// the other workspace. The second time, it is replaced with a name that exists nowhere.
 	for _, r := range []request{
 		{path: infras + "/NAME"},
 		{path: infras + "/NAME?resourceVersion=0"},
@@ -326,7 +326,7 @@ func TestOtherWorkspacesAreInvisible(t *testing.T) {
 	if a := s.doAndScan(t, request{method: http.MethodPost, path: infras + "?dryRun=All", body: body("mine", `{}`)}); a.status != http.StatusConflict {
 		t.Errorf("dry run of a name that is in use: got %d %s, want 409", a.status, a.body)
 	}
-	// An object cannot bind to the other workspace's record by its URI.
+	// An object cannot bind to a record of the other workspace by specifying the record's URI.
 	a := s.do(t, request{method: http.MethodPost, path: infras, body: body("followed", `{"record":{"repoRef":{"name":"main"},"uri":"`+other.account.URI(collection, "theirs")+`"}}`)})
 	if a.status != http.StatusUnprocessableEntity {
 		t.Errorf("binding to another workspace's record: got %d %s, want 422", a.status, a.body)

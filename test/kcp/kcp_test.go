@@ -33,15 +33,15 @@ const (
 	// kcpKubeconfig names the kubeconfig of a workspace administrator. The test creates a provider
 	// and a consumer workspace below that workspace.
 	kcpKubeconfig = "KCP_KUBECONFIG"
-	// kcpURL is the URL at which the shards reach the test's server, such as
-	// https://127.0.0.1:7443/services/infra. It must start with their
-	// --shard-virtual-workspace-url. The server listens on that port on loopback.
+	// kcpURL names the variable with the URL at which the shards reach the test's server, such as
+	// https://127.0.0.1:7443/services/infra. The URL must start with the shards'
+	// --shard-virtual-workspace-url. The server listens on the URL's port on loopback.
 	kcpURL = "KCP_URL"
 	// kcpShardCA names the file with the CAs that signed the shards' --shard-client-cert-file.
 	kcpShardCA = "KCP_SHARD_CLIENT_CA_FILE"
-	// kcpDataDir names a data directory that `infra-apiserver dev` created. The test uses only its
-	// CA, which signs the server's certificate. The shards must use its pki/ca.crt as
-	// --shard-virtual-workspace-ca-file.
+	// kcpDataDir names a data directory that `infra-apiserver dev` created. The test uses only the
+	// directory's CA, which signs the server's certificate. The shards must use the directory's
+	// pki/ca.crt as --shard-virtual-workspace-ca-file.
 	kcpDataDir = "KCP_DATA_DIR"
 )
 
@@ -123,9 +123,9 @@ func TestKCP(t *testing.T) {
 	checkWorkspaceDeletion(t, e, user, consumerWorkspace.remove, consumerWorkspace.gone)
 }
 
-// signedAs creates a data directory that has the same CA as an existing one. A data directory
-// belongs to one account, and each run creates new accounts, so the existing directory cannot be
-// reused.
+// signedAs creates a data directory that has the same CA as an existing directory. The existing
+// directory cannot be reused, because a data directory belongs to one account and each run creates
+// new accounts.
 func signedAs(t *testing.T, of string) string {
 	t.Helper()
 	data := t.TempDir()

@@ -131,8 +131,8 @@ func TestStatus(t *testing.T) {
 	}
 }
 
-// kcp leaves field validation, defaulting and validation to the server of a virtual resource. A
-// rejected request must not create a record.
+// For a virtual resource, kcp does not check for unknown fields, apply defaults or validate, so
+// this server must do all three. A rejected request must not create a record.
 func TestWhatKCPSkips(t *testing.T) {
 	parallel(t)
 	w := start(t).tenant(t, "skipped")

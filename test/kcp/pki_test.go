@@ -44,14 +44,14 @@ func (a authority) write(t testing.TB) string {
 }
 
 // client issues a shard's client certificate. Like kcp, it sets the group system:masters, which the
-// server must ignore. The change functions modify the template before it is signed.
+// server must ignore. The optional functions modify the certificate template before it is signed.
 func (a authority) client(t testing.TB, cn string, change ...func(*x509.Certificate)) *tls.Certificate {
 	t.Helper()
 	return a.issue(t, time.Now().Add(-time.Hour), time.Now().Add(24*time.Hour), cn, change...)
 }
 
-// issue is like client, but with a custom validity period. The zero authority issues a self-signed
-// certificate.
+// issue is like the client method, but with a custom validity period. If a is the zero value, the
+// certificate is self-signed.
 func (a authority) issue(t testing.TB, begin, end time.Time, cn string, change ...func(*x509.Certificate)) *tls.Certificate {
 	t.Helper()
 	template := x509.Certificate{

@@ -13,8 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// checkRecovery checks that a tenant can adopt its own orphan and undelete its guest. A second
-// workspace can do neither, even with the account's password.
+// checkRecovery checks that a workspace can adopt its own orphan and undelete its own guest. A
+// second workspace can do neither, even with the account's password.
 func checkRecovery(t *testing.T, e *env, w *tenant) {
 	t.Helper()
 	const name, repo = "recovered", groupPath + "/atprotorepos/" + repoName

@@ -17,7 +17,8 @@ import (
 )
 
 // TestRefused checks that the shard endpoint rejects unauthorized and malformed requests. It does
-// not run in parallel, because it compares the server's entire store, log and metrics.
+// not run in parallel, because it compares the server's entire store, log and metrics before and
+// after the requests.
 func TestRefused(t *testing.T) {
 	v := newVictim(t)
 	for name, attempts := range map[string]func(*testing.T){
@@ -145,7 +146,8 @@ func allVerbs(root string) []request {
 	}
 }
 
-// threeVerbs returns a watch, a create and a delete. Use it if each request costs a TLS handshake.
+// threeVerbs returns a watch, a create and a delete request. Use it instead of allVerbs if each
+// request costs a TLS handshake.
 func threeVerbs(root string) []request {
 	all := allVerbs(root)
 	return []request{all[2], all[4], all[8]}

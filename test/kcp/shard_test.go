@@ -31,8 +31,8 @@ const (
 )
 
 // shard simulates a kcp shard. It sends the requests of all users in all of its workspaces over one
-// connection with a client certificate. kcp removes the Authorization, Impersonate-* and X-Remote-*
-// headers from those requests.
+// connection, which it authenticates with a client certificate. kcp removes the Authorization,
+// Impersonate-* and X-Remote-* headers from those requests.
 type shard struct {
 	server string // https://HOST:PORT
 	host   string // the Host header, or empty for the server's own address
@@ -40,7 +40,8 @@ type shard struct {
 }
 
 // connect returns a shard that presents the certificate c, or no certificate if c is nil. Unlike a
-// normal TLS client, it presents the certificate even if the server does not list its CA.
+// normal TLS client, the shard presents the certificate even if its issuer is not among the CAs
+// that the server asks for.
 func (e *env) connect(t testing.TB, c *tls.Certificate) *shard {
 	t.Helper()
 	serving, err := os.ReadFile(filepath.Join(e.data, "pki", "ca.crt"))
@@ -81,8 +82,8 @@ type response struct {
 	proto  string
 	body   string
 	fault  metav1.Status // set if the body is a Status
-	// resent is true if the request was retried at the server's request. The first attempt may
-	// already have taken effect.
+	// resent is true if the server asked for a retry and the request was sent again. The first
+	// attempt may already have taken effect.
 	resent bool
 }
 
@@ -123,7 +124,7 @@ func (s *shard) open(ctx context.Context, r request) (*http.Response, error) {
 	return s.sender().Open(ctx, r.plain())
 }
 
-// or returns a, or b if a is empty.
+// The or function returns its first argument, or the second if the first is empty.
 func or(a, b string) string {
 	if a != "" {
 		return a

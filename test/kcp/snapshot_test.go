@@ -14,9 +14,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
 
-// stored is a snapshot of the server's state. It maps each etcd key to its mod revision, and each
-// repository's DID to its rev. For AtprotoRepos it holds the metadata and spec instead, because the
-// server can update their status at any time.
+// A stored is a snapshot of the server's state. It maps each etcd key to its mod revision, and each
+// repository's DID to its rev. For an AtprotoRepo, the value is the metadata and spec instead of
+// the mod revision, because the server can update the status at any time.
 type stored map[string]string
 
 func (e *env) stored(t testing.TB, repositories ...*testpds.Client) stored {
@@ -47,9 +47,10 @@ func (e *env) stored(t testing.TB, repositories ...*testpds.Client) stored {
 	return out
 }
 
-// changesInBackground reports whether a key can change without any request. Elections restart if
-// the machine stalls, and a full resync advances the watermarks. The intents and tombstones of
-// earlier tests' unfinished writes are cleaned up later.
+// changesInBackground reports whether an etcd key can change without any request. That applies to:
+//   - elections, which restart if the machine stalls;
+//   - watermarks, which a full resync advances;
+//   - the intents and tombstones that earlier tests left behind, which are cleaned up later.
 func changesInBackground(key []byte) bool {
 	for _, kind := range []string{"/elections/", "/horizons/"} {
 		if bytes.HasPrefix(key, []byte(apiserver.EtcdPrefix+kind)) {
@@ -64,7 +65,7 @@ func changesInBackground(key []byte) bool {
 	return false
 }
 
-// untouched fails the test for each key that differs between s and now.
+// untouched fails the test for each key that differs between s and the given later snapshot.
 func (s stored) untouched(t testing.TB, now stored) {
 	t.Helper()
 	for k, v := range s {
@@ -79,7 +80,8 @@ func (s stored) untouched(t testing.TB, now stored) {
 	}
 }
 
-// logged returns the log lines after mark that report a rejected request.
+// logged returns the log lines that report a rejected request, starting at the given position in
+// the log.
 func logged(mark int) (out []string) {
 	for line := range strings.Lines(string(logs.From(mark))) {
 		l := strings.ToLower(line)

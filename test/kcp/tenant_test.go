@@ -107,8 +107,8 @@ func (w *tenant) do(t testing.TB, r request) response {
 	return w.shard.do(t, r)
 }
 
-// send is like do, but retries when the server asks for it, which happens if the PDS is slow. It
-// does not retry a response whose status is in wanted.
+// send is like the do method, but retries when the server asks for a retry, which happens if the
+// PDS is slow. It does not retry if the response has one of the given status codes.
 func (w *tenant) send(t testing.TB, r request, wanted ...int) (a response) {
 	t.Helper()
 	resent := false
@@ -123,9 +123,9 @@ func (w *tenant) send(t testing.TB, r request, wanted ...int) (a response) {
 	return a
 }
 
-// must is like send, but the request must succeed. After a retry, a conflict on a create or update
-// means that the first attempt succeeded, so must reads the object instead. It likewise accepts
-// NotFound for a retried delete.
+// The must method is like send, but requires the request to succeed. If a retried create or update
+// gets a conflict, the first attempt has succeeded, so the method reads the object instead.
+// Likewise, it accepts NotFound for a retried delete.
 func (w *tenant) must(t testing.TB, r request) response {
 	t.Helper()
 	a := w.send(t, r)

@@ -32,7 +32,7 @@ func (w *tenant) watch(t testing.TB, path string, accept ...string) *watching {
 	return &watching{w.shard.sender().Watch(t, r.plain())}
 }
 
-// until reads events until one satisfies ok.
+// until reads events and returns the first one that satisfies the given predicate.
 func (w *watching) until(t testing.TB, what string, ok func(event) bool) event {
 	t.Helper()
 	return event(w.Until(t, what, func(e testhttp.Event) bool { return ok(event(e)) }))

@@ -83,14 +83,14 @@ func testContracts(t *testing.T, e env) {
 		t.Errorf("contracts after the apply = %q, want a, b and theirs", got)
 	}
 	// A server-side apply drops the contracts that kubectl applied earlier. It keeps the contracts
-	// from other clients, and any state that was set separately.
+	// from other clients, and any contract state that was set outside an apply.
 	e.k.RunIn(t, contractsManifest(a), "apply", "--server-side", "--force-conflicts", "-f", "-")
 	if got := e.recorded(t); !sameWords(got, "a=requested theirs=staged") {
 		t.Errorf("after a server-side apply: %q, want a=requested theirs=staged", got)
 	}
 }
 
-// sameWords compares without order.
+// sameWords reports whether a and b contain the same words, in any order.
 func sameWords(a, b string) bool {
 	count := map[string]int{}
 	for _, w := range strings.Fields(a) {

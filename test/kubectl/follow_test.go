@@ -45,8 +45,8 @@ func testWait(t *testing.T, e env) {
 	}
 }
 
-// testForeignEdits checks that after a direct putRecord to the PDS returns, the next kubectl get
-// shows it.
+// testForeignEdits edits a record directly at the PDS, and checks that the very next `kubectl get`
+// shows the edit.
 func testForeignEdits(t *testing.T, e env) {
 	e.create(t, "foreign")
 	for i := range 20 {

@@ -30,7 +30,8 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-// request creates an Infra, and waits until the status of its contract front satisfies ok.
+// request creates an Infra, and waits until the status of its contract named "front" satisfies the
+// given predicate.
 func request(t *testing.T, d *testdev.Dev, name string, ok func(*v1alpha1.ComputeContractStatus) bool, contracts ...v1alpha1.Contract) {
 	t.Helper()
 	for i := range contracts {
@@ -49,12 +50,14 @@ func request(t *testing.T, d *testdev.Dev, name string, ok func(*v1alpha1.Comput
 	})
 }
 
-// fetchFromBack succeeds once the address in the list of peers serves a page.
+// fetchFromBack is user data that finds the guest named "back" in the list of peers, and retries
+// until that guest serves a page.
 const fetchFromBack = `#!/bin/sh
 until wget -q -O - "http://$(awk '$1 == "back" && $2 == "http" {print $3 ":" $4}' /etc/infra/peers)/page"; do sleep 1; done
 `
 
-// One data directory serves local guests, then machines that do not boot, and then machines that find each other.
+// The dev server starts three times with the same data directory: with local guests, with virtual
+// machines that cannot boot, and with virtual machines that boot and connect to each other.
 func TestDevRunsMachines(t *testing.T) {
 	bin := must(filepath.Abs("../../bin"))
 	o := testdev.Options{DataDir: t.TempDir(), Controller: true, Guests: filepath.Join(bin, "infra-guest")}

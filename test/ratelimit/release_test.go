@@ -131,7 +131,7 @@ func TestEveryGuestCanBeReleased(t *testing.T) {
 		}
 	}
 
-	// A request whose rfp was never published needs no points to end.
+	// If a contract's rfp was never published, ending the contract costs no write points.
 	unpublished := &v1alpha1.ComputeContract{ObjectMeta: metav1.ObjectMeta{Name: "unpublished"}}
 	first, err := api.ComputeContracts().Get(ctx, "infra-first-a", metav1.GetOptions{})
 	must(t, err)

@@ -1,4 +1,4 @@
-// Package released checks compatibility with earlier releases. See README.md.
+// Package released checks compatibility with earlier released versions. See README.md.
 package released
 
 import (
@@ -20,8 +20,9 @@ import (
 
 var write = flag.String("write", "", "Write the current API to this file, to record a new release.")
 
-// Programs that were written for a release must still compile. Additions are allowed, except for
-// new methods on interfaces, which other programs may implement.
+// Programs that were written for a released version must still compile. Additions to the API are
+// allowed. The exception is a new method on an interface, because other programs may implement the
+// interface.
 func TestReleasedGoAPI(t *testing.T) {
 	api := exported(t, "socialweb.computer/infra-apiserver/pkg/...")
 	if *write != "" {

@@ -12,7 +12,8 @@ const internalPrefix = "socialweb.computer/infra-apiserver/internal/"
 
 var internalName = regexp.MustCompile(regexp.QuoteMeta(internalPrefix) + `[\w/]+\.\w+`)
 
-// readMoves returns a function that applies moves.txt to a line of a released API.
+// readMoves returns a function that applies the changes listed in moves.txt to one line of a
+// released version's API listing.
 func readMoves(t *testing.T) func(string) string {
 	t.Helper()
 	text, err := os.ReadFile("moves.txt")

@@ -113,7 +113,7 @@ func (a controllerAPI) Deployment(ctx context.Context, k infra.Key) (*lifecycle.
 	})
 }
 
-// update runs do if the deployment has not changed since it was read.
+// update calls the given function if the deployment has not changed since it was read.
 func (a controllerAPI) update(ctx context.Context, d *lifecycle.Deployment, do func(*view) error) (*lifecycle.Deployment, error) {
 	return callWithResult(ctx, "update deployment", func() (*lifecycle.Deployment, error) {
 		v := a.views[d.Name]

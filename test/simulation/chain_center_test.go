@@ -47,7 +47,7 @@ func (c *chain) addCenter(name string) {
 	h.install()
 }
 
-// install starts with an empty store and a new ComputeOffer.
+// install sets up the installation with an empty store and a new ComputeOffer.
 func (h *center) install() {
 	h.note("%s starts with an empty store", short(h.pds.did))
 	h.deployments.items = map[string]*managed{}
@@ -132,8 +132,8 @@ func (h *center) hideVolume() {
 	h.restart()
 }
 
-// rebuild runs `kubectl infra rebuild` for each ledger that is newer than its ManagedDeployment, or
-// that has none.
+// rebuild runs `kubectl infra rebuild` for each ledger that has no ManagedDeployment or is newer
+// than its ManagedDeployment.
 func (h *center) rebuild() {
 	for _, g := range sortedValues(h.volume.disks) {
 		switch d := h.deployments.items[g.ref.Name]; {

@@ -12,29 +12,32 @@ import (
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 )
 
-// This file contains every exception to the invariants. Each exception applies only if faults have
-// destroyed the evidence that the controllers rely on.
+// This file contains every exception to the invariants in chain_invariants_test.go. Each exception
+// applies only if faults have destroyed the evidence that the controllers rely on.
 //
-//	L1 A guest that the repository and all stores have lost is deleted after its host's notice.
-//	L2 A request can run again if the repository has lost the award, and the store that runs it is
-//	   not the one that recorded the first guest.
-//	L3 A rollback counts as an edit or a deletion if the server sees neither the revision go back
-//	   nor a missing or changed award of a guest that the deployment uses.
+//	L1 If neither the repository nor any store still knows of a guest, the host deletes the guest
+//	   after its notice period.
+//	L2 A request can get a second guest if the repository has lost the award, and the store that
+//	   runs the request is not the store that recorded the first guest.
+//	L3 The server mistakes a rollback for an edit or a deletion if it sees no sign of the rollback.
+//	   The signs are a lower revision, and a missing or changed award for one of the deployment's
+//	   guests.
 //	L4 A finished request of a private deployment can run again after its store is restored.
-//	L5 A guest counts as failed for its replace policy if it has powered off and the host's
-//	   repository has lost the receipt that reports the power-off.
-//	L6 A contract waits until it is staged if its guest no longer exists, and the host has lost
-//	   the receipt or the ComputeOffer that wrote it.
-//	L7 A contract makes another attempt if its store is restored to before the first login, and
-//	   the guest's disk is lost.
+//	L5 If a guest has powered off, and the host's repository has lost the receipt that reports the
+//	   power-off, the replace policy treats the guest as failed.
+//	L6 A contract keeps waiting until a user stages it if its guest no longer exists, and the host
+//	   has lost either the receipt or the ComputeOffer that wrote the receipt.
+//	L7 A contract makes another attempt if the guest's disk is lost, and the store is restored from
+//	   a backup that predates the first login to the guest.
 
 // diskFacts records which evidence of a guest the faults have destroyed.
 type diskFacts struct {
 	awardLost, forgotten, exitLost bool
 	// store is the incarnation of the store that delivered the user data.
 	store int
-	// promised is the latest keptUntil of the disk. discarded is true if the host has chosen to
-	// delete the disk. These fields and destroyed are set only on the disk's first guest.
+	// promised is the latest keptUntil time that a receipt has stated for the disk. The discarded
+	// field is true if the host has chosen to delete the disk. All three fields are set only on the
+	// first guest that had the disk.
 	promised             time.Time
 	destroyed, discarded bool
 }
@@ -44,7 +47,8 @@ type requestFacts struct {
 	// erased is true if a rollback removed the request from its record, and revived is true if a
 	// rollback put it back.
 	erased, revived bool
-	// exposed is true if the request was erased and no missing award reveals the rollback.
+	// exposed is true if a rollback erased the request and the server cannot detect that rollback,
+	// because no award is missing.
 	exposed bool
 	// editedAway is true once a server has mistaken the rollback for an edit that removes the
 	// request.
@@ -60,8 +64,8 @@ func (c *chain) declares(repository records, userData string) bool {
 	})
 }
 
-// noteLostEvidence records which evidence a restore has destroyed. previous is the repository
-// before the restore.
+// noteLostEvidence records which evidence a restore has destroyed. The argument is the content of
+// the repository before the restore.
 func (c *chain) noteLostEvidence(previous records) {
 	for _, g := range c.disks {
 		g.awardLost = g.awardLost || c.awardMissing(g.award)
@@ -95,7 +99,7 @@ func (c *chain) missesAward(name string) bool {
 	return false
 }
 
-// noteIngested applies L3 when a server ingests a record without knowing of a rollback.
+// noteIngested applies exception L3 when a server ingests a record without knowing of a rollback.
 func (c *chain) noteIngested(name string) {
 	for _, r := range c.requests {
 		if r.deployment != name {
@@ -111,14 +115,15 @@ func (c *chain) onlyHostKnows(g *disk) bool {
 	return c.awardMissing(g.award) && c.manager(g.award) == nil
 }
 
-// mayBeDeleted applies L1 and L3.
+// mayBeDeleted reports whether exception L1 or L3 permits deleting the guest.
 func (c *chain) mayBeDeleted(g *disk) bool {
 	noticed, _ := g.receipt()["endsAt"].(string)
 	return g.forgotten && noticed != "" && noticed <= c.now.Format(time.RFC3339) ||
 		slices.ContainsFunc(c.purposes(g), func(r *userRequest) bool { return r.editedAway })
 }
 
-// mayRunAgain applies L2, L4, L5 and L7.
+// mayRunAgain reports whether exception L2, L4, L5 or L7 permits a second guest for the same
+// request.
 func (c *chain) mayRunAgain(earlier, next *disk) bool {
 	if earlier.exitLost && c.requests[next.userData].renews {
 		return true
@@ -134,7 +139,8 @@ func (c *chain) noteLostReceipts() {
 	}
 }
 
-// awaitsLostReceipt applies L6. checkUsable covers the guests that still run.
+// awaitsLostReceipt reports whether exception L6 applies to a deployment. Guests that are still
+// running are checked by checkUsable.
 func (s *site) awaitsLostReceipt(v *view) bool {
 	return slices.ContainsFunc(controllerCache{s}.ContractsOf(v.UID), func(cc *contract) bool {
 		mayHoldData := cc.Status.Receipt != nil || cc.Status.AuthorityID != ""

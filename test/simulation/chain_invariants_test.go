@@ -16,20 +16,21 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// oracle records the instructions of users, independently of every store and repository, and checks
-// these invariants:
+// oracle keeps its own log of what users have instructed, independently of every store and
+// repository. It checks these invariants:
 //
-//	C1 A guest that may hold data is ended only on an instruction.
-//	C2 The user data of a request reaches at most one guest. Only a replace policy after a
-//	   failure, or an operator who resumes a withdrawn request or adopts its guest into another
-//	   deployment, permits a second one.
-//	C3 At rest, every running guest has a ComputeContract or is reported.
+//	C1 A guest that may hold data is ended only on a user's instruction.
+//	C2 The user data of a request reaches at most one guest. A second guest is permitted only if
+//	   a replace policy reacts to a failure, if an operator resumes a withdrawn request, or if an
+//	   operator adopts the request's guest into another deployment.
+//	C3 Once the controllers are idle, every running guest has a ComputeContract or is reported.
 //	C4 A release is never overwritten, and an award never changes its holder.
 //	C5 The documented commands complete a recovery: every guest can be used again, no request
-//	   waits without a hold, and deleting everything leaves no guest.
+//	   waits unless it is on hold, and deleting everything leaves no guest.
 //	C6 A disk is in at most one guest, and an undelete never creates a disk.
-//	C7 A disk exists until every keptUntil that a receipt has stated for it, unless it breaks or
-//	   the host deletes it. A disk with data is kept unless its request has declined that.
+//	C7 A disk exists until the latest keptUntil time that a receipt has stated for it, unless the
+//	   disk breaks or the host deletes it. A disk with data is kept after its guest ends, unless
+//	   the request has opted out.
 //
 // chain_exceptions_test.go lists the exceptions.
 type oracle struct {
@@ -39,9 +40,9 @@ type oracle struct {
 	// revoked maps a deployment, a "deployment/contract" or an award to the sequence number of
 	// the last instruction that ends its guests.
 	revoked map[string]int
-	// adoptions lists the contracts that each award was adopted into.
+	// adoptions maps each award to the requests that have adopted the award's guest.
 	adoptions map[string][]*userRequest
-	// rebound contains the awards that record an adoption, until the next rollback.
+	// rebound contains the awards in which an adoption has been recorded. A rollback resets it.
 	rebound map[string]bool
 	// undeletes contains the awards that ask for a kept disk.
 	undeletes map[string]bool
@@ -57,7 +58,8 @@ type userRequest struct {
 	renews bool
 	// guests contains the guests that have received the user data.
 	guests []*disk
-	// overwritten is true if an operator has republished another declaration over it.
+	// overwritten is true if an operator has republished a declaration that removed this request
+	// from the record.
 	overwritten bool
 	requestFacts
 }
@@ -90,9 +92,9 @@ func (o *oracle) adopted(award string, d *lifecycle.Deployment, contractName str
 	}
 }
 
-// resumed records that an operator has resumed a deployment. The withdrawn requests in its
-// declaration may then run again, and the requests that only the previous record contained count as
-// withdrawn.
+// resumed notes that an operator has resumed a deployment. From then on, withdrawn requests in the
+// deployment's declaration may run again. A request counts as withdrawn if the previous record
+// contained it and the current record does not.
 func (c *chain) resumed(v *view, previous records) {
 	for userData, r := range c.requests {
 		r.overwritten = r.overwritten || c.declares(previous, userData) && !c.declares(c.alice.current(), userData)
@@ -111,8 +113,9 @@ func (c *chain) withdrawn(r *userRequest) bool {
 	return r.overwritten || max(c.revoked[r.deployment], c.revoked[r.deployment+"/"+r.contract]) > r.sequence || !r.deadline.IsZero() && !c.now.Before(r.deadline)
 }
 
-// purposes returns the requests that a guest serves. Withdrawing any of them permits the guest to
-// end. Once the award records an adoption, the adopting request replaces the original one.
+// purposes returns the requests that a guest serves. The guest may end if any of these requests is
+// withdrawn. Once an adoption is recorded in the award, the adopting request replaces the original
+// request.
 func (c *chain) purposes(g *disk) []*userRequest {
 	if g.userData == "" || c.rebound[g.award] || g.previous != nil {
 		return c.adoptions[g.award]

@@ -142,8 +142,8 @@ func (m *mount) ingestAll() (err error) {
 	return err
 }
 
-// ingest updates one object from its record. reach is the revision of the triggering event, or
-// empty if there was no event.
+// ingest updates one object from its record. The reach argument is the revision of the event that
+// triggered the call. It is empty if there was no event.
 func (m *mount) ingest(name, reach string) error {
 	v, rec, rev := m.views[name], m.alice.current()[recordKey(name)], m.alice.rev
 	stamp := ptr.Deref(v, view{}).stamp
@@ -284,7 +284,7 @@ func (m *mount) followStatus(obj object, previous objectdb.Stamp, stamp *objectd
 	m.must(err)
 }
 
-// reconcileRepo updates the AtprotoRepo's status, and repairs the claim after a rollback.
+// reconcileRepo updates the AtprotoRepo's status, and repairs the executor claim after a rollback.
 func (m *mount) reconcileRepo() error {
 	held := m.repo.Status.Executor
 	repair := held != nil && held.Holder == string(m.repo.UID) && m.writable() && (m.holdsPersisted || m.Epoch != 0 && recovery.Reverted(m.claim, *held))

@@ -143,8 +143,8 @@ func (p *pds) backUp() repoDump {
 	return p.dumps[len(p.dumps)-1]
 }
 
-// rollBack restores a dump. If masked, another commit follows before any server can see that the
-// revision went back.
+// rollBack restores a dump of the repository. If masked is true, another commit follows before any
+// server can see that the revision has decreased.
 func (p *pds) rollBack(dump repoDump, masked bool) {
 	p.note("PDS of %s is restored to backup %d, masked %t", short(p.did), slices.IndexFunc(p.dumps, func(d repoDump) bool { return d.rev == dump.rev }), masked)
 	previous := p.chain.alice.current()

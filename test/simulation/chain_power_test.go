@@ -11,8 +11,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/deployment"
 )
 
-// A power request is not an instruction to end a guest, so the oracle's invariants must hold when
-// users stop, start and restart guests between the other steps.
+// Users stop, start and restart guests between the other steps of a schedule. The oracle's
+// invariants must still hold, because such a power request is not an instruction to end a guest.
 func TestChainWithPowerRequests(t *testing.T) {
 	t.Parallel()
 	for seed := *chainFirst; seed < *chainFirst+max(1, *chainSeeds/4); seed++ {

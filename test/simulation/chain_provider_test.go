@@ -23,7 +23,8 @@ type disk struct {
 	address, hostKey string
 	// award is the key of the guest's award. It is empty for a guest outside the market.
 	award string
-	// previous is the guest that had the same disk before it was undeleted, or nil.
+	// previous is the guest that had the same disk before the disk was undeleted. It is nil if
+	// there was no such guest.
 	previous *disk
 	// used is true once a requester has accepted the guest.
 	used bool
@@ -128,7 +129,8 @@ func (v *volume) Observe(ctx context.Context, ref provider.Ref) (*provider.Obser
 	})
 }
 
-// login returns the guest of a contract, which accepts only the principal of the request that created its disk.
+// login returns the guest of a contract. The guest accepts only the SSH principal of the request
+// that created the guest's disk.
 func (c *chain) login(cc *contract) (*disk, error) {
 	for _, g := range c.disks {
 		if g.runs() && !g.stopped && !c.dropGuestReplies && cc.Status.Endpoint == g.address+":22" && g.first().award == authorizedkey.Principal(cc.Status.Attempt.AuthorizedKey) {

@@ -10,8 +10,8 @@ import (
 
 // Each of these scenarios reproduces a bug that TestChain found.
 
-// orphan deploys a guest and restores the store to the time before. It also returns a backup that
-// still contains the guest.
+// orphan creates an orphan: it deploys a guest, and restores the store from a backup that predates
+// the guest. It returns the guest and a later backup, which contains the guest.
 func (s *site) orphan(name string) (*disk, siteDump) {
 	before := s.backUp()
 	g := s.deploy(name, "")

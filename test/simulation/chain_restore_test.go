@@ -24,7 +24,8 @@ func exported(o metav1.Object) metav1.ObjectMeta {
 	return metav1.ObjectMeta{Name: o.GetName(), Labels: o.GetLabels(), Annotations: o.GetAnnotations()}
 }
 
-// recreateContracts creates copies of ComputeContracts. They start as Pending, as on a server that does not detect copies.
+// recreateContracts creates copies of the ComputeContracts in a dump. The copies start as Pending,
+// as they would on a server that does not detect restored objects.
 func (s *site) recreateContracts(dump siteDump, withStatus bool) {
 	for _, c := range sortedValues(dump.contracts) {
 		copied := &contract{ObjectMeta: exported(c), Spec: c.Spec, Status: v1alpha1.ComputeContractStatus{Phase: v1alpha1.ComputePending}}
@@ -35,7 +36,8 @@ func (s *site) recreateContracts(dump siteDump, withStatus bool) {
 	}
 }
 
-// recreateDeployments creates the deployments whose records have not appeared as objects.
+// recreateDeployments creates the deployments of a dump. It skips those that the server has already
+// rebuilt from their records.
 func (s *site) recreateDeployments(dump siteDump) {
 	s.must(s.mount.sync())
 	for _, v := range sortedValues(dump.views) {

@@ -15,7 +15,7 @@ import (
 )
 
 // scenario runs a script, followed by the same recovery and 45 idle days that end every random
-// schedule. guests is the expected total number of guests created.
+// schedule. The guests argument is the expected total number of guests created.
 func scenario(t *testing.T, guests int, script func(c *chain, s *site)) {
 	t.Helper()
 	failure, history := simulate(func(c *chain) {

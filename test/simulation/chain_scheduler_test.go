@@ -104,7 +104,8 @@ func (p *process) abort() {
 
 func (p *process) enqueue(key any) { p.queue.add(key, p.world.now) }
 
-// task is a key that is due, or whose reconcile is paused before a call.
+// task is a work queue key that can run now. Either the key is due, or its reconcile is paused
+// before a call.
 type task struct {
 	*process
 	key any
@@ -182,7 +183,7 @@ func (c *chain) interleave(calls int, flaky bool) {
 	}
 }
 
-// until makes one call at a time until a condition holds.
+// until lets the tasks make one call at a time, and stops when the condition holds.
 func (c *chain) until(condition func() bool) {
 	for calls := 0; !condition(); calls++ {
 		if c.interleave(1, false); calls > 5000 {
@@ -218,7 +219,7 @@ func (c *chain) settle(period time.Duration) {
 	}
 }
 
-// callWithResult is like call, for a function that returns a value.
+// callWithResult is like the call function, but for an API call that returns a value.
 func callWithResult[T any](ctx context.Context, what string, do func() (T, error)) (T, error) {
 	var out, zero T
 	err := call(ctx, what, func() (err error) {

@@ -40,7 +40,8 @@ type site struct {
 type siteStore struct {
 	repo  *v1alpha1.AtprotoRepo
 	views map[string]*view
-	// lastDeletion is the revision at which an object with a record was last deleted.
+	// lastDeletion is the repository's revision at the most recent deletion of an object that had a
+	// record.
 	lastDeletion string
 }
 
@@ -62,7 +63,7 @@ func (c *chain) addSite() *site {
 	return s
 }
 
-// install starts with an empty store and a new AtprotoRepo.
+// install sets up the installation with an empty store and a new AtprotoRepo.
 func (s *site) install() {
 	r := &v1alpha1.AtprotoRepo{ObjectMeta: metav1.ObjectMeta{Name: repo, UID: s.uid()}}
 	r.Status.DID, r.Status.Access = s.alice.did, v1alpha1.AccessReadWrite
@@ -195,7 +196,7 @@ func (s *site) contractList() (list []contract) {
 	return list
 }
 
-// Evidence implements the subresource for both controllers.
+// Evidence implements the evidence subresource for the deployment controller and the requester.
 func (s *site) Evidence(ctx context.Context, _, _ string, query recovery.Query) (*recovery.Evidence, error) {
 	return callWithResult(ctx, "evidence", func() (*recovery.Evidence, error) {
 		m := s.mount

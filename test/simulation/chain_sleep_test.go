@@ -28,7 +28,9 @@ type siteClock struct {
 func (c *siteClock) Now() time.Time                  { return testsleep.Reading(c.world.now, c.slept) }
 func (c *siteClock) Since(t time.Time) time.Duration { return c.Now().Sub(t) }
 
-// inWorldTime converts a reconciler's requeue time to a delay, as the controllers' queue does.
+// inWorldTime wraps a reconciler so that its requeue time is converted from the site's clock to the
+// simulation's clock. Like the controllers' queue, it treats the requeue time as a delay from the
+// present.
 func inWorldTime[K any](c *siteClock, reconcile func(context.Context, K) (time.Time, error)) func(context.Context, K) (time.Time, error) {
 	return func(ctx context.Context, key K) (time.Time, error) {
 		at, err := reconcile(ctx, key)
@@ -39,8 +41,9 @@ func inWorldTime[K any](c *siteClock, reconcile func(context.Context, K) (time.T
 	}
 }
 
-// sleep suspends a site, even in the middle of a reconcile, while everything else continues.
-// Afterwards, the site's timers are delayed by the time that the work queues' clock did not count.
+// sleep suspends a site, even in the middle of a reconcile, while everything else continues. When
+// the site wakes up, its timers are postponed by the part of the sleep that the work queues' clock
+// did not count.
 func (s *site) sleep(period time.Duration) {
 	if s.server.stopped {
 		return
@@ -75,8 +78,8 @@ func (s *site) useAnHourADay(eachDay func()) {
 	}
 }
 
-// withSleep adds steps that suspend a site to every third schedule. It does not change the other
-// steps.
+// withSleep adds steps that suspend a site. It adds them only to every third schedule, and does not
+// change the other steps.
 func (s schedule) withSleep(seed uint64) schedule {
 	if seed%3 != 1 {
 		return s

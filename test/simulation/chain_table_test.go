@@ -61,7 +61,7 @@ type table[T any, P interface {
 	chain *chain
 	kind  registry.Kind
 	items map[string]P
-	// changed is the informers' event handler.
+	// changed is called for each changed object, like an informer's event handler.
 	changed func(P)
 }
 
@@ -99,7 +99,8 @@ func (t *table[T, P]) store(o P) {
 	t.changed(o)
 }
 
-// update edits the object that has the name of ref, and its UID and resourceVersion if they are set.
+// update edits the object that has the same name as ref. If ref has a UID or a resourceVersion, the
+// stored object must match it.
 func (t *table[T, P]) update(ctx context.Context, ref metav1.Object, edit func(P)) (P, error) {
 	return callWithResult(ctx, "update", func() (P, error) {
 		old, err := t.get(direct, ref.GetName())

@@ -127,7 +127,8 @@ func timePasses(c *chain) {
 	c.settle(choose(c, time.Minute, 15*time.Minute, 2*time.Hour, 26*time.Hour))
 }
 
-// userCommand ignores errors, because a refused command is not an instruction.
+// userCommand runs a random user command. It ignores errors, because the oracle does not count a
+// refused command as an instruction.
 func userCommand(c *chain, name string) {
 	s := choose(c, c.sites...)
 	if isPrivate(name) {

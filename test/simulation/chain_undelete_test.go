@@ -77,7 +77,7 @@ func (v *volume) inherit(name string) {
 	delete(v.kept, name)
 }
 
-// checkKeptDisks checks C6 and C7 after a provider call.
+// checkKeptDisks checks invariants C6 and C7 (see oracle) after a provider call.
 func (v *volume) checkKeptDisks() {
 	c := v.center
 	for _, name := range slices.Sorted(maps.Keys(v.kept)) {
@@ -154,7 +154,7 @@ func (s *site) keptDisks() []recovery.KeptDisk {
 func (s *site) hosts() recovery.Hosts { return &network{world: s.world, places: map[string]place{}} }
 
 // undelete models `kubectl infra undelete`. If the deployment does not exist and its name starts
-// with "private", undelete creates it.
+// with "private", the deployment is created.
 func (s *site) undelete(award, name, contractName string) error {
 	account := s.recoveryAccount()
 	kept, err := account.KeptDisk(direct, s.hosts(), s.contractList(), award, s.now)

@@ -71,8 +71,8 @@ func (s *site) create(name string, state v1alpha1.ContractState, replace v1alpha
 	return s.push(obj, objectdb.Stamp{}, reserve.Edit)
 }
 
-// setState stages, requests or releases a contract. Requesting a contract that is already
-// requested changes its user data, if its policy is OnChange.
+// setState stages, requests or releases a contract. If the contract is already requested and its
+// replace policy is OnChange, requesting it again changes its user data.
 func (s *site) setState(name, contractName string, state socialweb.ContractState) error {
 	v, err := s.read(name)
 	if err != nil || v.stamp.Held {
@@ -202,7 +202,8 @@ func (s *site) adopt(award, name, contractName string) error {
 	return s.contracts.create(direct, c)
 }
 
-// rescue adopts an orphan into its own contract or, failing that, into a new private deployment.
+// rescue adopts an orphan into the contract that originally requested it. If that fails, rescue
+// adopts the orphan into a new private deployment.
 func (s *site) rescue(orphan recovery.Award) error {
 	if _, key := market.SplitURI(orphan.Subject.Record); s.adopt(orphan.Key, key.RKey, orphan.Subject.Contract) == nil {
 		return nil

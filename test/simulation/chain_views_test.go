@@ -124,7 +124,7 @@ func (s *site) deleteView(v *view) error {
 	return nil
 }
 
-// purge deletes an object that has no finalizer left, and its record.
+// purge deletes an object and its record, once the object has no finalizer left.
 func (s *site) purge(v *view) error {
 	rev := v.stamp.Rev
 	if v.stamp.CID != "" {

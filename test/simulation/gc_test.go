@@ -13,8 +13,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The requester's garbage collection of records without a ComputeContract must not affect a guest
-// that is requested concurrently. The test pauses the collection before each of its calls in turn.
+// The requester garbage-collects records that have no ComputeContract. That must not affect a guest
+// that is requested at the same time. The test pauses the garbage collection before each of its
+// calls in turn.
 func TestGarbageCollectionKeepsAConcurrentRequest(t *testing.T) {
 	t.Parallel()
 	const calls = 4 // the minimum number of calls in one collection
@@ -50,8 +51,8 @@ func TestGarbageCollectionKeepsAConcurrentRequest(t *testing.T) {
 	}
 }
 
-// An open rfp without a ComputeContract may belong to another installation. The requester closes it
-// only after the longest time for which any installation waits for bids.
+// An open rfp without a ComputeContract may belong to another installation. The requester therefore
+// closes the rfp only when no installation can still be waiting for bids on it.
 func TestAbandonedRequestGetsAGracePeriod(t *testing.T) {
 	t.Parallel()
 	m := newCase(t, 1)

@@ -6,9 +6,10 @@ import (
 	"testing"
 )
 
-// modelEffort contains the default flags of the model test, which take a few seconds.
-// `make simulation` runs a superset of these schedules. To run even more:
-// go test ./test/simulation -run TestModel -rapid.checks=20000 -rapid.seed=0
+// modelEffort contains the default flags of the model test. With them, the test takes a few
+// seconds. `make simulation` runs a superset of these schedules. To run even more:
+//
+//	go test ./test/simulation -run TestModel -rapid.checks=20000 -rapid.seed=0
 var modelEffort = map[string]string{"rapid.checks": "100", "rapid.steps": "60", "rapid.seed": "1"}
 
 func TestMain(m *testing.M) {

@@ -29,12 +29,13 @@ type records map[atproto.Key]*atproto.Record
 type account struct {
 	*world
 	did string
-	// homes contains the repository's content on each PDS that has hosted it. The last entry is the
-	// current PDS. The others still serve the content from the time when the account moved away.
+	// homes contains the repository's content on each PDS that has hosted the account. The last
+	// entry is for the current PDS. Each earlier PDS still serves the content that it had when the
+	// account moved away.
 	homes   []records
 	backups []records
-	// down is true during an outage. downAt and upAt are the start and end of the latest outage,
-	// and outage is the length of the last outage that ended.
+	// down is true during an outage. downAt and upAt are the start and end of the latest outage.
+	// The outage field is the length of the last outage that has ended.
 	down         bool
 	downAt, upAt time.Time
 	outage       time.Duration

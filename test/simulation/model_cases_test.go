@@ -15,8 +15,8 @@ import (
 )
 
 // newCase returns a model for one handwritten schedule. The requester is alice, and the host
-// account hugo has the given number of installations. others names additional bidders that alice
-// accepts.
+// account hugo has the given number of installations. The remaining arguments name additional
+// bidders that alice accepts.
 func newCase(t *testing.T, installations int, others ...string) *model {
 	m := &model{world: newWorld(t.Fatalf), gone: map[string]bool{}}
 	bidders := []string{"did:web:hugo.test"}
@@ -38,8 +38,9 @@ func (m *model) contract(name string, phase v1alpha1.ComputeContractPhase) *cont
 	return c
 }
 
-// An award that was written by hand is never released. If the requester chooses the same bid, it
-// uses the guest that already exists.
+// Someone writes an award by hand, and the host creates a guest for it. The requester must not
+// release that award. When the requester later chooses the same bid, it must use the existing
+// guest.
 func TestForgedAward(t *testing.T) {
 	t.Parallel()
 	m := newCase(t, 1, "ines.test") // ines never bids, so alice keeps waiting.
@@ -111,8 +112,9 @@ func TestConcurrentClaimsCreateOneGuest(t *testing.T) {
 	}
 }
 
-// If the requester accepts any bidder, it considers announced bids from hosts that it has not
-// listed. A contract with a Secret still requires a listed bidder.
+// If the requester is configured to accept any bidder, it also considers bids from unlisted hosts,
+// which it learns of through the event stream. A contract with a Secret still requires a listed
+// bidder.
 func TestUnlistedBidderIsAccepted(t *testing.T) {
 	t.Parallel()
 	m := newCase(t, 1)
@@ -125,8 +127,8 @@ func TestUnlistedBidderIsAccepted(t *testing.T) {
 	m.contract(secret, v1alpha1.ComputePending)
 }
 
-// A bidder that was offline for its whole notice period cannot know whether the requester was
-// reachable in the meantime, so it must give notice again.
+// A bidder gives notice that it will end a guest, and is then offline for the whole notice period.
+// It cannot know whether the requester was reachable in the meantime, so it must give notice again.
 func TestBidderRenewsNoticeAfterDowntime(t *testing.T) {
 	t.Parallel()
 	m := newCase(t, 1)
@@ -194,8 +196,8 @@ func TestCallsPerGuest(t *testing.T) {
 	}
 }
 
-// All records of an ended guest are eventually deleted. If its contract was deleted by force, that
-// happens only after a user releases the orphan.
+// All records of an ended guest are eventually deleted. If the guest's contract was deleted by
+// force, the records are deleted only after a user releases the orphan.
 func TestRecordsOfEndedGuestsAreDeleted(t *testing.T) {
 	t.Parallel()
 	m := newCase(t, 1)

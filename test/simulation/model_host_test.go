@@ -29,7 +29,8 @@ type host struct {
 	clock       skewed
 	offer       *v1alpha1.ComputeOffer
 	deployments map[string]*v1alpha1.ManagedDeployment
-	// used contains the identities of deleted deployments, which never get guests again.
+	// used contains the identities of deleted deployments. No guest is ever created again for these
+	// identities.
 	used        map[string]bool
 	private     bool
 	controllers [2]*bidderReplica
@@ -112,7 +113,8 @@ func (h *host) keys() []bidder.Key {
 	return out
 }
 
-// put stores a deployment, or removes it if gone is true, and enqueues it on both replicas.
+// put stores a deployment and enqueues it on both replicas. If the gone argument is true, it
+// removes the deployment instead of storing it.
 func (h *host) put(d *v1alpha1.ManagedDeployment, gone bool) {
 	d.ResourceVersion = h.version()
 	if h.deployments[d.Name] = d; gone {

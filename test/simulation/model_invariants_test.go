@@ -25,16 +25,16 @@ const canary = "CANARY"
 
 // invariants checks the following rules in every schedule:
 //
-//	M1 A requester writes only records that a status has already decided, or closes a request
-//	   that has no guest. It never releases a running orphan or overwrites a release. It
-//	   configures a guest only after it has accepted the guest's receipt.
-//	M2 An installation creates at most one guest per award. So does an account, unless its
-//	   records were edited by hand or restored. No two guests run the same contract. A finished
-//	   contract has no running guest and gets no new one, unless its status reports that the
-//	   bidder has not confirmed the release or that it has diverged from the repository.
-//	M3 A bidder ends a guest only if it was released, has powered off or is broken, if its
-//	   requester was unreadable for the offer's keepUnreachable period, or if the heartbeat
-//	   expired and the requester has had a day to renew it.
+//	M1 A requester writes a record only if a contract's status already specifies that record, or
+//	   to close a request that has no guest. The requester never releases a running orphan or
+//	   overwrites a release. It configures a guest only after it has accepted the guest's receipt.
+//	M2 An installation creates at most one guest per award. The same holds for all installations
+//	   of an account together, unless the account's records were edited by hand or restored. No
+//	   two guests run the same contract. A finished contract has no running guest and gets no new
+//	   one, unless its status reports an unconfirmed release or a divergence from the repository.
+//	M3 A bidder ends a guest only in these cases: the guest was released, has powered off or is
+//	   broken; the requester's repository was unreadable for the offer's keepUnreachable period;
+//	   or the heartbeat has expired and the requester has had a day to renew it.
 //	M4 A guest is configured only by the contract that it was created for, and has no private
 //	   address. No record contains the guest's configuration.
 //	M5 An accepted bid or receipt matches the record with the stated CID, and refers to the rfp
@@ -43,18 +43,21 @@ const canary = "CANARY"
 //	M7 After the faults stop, no request is stuck and no guest is leaked. See model.checkRecovery.
 type invariants struct {
 	*world
-	// decidedCIDs contains the CIDs of the records that a contract's status has decided to write.
+	// decidedCIDs contains the CIDs of the records that a contract's status specifies. The
+	// requester may write these records.
 	decidedCIDs map[string]bool
 	// seen contains every record that has ever existed, by CID.
 	seen map[string]*atproto.Record
 	// released contains the rfp URIs whose awards were released.
 	released map[string]bool
-	// instructed contains the keys of the awards that a user or a status has released.
+	// instructed contains the keys of the awards that may be released, because a user has asked for
+	// it or the contract's status has closed the attempt.
 	instructed map[string]bool
 	// ended contains the guests that powered off or broke.
 	ended map[*machine]bool
-	// heardAt maps an rfp URI to the last time that its live award and heartbeat were readable.
-	// heartbeats maps a heartbeat's CID to the time when it was written.
+	// heardAt maps an rfp URI to the last time at which the rfp's live award and the requester's
+	// heartbeat were both readable. The heartbeats field maps a heartbeat's CID to the time when
+	// the heartbeat was written.
 	heardAt, heartbeats map[string]time.Time
 	// tampered contains the accounts whose records were edited by hand, and restored contains the
 	// accounts that were restored from a backup.
@@ -83,7 +86,7 @@ func decode[T any, P interface {
 	return v
 }
 
-// record tracks a new record, regardless of who wrote it.
+// The record method tracks a new record, regardless of who wrote it.
 func (l *invariants) record(a *account, key atproto.Key, r *atproto.Record) {
 	l.seen[r.CID] = r
 	switch key.Collection {
@@ -135,7 +138,7 @@ func mayLeaveGuest(c *contract) bool {
 	return strings.Contains(c.Status.Message, "has not confirmed") || meta.IsStatusConditionTrue(c.Status.Conditions, v1alpha1.ConditionDiverged)
 }
 
-// checkStatus checks a status update, and tracks the records that it decides.
+// checkStatus checks a status update, and notes which records the new status specifies.
 func (l *invariants) checkStatus(a *requesterSite, was, is *contract) {
 	records, err := requester.RecordsOf(is)
 	if err != nil {

@@ -41,7 +41,7 @@ func (m *model) runSome(reconciles int) {
 	m.left = 0
 }
 
-// work runs everything that is due now, and returns the time when the next key is due.
+// work runs all reconciles that are currently due, and returns the time when the next key is due.
 func (m *model) work() time.Time {
 	for _, a := range m.requesters {
 		a.runDeploymentController()
@@ -165,8 +165,8 @@ func (m *model) checkRecovery(t *rapid.T) {
 	m.checkIdleWrites()
 }
 
-// checkPromptness checks that events are enough to obtain and release a guest, so that no step
-// waits for a timer.
+// checkPromptness checks that a guest is obtained and released in reaction to events alone. No step
+// may wait for a timer.
 func (m *model) checkPromptness(t *rapid.T) {
 	if len(m.gone) > 0 || m.hosts[0].private {
 		return
@@ -244,7 +244,7 @@ func (m *model) requesterOf(did string) *requesterSite {
 }
 
 // checkIdleWrites checks that idle guests cause no writes except heartbeats. It skips the check if
-// clocks differ by days, because a heartbeat then appears expired and causes extra writes.
+// clocks differ by days, because in that case a heartbeat appears expired and causes extra writes.
 func (m *model) checkIdleWrites() {
 	for _, a := range m.requesters {
 		for _, h := range m.hosts {

@@ -95,8 +95,8 @@ func (a *requesterReplica) Contract(ctx context.Context, k requester.Key) (*cont
 	return a.requesterSite.Contract(ctx, k)
 }
 
-// UpdateStatus writes the status, which enqueues the contract on the other replica. This replica is
-// enqueued only if the call returns an error.
+// UpdateStatus writes the status, which enqueues the contract on the other replica. On this
+// replica, the contract is enqueued only if the call returns an error.
 func (a *requesterReplica) UpdateStatus(ctx context.Context, c *contract) (*contract, error) {
 	k := requester.Key{Workspace: workspace, Name: c.Name}
 	was, waits := a.queue.due[k]
@@ -313,7 +313,8 @@ func (a *requesterSite) releaseOrphans() {
 	}
 }
 
-// login returns the guest of a contract, which accepts only the key of its own request.
+// login returns the guest of a contract. The guest accepts only the SSH key of the request that it
+// was created for.
 func (a *requesterSite) login(c *contract) (*machine, error) {
 	g := a.guestAt(c.Status.Endpoint)
 	switch {

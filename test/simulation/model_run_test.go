@@ -38,11 +38,12 @@ type run struct {
 
 type runKey struct{}
 
-// direct is the context of calls that the API server or a user makes. They are not interleaved
-// with reconciles. It discards logs.
+// direct is the context for calls that the API server or a user makes. These calls are not
+// interleaved with reconciles. The context's logger discards its output.
 var direct = klog.NewContext(context.Background(), klog.Logger{})
 
-// begin prepares a reconcile. Each call of next then runs it up to its next API call.
+// begin prepares a reconcile without starting it. Each call of run.next advances the reconcile to
+// its next API call.
 func begin(what string, reconcile func(context.Context) (time.Time, error)) *run {
 	r := &run{what: what}
 	r.next, r.stop = iter.Pull(func(yield func(string) bool) {
@@ -52,8 +53,9 @@ func begin(what string, reconcile func(context.Context) (time.Time, error)) *run
 	return r
 }
 
-// call wraps every simulated API call. It pauses the reconcile, and then applies the chosen
-// outcome. If do returns an error, it must not have changed anything.
+// call wraps every simulated API call. It pauses the reconcile, and then applies the outcome that
+// the scheduler has chosen. If the given function returns an error, that function must not have
+// changed anything.
 func call(ctx context.Context, what string, do func() error) error {
 	r, scheduled := ctx.Value(runKey{}).(*run)
 	if !scheduled {

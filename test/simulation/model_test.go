@@ -28,8 +28,8 @@ type model struct {
 	tampering bool
 	// gone contains the accounts whose installations are offline.
 	gone map[string]bool
-	// most limits the unfinished contracts of each requester. With fewer contracts, each one is
-	// affected by more events.
+	// most is the maximum number of unfinished contracts per requester. With fewer contracts, each
+	// contract is affected by more events.
 	most int
 }
 
@@ -125,8 +125,11 @@ func (m *model) pass(by time.Duration) {
 	}
 }
 
-// pds starts or ends an outage of a PDS, backs it up or restores it, or moves the account while the
-// old PDS keeps its copy. It can also toggle the loss of guests' replies.
+// pds performs one of these actions at random:
+//   - start or end an outage of a PDS;
+//   - back up or restore a PDS;
+//   - move the account, while the old PDS keeps its copy;
+//   - toggle the loss of guests' replies.
 func (m *model) pds(t *rapid.T) {
 	a := m.accounts[pick(t, "account", slices.Sorted(maps.Keys(m.accounts)))]
 	how := rapid.IntRange(0, 9).Draw(t, "how")
@@ -186,7 +189,7 @@ func (m *model) tamper(t *rapid.T) {
 	a.put(key, value)
 }
 
-// record picks one of an account's records. If collection is not empty, the record is from that
+// The record method picks one of an account's records. If a collection is given, it picks from that
 // collection.
 func (m *model) record(t *rapid.T, a *account, collection string) (atproto.Key, *atproto.Record) {
 	keys := slices.SortedFunc(maps.Keys(a.current()), func(a, b atproto.Key) int { return strings.Compare(a.Path(), b.Path()) })
@@ -314,8 +317,8 @@ func (m *model) step(t *rapid.T, runs []*run, begin func() *run) []*run {
 	return runs
 }
 
-// overtaken pauses a bidder before a write while the requester releases the guest, possibly after
-// moving to another PDS. Random steps rarely produce this race.
+// overtaken pauses a bidder just before a write. During the pause, the requester releases the
+// guest, and may first move its account to another PDS. Random steps rarely produce this race.
 func (m *model) overtaken(t *rapid.T) {
 	a, h := pick(t, "asker", m.requesters), pick(t, "host", m.hosts)
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(a.contracts)), func(name string) bool {

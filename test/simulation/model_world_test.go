@@ -156,8 +156,8 @@ func (q *queue[K]) add(k K, at time.Time) {
 	}
 }
 
-// done requeues a key according to the result of its reconcile. by is the skew of the controller's
-// clock.
+// done requeues a key according to the result of its reconcile. The last argument is the skew of
+// the controller's clock.
 func (q *queue[K]) done(k K, now time.Time, r *run, by time.Duration) {
 	if r.err != nil {
 		q.failures[k]++

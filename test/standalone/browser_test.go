@@ -16,7 +16,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// approveScript does what a user does on the PDS's pages, and returns the current address and text.
+// approveScript performs a user's actions on the PDS's authorization pages. It returns the URL and
+// the text of the current page.
 const approveScript = `(password => {
 	const input = document.querySelector('input[type=password]')
 	if (input && !input.value) {

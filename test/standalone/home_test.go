@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// home is a host behind NAT with a running guest named web, which contains a file.
+// home is a host behind NAT. It runs a guest named "web", which contains a file.
 type home struct {
 	requester, host *machine
 	// boot identifies the guest's current boot.
@@ -24,7 +24,8 @@ const (
 )
 
 // survivesOrdinaryLife checks that the guest survives the disruptions that are common for a machine
-// at home. The scripts on the host only cause the disruptions, read the state and free disk space.
+// at home. The test does not repair anything on the host, except to free disk space. Its other
+// scripts there only cause the disruptions and read the state.
 func survivesOrdinaryLife(requester, host *machine) {
 	h := &home{requester, host, requester.run(readBootID)}
 	for _, event := range []struct {
@@ -52,7 +53,8 @@ func (m *machine) renumber() {
 	m.public = subnet + "3"
 }
 
-// pause freezes the machine for longer than the relay keeps its connection.
+// pause freezes the machine for two minutes, which is long enough for the relay to drop the
+// machine's connection.
 func (h *home) pause() {
 	h.host.run("ip link set eth0 down")
 	h.host.signalAll("STOP")
@@ -61,7 +63,7 @@ func (h *home) pause() {
 	h.host.powerOn()
 }
 
-// fillDisk lets the guest fill the host's disk, and another program take the rest.
+// fillDisk makes the guest fill the host's disk. Another program then takes the remaining space.
 func (h *home) fillDisk() {
 	const free = `$(df --output=avail --block-size=1M /var/lib | tail -1)`
 	h.host.run(`fallocate --length $((` + free + ` - 540))M /var/lib/photos`)
@@ -74,7 +76,8 @@ func (h *home) fillDisk() {
 	h.host.await("cat service.log", "is full, and the service is using its reserve")
 	h.host.run(`kubectl annotate atprotorepo default written=on-a-full-disk`)
 
-	// The service starts although the other program has taken the space that the service released.
+	// The service must start even though the other program has also taken the reserve space that
+	// the service freed.
 	h.host.run(`systemctl stop infra-apiserver; cat /dev/zero >>/var/lib/rest || true; systemctl start infra-apiserver`)
 	h.host.await("cat service.log", `reason="HostDiskFull"`)
 

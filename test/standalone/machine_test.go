@@ -23,7 +23,8 @@ import (
 type machine struct {
 	*testing.T
 	pid, home string
-	// router performs NAT from the machine's private address to the address in public.
+	// router performs NAT from the machine's private address to the address in the field named
+	// public.
 	router *machine
 	public string
 }

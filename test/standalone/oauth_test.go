@@ -26,7 +26,8 @@ import (
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
-// login runs a command that asks for an approval. If paste is true, it pastes the browser's last address.
+// login runs a command that asks for OAuth approval, and approves it in the browser. If paste is
+// true, it enters the URL of the browser's last page at the command's prompt.
 func (m *machine) login(command, password string, paste bool) {
 	m.Helper()
 	cmd := m.command(m.Context(), command)
@@ -53,7 +54,7 @@ func testOAuth(t *testing.T, w *world) {
 	m, carol := w.newMachine(t), w.account("carol")
 	t.Cleanup(testetcd.Stop)
 
-	// A service with a public client writes records, also after a restart.
+	// A service that uses a public OAuth client can write records, both before and after a restart.
 	m.login("infra-apiserver standalone setup carol.test --request --oauth", carol.Password, false)
 	for _, name := range []string{"first", "second"} {
 		m.run("systemctl start infra-apiserver")
@@ -65,7 +66,7 @@ func testOAuth(t *testing.T, w *world) {
 		m.run("systemctl stop infra-apiserver")
 	}
 
-	// Two replicas share a confidential client's session.
+	// Two replicas share the session of a confidential OAuth client.
 	flags := " --client-id=https://" + siteHost + "/client.json --client-key=client.key"
 	m.run("kubectl infra oauth-client" + flags + " >" + filepath.Join(w.site, "client.json"))
 	m.login("kubectl infra login carol.test --file=oauth"+flags, carol.Password, true)

@@ -18,7 +18,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// strangersTraffic is what other accounts add to the firehose of one of Bluesky's PDSes, in bytes per second.
+// strangersTraffic is the firehose traffic from unrelated accounts on one of Bluesky's PDSes, in
+// bytes per second.
 const strangersTraffic = 40_000
 
 // relay is Debian's sshd with its stock configuration.
@@ -50,12 +51,14 @@ func (r *relay) stop() {
 	})
 }
 
-// testTutorial runs the commands of docs/tutorial.md, with accounts that are in use, and then disturbs the relay and the host.
+// testTutorial runs the commands of docs/tutorial.md while unrelated accounts keep posting to the
+// PDS. It then checks the recovery from failures of the relay and the host.
 func testTutorial(t *testing.T, w *world) {
 	data, err := os.ReadFile(filepath.Join(w.root, "docs", "tutorial.md"))
 	require.NoError(t, err)
 	page := strings.NewReplacer("alice.example.com", "alice.test", "bob.example.com", "bob.test").Replace(string(data))
-	// The default image is on the real internet.
+	// Use a local image, because the default image would have to be downloaded from the real
+	// internet.
 	page = strings.Replace(page, " --offer-to ", " --image "+filepath.Join(w.root, "bin", "machine")+" --offer-to ", 1)
 	commands := regexp.MustCompile(`(?m)^(alice|bob)\$ ((?:.*\\\n)*.*)$`).FindAllStringSubmatch(page, -1)
 	require.LessOrEqual(t, len(commands), 5)
@@ -122,7 +125,7 @@ func testTutorial(t *testing.T, w *world) {
 		return nil
 	})
 
-	// The first stranger has used much of its rate limit.
+	// Switch to a second posting account, because the first has used much of its rate limit.
 	stopStranger()
 	clients["stranger2"].KeepPosting(t, strangersTraffic)
 	survivesOrdinaryLife(alice, bob)

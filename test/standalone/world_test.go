@@ -32,7 +32,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 )
 
-// The addresses must count as public. They exist only in the tests' network namespace.
+// The product must treat these addresses as public. They exist only in the tests' network
+// namespace.
 const (
 	servers      = "11.0.0.1"
 	relayAddress = "11.0.0.2"
@@ -46,8 +47,8 @@ const (
 // under that name.
 var jetstreamHost = strings.TrimPrefix(events.PublicJetstream, "wss://")
 
-// shims replace the two programs of the tutorial that require a booted system. systemctl starts the command
-// of the released unit.
+// shims replace sudo and systemctl, which the tutorial uses and which require a booted system. The
+// systemctl shim runs the ExecStart command of the packaged unit file.
 var shims = map[string]string{
 	"sudo": `exec "$@"`,
 	"systemctl": `case "$*" in
@@ -117,7 +118,7 @@ func newWorld(t *testing.T) *world {
 	return w
 }
 
-// release packages the programs in bin.
+// release builds a package of the given version from the programs in bin/.
 func (w *world) release(t *testing.T, version string) {
 	sh(t, `VERSION=$3 PLATFORMS=linux/amd64 PROGRAMS=$1/bin RELEASE_URL=https://example.com "$1/hack/release.sh" "$2/release"`, w.root, w.dir, version)
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// BenchmarkControlPlane runs the measurements in the order of an increasing number of objects.
+// BenchmarkControlPlane runs all measurements, starting with those that need the fewest objects.
 func BenchmarkControlPlane(b *testing.B) {
 	e := newEnv(b)
 	empty := e.memory(b)

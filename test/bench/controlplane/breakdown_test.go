@@ -19,7 +19,7 @@ import (
 // cpu contains the CPU time of this server and of kube-apiserver.
 type cpu struct{ ours, kube time.Duration }
 
-// during wraps a side, and adds the CPU time of each call to c. The resolution is 10 ms.
+// during wraps s so that the CPU time of each call is added to c. The resolution is 10 ms.
 func (c *cpu) during(s measure.Side) measure.Side {
 	return func(ctx context.Context, i int) (time.Duration, error) {
 		before, err := cpuNow()
@@ -63,8 +63,8 @@ func cpuOf(pid int) (time.Duration, error) {
 	return time.Duration(ticks) * 10 * time.Millisecond, nil
 }
 
-// within breaks down the time of requests into this server's share, and its calls to the PDS and
-// etcd.
+// A within splits the latency of requests into the time spent in this server and the time spent in
+// its calls to the PDS and etcd.
 type within struct {
 	e            *env
 	verb, method string
@@ -78,13 +78,14 @@ type counts struct{ request, pds, etcd seconds }
 
 type seconds struct{ sum, count float64 }
 
-// within starts a breakdown of the requests with a verb, and of their calls to a PDS method.
+// within starts a latency breakdown for the API requests with the given verb and for their calls to
+// the given PDS method.
 func (e *env) within(b *testing.B, verb, method string) *within {
 	b.Helper()
 	return &within{e: e, verb: verb, method: method, before: e.counts(b, verb, method)}
 }
 
-// during wraps a side, and adds up the times that the client observes.
+// during wraps s so that the latency of each call, as the client observes it, is added to w.total.
 func (w *within) during(s measure.Side) measure.Side {
 	return func(ctx context.Context, i int) (time.Duration, error) {
 		d, err := s(ctx, i)

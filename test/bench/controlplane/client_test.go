@@ -18,7 +18,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testhttp"
 )
 
-// side is a client of one of the two APIs, with its own connection.
+// side is a client of either the Infra API or the equivalent CRD. Each side has its own connection.
 type side struct {
 	host, path string
 	client     *http.Client

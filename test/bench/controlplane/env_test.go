@@ -17,8 +17,8 @@ import (
 
 // env contains the clients of both APIs, the PDS and etcd.
 type env struct {
-	// ours reaches this server through the aggregator, direct reaches it at its own port, and crd
-	// reaches the CRD.
+	// The ours client reaches this server through the aggregator. The direct client connects to
+	// this server's own port, and the crd client accesses the CRD.
 	ours, direct, crd *side
 	pds               *pds
 	etcd              *clientv3.Client
@@ -64,7 +64,7 @@ func (e *env) fill(b *testing.B, n int) {
 	replica := plane.Replicas[0]
 	replica.Stop(b)
 	plane.CreateRecords(b, harness.InfraCollection, names, record)
-	// A start without any views builds them in bulk.
+	// Delete the views, because a server that starts without any views builds them in bulk.
 	_, err := e.etcd.Delete(b.Context(), "/registry/socialweb.computer/views/", clientv3.WithPrefix())
 	require.NoError(b, err)
 	replica.Start(b)

@@ -16,7 +16,8 @@ import (
 	"socialweb.computer/infra-apiserver/test/bench/measure"
 )
 
-// use is the memory use of one server in bytes. live counts only the heap and the stacks.
+// A use is the memory use of one server in bytes. The live field counts only the heap and the
+// stacks.
 type use struct{ resident, live float64 }
 
 // memory contains the memory use of both servers, and the size of etcd's database. Each side's
@@ -74,8 +75,8 @@ func (e *env) keys(b *testing.B, prefix string) float64 {
 	return float64(n)
 }
 
-// benchMemory compares the growth of both servers after the objects were created, and after they
-// were listed many times.
+// benchMemory compares the memory growth of both servers at two points: after the objects were
+// created, and after the objects were listed many times.
 func (e *env) benchMemory(b *testing.B, empty, full, listed memory) {
 	n := float64(e.n)
 	row := func(what string, ours, kube float64, where string) {

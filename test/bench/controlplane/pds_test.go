@@ -59,7 +59,7 @@ func (p *pds) get(ctx context.Context, _ int) error {
 	return p.call(ctx, fmt.Sprintf("com.atproto.repo.getRecord?repo=%s&collection=%s&rkey=%s", p.did, harness.InfraCollection, name(0)), nil, &out)
 }
 
-// put calls putRecord with a swap, in a collection that the server ignores.
+// put calls putRecord with the swapRecord precondition, in a collection that the server ignores.
 func (p *pds) put(ctx context.Context, i int) error {
 	const collection = "computer.socialweb.bench"
 	value := record(fmt.Sprintf("raw %d", i))

@@ -18,7 +18,8 @@ import (
 // warm is the number of initial requests that are not measured.
 const warm = 10
 
-// withinCall reports this server's time against the sum of the CRD's time and one direct PDS call.
+// withinCall reports this server's latency. The baseline is the CRD's latency plus the latency of
+// one direct PDS call.
 func withinCall(b *testing.B, r measure.Row, call string, t []measure.Times) {
 	b.Helper()
 	ours, crd, raw := t[0].Median(), t[1].Median(), t[2].Median()

@@ -16,7 +16,7 @@ type line struct {
 	text []byte
 }
 
-// read calls each for every line until the stream ends.
+// read passes every line to the given function until the stream ends.
 func read(ctx context.Context, r io.Reader, each func(line)) {
 	for s := scanner(r); ctx.Err() == nil && s.Scan(); {
 		each(line{time.Now(), bytes.Clone(s.Bytes())})

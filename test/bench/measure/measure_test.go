@@ -23,7 +23,8 @@ func TestTimes(t *testing.T) {
 	require.Equal(t, 12300*time.Microsecond, measure.Round(12345*time.Microsecond))
 }
 
-// TestAlternate checks that the order of the sides rotates, and that warm-up calls are discarded.
+// TestAlternate checks that the order of the sides rotates, and that the samples of the warm-up
+// calls are discarded.
 func TestAlternate(t *testing.T) {
 	t.Parallel()
 	var calls []string

@@ -62,8 +62,9 @@ func TestUpdatePageRefusesMismatchedSections(t *testing.T) {
 	require.ErrorContains(t, err, "no summary")
 }
 
-// TestPublishedPageHasEverySection checks that a benchmark run can update docs/benchmarks.md. An empty section is
-// incomplete only if the page refers to its title.
+// TestPublishedPageHasEverySection checks that docs/benchmarks.md refers to every section title, so
+// that a benchmark run can update the page. It updates the page with an empty section, which
+// returns ErrIncomplete only if the page refers to that section's title.
 func TestPublishedPageHasEverySection(t *testing.T) {
 	t.Parallel()
 	published, err := os.ReadFile("../../../docs/benchmarks.md")

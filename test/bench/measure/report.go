@@ -27,17 +27,19 @@ const (
 type Row struct {
 	// Name identifies the row in its section.
 	Name string
-	// Result and Baseline are the formatted values of both sides. Baseline is "—" if the row has none.
+	// Result and Baseline are the two formatted values that the row compares. Baseline is "—" if
+	// the row has no baseline.
 	Result, Baseline string
 	// Ratio is the result divided by the baseline.
 	Ratio float64
 	// Goal is the limit for the ratio, such as "≤ 1.3", optionally followed by a remark. It is "—" if the row has no goal.
 	Goal string
-	// Breakdown explains which work causes the result.
+	// Breakdown explains which work accounts for the result.
 	Breakdown string
 }
 
-// Missed reports whether the row has a goal that its ratio exceeds. The ratio is rounded to two decimals, as in the report.
+// Missed reports whether the row's ratio exceeds its goal. It returns false if the row has no goal.
+// The ratio is rounded to two decimals, as in the report.
 func (r Row) Missed() bool {
 	limit, ok := r.limit()
 	ratio, err := strconv.ParseFloat(r.ratio(), 64)

@@ -24,7 +24,7 @@ func (t Times) Mean() time.Duration {
 	return sum / time.Duration(max(1, len(t)))
 }
 
-// At returns the quantile for a share between 0 and 1.
+// At returns the given quantile of the samples. share is between 0 and 1.
 func (t Times) At(share float64) time.Duration {
 	s := slices.Clone(t)
 	slices.Sort(s)
@@ -60,8 +60,9 @@ func Timed(f func(ctx context.Context, i int) error) Side {
 	}
 }
 
-// Alternate measures every side n times, after warm calls that are discarded. The order of the
-// sides rotates, so that other load on the machine affects all sides equally.
+// Alternate measures every side n times. Before that, it makes warm-up calls whose samples are
+// discarded; warm is their number. The order of the sides rotates, so that other load on the
+// machine affects all sides equally.
 func Alternate(b *testing.B, warm, n int, sides ...Side) []Times {
 	b.Helper()
 	out := make([]Times, len(sides))

@@ -41,7 +41,7 @@ func child(o *v1alpha1.InfraCollection, uri string) *v1alpha1.CollectionChild {
 	return nil
 }
 
-// awaitChild waits until a collection's entry for a record satisfies is.
+// awaitChild waits until a record's entry in the collection's status satisfies the given predicate.
 func awaitChild(t *testing.T, collection, uri string, is func(*v1alpha1.CollectionChild) bool) {
 	t.Helper()
 	harness.Await(t, collections().Watch, collection, func(o *v1alpha1.InfraCollection) error {
@@ -61,9 +61,9 @@ func putRecord(t *testing.T, a *harness.Account, rkey, state string) {
 	})
 }
 
-// ACC29-COLLECTION-ENUMERATE: An account has one record that an Infra published and one that was
-// written directly to the PDS. A collection lists both records, but creates an object only for the
-// second. That object has the record's declaration.
+// ACC29-COLLECTION-ENUMERATE: An account has two records. An Infra published the first, and the
+// second was written directly to the PDS. A collection lists both records, but creates an object
+// only for the second. That object has the record's declaration.
 func TestCollectionEnumerate(t *testing.T) {
 	t.Parallel()
 	a := plane.Account(t, enumerated)
@@ -94,8 +94,8 @@ func TestCollectionEnumerate(t *testing.T) {
 	}
 }
 
-// ACC29-REMOTE-DELETE: When a collection's record is deleted at the PDS, its object releases its
-// contracts and is then deleted. The object is not recreated.
+// ACC29-REMOTE-DELETE: When a record that a collection follows is deleted at the PDS, the record's
+// Infra releases its contracts and is then deleted. The Infra is not recreated.
 func TestRemoteDelete(t *testing.T) {
 	t.Parallel()
 	a, f := plane.Account(t, deletedThere), plane.Fulfiller(t)
@@ -112,7 +112,8 @@ func TestRemoteDelete(t *testing.T) {
 	contracts.deleted(t, name)
 	awaitChild(t, deletedThere, a.URI(harness.InfraCollection, name), func(c *v1alpha1.CollectionChild) bool { return c == nil })
 
-	// Once a later record is imported, the deleted object must still be absent.
+	// Write another record and wait until the collection has imported it. The deleted Infra must
+	// still be absent at that point.
 	putRecord(t, a, later, "staged")
 	awaitChild(t, deletedThere, a.URI(harness.InfraCollection, later), func(c *v1alpha1.CollectionChild) bool { return c != nil && c.Name == later })
 	if _, err := infras().Get(t.Context(), name, metav1.GetOptions{}); !apierrors.IsNotFound(err) {

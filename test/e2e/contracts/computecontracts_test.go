@@ -60,7 +60,8 @@ func followContracts(t *testing.T) contractHistory {
 }
 
 // upToDate waits until the history of a deployment's ComputeContracts matches the server's current
-// state. The watch can lag behind other requests, which may also go to another replica.
+// state. The watch can lag behind the test's other requests, and can be served by a different
+// replica.
 func (h contractHistory) upToDate(t *testing.T, deployment string) {
 	t.Helper()
 	selector := labels.Set{v1alpha1.LabelName: deployment}.String()

@@ -97,7 +97,7 @@ func TestConflictRaced(t *testing.T) {
 			t.Fatalf("in %d races: %v", races, err)
 		}
 	}
-	// The next write that succeeds clears it.
+	// The next successful write clears the SyncConflict condition.
 	plane.Kubectl(t).Run(t, "patch", "infra", name, "--type=merge", "-p", `{"spec":{"description":"after"}}`)
 	awaitInfra(t, name, func(o *v1alpha1.Infra) error {
 		return condition(o.Status.Conditions, v1alpha1.ConditionSyncConflict, metav1.ConditionFalse, v1alpha1.ReasonNoConflict)

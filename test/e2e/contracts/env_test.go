@@ -19,8 +19,8 @@ import (
 
 func infras() typed.InfraInterface { return plane.Admin().Infra.SocialwebV1alpha1().Infras() }
 
-// bound creates an Infra with one staged contract "web" and a record in the named AtprotoRepo. An
-// empty name selects the default AtprotoRepo.
+// bound creates an Infra that has one staged contract named "web" and is stored as a record in the
+// given AtprotoRepo. If repo is empty, the default AtprotoRepo is used.
 func bound(t *testing.T, repo string, change ...func(*v1alpha1.Infra)) string {
 	t.Helper()
 	return plane.Infra(t, append(change, func(o *v1alpha1.Infra) {

@@ -17,24 +17,24 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// ttl is the lifetime of the test's EphemeralInfras. leftAtFirst is the time that remains when the
-// first record is written.
+// ttl is the lifetime of the test's EphemeralInfras. leftAtFirst is the time from writing the
+// record until the deadline, in the first attempt.
 const (
 	ttl         = 120 * time.Second
 	leftAtFirst = 8 * time.Second
 )
 
-// controllersUp is locked by tests that disrupt the controllers, and by tests that cannot tolerate
-// a disruption.
+// controllersUp is locked by tests that make the controllers unavailable, and by tests that need
+// the controllers to stay available.
 var controllersUp sync.Mutex
 
 func ephemeralInfras() typed.EphemeralInfraInterface {
 	return plane.Admin().Infra.SocialwebV1alpha1().EphemeralInfras()
 }
 
-// deployedWithDeadline returns a deployed EphemeralInfra whose deadline is at most left away. It
-// writes the record directly, with a backdated createdAt. If the deadline passes before the
-// contract is Held, it retries with a new record and twice as much time.
+// deployedWithDeadline returns a deployed EphemeralInfra whose deadline is at most the given
+// duration away. It writes the record directly, with a backdated createdAt. If the deadline passes
+// before the contract is Held, it retries with a new record and twice as much time.
 func deployedWithDeadline(t *testing.T, a *harness.Account, f *harness.Fulfiller, left time.Duration) *v1alpha1.EphemeralInfra {
 	t.Helper()
 	for ; ; left *= 2 {

@@ -51,7 +51,8 @@ func TestExamples(t *testing.T) {
 		})
 	}
 	plane.Granted(t, "mine", v1alpha1.AccessReadWrite)
-	// The cluster already has a default AtprotoRepo, so these examples must name their own.
+	// The cluster already has another default AtprotoRepo, so these examples must refer to their
+	// AtprotoRepo by name.
 	for _, name := range []string{"infra.yaml", "ephemeralinfra.yaml"} {
 		all[name] += "  record:\n    repoRef:\n      name: mine\n"
 	}

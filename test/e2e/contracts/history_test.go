@@ -74,7 +74,7 @@ func (h *history[T]) all() ([]event[T], error) {
 	return append([]event[T]{}, h.events...), h.broken
 }
 
-// await waits until the history contains an event that satisfies is.
+// await waits until the history contains an event that satisfies the given predicate.
 func (h *history[T]) await(t *testing.T, what string, is func(event[T]) bool) {
 	t.Helper()
 	harness.Eventually(t, func(context.Context) error {

@@ -32,7 +32,7 @@ func requestedWith(name, cpu string) v1alpha1.Contract {
 	return v1alpha1.Contract{Name: name, State: v1alpha1.ContractRequested, Resources: cpus(cpu)}
 }
 
-// The example policy denies a large guest however it is requested. Objects that violate the policy
+// The example policy denies every way of requesting a large guest. Objects that violate the policy
 // can still be edited, released and deleted.
 func TestExamplePolicy(t *testing.T) {
 	t.Parallel()

@@ -39,9 +39,9 @@ func TestStagedNoRFP(t *testing.T) {
 	}
 }
 
-// ACC29-REQUEST-DEPLOY: One patch requests a contract, and the Infra gets a ComputeContract that it
-// owns. The fulfiller's progress appears in the Infra and in the record. The Secret's name appears
-// in the ComputeContract, but not in the record.
+// ACC29-REQUEST-DEPLOY: One patch requests a contract, and the Infra becomes the owner of a new
+// ComputeContract. The fulfiller's progress appears in the Infra and in the record. The Secret's
+// name appears in the ComputeContract, but not in the record.
 func TestRequestDeploy(t *testing.T) {
 	t.Parallel()
 	alice, f := plane.Account(t, "alice"), plane.Fulfiller(t)
@@ -82,8 +82,9 @@ func TestRequestDeploy(t *testing.T) {
 	checkControllerLogs(t)
 }
 
-// events waits for Events about an Infra and about its contract that name the record. It does not
-// require every Event, because a controller that is killed loses its unsent Events.
+// events waits for one Event about the Infra and one about its contract. Both Events must contain
+// the record's URI. It does not require every Event, because a controller that is killed loses its
+// unsent Events.
 func events(t *testing.T, infra, uri string) {
 	t.Helper()
 	harness.Eventually(t, func(ctx context.Context) error {

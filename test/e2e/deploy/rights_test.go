@@ -145,8 +145,8 @@ func TestUsersRights(t *testing.T) {
 		}
 	}
 	users["none"] = harness.Name(t)
-	// The admin's read permission arrives last, because it is aggregated through view and then
-	// edit.
+	// The admin role gets its read permission last, because the permission is aggregated from view
+	// into edit, and from edit into admin.
 	harness.Eventually(t, func(context.Context) error {
 		if !may(t, right{Verb: "create", Group: group, Resource: "atprotorepos"}, users["admin"]) ||
 			!may(t, right{Verb: "create", Group: group, Resource: "infras"}, users["admin"]) ||

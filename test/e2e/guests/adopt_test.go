@@ -11,9 +11,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// In a cluster, the role admin can adopt an orphan into a staged contract of another deployment.
-// The role edit can only list orphans, and neither role can export the recovery key. Admission
-// policies on ComputeContracts apply to adopt and undelete.
+// A user with the cluster's admin role can adopt an orphan into a staged contract of another
+// deployment. A user with the edit role can only list orphans, and neither user can export the
+// recovery key. Admission policies on ComputeContracts also apply to the adopt and undelete
+// operations.
 func TestAdoptOrphan(t *testing.T) {
 	t.Parallel()
 	install(t)

@@ -77,9 +77,9 @@ func awaitEvents(t *testing.T, contract string, reasons ...string) {
 	})
 }
 
-// ACC29-DELETE-RELEASES: Deleting a deployed Infra ends its guest first. Until the provider has
-// finished, the contract is Releasing and the Infra and its record remain. They are deleted
-// afterwards.
+// ACC29-DELETE-RELEASES: Deleting a deployed Infra ends its guest first. Until the guest has ended,
+// the contract is Releasing and the Infra and its record remain. After that, the Infra and the
+// record are deleted.
 func TestDeleteReleases(t *testing.T) {
 	t.Parallel()
 	install(t)

@@ -16,7 +16,8 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// installations holds the two installations. The first call of install creates them.
+// installations holds the two installations. They are created the first time that a test calls
+// install.
 var installations struct {
 	sync.Once
 	ready               bool

@@ -20,14 +20,14 @@ type Policy struct {
 	Name     string
 	Selector *metav1.LabelSelector
 	Rule     admissionregistrationv1.RuleWithOperations
-	// Allows is the CEL expression that a request must satisfy. Message is the error for requests
-	// that do not.
+	// Allows is the CEL expression that a request must satisfy. Message is the error message for a
+	// request that violates it.
 	Allows, Message string
 }
 
 // Deny creates a policy and its binding. It does not wait for the policy to take effect, which
-// happens separately on each replica. The binding is deleted when end is called or the test
-// finishes.
+// happens separately on each replica. The binding is deleted when the returned function is called
+// or the test finishes.
 func (p *Plane) Deny(t testing.TB, policy Policy) (end func()) {
 	t.Helper()
 	api, meta := p.Admin().Core.AdmissionregistrationV1(), metav1.ObjectMeta{Name: policy.Name}
@@ -95,8 +95,8 @@ func (p *Plane) DenyContractsOf(t testing.TB, infra, message string) (end func()
 }
 
 // QuotaInForce waits until kube-apiserver enforces a ResourceQuota that allows no Secrets in the
-// namespace. The quota's status must already be set. kube-apiserver learns of quotas through a
-// watch, and does not count objects that are created before then.
+// namespace. The quota's status must already be set. kube-apiserver learns of a quota through a
+// watch, and does not count objects that are created before it has seen the quota.
 func (p *Plane) QuotaInForce(t testing.TB, namespace string) {
 	t.Helper()
 	try := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "one-too-many"}}

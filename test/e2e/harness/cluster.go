@@ -15,8 +15,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testhttp"
 )
 
-// controllers lists the kube-controller-manager controllers that act on this API's kinds, or that
-// RBAC and admission require.
+// controllers lists the controllers to enable in kube-controller-manager. Each either acts on this
+// API's kinds or is required for RBAC or admission.
 const controllers = "garbage-collector-controller,namespace-controller,resourcequota-controller," +
 	"clusterrole-aggregation-controller,validatingadmissionpolicy-status-controller,serviceaccount-controller"
 

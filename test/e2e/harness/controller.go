@@ -36,7 +36,7 @@ type Controller struct {
 }
 
 // controllerFlags returns the flags of the controller's Deployment, with a shorter Lease for faster
-// failover. Flags in more override the defaults.
+// failover. The flags that the caller passes override these defaults.
 func (p *Plane) controllerFlags(kubeconfig string, more []string) []string {
 	return append([]string{
 		"--kubeconfig=" + kubeconfig, "--leader-elect-resource-namespace=" + Namespace,

@@ -105,7 +105,7 @@ func (f *Fulfiller) Await(t testing.TB, name string, check func(*v1alpha1.Comput
 	return Await(t, f.Contracts.Watch, name, check)
 }
 
-// move waits until a contract is in phase from, and then moves it to the new phase.
+// move waits until a contract is in the phase given as from, and then moves it to the new phase.
 func (f *Fulfiller) move(t testing.TB, name string, to, from v1alpha1.ComputeContractPhase) {
 	t.Helper()
 	f.write(t, name, func(c *v1alpha1.ComputeContract) error {
@@ -119,8 +119,8 @@ func (f *Fulfiller) move(t testing.TB, name string, to, from v1alpha1.ComputeCon
 	})
 }
 
-// write waits until change succeeds on the contract, and then updates the status. It retries on
-// conflicts.
+// write waits until the change function succeeds on the contract, and then updates the status. It
+// retries on conflicts.
 func (f *Fulfiller) write(t testing.TB, name string, change func(*v1alpha1.ComputeContract) error) {
 	t.Helper()
 	for {

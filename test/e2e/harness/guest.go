@@ -20,7 +20,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testhttp"
 )
 
-// guestHost is the first host number of the addresses for Guest servers.
+// The IP address of the n-th Guest server ends in guestHost+n.
 const guestHost = 100
 
 var guests atomic.Int32
@@ -35,8 +35,8 @@ type Guest struct {
 	Addr string
 	// Process is the server's process.
 	Process *Process
-	// MayFail allows the server to exit with an error. Set it if the test stops the server in any
-	// way other than a single SIGTERM.
+	// MayFail allows the server to exit with an error. Set it unless the test stops the server with
+	// exactly one SIGTERM.
 	MayFail bool
 
 	probe *http.Client
@@ -143,7 +143,8 @@ func (p *Plane) ServiceAccount(t testing.TB, name string) {
 	})
 }
 
-// accountKubeconfig writes a kubeconfig with a token, as a pod has.
+// accountKubeconfig writes a kubeconfig that authenticates with a service account token, like a
+// pod.
 func (p *Plane) accountKubeconfig(t testing.TB, o GuestOptions) string {
 	t.Helper()
 	c := p.Anonymous()

@@ -45,9 +45,9 @@ type LoadFigures struct {
 	Write, Event []time.Duration
 	// Slow is the number of events that the stalled watch received before the server closed it.
 	Slow int
-	// Opened, Third and End are the memory growth in three phases: opening the watches, the first
-	// third of the writes, and the remaining writes. Total is the memory after the last write,
-	// while all watches are still open.
+	// Opened, Third and End are the memory growth while the watches are opened, during the first
+	// third of the writes, and during the remaining writes, respectively. Total is the memory use
+	// after the last write, while all watches are still open.
 	Opened, Third, End, Total PlaneMemory
 }
 
@@ -156,8 +156,8 @@ func (l *load) write(t testing.TB, from, to int) {
 	l.figures.Took += time.Since(begin)
 }
 
-// watch watches one object. It calls ready when the watch is open, and got after the last write has
-// arrived. The watch stays open until over is closed.
+// watch watches one object. It calls the ready function when the watch is open, and the got
+// function when the last write has arrived. The watch stays open until the over channel is closed.
 func (l *load) watch(ctx context.Context, t testing.TB, object int, rv string, ready, got func(), over <-chan struct{}) {
 	ready = sync.OnceFunc(ready)
 	defer ready()

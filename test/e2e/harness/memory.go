@@ -37,7 +37,8 @@ type Memory struct {
 type PlaneMemory struct {
 	Replicas, APIServer Memory
 	// History is the total capacity of the replicas' watch caches for Infras, in events. Each cache
-	// holds the events of the last 75 seconds, and can be up to twice that size.
+	// holds the events of the last 75 seconds, and its capacity can be up to twice the number of
+	// those events.
 	History int64
 }
 

@@ -9,12 +9,12 @@ import (
 	"strconv"
 )
 
-// network is a /24 loopback range that only this control plane uses. Its ports can be fixed,
-// because no other process listens on these addresses and the kernel does not use them for outgoing
-// connections. It is also the cluster's Service range.
+// network is a /24 loopback range that only this control plane uses. The components can use fixed
+// ports, because no other process listens on these addresses and the kernel does not use these
+// addresses for outgoing connections. The range is also the cluster's Service range.
 type network struct{ a, b byte }
 
-// These are the host numbers and ports of the components.
+// These are the components' ports and the last bytes of their IP addresses.
 const (
 	etcdHost, etcdPort, etcdPeerPort             = 2, 2379, 2380
 	apiServerHost, apiServerPort                 = 3, 6443

@@ -2,8 +2,8 @@ package harness
 
 import "time"
 
-// Options configures a control plane. The zero value starts two replicas with production flags,
-// except where loopback addresses require others.
+// Options configures a control plane. The zero value starts two replicas with the production flags,
+// apart from the changes that are needed to run on loopback addresses.
 type Options struct {
 	// Replicas is the number of infra-apiserver processes. The default is two.
 	Replicas int

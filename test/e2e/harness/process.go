@@ -15,9 +15,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 )
 
-// spawner starts processes that cannot outlive the test binary. The kernel kills a process when the
-// thread that started it exits, so one goroutine starts all processes and stays locked to its
-// thread until close.
+// spawner starts processes that cannot outlive the test binary. The kernel kills such a process
+// when the thread that started it exits. One goroutine therefore starts all processes, and stays
+// locked to its thread until the spawner is closed.
 type spawner struct{ work chan func() }
 
 func newSpawner() *spawner {

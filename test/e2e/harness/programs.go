@@ -18,7 +18,7 @@ func (p *Plane) Run(t testing.TB, name, program string, args ...string) *Process
 	return proc
 }
 
-// start starts a program from bin/. Stop kills it if it is still running.
+// start starts a program from bin/. Plane.Stop kills the program if it is still running.
 func (p *Plane) start(name, binary string, args ...string) (*Process, error) {
 	proc, err := p.spawner.start(name, p.file(name+".log"), p.binary(binary), args)
 	if err == nil {

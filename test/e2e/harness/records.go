@@ -18,8 +18,8 @@ const (
 // maxWrites is the PDS's limit on the number of writes in one applyWrites call.
 const maxWrites = 200
 
-// CreateRecords creates records directly in the PDS, in batches. value returns the record for each
-// key.
+// CreateRecords creates records directly in the PDS, in batches. The value function returns the
+// record for each key.
 func (p *Plane) CreateRecords(t testing.TB, collection string, rkeys []string, value func(rkey string) map[string]any) {
 	t.Helper()
 	if err := p.applyWrites(t.Context(), rkeys, func(rkey string) map[string]any {

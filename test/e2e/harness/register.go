@@ -93,7 +93,7 @@ func (p *Plane) availableIs(ctx context.Context, want bool) error {
 }
 
 // served returns nil if the aggregator forwards requests to the replicas and aggregated discovery
-// is current for this API. Each of these can lag behind the Available condition.
+// is current for this API. Both forwarding and discovery can lag behind the Available condition.
 func (p *Plane) served(ctx context.Context) error {
 	client, err := rest.HTTPClientFor(p.Config())
 	if err != nil {
@@ -166,7 +166,7 @@ func (p *Plane) apply(ctx context.Context, stdin io.Reader, args ...string) erro
 }
 
 // endpoints returns the EndpointSlice entries that kube-controller-manager would create for pods.
-// The aggregator dials the Service's address, so their addresses are never used.
+// The addresses in the entries are never used, because the aggregator dials the Service's address.
 func (p *Plane) endpoints() []discoveryv1.Endpoint {
 	out := make([]discoveryv1.Endpoint, len(p.Replicas))
 	for i, r := range p.Replicas {

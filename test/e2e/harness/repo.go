@@ -27,8 +27,8 @@ func (p *Plane) repo(ctx context.Context) error {
 }
 
 // NewRepo creates an AtprotoRepo and credentials for an account, and waits until the AtprotoRepo is
-// ready. It exists until the control plane stops. Its PDS is the fault proxy unless change sets
-// another URL.
+// ready. The AtprotoRepo exists until the control plane stops. Its PDS URL points to the fault
+// proxy, unless one of the change functions sets another URL.
 func (p *Plane) NewRepo(t testing.TB, name string, a *testpds.Client, change ...func(*v1alpha1.AtprotoRepo)) {
 	t.Helper()
 	if err := p.newRepo(t.Context(), name, a, change...); err != nil {

@@ -13,9 +13,9 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// TestInit sets up an empty workspace so that others can bind its export. Each missing prerequisite
-// is reported with a remedy before anything is written. A second run changes nothing, and preserves
-// the fields of other managers.
+// TestInit checks that init sets up an empty workspace so that other workspaces can bind its
+// APIExport. Before init writes anything, it reports each missing prerequisite with a remedy. A
+// second run changes nothing, and preserves the fields of other field managers.
 func TestInit(t *testing.T) {
 	t.Parallel()
 	p := newProvider(t)

@@ -39,8 +39,8 @@ spec:
 ---
 `
 
-// lists contains the schemas of an APIExport's lists. As in kcp, they are merged by key, and
-// storage has a default.
+// lists contains the schemas of an APIExport's list fields. As in kcp, the lists are merged by key,
+// and the storage field has a default.
 const lists = `
   resources: {
     type: array, x-kubernetes-list-type: map, x-kubernetes-list-map-keys: [name, group],

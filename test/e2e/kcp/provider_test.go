@@ -96,7 +96,8 @@ func (p *provider) fails(args ...string) string {
 	return out
 }
 
-// refusal describes a run of init that must write nothing and print the wanted messages.
+// refusal describes a run of the init command that must print the wanted messages and must not
+// write anything.
 type refusal struct {
 	p    *provider
 	want []string

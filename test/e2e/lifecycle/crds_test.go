@@ -29,8 +29,8 @@ spec:
 `
 
 // If CustomResourceDefinitions already serve the group and version, the server does not modify the
-// APIService. It waits and names the definitions, even without permission to list them. After the
-// suggested fix is applied, the same process becomes ready.
+// APIService. The server waits and reports the names of the definitions, even if it has no
+// permission to list them. After the suggested fix is applied, the same process becomes ready.
 func TestHiddenCRDs(t *testing.T) {
 	t.Parallel()
 	name := harness.Name(t)

@@ -88,8 +88,8 @@ func TestCertificateFiles(t *testing.T) {
 	}
 }
 
-// C39: When the cluster adds a new front proxy CA, the server trusts it without a restart, and not
-// before. A watch that was opened with the old certificate continues.
+// C39: The server rejects a new front proxy CA until the cluster adds that CA, and then trusts it
+// without a restart. A watch that was opened with the old certificate continues.
 func TestFrontProxyAuthority(t *testing.T) {
 	t.Parallel()
 	g := plane.Guest(t, harness.GuestOptions{})

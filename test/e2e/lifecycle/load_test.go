@@ -57,8 +57,9 @@ func newLoad(t *testing.T, objects int) *load {
 // requests are skipped.
 const maxInFlight = 20
 
-// run sends rate requests per second and keeps watches open until ctx is canceled. The requests are
-// a mix of reads, private writes and record writes. run returns when all of them have finished.
+// run sends the given number of requests per second, and keeps the given number of watches open,
+// until ctx is canceled. The requests are a mix of reads, private writes and record writes. It
+// returns when all requests have finished.
 func (l *load) run(ctx context.Context, rate, watches int) {
 	var wg sync.WaitGroup
 	tick := time.NewTicker(time.Second / time.Duration(rate))

@@ -17,10 +17,10 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// C38: A server whose service account has no permissions waits. Its log and /readyz name each
-// missing object and the command that creates it. The test runs those commands, and the same
-// process becomes ready. A permission that may be granted in a way that the server cannot detect
-// causes only one warning.
+// C38: If the server's service account has no permissions, the server waits. Its log and /readyz
+// name each missing object and the command that creates the object. The test runs those commands,
+// and the same process becomes ready. If the server cannot tell whether it has been granted a
+// permission, it only logs one warning.
 func TestMissingRightsAreNamed(t *testing.T) {
 	t.Parallel()
 	name := harness.Name(t)
@@ -67,8 +67,8 @@ func TestMissingRightsAreNamed(t *testing.T) {
 	}
 }
 
-// waitsFor waits until /readyz reports that the check named need has failed and contains all texts.
-// It returns the response.
+// waitsFor waits until /readyz reports a failure of the given check, and the response contains all
+// the texts. It returns the response.
 func waitsFor(t *testing.T, g *harness.Guest, need string, texts ...string) string {
 	t.Helper()
 	var readyz string

@@ -21,9 +21,9 @@ var soak = os.Getenv("INFRA_SOAK") != ""
 // through the aggregator. No request fails, every watch resumes, and an untouched object keeps its
 // resourceVersion.
 //
-// There is one exception per connection. The server never sees a write that is in flight when it
-// closes the aggregator's connection, and kube-apiserver cannot resend the body. See
-// docs/troubleshooting.md.
+// As an exception, one write per connection may fail. If a write is in flight when the server
+// closes the aggregator's connection, the server never sees the write, and kube-apiserver cannot
+// resend its body. See docs/troubleshooting.md.
 func TestRollingRestart(t *testing.T) {
 	rounds, watches := 1, 20
 	if soak {
@@ -56,8 +56,9 @@ func TestRollingRestart(t *testing.T) {
 	if err != nil {
 		t.Errorf("not every watch resumed: %s", err)
 	}
-	// The quiet kind did not change, so its watches should not need a 410. They may all get one if
-	// etcd was too slow, which also shows in the request latencies.
+	// No object of quietKind has changed, so the watches of that kind should be able to resume
+	// without a 410. They may all get a 410 if etcd was too slow, in which case the request
+	// latencies are also high.
 	if n := l.expired[quietKind]; n > 2*rounds && !(l.late && l.took[len(l.took)-1] >= historyTimeout/2) {
 		t.Errorf("got %d 410 errors on watches of %s, want at most two per round", n, quietKind)
 	}

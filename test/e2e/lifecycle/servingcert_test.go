@@ -51,9 +51,9 @@ func (k *certFixture) restore() {
 	k.reached(false)
 }
 
-// reached waits until the aggregator routes requests to the two test servers, or to the harness's
-// replicas if theirs is false. It sends requests, because the Available condition can be stale
-// while the aggregator's watches catch up.
+// reached waits until the aggregator routes requests to the expected servers. These are the two
+// test servers if the argument is true, and the harness's replicas otherwise. It sends requests,
+// because the Available condition can be stale while the aggregator's watches catch up.
 func (k *certFixture) reached(theirs bool) {
 	k.t.Helper()
 	harness.Eventually(k.t, func(ctx context.Context) error {
@@ -89,8 +89,8 @@ func newCertFixture(t *testing.T) *certFixture {
 	for _, g := range out.guests {
 		harness.Eventually(t, g.Ready)
 	}
-	// The servers would restore the caBundle only after a minute. Changing the Secret triggers that
-	// immediately.
+	// The servers would restore the caBundle only after a minute. Changing the Secret makes them
+	// restore it immediately.
 	out.patchSecret(`{"metadata": {"labels": {"looked": "at"}}}`)
 	plane.Available(t, true)
 	if _, err := harness.NewClients(t, out.guests[0].Direct(plane.Config())).Infra.SocialwebV1alpha1().Infras().Create(t.Context(), harness.NewInfra(markerInfra), metav1.CreateOptions{}); err != nil {
@@ -141,8 +141,8 @@ func (k *certFixture) trusted() (string, int) {
 	return string(bundle), len(certs)
 }
 
-// settled waits until the Secret has a leaf certificate other than before, both servers serve it,
-// and the APIService trusts the Secret's CAs. It returns the leaf certificate.
+// settled waits until the Secret's leaf certificate differs from the given one, both servers serve
+// the new certificate, and the APIService trusts the Secret's CAs. It returns the new certificate.
 func (k *certFixture) settled(before string, authorities int) string {
 	k.t.Helper()
 	var leaf string
@@ -169,8 +169,8 @@ func (k *certFixture) settled(before string, authorities int) string {
 	return leaf
 }
 
-// works checks that a request succeeds, including on a new connection, and that every open watch
-// still receives events.
+// The works method checks that a request succeeds, including on a new connection, and that every
+// open watch still receives events.
 func (k *certFixture) works(when string) {
 	k.t.Helper()
 	name := k.next()
@@ -180,8 +180,8 @@ func (k *certFixture) works(when string) {
 	k.awaitEvent(when, name)
 }
 
-// comesBack is like works, but retries. Use it after the CA was replaced: requests fail until the
-// aggregator sees the new caBundle, and the Available condition can be stale.
+// comesBack is like the works method, but retries. Use it after the CA was replaced: requests fail
+// until the aggregator sees the new caBundle, and the Available condition can be stale.
 func (k *certFixture) comesBack(when string) {
 	k.t.Helper()
 	name := k.next()

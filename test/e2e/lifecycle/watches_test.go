@@ -49,8 +49,8 @@ func (l *load) watch(ctx context.Context, i int) {
 	}
 }
 
-// reopen resumes a watch at rv, and retries errors until the harness's timeout. begin is the time
-// of the last attempt, and end cancels the watch.
+// reopen resumes a watch at rv, and retries after errors until the harness's timeout. It returns
+// the watch, the time of the last attempt, and a function that cancels the watch.
 func reopen(ctx context.Context, objects dynamic.ResourceInterface, rv string) (w watch.Interface, begin time.Time, end func(), err error) {
 	ctx, end = context.WithCancel(ctx)
 	err = harness.Poll(ctx, func(deadline context.Context) error {
@@ -94,7 +94,7 @@ func (l *load) follow(w watch.Interface, i int, rv string, begin time.Time) stri
 	return rv
 }
 
-// count runs change while holding the lock.
+// count calls the given function while holding the lock.
 func (l *load) count(change func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -133,7 +133,8 @@ func checkUnavailable(t *testing.T, f *harness.Family) {
 	}
 }
 
-// await reads a watch until an object satisfies is. The test fails if the watch ends.
+// await reads a watch until an object satisfies the given predicate. The test fails if the watch
+// ends.
 func await(t *testing.T, w watch.Interface, is func(*v1alpha1.Infra) bool) {
 	t.Helper()
 	for {

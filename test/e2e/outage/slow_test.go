@@ -14,9 +14,9 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// A watch whose client never reads is closed when it falls too far behind, and has missed no event
-// up to that point. Other watches are unaffected (mckinsey/agents-at-scale-ark#2683). Package soak
-// has a larger version of this test.
+// If a client never reads from its watch, the server closes the watch when it falls too far behind.
+// The watch contains every event up to that point. Other watches are unaffected
+// (mckinsey/agents-at-scale-ark#2683). Package soak has a larger version of this test.
 func TestSlowWatcher(t *testing.T) {
 	o := harness.LoadOptions{Objects: 4, Watches: 100, Writes: 400, Payload: 32 << 10}
 	f := plane.Load(t, o)
@@ -78,7 +78,7 @@ func TestRequestsPerChange(t *testing.T) {
 }
 
 // pdsCalls counts the PDS requests for records. It excludes requests for the repository's head,
-// which have their own rate.
+// which the server sends at a separate rate.
 func pdsCalls() int {
 	sum := 0
 	for _, method := range []string{

@@ -19,7 +19,7 @@ import (
 const countRuns = "echo ran >> $HOME/runs\n"
 
 // One guest keeps its disk through a restore of the PDS, a restore of the store and the loss of the
-// store. Deleting its record still releases it.
+// store. After all of that, deleting the deployment's record still releases the guest.
 func TestGuestSurvivesRestoresAndLoss(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -84,8 +84,8 @@ func TestGuestSurvivesRestoresAndLoss(t *testing.T) {
 }
 
 // The PDS is rolled back while the server is down, and a later commit hides the rollback. The
-// server must still detect it from the missing award. A second installation then rents no guest,
-// either before or after it takes over.
+// server must still detect the rollback, because an award is missing. A second installation of the
+// same account must not rent any guest, either before or after it takes over as the executor.
 func TestUnobservedRollbackAndSecondInstallation(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

@@ -38,8 +38,9 @@ spec:
     userData: "#!/bin/sh\necho ran >> $HOME/runs\n"
 `
 
-// One disk survives a renamed contract, a power-off and a deleted record. An attacker who has only
-// the account's password can neither log in to the guest nor shorten the disk's retention period.
+// A guest's disk can be recovered after each of three mistakes: renaming the contract, powering the
+// guest off and deleting the record. An attacker who has only the account's password can neither
+// log in to the guest nor shorten the disk's retention period.
 func TestMistakesCanBeUndone(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

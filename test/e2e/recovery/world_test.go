@@ -81,7 +81,7 @@ func (i *installation) spawn(program string, args ...string) *testbinary.Buffer 
 	return out
 }
 
-// offline stops the installation, calls change and starts it again.
+// offline stops the installation, calls the given function, and starts the installation again.
 func (i *installation) offline(change func()) {
 	for _, stop := range slices.Backward(i.stops) {
 		stop()
@@ -119,7 +119,7 @@ func reasonOf(condition string) string {
 	return `.status.conditions[?(@.type=="` + condition + `")].reason`
 }
 
-// request creates an Infra with one requested contract named front.
+// request creates an Infra with one requested contract named "front".
 func (i *installation) request(name, userData string) {
 	i.t.Helper()
 	i.RunIn(i.t, fmt.Sprintf(`{"apiVersion": "socialweb.computer/v1alpha1", "kind": "Infra", "metadata": {"name": %q},
@@ -157,7 +157,7 @@ func (w *world) startPDS(dir string) {
 	w.requesterPDS = testpds.StartReference(w.t, testpds.Options{DataDir: dir, PLCURL: w.hostPDS.PLCURL, RateLimits: true})
 }
 
-// pdsOffline stops the requester's PDS, calls change and starts it again.
+// pdsOffline stops the requester's PDS, calls the given function, and starts the PDS again.
 func (w *world) pdsOffline(change func()) {
 	w.requesterPDS.Kill()
 	change()
@@ -167,7 +167,8 @@ func (w *world) pdsOffline(change func()) {
 // account is an atproto client of the requester's account.
 func (w *world) account() *testpds.Client { return w.requesterPDS.Clients()["alice"] }
 
-// guestsCreated counts the host's receipts, which outlive their guests.
+// guestsCreated returns the number of guests that the host has ever created. It counts the host's
+// receipts, which outlive their guests.
 func (w *world) guestsCreated() int {
 	var page struct{ Records []any }
 	require.NoError(w.t, w.hostPDS.Clients()["bob"].Query(w.t.Context(), "com.atproto.repo.listRecords",

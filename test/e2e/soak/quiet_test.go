@@ -15,9 +15,9 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// A new quota becomes usable after minutes without writes. This requires that the quota monitors of
-// kube-controller-manager still have working watches, which receive bookmarks
-// (projectcalico/calico#11114, kubernetes/kubernetes#135796).
+// A quota that is created after minutes without any writes still becomes usable. For that, the
+// quota monitors of kube-controller-manager must still have working watches, and those watches must
+// receive bookmarks (projectcalico/calico#11114, kubernetes/kubernetes#135796).
 func TestQuotaAfterSilence(t *testing.T) {
 	plane.Infra(t)
 	bookmarks := countBookmarks(t, *quiet)

@@ -54,7 +54,7 @@ func newNode(t *testing.T) *node {
 	return &node{t, root, config, kubernetes.NewForConfigOrDie(config), versioned.NewForConfigOrDie(config)}
 }
 
-// in returns a copy of n for a subtest.
+// The in method returns a copy of n for a subtest.
 func (n *node) in(t *testing.T) *node {
 	part := *n
 	part.T = t
@@ -80,7 +80,8 @@ func (n *node) state() string {
 	return string(out)
 }
 
-// image imports the image that `make e2e` built into the node, under the name that the docs use.
+// image imports a container image into the node, under the name that the docs use. `make e2e`
+// builds the image.
 func (n *node) image(name string) string {
 	n.Helper()
 	layout := filepath.Join(n.root, "dist", "node")
@@ -103,7 +104,7 @@ func (n *node) image(name string) string {
 	return image
 }
 
-// docs returns the code block in docs/deploy.md that starts with begin.
+// docs returns the code block in docs/deploy.md that starts with the given text.
 func (n *node) docs(begin string) string {
 	n.Helper()
 	doc, err := os.ReadFile(filepath.Join(n.root, "docs", "deploy.md"))
