@@ -21,8 +21,8 @@ import (
 //go:embed *.yaml apiresourceschemas/*.yaml examples/*.yaml
 var Files embed.FS
 
-// provider lists the manifests of the provider workspace. Each manifest comes after those that it
-// refers to.
+// provider lists the manifests of the provider workspace. Each manifest comes after the manifests
+// that it refers to.
 var provider = []string{
 	"infraendpointslice-crd.yaml", "infraendpointslice.yaml", "cachedresource.yaml",
 	"apiresourceschemas/*.yaml",

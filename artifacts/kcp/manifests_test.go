@@ -20,8 +20,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// untyped lists the kinds that are not decoded. InfraEndpointSlice has no Go type, and the others
-// would require an extra module.
+// untyped lists the kinds that the tests do not decode. InfraEndpointSlice has no Go type, and the
+// Go types of the other two kinds would require an extra module.
 var untyped = []string{"InfraEndpointSlice", "Workspace", "WorkspaceType"}
 
 // decoder returns a strict decoder for all other kinds in the manifests.
@@ -191,8 +191,8 @@ func TestReferences(t *testing.T) {
 	}
 }
 
-// TestPolicy checks that the maximal permission policy gives tenants full access to the kinds that
-// they create, and read access to ComputeContracts and statuses.
+// TestPolicy checks the maximal permission policy. Tenants must have full access to the kinds that
+// they create, and read access to ComputeContracts and to status subresources.
 func TestPolicy(t *testing.T) {
 	var rules []rbacv1.PolicyRule
 	for _, r := range decoded[*rbacv1.ClusterRole](t) {

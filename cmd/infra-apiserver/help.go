@@ -23,5 +23,6 @@ var serveSections = []flagsections.Section{
 	{Name: "Logging and debugging", Patterns: []string{"v", "vmodule", "log-*", "tracing-*", "*profiling", "debug-*"}},
 }
 
-// preflightSections adds the flags that only preflight has.
+// preflightSections is serveSections plus a section for the flags that only the preflight command
+// has.
 var preflightSections = append([]flagsections.Section{{Name: "Preflight", Patterns: []string{"as"}}}, serveSections...)

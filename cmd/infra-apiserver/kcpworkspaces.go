@@ -104,8 +104,8 @@ func printWorkspaces(out io.Writer, all []release.Workspace, showBindings bool, 
 	return w.Flush()
 }
 
-// binds returns the value of the BINDS column. It returns "no" only if the list of bound workspaces
-// is complete.
+// binds returns the value of the BINDS column, which shows whether a workspace binds the APIExport.
+// It returns "no" only if the list of bound workspaces is complete.
 func binds(ws string, bound map[string]bool, listErr error) string {
 	switch {
 	case ws == "default":

@@ -12,15 +12,16 @@ import (
 // maxLog is the size in bytes above which the log is rotated at startup.
 const maxLog = 16 << 20
 
-// quietConsole redirects the log of dev to a file in the data directory, so that the console shows
-// only the startup steps and errors. The caller must call flush before it exits.
+// quietConsole redirects the log of the dev command to a file in the data directory, so that the
+// console shows only the startup steps and errors. The caller must call flush before the program
+// exits.
 func quietConsole(dataDir string) (flush func(), err error) {
 	if err := os.MkdirAll(dataDir, 0o700); err != nil {
 		return nil, fmt.Errorf("log: %w", err)
 	}
 	path := filepath.Join(dataDir, "server.log")
-	// The data directory is not locked yet, so another process may be using the log. It is
-	// therefore opened for appending, not truncated.
+	// The data directory is not locked yet, so another process may be using the log. The log is
+	// therefore opened for appending instead of being truncated.
 	if st, err := os.Stat(path); err == nil && st.Size() > maxLog {
 		if err := os.Rename(path, path+".old"); err != nil {
 			return nil, fmt.Errorf("log: %w", err)

@@ -86,9 +86,9 @@ func did(t *testing.T, dir string) string {
 	return info.DID
 }
 
-// shutdownErrors matches the harmless errors that libraries log only during a shutdown: connections did
-// not close in time, or the check of etcd's compaction, which runs one second after startup, was
-// canceled.
+// shutdownErrors matches two harmless errors that libraries log only during a shutdown. One reports
+// that connections did not close in time. The other reports a canceled check of etcd's compaction,
+// which runs one second after startup.
 var shutdownErrors = regexp.MustCompile(`Failed to shutdown server: context deadline exceeded$|` +
 	`get "compact_rev_key" failed: context canceled$|"retrying of unary invoker failed",.*desc = context canceled"}$`)
 

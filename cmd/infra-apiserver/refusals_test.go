@@ -65,8 +65,8 @@ func usedPort(t *testing.T) string {
 	return strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
 }
 
-// TestRefusalsOfServe checks that the error for each invalid flag names the flag, its value and a
-// remedy.
+// TestRefusalsOfServe checks that the error for each invalid flag contains the flag's name, its
+// value and a remedy.
 func TestRefusalsOfServe(t *testing.T) {
 	t.Setenv("KUBERNETES_SERVICE_HOST", "")
 	dir := t.TempDir()

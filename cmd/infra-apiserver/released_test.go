@@ -16,8 +16,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/cmd/kubectlinfra"
 )
 
-// TestReleasedFlags checks that every flag and subcommand of each release still exists. flags.txt
-// has a section for each command, which lists the flags and subcommands in its help.
+// TestReleasedFlags checks that every flag and subcommand of each published version still exists.
+// flags.txt has a section for each command, which lists the flags and subcommands in that command's
+// help.
 func TestReleasedFlags(t *testing.T) {
 	files, err := filepath.Glob("../../test/released/*/flags.txt")
 	if err != nil || len(files) == 0 {

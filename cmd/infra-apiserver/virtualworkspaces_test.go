@@ -35,9 +35,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// fakeKCP acts as the host cluster. Of the APIs that the server uses there, it serves only
-// reviews and namespaces. Like kcp, it has no kube-system objects, flowcontrol or
-// admissionregistration.
+// fakeKCP acts as the cluster to which the server delegates. Of the APIs that the server uses in
+// that cluster, fakeKCP serves only reviews and namespaces. Like kcp, it has no kube-system
+// objects, and no flowcontrol or admissionregistration API.
 func fakeKCP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	answer := func(code int, o apiruntime.Object) {
@@ -109,7 +109,8 @@ func newPKI(t *testing.T) pki {
 	}
 	p.sign(t, "server", "server-ca", x509.Certificate{ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, DNSNames: []string{"localhost"}, IPAddresses: []net.IP{loopback()}})
 	p.sign(t, "vw", "client-ca", x509.Certificate{Subject: pkix.Name{CommonName: "infra-virtual-workspace", Organization: []string{"system:masters"}}, ExtKeyUsage: client})
-	// kcp's operator gives shards a name and group like these, signed by the CA for all clients.
+	// This name and group resemble those that kcp's operator puts in a shard's certificate. The CA
+	// that signs all client certificates also signs this one.
 	p.sign(t, "shard", "client-ca", x509.Certificate{Subject: pkix.Name{CommonName: "shard-theseus", Organization: []string{"system:masters"}}, ExtKeyUsage: client})
 	return p
 }
@@ -260,8 +261,8 @@ func send(ctx context.Context, t *testing.T, c *http.Client, method, url, body s
 	return a.Status, string(a.Body)
 }
 
-// TestOperatorFlags checks that the operator's flags exist, hidden, only if the program is
-// started as virtual-workspaces.
+// TestOperatorFlags checks that the flags that kcp's operator passes exist only if the program is
+// started as virtual-workspaces, and that they are hidden.
 func TestOperatorFlags(t *testing.T) {
 	for started, want := range map[string]bool{"/virtual-workspaces": true, "virtual-workspaces": true, "/infra-apiserver": false, "/virtual-workspaces/infra-apiserver": false} {
 		cmd := newCommand(t.Context(), started)

@@ -20,8 +20,8 @@ import (
 )
 
 // guest represents the directory of one sandbox. Besides the agent's files, the directory contains
-// the SSH address, the process ID, the ledger's boot counter, and the file "running", which the
-// process keeps locked.
+// the SSH address, the process ID, the ledger's boot counter, and the file "running". The sandbox
+// process keeps that file locked.
 type guest struct {
 	*sandboxes
 	home string
@@ -45,7 +45,7 @@ func (g guest) running() bool {
 	return errors.Is(err, syscall.EWOULDBLOCK)
 }
 
-// ensure brings the guest to the ledger's power state.
+// ensure starts or stops the guest so that it matches the power state in the ledger.
 func (g guest) ensure(ctx context.Context, l *provider.Ledger, planned *provider.PlannedGuest) error {
 	if l.Plan.Power.Off() {
 		return g.stop()

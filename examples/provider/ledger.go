@@ -14,12 +14,14 @@ import (
 
 const ledgerFile = "ledger.json"
 
-// path derives a file's name from the Ref, so that a call finds what a crashed call left behind.
+// path returns the path of a deployment's file. The path is derived from the Ref, so that a later
+// call can find the files that a crashed call left behind.
 func (s *sandboxes) path(r provider.Ref, name ...string) string {
 	return filepath.Join(s.dir, r.Workspace, r.Identity, filepath.Join(name...))
 }
 
-// change locks a deployment and checks the fencing token before it calls do.
+// change locks a deployment's ledger, checks the fencing token, and then calls the function do with
+// the ledger.
 func (s *sandboxes) change(ctx context.Context, r provider.Ref, token int64, do func(*provider.Ledger) error) error {
 	if err := errors.Join(ctx.Err(), os.MkdirAll(s.path(r), 0o700)); err != nil {
 		return err

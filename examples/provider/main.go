@@ -32,7 +32,8 @@ func main() {
 	}
 }
 
-// run serves the ManagedDeployments with the provider "example" on the server that KUBECONFIG names.
+// run reconciles the ManagedDeployments whose provider is "example". It connects to the server that
+// KUBECONFIG specifies.
 func run(ctx context.Context, dir, agent string) error {
 	server, configErr := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(clientcmd.NewDefaultClientConfigLoadingRules(), nil).ClientConfig()
 	host, hostErr := os.Hostname()

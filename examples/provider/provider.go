@@ -93,7 +93,7 @@ func (s *sandboxes) Observe(ctx context.Context, r provider.Ref) (*provider.Obse
 	return o, nil
 }
 
-// Notify polls. A production provider watches its guests instead.
+// Notify detects changes by polling. A production provider would watch its guests instead.
 func (s *sandboxes) Notify(changed func(provider.Ref)) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})

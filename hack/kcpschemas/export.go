@@ -20,8 +20,8 @@ func apiExport(schemas []*apisv1alpha1.APIResourceSchema) *apisv1alpha2.APIExpor
 		Spec: apisv1alpha2.APIExportSpec{
 			// maximal-permission-policy.yaml defines what tenants may do.
 			MaximalPermissionPolicy: &apisv1alpha2.MaximalPermissionPolicy{Local: &apisv1alpha2.LocalAPIExportPolicy{}},
-			// The server reads account credentials from a workspace's Secrets. The workspace
-			// accepts this claim only for the Secrets that have the label.
+			// The server reads account credentials from a workspace's Secrets. A workspace accepts
+			// this permission claim only for Secrets that are labeled as credentials.
 			PermissionClaims: []apisv1alpha2.PermissionClaim{{
 				GroupResource: apisv1alpha2.GroupResource{Resource: "secrets"},
 				Verbs:         []string{"get"},

@@ -73,7 +73,8 @@ func (d definitions) convert(in *spec.Schema) (*apiextensionsv1.JSONSchemaProps,
 	return out, unknown(in)
 }
 
-// shape converts a schema's type, required fields, enum, properties, items and map values.
+// shape converts these parts of a schema: the type, required fields, enum, properties, items and
+// map values.
 func (d definitions) shape(in *spec.Schema, out *apiextensionsv1.JSONSchemaProps) error {
 	if len(in.Type) > 1 {
 		return fmt.Errorf("types %v", in.Type)
@@ -119,7 +120,7 @@ func (d definitions) shape(in *spec.Schema, out *apiextensionsv1.JSONSchemaProps
 	return nil
 }
 
-// extensions copies the extensions that a structural schema supports.
+// extensions copies to out the OpenAPI extensions that a structural schema supports.
 func extensions(in spec.Extensions, out *apiextensionsv1.JSONSchemaProps) error {
 	known := map[string]any{}
 	for _, name := range kept {

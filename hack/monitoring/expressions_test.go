@@ -22,8 +22,8 @@ type metric struct {
 // targetLabels are the labels that Prometheus adds when it scrapes a target.
 var targetLabels = []string{"job", "instance", "namespace", "pod"}
 
-// known returns the metrics of the server and the controller, by the series names that expressions
-// use.
+// known returns the metrics of the server and the controller. The map's keys are the series names
+// that appear in expressions.
 func known(t *testing.T) map[string]metric {
 	t.Helper()
 	out := map[string]metric{"up": {kind: "gauge"}}

@@ -1,7 +1,7 @@
 // Command openapischema prints the OpenAPI definitions of the API types as JSON.
-// hack/update-codegen.sh feeds them to applyconfiguration-gen, which puts the
-// merge rules of every field (atomic lists, map keys) into the clients: without
-// them the fake clientset can't apply and managed fields can't be extracted.
+// hack/update-codegen.sh passes the definitions to applyconfiguration-gen, which adds the merge
+// rules of every field (atomic lists, map keys) to the clients. Without these rules, the fake
+// clientset does not support server-side apply, and managed fields cannot be extracted.
 package main
 
 import (

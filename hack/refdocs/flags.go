@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// These expressions match the help of the programs.
+// These regular expressions parse the help text of the programs.
 var (
 	commandList  = regexp.MustCompile(`(?m)^(?:[A-Z].* )?[Cc]ommands:\n(?: {2}.*\n)+`)
 	listEntry    = regexp.MustCompile(`(?m)^ {2}(\S+)`)
@@ -118,7 +118,8 @@ func writeUsage(out *strings.Builder, usage string) {
 	fmt.Fprintf(out, "```text\n%s\n```\n", strings.TrimSpace(usage))
 }
 
-// writeFlags writes a table for each section that contains a flag other than those in omit.
+// writeFlags writes a table for each section of flags. It skips the flags that are listed in omit,
+// and sections that have no other flags.
 func writeFlags(out *strings.Builder, flags string, omit []string) {
 	sections := flagHeading.Split(flags, -1)
 	for n, title := range flagHeading.FindAllString(flags, -1) {

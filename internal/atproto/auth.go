@@ -9,12 +9,12 @@ import (
 // Auth adds the account's credentials to requests. NewPasswordAuth and package oauth
 // provide implementations, which are safe for concurrent use.
 type Auth interface {
-	// Authorize adds credentials to req, and first opens a session if there is none. The generation
-	// identifies the credentials that were used.
+	// Authorize adds credentials to req. If there is no session, it opens one first. The returned
+	// generation number identifies the credentials that were used.
 	Authorize(ctx context.Context, req *http.Request) (generation uint64, err error)
-	// Renew replaces the credentials of a generation after the PDS has rejected them. It returns
-	// immediately if they were already replaced, so that concurrent callers with the same expired
-	// token cause only one refresh.
+	// Renew replaces the credentials with the given generation number after the PDS has rejected
+	// them. It returns immediately if they were already replaced, so that concurrent callers with
+	// the same expired token cause only one refresh.
 	Renew(ctx context.Context, generation uint64) error
 }
 
@@ -39,5 +39,5 @@ func (c Credentials) String() string { return c.Identifier + " (password hidden)
 // GoString hides the password in %#v too.
 func (c Credentials) GoString() string { return c.String() }
 
-// Format hides the password in every other verb.
+// Format hides the password for all other formatting verbs.
 func (c Credentials) Format(f fmt.State, _ rune) { _, _ = f.Write([]byte(c.String())) }

@@ -8,8 +8,8 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// readBackoff returns the delay before a query is retried. The first delay is 50 to 150 ms, and it
-// doubles with each attempt. It is short because a user is waiting for the result.
+// readBackoff returns the delay before a query is retried. The first delay is 50 to 150 ms, and the
+// delay doubles with each attempt. The delays are short because a user is waiting for the result.
 func readBackoff(attempt int) time.Duration {
 	base := 100 * time.Millisecond << min(attempt-1, 5)
 	return base/2 + rand.N(base)

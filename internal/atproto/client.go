@@ -15,8 +15,8 @@ import (
 // Client accesses one account's repository over XRPC. Reads are anonymous, so they also work if no
 // session can be opened. Writes are authorized by Config.Auth.
 type Client struct {
-	// exported is true after the first export. From the second export on, lastExport keeps the
-	// downloaded tree for reuse.
+	// exported is true after the first export. Starting with the second export, the downloaded tree
+	// is kept in lastExport for reuse.
 	exported   atomic.Bool
 	lastExport atomic.Pointer[tree]
 

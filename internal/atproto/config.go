@@ -57,8 +57,8 @@ type Config struct {
 	Timeout time.Duration
 	// ExportTimeout limits one export. It defaults to DefaultExportTimeout.
 	ExportTimeout time.Duration
-	// ReadAttempts is the maximum number of attempts for a read that fails before its timeout. It
-	// defaults to DefaultReadAttempts.
+	// ReadAttempts is the maximum number of attempts for a read. A read that times out is not
+	// retried. ReadAttempts defaults to DefaultReadAttempts.
 	ReadAttempts int
 	// MaxExportBytes limits the size of an export. It defaults to DefaultMaxExportBytes.
 	MaxExportBytes int64

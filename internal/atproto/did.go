@@ -59,9 +59,9 @@ func (r *DIDResolver) Resolve(ctx context.Context, did string) (*identity.Identi
 	return &ident, nil
 }
 
-// documentURL returns the URL of a DID document. As the atproto DID specification requires, only a
-// did:web on localhost can have a port, and it uses plain HTTP. The HTTP client decides whether
-// loopback addresses are allowed.
+// documentURL returns the URL of a DID document. As the atproto DID specification requires, a
+// did:web can have a port only on localhost, where the URL uses plain HTTP. The HTTP client decides
+// whether loopback addresses are allowed.
 func (r *DIDResolver) documentURL(did syntax.DID) (string, error) {
 	switch did.Method() {
 	case "plc":

@@ -72,8 +72,8 @@ func (r *DIDResolver) FormerKeys(ctx context.Context, did string) ([]atcrypto.Pu
 }
 
 // signedBeforeMigration reports whether a commit was imported when the account moved to this PDS.
-// That is the case if the DID document lists this PDS and one of the account's former keys signed
-// the commit.
+// That is the case if the DID document lists this PDS, and the commit was signed with one of the
+// account's former keys.
 func (c *Client) signedBeforeMigration(ctx context.Context, commit *repo.Commit) bool {
 	keys, ok := c.cfg.Keys.(*Keys)
 	if !ok {

@@ -27,7 +27,8 @@ func (c *Client) GetRecord(ctx context.Context, key Key) (*Record, error) {
 		return nil, err
 	}
 	rec, err := c.getJSON(ctx, key)
-	// Older PDSes return errNotLocated for a missing record, so the proof decides.
+	// Older PDSes return errNotLocated for a missing record, so read the proof to find out whether
+	// the record exists.
 	if errors.Is(err, errNotLocated) || errors.Is(err, errInexact) {
 		return c.getProven(ctx, key)
 	}

@@ -52,7 +52,8 @@ func ResolveAccount(ctx context.Context, ids Identities, name string) (string, e
 	return "", fmt.Errorf("%q: the lookup failed: check the spelling and the network, or use the account's DID (%w)", name, err)
 }
 
-// These constants limit a Handles cache, because other accounts control which names it looks up.
+// These constants limit the size, lookups and retention of a Handles cache. Limits are necessary
+// because other accounts control which names the cache looks up.
 const (
 	maxHandles        = 4096
 	maxHandleLookups  = 32
@@ -95,8 +96,8 @@ func (h *Handles) Close() {
 	h.running.Wait()
 }
 
-// Lookup returns the handles that are known when ctx ends, by DID. Slower lookups continue in the background,
-// so that a later call has their results.
+// Lookup returns a map from DID to handle. It omits the handles that have not been found when ctx
+// ends. Those lookups continue in the background, so that a later call can return their results.
 func (h *Handles) Lookup(ctx context.Context, dids []string) map[string]string {
 	lookups := map[string]*handleLookup{}
 	for _, did := range dids {

@@ -12,7 +12,8 @@ import (
 	"github.com/bluesky-social/indigo/atproto/syntax"
 )
 
-// fakeIdentities has two accounts that claim alice.example.com, and one whose directory hangs.
+// fakeIdentities has two accounts that claim the handle alice.example.com, and a third account
+// whose lookup hangs.
 type fakeIdentities struct {
 	lookups atomic.Int32
 	release chan struct{}

@@ -10,8 +10,9 @@ import (
 // maxIndexBytes limits the memory of an Index. It is enough for about 50,000 records.
 const maxIndexBytes = 8 << 20
 
-// Index finds the records of some collections that change between commits, without an event stream. Commits to
-// other collections usually cost one request of a few kilobytes. An Index is not safe for concurrent use.
+// Index finds out which records of the given collections changed between commits, without using an
+// event stream. A commit to another collection usually costs one request of a few kilobytes. An
+// Index is not safe for concurrent use.
 type Index struct {
 	tree    *tree
 	records map[string]cid.Cid // by path
@@ -24,7 +25,7 @@ type Change struct {
 	Before, After string
 }
 
-// NewIndex returns an empty index of at least one collection.
+// NewIndex returns an empty index for the given collections. There must be at least one collection.
 func (c *Client) NewIndex(collections []string) *Index {
 	return &Index{tree: c.newTree(collections, maxIndexBytes)}
 }

@@ -17,8 +17,8 @@ import (
 
 // KeyResolver finds the key that signs an account's commits.
 type KeyResolver interface {
-	// SigningKey returns an account's key. Set fresh after a signature fails to verify, to read the
-	// key again in case it was rotated.
+	// SigningKey returns an account's key. After a signature fails to verify, pass true for the
+	// argument fresh. The key is then read again in case it was rotated.
 	SigningKey(ctx context.Context, did string, fresh bool) (atcrypto.PublicKey, error)
 }
 
@@ -56,7 +56,8 @@ type Keys struct {
 
 // cachedKey is the cache entry for one account.
 type cachedKey struct {
-	// key is the result of the last successful lookup, or nil. at is the time of that lookup.
+	// key is the result of the last successful lookup, or nil. The field named "at" is the time of
+	// that lookup.
 	key atcrypto.PublicKey
 	at  time.Time
 	// err is the error of the last lookup, and is cached until retryAt. failures counts consecutive
@@ -64,7 +65,8 @@ type cachedKey struct {
 	err      error
 	failures int
 	retryAt  time.Time
-	// home and former are the account's PDS and earlier keys. They were read at historyAt.
+	// home is the account's PDS, and former lists its earlier keys. Both were read at the time
+	// historyAt.
 	home      string
 	former    []atcrypto.PublicKey
 	historyAt time.Time
@@ -107,8 +109,8 @@ func (k *Keys) SigningKey(ctx context.Context, did string, fresh bool) (atcrypto
 	return nil, fmt.Errorf("signing key of %s: %w", did, err)
 }
 
-// fromCache sets done if the cached result is still valid. Otherwise a lookup is required, and key
-// is the previous key or nil.
+// fromCache returns the cached result. done is true if that result is still valid. If done is
+// false, a lookup is required, and key is the previous key or nil.
 func (k *Keys) fromCache(did string, fresh bool) (key atcrypto.PublicKey, done bool, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

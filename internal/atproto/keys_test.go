@@ -119,8 +119,8 @@ func TestKnownKeySurvivesAnOutageOfTheDirectory(t *testing.T) {
 	}
 }
 
-// TestKeyCacheEvictsUnusedAccounts checks that a full cache keeps the keys that are in use and
-// evicts the others.
+// TestKeyCacheEvictsUnusedAccounts checks that a full cache keeps the recently used keys and evicts
+// the others.
 func TestKeyCacheEvictsUnusedAccounts(t *testing.T) {
 	t.Parallel()
 	_, pub := newKey(t)
@@ -174,7 +174,7 @@ func TestConcurrentLookupsAreShared(t *testing.T) {
 	})
 }
 
-// slowIdentities is an IdentitySource that blocks until answer is closed.
+// slowIdentities is an IdentitySource that blocks until its answer channel is closed.
 type slowIdentities struct {
 	identities
 	answer chan struct{}

@@ -6,8 +6,9 @@ import (
 	"io"
 )
 
-// limitedReader reads at most left bytes. It records read errors, so that callers can distinguish a
-// broken connection from invalid content.
+// limitedReader limits the number of bytes that can be read. The field left is the remaining
+// number. It stores read errors, so that callers can distinguish a broken connection from invalid
+// content.
 type limitedReader struct {
 	r      io.Reader
 	left   int64

@@ -15,8 +15,9 @@ const (
 	maxReposResponse = 2 << 20
 )
 
-// ListReposByCollection asks the relay at cfg.PDS for up to limit accounts that have records in a collection.
-// more is true if the list is incomplete. The result is only a hint, because the relay provides no proof.
+// ListReposByCollection queries the relay at cfg.PDS for accounts that have records in a
+// collection, and returns at most limit DIDs. The boolean is true if the list is incomplete. The
+// result is only a hint, because the relay provides no proof.
 func ListReposByCollection(ctx context.Context, cfg Config, collection string, limit int) (dids []string, more bool, err error) {
 	cfg.DID = anyDID
 	if cfg, err = cfg.complete(); err != nil {

@@ -26,7 +26,7 @@ func (r *rpc) span(ctx context.Context, c *call) (context.Context, tracing.Span)
 }
 
 // kinds maps the sentinel errors to their names in metrics and traces. If an error wraps several
-// sentinels, the first entry wins.
+// sentinels, the sentinel that is listed first determines the name.
 var kinds = []struct {
 	err  error
 	name string

@@ -41,8 +41,8 @@ type PasswordAuth struct {
 	generation uint64
 	// access and refresh are the session's tokens. They are empty if there is no session.
 	access, refresh string
-	// refused is the error of the last rejected login, and is cached until refusedUntil. refusals
-	// counts consecutive rejections.
+	// refused is the error of the last rejected login, and is cached until refusedUntil. The field
+	// refusals is the number of consecutive rejections.
 	refused      error
 	refusedUntil time.Time
 	refusals     int
@@ -78,8 +78,8 @@ func (a *PasswordAuth) Authorize(ctx context.Context, req *http.Request) (uint64
 	return gen, nil
 }
 
-// Renew implements Auth. Concurrent callers share one refresh, and one login if the PDS rejects the
-// refresh token.
+// Renew implements Auth. Concurrent callers share one refresh. If the PDS rejects the refresh
+// token, they also share one login.
 func (a *PasswordAuth) Renew(ctx context.Context, generation uint64) error {
 	// The renewal ignores the caller's cancellation, because an interrupted refresh would lose the
 	// rotated refresh token for all callers. Only callers with the same generation share a renewal,
@@ -133,7 +133,8 @@ func (a *PasswordAuth) renew(ctx context.Context, generation uint64) error {
 	return a.adopt(ctx, out)
 }
 
-// resume exchanges a refresh token. done is false if the token is empty or the PDS refuses it.
+// resume exchanges a refresh token for new tokens. done is false if the refresh token is empty or
+// the PDS refuses it.
 func (a *PasswordAuth) resume(ctx context.Context, refresh string) (done bool, err error) {
 	if refresh == "" {
 		return false, nil

@@ -11,14 +11,14 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/recordcid"
 )
 
-// ProbeSwap reports whether the PDS enforces swapRecord. Every write of the storage depends on it,
-// but some PDSes ignore it. ProbeSwap tries to replace a record that does not exist, which a
-// correct PDS rejects. If the PDS creates the record instead, ProbeSwap deletes it and returns
-// false.
+// ProbeSwap reports whether the PDS enforces swapRecord. Every write of the storage layer depends
+// on swapRecord, but some PDSes ignore it. ProbeSwap tries to replace a record that does not exist,
+// which a correct PDS rejects. If the PDS creates the record instead, ProbeSwap deletes the record
+// and returns false.
 //
-// If the PDS enforces swapRecord, ProbeSwap also tests whether a null swapRecord prevents
-// overwriting a temporary record, which it then deletes. If not, the client uses swapCommit to
-// create records.
+// If the PDS enforces swapRecord, ProbeSwap also uses a temporary record to test whether a null
+// swapRecord prevents overwriting. If the PDS ignores the null, the client uses swapCommit to
+// create records from then on. ProbeSwap deletes the temporary record.
 func ProbeSwap(ctx context.Context, c *Client, collection string) (honoured bool, err error) {
 	key := Key{Collection: collection, RKey: "swap-probe-" + strings.ToLower(rand.Text())}
 	value := map[string]any{"$type": collection, "description": "Temporary record that tests compare-and-swap support. It can " +

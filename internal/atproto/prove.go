@@ -15,7 +15,8 @@ const (
 	// one record.
 	maxProofBytes = 16 << 20
 	// carAttempts is the maximum number of attempts to fetch a complete proof or export. The
-	// reference PDS reads without a snapshot, so a concurrent write can cause missing blocks.
+	// reference PDS does not read from a consistent snapshot, so a concurrent write can cause
+	// missing blocks.
 	carAttempts = 4
 )
 
@@ -81,7 +82,8 @@ func (c *Client) prove(ctx context.Context, b *carproof.Blocks, key Key) (*Recor
 	return rec, at, nil
 }
 
-// fetchCAR fetches a CAR file and passes it to use. It retries if blocks are missing.
+// fetchCAR fetches a CAR file and passes its blocks to the given function. It retries if blocks are
+// missing.
 func (c *Client) fetchCAR(ctx context.Context, cl *call, use func(*carproof.Blocks) error) error {
 	for attempt := 1; ; attempt++ {
 		var blocks *carproof.Blocks

@@ -78,8 +78,8 @@ func TestGetRecordChecksTheCID(t *testing.T) {
 	}
 }
 
-// TestInvalidRecordsExist checks that every read returns a record that violates the data model with
-// its CID and a nil value.
+// TestInvalidRecordsExist stores a record that violates the data model. Every read method must
+// return that record with its CID and a nil value.
 func TestInvalidRecordsExist(t *testing.T) {
 	float := cartest.Float(t)
 	p := newRepoPDS(t, cartest.Repo{Raw: map[string][]byte{testKey.Path(): float}})

@@ -54,7 +54,7 @@ type PutResult struct {
 	Commit *Commit
 }
 
-// ListedRecord is a record of a listing, with its key.
+// ListedRecord is a record that ListRecords returns, together with its key.
 type ListedRecord struct {
 	RKey string
 	Record
@@ -81,15 +81,16 @@ type Repo interface {
 	// page. The cursor is empty if there are no more pages. The pages are not a snapshot, but a
 	// record that does not change during the listing appears exactly once.
 	ListRecords(ctx context.Context, collection, cursor string, limit int) ([]ListedRecord, string, error)
-	// Export returns every record of one or more collections at one commit, complete
-	// and verified. It downloads other collections only if they are small. It returns ErrIncomplete
-	// if the PDS did not provide all blocks in time; the caller then lists the records.
+	// Export returns every record of one or more collections at one commit. The result is complete
+	// and verified. Export downloads other collections only if they are small. It returns
+	// ErrIncomplete if the PDS did not provide all blocks in time. In that case, the caller uses
+	// ListRecords instead.
 	Export(ctx context.Context, collections []string) (map[Key]Record, Commit, error)
 
 	// PutRecord creates or replaces a record. It returns ErrInvalidSwap if the swap condition is
 	// not met. Every error except ErrUnknownOutcome means that nothing was written.
 	PutRecord(ctx context.Context, key Key, value map[string]any, swap Swap) (PutResult, error)
-	// DeleteRecord deletes a record if the swap condition is met. The swap must set Any or CID. A
-	// nil commit means that the record did not exist.
+	// DeleteRecord deletes a record if the swap condition is met. Either swap.Any or swap.CID must
+	// be set. A nil commit means that the record did not exist.
 	DeleteRecord(ctx context.Context, key Key, swap Swap) (*Commit, error)
 }

@@ -57,8 +57,8 @@ type call struct {
 	// If post is true, the call is a procedure and sends body as JSON. Otherwise it is a query.
 	post bool
 	body any
-	// write marks a procedure that changes a repository. If its response is lost, the call returns
-	// ErrUnknownOutcome.
+	// write is true for a procedure that changes a repository. If the response to such a procedure
+	// is lost, the call returns ErrUnknownOutcome.
 	write bool
 	// did is the account for which the call is made. prerequisite is true if other calls of the
 	// account depend on this call.
@@ -68,14 +68,16 @@ type call struct {
 	auth Auth
 	// header overrides all other headers.
 	header http.Header
-	// secret omits the PDS's message from errors, because the message could quote the request.
+	// If secret is true, errors omit the PDS's message, because the message could quote the
+	// request.
 	secret bool
-	// Exactly one of out and consume must be set. A JSON response is decoded into out. consume
-	// reads the response as a stream, and the call returns its error.
+	// Exactly one of the fields out and consume must be set. If out is set, the JSON response is
+	// decoded into it. If consume is set, it reads the response as a stream, and the call returns
+	// the error from consume.
 	out     any
 	consume func(io.Reader) error
-	// timeout limits the duration of the call, and limit the size of the response. Zero selects the
-	// default.
+	// timeout is the maximum duration of the call, and limit is the maximum size of the response.
+	// Zero selects the default.
 	timeout time.Duration
 	limit   int64
 }
@@ -99,7 +101,8 @@ func (r *rpc) call(ctx context.Context, c *call) error {
 }
 
 // encode returns the JSON body of a request, or nil if v is nil. It disables Go's HTML escaping of
-// <, > and &, which could triple the size of a script and make it exceed the PDS's limit.
+// <, > and &. That escaping could triple the size of a script, so that the record would exceed the
+// PDS's size limit.
 func encode(v any) ([]byte, error) {
 	if v == nil {
 		return nil, nil
@@ -113,12 +116,15 @@ func encode(v any) ([]byte, error) {
 	return bytes.TrimSuffix(buf.Bytes(), []byte("\n")), nil
 }
 
-// maxDPoPRetries is enough for one retry each after a new nonce, expired tokens from another
-// replica, and a refresh that races with another replica's refresh.
+// maxDPoPRetries allows one retry for each of these causes:
+//
+//   - The PDS requires a new nonce.
+//   - The tokens that another replica stored have expired.
+//   - A refresh races with another replica's refresh.
 const maxDPoPRetries = 4
 
-// authorized sends c, and repeats it with renewed credentials if the PDS refuses them. A refused call was not
-// applied, so this is also safe for writes.
+// authorized sends c. If the PDS refuses the credentials, it renews them and sends c again. A
+// refused call was not applied, so the retry is also safe for writes.
 func (r *rpc) authorized(ctx context.Context, c *call, body []byte) error {
 	for retries := 0; ; retries++ {
 		gen, err := r.once(ctx, c, body)

@@ -25,7 +25,8 @@ const (
 type SessionStore interface {
 	// Load returns a value and its revision. The revision is 0 if the key does not exist.
 	Load(ctx context.Context, key string) (value []byte, revision int64, err error)
-	// Swap writes a value if the key still has the revision, and reports whether it did.
+	// Swap writes a value if the key still has the given revision, and reports whether the value
+	// was written.
 	Swap(ctx context.Context, key string, value []byte, revision int64) (bool, error)
 }
 
@@ -37,8 +38,9 @@ type savedSession struct {
 	cipher func() (cipher.AEAD, error)
 }
 
-// SaveIn makes the session outlive the process, because a PDS allows few logins a day. Only the same password
-// resumes the session, and only at the PDS that issued it. name distinguishes several credentials of one account.
+// SaveIn keeps the session in a store, so that it survives a restart of the process. This matters
+// because a PDS allows few logins per day. The session can be resumed only with the same password,
+// and only at the PDS that issued it. The name distinguishes several credentials of one account.
 // Call SaveIn before the first use.
 func (a *PasswordAuth) SaveIn(store SessionStore, name string) {
 	id := sha256.Sum256([]byte(a.rpc.host + " " + a.did + " " + name))

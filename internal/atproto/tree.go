@@ -24,9 +24,12 @@ const (
 	parallelBlockRequests = 8
 	// maxChangeBytes limits the download of a repository's recent changes.
 	maxChangeBytes = 1 << 20
-	// The whole repository is downloaded if the selected collections have at least manyRecords
-	// records, and at least oursPerOther times as many as the rest of the repository. That download
-	// is limited to bytesPerRecord for each selected record.
+	// The whole repository is downloaded in one request if both of these conditions hold:
+	//
+	//   - The selected collections have at least manyRecords records.
+	//   - They have at least oursPerOther times as many records as the rest of the repository.
+	//
+	// The size of that download is limited to bytesPerRecord for each selected record.
 	manyRecords, oursPerOther, bytesPerRecord = 1000, 4, 4 << 10
 )
 
@@ -36,12 +39,13 @@ const (
 type tree struct {
 	client      *Client
 	collections []string
-	// withRecords also downloads the records.
+	// If withRecords is true, the records are downloaded in addition to the tree's nodes.
 	withRecords bool
-	// size is the number of bytes in blocks, and must not exceed limit.
+	// size is the total number of bytes in t.blocks. It must not exceed t.limit.
 	limit, size int64
 	blocks      *carproof.Blocks
-	// at is the newest commit that was read, and root is the root of its tree.
+	// The field named "at" is the newest commit that was read, and root is the root of that
+	// commit's tree.
 	at   Commit
 	root cid.Cid
 	// skipChanges is set if the recent changes are too costly to read. Some PDSes ignore the
@@ -74,7 +78,8 @@ func (t *tree) load(ctx context.Context) (*carproof.Selection, error) {
 			since = ""
 			continue
 		}
-		// The reference PDS serves a whole repository four times as fast as its blocks.
+		// With the reference PDS, one getRepo request is four times as fast as fetching the same
+		// blocks with getBlocks.
 		if mayReadAll && selection.Inside >= max(manyRecords, oursPerOther*selection.Outside) {
 			if err := t.readChanges(ctx, "", min(selection.Inside*bytesPerRecord, t.limit/2)); err != nil {
 				return nil, err
@@ -86,7 +91,8 @@ func (t *tree) load(ctx context.Context) (*carproof.Selection, error) {
 		if err == nil {
 			continue
 		}
-		// A PDS deletes the blocks that a commit replaces, so continue with its new head.
+		// A PDS deletes the blocks that a commit replaces. If blocks are gone, continue from the
+		// repository's latest commit.
 		if failures++; !errors.Is(err, errBlocksGone) || failures == carAttempts {
 			return nil, err
 		}
@@ -128,8 +134,9 @@ func (t *tree) missing() (*carproof.Selection, []cid.Cid, error) {
 	return selection, missing.Keys(), nil
 }
 
-// readHead reads the latest commit with the path to the start of the first collection. Bluesky's collections sort
-// before ours, so this path contains every node of the tree that a post or a like replaces.
+// readHead reads the latest commit, and the tree's nodes on the path to the start of the first
+// collection. Bluesky's collections sort before this project's collections. If a Bluesky post or
+// like replaces a node that t requires, that node is therefore on this path.
 func (t *tree) readHead(ctx context.Context) error {
 	c, first := t.client, "com.example.none" // any proof contains the commit
 	if len(t.collections) > 0 {
@@ -141,7 +148,9 @@ func (t *tree) readHead(ctx context.Context) error {
 	if !errors.Is(err, ErrRecordNotFound) {
 		return err
 	}
-	// This PDS does not prove that a record is absent. Without the proof, every post would cause a download of the changes.
+	// This PDS does not prove that a record is absent, so it did not return the path. Without the
+	// path, every Bluesky post would cause a download of the recent changes, so skip those
+	// downloads.
 	t.skipChanges = true
 	latest, err := c.LatestCommit(ctx)
 	if err != nil {
@@ -158,8 +167,8 @@ func (t *tree) readHead(ctx context.Context) error {
 	return t.advance(ctx, b)
 }
 
-// readChanges reads the latest commit and the blocks that were written after a rev, or all blocks if since is empty.
-// It is only a shortcut, so it ignores failures of the request.
+// readChanges reads the latest commit and the blocks that were written after the given rev. If the
+// rev is empty, it reads all blocks. This is only an optimization, so a failed request is ignored.
 func (t *tree) readChanges(ctx context.Context, since string, limit int64) error {
 	c := t.client
 	params := url.Values{"did": {c.cfg.DID}}
@@ -193,7 +202,8 @@ func (t *tree) advance(ctx context.Context, b *carproof.Blocks) error {
 	return nil
 }
 
-// readBlocks downloads blocks. If some no longer exist, it still downloads the others.
+// readBlocks downloads the given blocks. If some of them no longer exist, it still downloads the
+// others.
 func (t *tree) readBlocks(ctx context.Context, ids []cid.Cid) error {
 	var mu sync.Mutex // guards gone, t.blocks and t.size
 	var gone error
@@ -226,7 +236,7 @@ func (t *tree) readBlocks(ctx context.Context, ids []cid.Cid) error {
 // errBlocksGone means that the PDS no longer has a requested block.
 var errBlocksGone = fmt.Errorf("%w: the PDS did not return all requested blocks", ErrIncomplete)
 
-// getBlocks calls com.atproto.sync.getBlocks. The first block is the root of the result.
+// getBlocks calls com.atproto.sync.getBlocks. The first CID in ids becomes the root of the result.
 func (c *Client) getBlocks(ctx context.Context, ids []cid.Cid, limit int64) (b *carproof.Blocks, err error) {
 	params := url.Values{"did": {c.cfg.DID}}
 	for _, id := range ids {

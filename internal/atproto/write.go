@@ -125,8 +125,8 @@ func (c *Client) put(ctx context.Context, key Key, value map[string]any, swap Sw
 	return PutResult{CID: out.CID, Commit: commit}, nil
 }
 
-// confirmPut finds a commit for a put whose response contained none. It reads the record's proof,
-// whose commit includes the put.
+// confirmPut handles a put whose response contained no commit. It reads the record's proof and
+// returns the proof's commit, which includes the put.
 func (c *Client) confirmPut(ctx context.Context, key Key, id string) (PutResult, error) {
 	rec, at, err := c.ProveRecord(ctx, key)
 	if err != nil {
@@ -174,9 +174,10 @@ func (c *Client) DeleteRecord(ctx context.Context, key Key, swap Swap) (*Commit,
 	return commit, nil
 }
 
-// detectSwapFailure handles a PDS that reports a failed swap as an internal error. It reads the
-// record, and converts err to ErrInvalidSwap if the record has neither the expected CID (was) nor
-// the CID of the write (written). For other PDSes and other errors, it returns err.
+// detectSwapFailure handles a PDS that reports a failed swap as an internal error. Its last two
+// arguments are the CID that the write expected and the CID that the write would have stored. It
+// reads the record, and converts err to ErrInvalidSwap if the record has neither CID. For other
+// PDSes and other errors, it returns err.
 func (c *Client) detectSwapFailure(ctx context.Context, key Key, err error, was, written string) error {
 	if !errors.Is(err, ErrUnknownOutcome) || !c.swapFailureIs5xx.Load() {
 		return err

@@ -21,7 +21,8 @@ type XRPCError struct {
 	Name, Message string
 
 	kind error
-	// dpop is true if the request had a DPoP proof, and needsNonce if the PDS refused only the proof's nonce.
+	// dpop is true if the request had a DPoP proof. needsNonce is true if the PDS refused the
+	// request only because of the proof's nonce.
 	dpop, needsNonce bool
 }
 
@@ -78,8 +79,8 @@ func classify(e *XRPCError, write bool, h http.Header, now time.Time) error {
 		return &RateLimitError{Host: e.Host, RetryAfter: budget.RetryAfter(h, now)}
 	}
 	if e.Status >= 500 {
-		// The outcome of a write is unknown, because a gateway that lost its backend is
-		// indistinguishable from a PDS that failed after its transaction.
+		// The outcome of a write is unknown after a server error. The error can come from a gateway
+		// that could not reach the PDS, or from a PDS that failed after it committed the write.
 		if write {
 			return ErrUnknownOutcome
 		}

@@ -30,8 +30,8 @@ type AdoptOptions struct {
 	Timeout time.Duration
 }
 
-// Adopt binds an orphan to a contract, and requests the contract. contracts is the client for
-// ComputeContracts.
+// Adopt binds an orphan to a contract, and sets the contract's state to Requested. The argument
+// named contracts is the client for the cluster that serves ComputeContracts.
 func (c *Client) Adopt(ctx context.Context, contracts *Client, t Target, contract string, o AdoptOptions) error {
 	d, err := c.Deployment(ctx, t)
 	if err != nil {
@@ -88,8 +88,9 @@ func awardOf(d *Deployment, contract string, guests []UnmanagedGuest) (string, e
 	return matches[0], nil
 }
 
-// requestedFor reports whether a guest was requested for a contract. Awards from older releases do
-// not name their contract, so such a guest is matched by the receipt in the deployment's status.
+// requestedFor reports whether a guest was requested for a contract. Awards that older versions
+// wrote do not name their contract, so such a guest is matched by the receipt in the deployment's
+// status.
 func requestedFor(d *Deployment, contract string, g UnmanagedGuest) bool {
 	if d.requestedPrivately(g.Award, contract) {
 		return true

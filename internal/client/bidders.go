@@ -14,8 +14,11 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Bidders returns the sorted DIDs of the bidders that the cluster's contracts name or have received
-// bids from, and of the cluster's own offers.
+// Bidders returns the sorted DIDs of the following accounts:
+//
+//   - the bidders that are listed in the cluster's contracts;
+//   - the bidders that have bid on those contracts;
+//   - the accounts of the cluster's own offers.
 func (c *Client) Bidders(ctx context.Context, contracts *Client) ([]string, error) {
 	var out []string
 	add := func(dids ...string) {
@@ -68,8 +71,8 @@ func (c *Client) offerAccounts(ctx context.Context) ([]string, error) {
 	return out, nil
 }
 
-// DiscoverBidders returns up to limit accounts that an atproto relay lists as having an offering.
-// more is true if the relay lists more accounts.
+// DiscoverBidders queries an atproto relay for accounts that publish an offering, and returns at
+// most limit DIDs. The boolean is true if the relay has more such accounts.
 func DiscoverBidders(ctx context.Context, directory string, limit int) (dids []string, more bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, offerTimeout)
 	defer cancel()

@@ -69,7 +69,7 @@ func (c *Client) ComputeContract(ctx context.Context, name string) (*v1alpha1.Co
 // pageSize is the number of objects in each page of a list. It matches kubectl's default.
 const pageSize = 500
 
-// Each calls do for every object of a kind that matches the list options.
+// Each calls the given function for every object of the kind k that matches the list options.
 func (c *Client) Each(ctx context.Context, k *Kind, o metav1.ListOptions, do func(runtime.Object)) error {
 	o.Limit = pageSize
 	for {

@@ -33,7 +33,7 @@ type ContractChange struct {
 	Edit ContractEdit
 	// Contracts names the contracts to edit.
 	Contracts []string
-	// All selects every contract of the deployment instead.
+	// If All is true, every contract of the deployment is edited, and Contracts is ignored.
 	All bool
 	// DryRun is "client" or "server" for a dry run, as in kubectl. Any other value saves the change.
 	DryRun       string
@@ -47,12 +47,13 @@ type ContractChange struct {
 type ChangeResult struct {
 	// Deployment includes the change, even after a dry run.
 	Deployment *Deployment
-	// Selected names the selected contracts, and Changed names those that required a change.
+	// Selected lists the names of the selected contracts. Changed lists the names of the contracts
+	// that required a change.
 	Selected, Changed []string
 }
 
-// conflicts retries a conflicting patch for a few seconds, because a controller may be updating the
-// status at the same time.
+// conflicts is the backoff for a patch that fails with a conflict. The patch is retried for a few
+// seconds, because a controller may be updating the status at the same time.
 var conflicts = wait.Backoff{Steps: 9, Duration: 10 * time.Millisecond, Factor: 2, Jitter: 0.2}
 
 // ChangeContracts edits contracts of a deployment. If another client changes the deployment at the
@@ -91,7 +92,8 @@ func (c *Client) ChangeContracts(ctx context.Context, t Target, change *Contract
 	return &ChangeResult{Deployment: d, Selected: contracts, Changed: changed}, nil
 }
 
-// toChange returns the named contracts that require a change. It fails if a name is unknown.
+// toChange returns those of the given contract names whose contracts require a change. It fails if
+// a name is unknown.
 func (change *ContractChange) toChange(d *Deployment, contracts []string) ([]string, error) {
 	declared := d.ContractNames()
 	if len(declared) == 0 {

@@ -23,13 +23,13 @@ type GuestOptions struct {
 	UserData string
 	// Bidders lists the DIDs that may host the guest. If it is empty, the installation's list applies.
 	Bidders []string
-	// Resources is the size of the guest. The bidder chooses the values that are nil.
+	// Resources is the size of the guest. The bidder chooses a value for each field that is nil.
 	Resources v1alpha1.ComputeResources
 	// ReadyTimeout is how long the guest may take to become ready.
 	ReadyTimeout time.Duration
 }
 
-// contract returns a requested contract for the guest.
+// contract returns a contract that describes the guest and has the state Requested.
 func (o *GuestOptions) contract() v1alpha1.Contract {
 	c := v1alpha1.Contract{
 		Name: GuestContract, State: v1alpha1.ContractRequested, Image: o.Image, UserData: o.UserData, BidderDIDs: o.Bidders,
@@ -41,15 +41,15 @@ func (o *GuestOptions) contract() v1alpha1.Contract {
 	return c
 }
 
-// TemporaryDeployment returns a private EphemeralInfra for one guest, which ends after ttl. The name
-// is chosen here instead of by the server, so that the caller can delete the object even if the
-// response to its creation is lost.
+// TemporaryDeployment returns a private EphemeralInfra that has one guest and ends after ttl. The
+// client chooses the name instead of the server, so that the caller can delete the object even if
+// the response to the create request is lost.
 func TemporaryDeployment(guest *GuestOptions, ttl time.Duration) *v1alpha1.EphemeralInfra {
 	return &v1alpha1.EphemeralInfra{
 		ObjectMeta: metav1.ObjectMeta{Name: "run-" + rand.String(8)},
 		Spec: v1alpha1.EphemeralInfraSpec{
 			InfraSpec: v1alpha1.InfraSpec{Private: new(true), Contracts: []v1alpha1.Contract{guest.contract()}},
-			// A failed deployment stays long enough for the caller to read the reason.
+			// A failed deployment is kept long enough for the caller to read why it failed.
 			TTLSeconds: new(int32(ttl.Seconds())), TTLSecondsAfterFinished: new(int32(60)),
 		},
 	}

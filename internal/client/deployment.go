@@ -129,7 +129,7 @@ func (d *Deployment) EndedError(contract string) error {
 }
 
 // managedElsewhere returns an error if the deployment may have guests that this installation does
-// not manage. Advice to stage or request a contract would then be wrong.
+// not manage. In that case, it would be wrong to advise the user to stage or request a contract.
 func (d *Deployment) managedElsewhere() error {
 	for _, c := range d.Status.Conditions {
 		if c.Reason == v1alpha1.ReasonUnknownGuest || c.Reason == v1alpha1.ReasonOtherExecutor {
@@ -139,9 +139,9 @@ func (d *Deployment) managedElsewhere() error {
 	return nil
 }
 
-// requestedPrivately reports whether an award was requested for a contract of this deployment while
-// the deployment was private. If the deployment was restored from a backup, its earlier UID also
-// matches.
+// requestedPrivately reports whether an award belongs to a contract of this deployment, and was
+// published while the deployment was private. Such an award is matched by the deployment's UID. If
+// the deployment was restored from a backup, its earlier UID also matches.
 func (d *Deployment) requestedPrivately(award recovery.Award, contract string) bool {
 	return award.For("", recovery.PrivateContract(d.Meta.UID, contract)) ||
 		award.For("", recovery.PrivateContract(restored.In(d.Meta.Annotations, d.Meta.Name), contract))

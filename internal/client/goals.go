@@ -12,14 +12,15 @@ import (
 // Goal is a state of a deployment that a caller can wait for.
 type Goal struct {
 	deleted bool
-	// contract names the contract that must reach phase. If it is empty, phase applies to the
-	// deployment.
+	// contract is the name of the contract that must reach the goal's phase. If it is empty, the
+	// deployment itself must reach that phase.
 	contract string
 	phase    string
-	// guest, if true, replaces phase. The goal is then reached when the contract has a guest or no
-	// longer expects one.
+	// If the field guest is true, the phase is ignored. The goal is reached when the contract has a
+	// guest or is no longer waiting for one.
 	guest bool
-	// custom, if set, replaces phase. It is called for every version of the deployment.
+	// If the function custom is set, it decides whether the goal is reached, and the phase is
+	// ignored. It is called each time the deployment changes.
 	custom func(*Deployment) (reached bool, err error)
 }
 
@@ -82,8 +83,9 @@ func (g Goal) check(d *Deployment) error {
 	return NoSuchContract(d, fmt.Sprintf("%q", g.contract))
 }
 
-// unreachable returns an error if the goal cannot be reached until the deployment is edited. That is
-// the case if the goal is Deployed and a requested contract has already failed or been released.
+// unreachable returns an error if the goal cannot be reached until the deployment is edited. That
+// is the case if the goal's phase is Deployed, but a requested contract has already failed or been
+// released.
 func (g Goal) unreachable(d *Deployment) error {
 	if g.phase != string(v1alpha1.ContractPhaseDeployed) || d.Status.ObservedGeneration < d.Meta.Generation {
 		return nil

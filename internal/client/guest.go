@@ -12,7 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// GuestRef refers to the guest of a deployment's contract or of a ComputeContract.
+// GuestRef refers to a guest, either through a deployment's contract or directly through a
+// ComputeContract.
 type GuestRef interface {
 	// String describes the contract in messages.
 	String() string
@@ -26,8 +27,9 @@ type GuestRef interface {
 	replaceAdvice() string
 }
 
-// Guest resolves a ComputeContract, or a deployment and at most one contract, to a guest. The
-// contract is optional if the deployment has only one. contracts is the client for ComputeContracts.
+// Guest returns a reference to the guest of t, which is a ComputeContract or a deployment. For a
+// deployment, the last argument selects the contract, and can be omitted if there is only one. The
+// argument named contracts is the client for the cluster that serves ComputeContracts.
 func (c *Client) Guest(ctx context.Context, contracts *Client, t Target, contract ...string) (GuestRef, error) {
 	if t.Kind == ComputeContracts {
 		if len(contract) > 0 {

@@ -17,13 +17,15 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// HostedDisk is a kept disk with the offer that lists it.
+// HostedDisk is a disk that this host keeps after its guest has ended, together with the
+// ComputeOffer whose status lists the disk.
 type HostedDisk struct {
 	*v1alpha1.KeptDisk
 	offer *v1alpha1.ComputeOffer
 }
 
-// HostedDisks returns the disks that the workspace's offers list. Offers with the same provider list the same disks.
+// HostedDisks returns the kept disks in the status of the workspace's ComputeOffers. It returns
+// each disk once, although all offers with the same provider list the same disks.
 func (c *Client) HostedDisks(ctx context.Context) ([]HostedDisk, error) {
 	offers, err := c.hosting.ComputeOffers().List(ctx, metav1.ListOptions{})
 	if err != nil {

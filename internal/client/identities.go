@@ -34,8 +34,8 @@ type Identities struct {
 	local []*atproto.PDSIdentity
 }
 
-// NewIdentities returns a resolver for accounts. It calls connect at most once, to find the
-// cluster's private PDSes. If connect is nil, only resolver is used.
+// NewIdentities returns a resolver for accounts. It calls the function connect at most once, to
+// find the cluster's private PDSes. If connect is nil, all lookups use the given DIDResolver.
 func NewIdentities(resolver *atproto.DIDResolver, connect func() (*Client, error)) *Identities {
 	return &Identities{DIDResolver: resolver, connect: connect}
 }
@@ -88,8 +88,8 @@ func (c *Identities) localPDSes(ctx context.Context) []*atproto.PDSIdentity {
 	return c.local
 }
 
-// resolveLocal looks up an account on the local PDSes, and returns it with the URL of its PDS. It
-// returns nil if no local PDS has the account.
+// resolveLocal looks up an account on the local PDSes, and returns the account's identity and the
+// URL of its PDS. It returns nil if no local PDS has the account.
 func (c *Identities) resolveLocal(ctx context.Context, did string) (id *identity.Identity, pds string) {
 	for _, source := range c.localPDSes(ctx) {
 		if id, err := source.Resolve(ctx, did); err == nil {
@@ -119,7 +119,8 @@ func (c *Identities) ResolveHandle(ctx context.Context, handle string) (*identit
 	return c.DIDResolver.ResolveHandle(ctx, handle)
 }
 
-// OnlyPrivate reports whether a cluster has accounts, and all of their PDSes are at private addresses.
+// OnlyPrivate reports whether a cluster has at least one PDS, and all of its PDSes are at private
+// addresses. The argument maps DIDs to PDS URLs.
 func OnlyPrivate(places map[string]string) bool {
 	private := false
 	for _, pds := range places {

@@ -36,8 +36,8 @@ func (c *Client) KeptDisks(ctx context.Context, award string) ([]KeptDisk, error
 	return all, nil
 }
 
-// recordTarget returns the deployment whose record the disk's award refers to. ok is false for a
-// private deployment, which has no record.
+// recordTarget returns the deployment that the disk was rented for, based on the record URI in the
+// disk's award. ok is false for a private deployment, which has no record.
 func (k *KeptDisk) recordTarget() (t Target, ok bool) {
 	if k.Subject == nil || k.Subject.Record == "" {
 		return Target{}, false
@@ -49,9 +49,12 @@ func (k *KeptDisk) recordTarget() (t Target, ok bool) {
 	return Target{Infras, key.RKey}, true
 }
 
-// contractIn returns the contract of the deployment t that last used the disk, or an empty string.
-// d is nil if the deployment no longer exists. The award of a private deployment contains only a
-// digest of the contract's name, which is compared with the declared contracts and with candidate.
+// contractIn returns the name of the contract that last used the disk, if that contract belongs to
+// the deployment t. Otherwise it returns an empty string. d is the deployment's object, or nil if
+// it no longer exists.
+//
+// The award of a private deployment contains only a digest of the contract's name. That digest is
+// compared with the names of d's contracts and with the candidate name.
 func (k *KeptDisk) contractIn(t Target, d *Deployment, candidate string) string {
 	named, public := k.recordTarget()
 	switch {
@@ -68,8 +71,9 @@ func (k *KeptDisk) contractIn(t Target, d *Deployment, candidate string) string 
 	return ""
 }
 
-// LastUse returns the deployment and the contract that last used the disk, in the form of command-line
-// arguments. known is false if the disk belonged to a private deployment that is not in deployments.
+// LastUse returns the deployment and the contract that last used the disk, in the form of
+// command-line arguments. The boolean is false if the disk belonged to a private deployment that is
+// not among the given deployments.
 func (k *KeptDisk) LastUse(deployments []*Deployment) (name, contract string, known bool) {
 	for _, d := range deployments {
 		if d != nil && k.contractIn(d.Target, d, "") != "" {

@@ -14,7 +14,8 @@ import (
 type Kind struct {
 	Name, resource, singular, Short string
 	new, newList                    func() runtime.Object
-	// Children is the kind that a collection serves. It is nil for other kinds.
+	// Children is set for InfraCollection and EphemeralInfraCollection. It is the kind of the
+	// objects that the collection shows.
 	Children *Kind
 }
 
@@ -50,8 +51,8 @@ var (
 	}
 )
 
-// Matches reports whether the TYPE of an argument refers to this kind. It accepts the plural,
-// singular and short names in any case, with or without the API group.
+// Matches reports whether the TYPE in a TYPE/NAME argument refers to this kind. It accepts the
+// plural, singular and short names, with or without the API group, and ignores letter case.
 func (k *Kind) Matches(typ string) bool {
 	typ = strings.ToLower(typ)
 	typ = strings.TrimSuffix(typ, "."+socialweb.GroupName)
@@ -71,7 +72,7 @@ func (t Target) String() string { return t.Kind.singular + "." + socialweb.Group
 // Describe returns the name for error messages, such as "infra web".
 func (t Target) Describe() string { return t.Kind.singular + " " + t.Name }
 
-// Arg returns the object as an argument of the plugin's commands.
+// Arg returns the command-line argument that refers to the object in the plugin's commands.
 func (t Target) Arg() string {
 	if t.Kind == Infras {
 		return t.Name

@@ -14,18 +14,19 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// storedLogTimeout is how long to wait, after a guest disconnects, for its status to show that the
-// user data has finished.
+// storedLogTimeout is how long to wait for a ComputeContract's status to show that the user data
+// has finished running. The wait starts when the guest disconnects.
 const storedLogTimeout = 5 * time.Second
 
-// LogInGuest reports whether only the guest has the log. The requester stores the log when the
-// user data has finished.
+// LogInGuest reports whether the log of the user data is available only in the guest. The requester
+// stores a copy of the log after the user data has finished running.
 func LogInGuest(cc *v1alpha1.ComputeContract) bool {
 	c := meta.FindStatusCondition(cc.Status.Conditions, v1alpha1.ConditionConfigured)
 	return cc.Status.Phase == v1alpha1.ComputeHeld && (c == nil || c.Reason == v1alpha1.ReasonUserDataRuns)
 }
 
-// NeverHeldError explains why a contract has no log to follow.
+// NeverHeldError returns the error for a contract that has no log to follow, because this
+// installation never had a guest for it.
 func NeverHeldError(g GuestRef) error {
 	var elsewhere error
 	if declared, ok := g.(DeclaredGuest); ok {

@@ -17,7 +17,8 @@ import (
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
-// These limits apply to a search for offerings, because anyone can publish an offering.
+// These constants limit the concurrency and the duration of reading offerings. Limits are necessary
+// because anyone can publish an offering.
 const (
 	concurrentOffers = 8
 	offerTimeout     = 20 * time.Second
@@ -34,13 +35,14 @@ type Offer struct {
 	Region string
 	// RefreshedAt is zero if the offering's timestamp is invalid.
 	RefreshedAt time.Time
-	// Kept and Failed count the account's contracts. They end in "+" if they are lower bounds.
+	// Kept is the number of contracts for which the account provided a guest, and Failed is the
+	// number that it reported as failed. Each ends in "+" if it is a lower bound.
 	Kept, Failed string
 }
 
 // ReadOffers reads the offerings of several accounts in parallel. It returns an offer and an error
-// for each DID, which are both nil if the account has no offering. known maps DIDs to the URLs of
-// their PDSes, and ids resolves the other accounts.
+// for each DID. Both are nil if the account has no offering. The map contains the PDS URLs that are
+// already known, by DID. The other accounts are resolved with ids.
 func ReadOffers(ctx context.Context, ids *Identities, dids []string, known map[string]string) ([]*Offer, []error) {
 	offers, errs := make([]*Offer, len(dids)), make([]error, len(dids))
 	var readers errgroup.Group
@@ -124,8 +126,9 @@ func sizeOf(s *socialweb.MarketRfp_Size) string {
 	return strings.Join(parts, ", ")
 }
 
-// trackRecord counts the contracts that an account has kept, and those that it has failed. The
-// counts end in "+" if the account has too many receipts to list.
+// trackRecord counts an account's receipts. The first count includes the states held, released and
+// ended, and the second count includes the state failed. The counts end in "+" if the account has
+// too many receipts to list.
 func trackRecord(ctx context.Context, repo *atproto.Client) (kept, failed string, err error) {
 	count, cursor, more := map[string]int{}, "", "+"
 	for range maxReceiptPages {

@@ -10,7 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 )
 
-// UnmanagedGuest is a guest of an account that has no ComputeContract in this installation.
+// UnmanagedGuest is a guest that an account has rented, but for which this installation has no
+// ComputeContract.
 type UnmanagedGuest struct {
 	recovery.Guest
 	Repo string

@@ -25,8 +25,8 @@ func Stop(_ *Deployment, c *v1alpha1.Contract) map[string]string {
 	return map[string]string{"powerState": string(v1alpha1.PowerStopped)}
 }
 
-// Start is the ContractEdit that starts a stopped guest. A guest that has powered itself off still
-// has the power state Running, so it is restarted instead.
+// Start is the ContractEdit that starts a stopped guest. If the guest has powered itself off, the
+// contract's powerState is still Running, so Start requests a restart instead.
 func Start(d *Deployment, c *v1alpha1.Contract) map[string]string {
 	poweredOff := slices.ContainsFunc(d.Status.Guests, func(g v1alpha1.ContractGuest) bool {
 		return g.Contract == c.Name && g.StopReason == v1alpha1.ReasonPoweredOff

@@ -28,7 +28,8 @@ type LedgerRef struct {
 	Provider, Tenant, Identity, Region string
 }
 
-// RequestRebuild annotates a ManagedDeployment, or creates a placeholder for a missing one.
+// RequestRebuild sets the rebuild annotation on a ManagedDeployment. If the ManagedDeployment does
+// not exist, it creates a placeholder object to rebuild.
 func (c *Client) RequestRebuild(ctx context.Context, name string, o *LedgerRef) error {
 	api := c.hosting.ManagedDeployments()
 	d, err := api.Get(ctx, name, metav1.GetOptions{})
@@ -56,8 +57,9 @@ func (c *Client) RequestRebuild(ctx context.Context, name string, o *LedgerRef) 
 	return err
 }
 
-// RequestOfferRebuild creates a placeholder for each held receipt without a ManagedDeployment. It
-// continues after a refusal, and returns the names to wait for together with any errors.
+// RequestOfferRebuild creates a placeholder ManagedDeployment for each of an offer's receipts that
+// is in the state "held" and has no ManagedDeployment. If one creation fails, it continues with the
+// others. It returns the names of the ManagedDeployments to wait for, together with any errors.
 func (c *Client) RequestOfferRebuild(ctx context.Context, name string) (names []string, refused error) {
 	offer, err := c.hosting.ComputeOffers().Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
@@ -97,9 +99,9 @@ func (c *Client) RequestOfferRebuild(ctx context.Context, name string) (names []
 	}
 }
 
-// AwaitRebuild waits until the hosting controller has removed the rebuild annotation, or the object
-// has been deleted. It never deletes a placeholder itself: if the ledger appeared at that moment,
-// the deletion would destroy the guests.
+// AwaitRebuild waits until the hosting controller has removed the rebuild annotation, or the
+// ManagedDeployment has been deleted. It never deletes a placeholder itself, because the deletion
+// would destroy the guests if the provider's ledger became available at the same moment.
 func (c *Client) AwaitRebuild(ctx context.Context, name string, deadline time.Time) (deleted bool, err error) {
 	err = wait.PollUntilContextCancel(ctx, rebuildPollInterval, true, func(ctx context.Context) (bool, error) {
 		d, err := c.hosting.ManagedDeployments().Get(ctx, name, metav1.GetOptions{})

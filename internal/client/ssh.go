@@ -16,7 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// userName matches the default user of a guest.
+// userName matches a valid name for a guest's default user.
 var userName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]*$`)
 
 // SSHAccess contains the address, the pinned host keys and the certificate for a login to a guest.
@@ -58,8 +58,9 @@ func (c *Client) SSHAccess(ctx context.Context, g GuestRef, key ssh.PublicKey) (
 	return a, nil
 }
 
-// NewSSHAccess validates a response that has an endpoint. The built-in requester also validates
-// receipts, but another fulfiller may have written the contract's status.
+// NewSSHAccess validates the response to a certificate request, which must contain an endpoint. The
+// built-in requester already validates receipts, but a different controller may have written the
+// ComputeContract's status.
 func NewSSHAccess(s *v1alpha1.SSHCertificateRequestStatus) (*SSHAccess, error) {
 	a := &SSHAccess{User: s.User, Address: s.Endpoint.Address, Port: s.Endpoint.Port, Certificate: s.Certificate + "\n"}
 	ip, err := netip.ParseAddr(a.Address)
@@ -83,8 +84,8 @@ func NewSSHAccess(s *v1alpha1.SSHCertificateRequestStatus) (*SSHAccess, error) {
 	return a, nil
 }
 
-// KnownHosts returns a known_hosts file that lists the guest's keys under alias. It encodes the
-// keys again, which drops any comments, options and extra lines.
+// KnownHosts returns a known_hosts file that lists the guest's keys under the given host alias. It
+// re-encodes the keys, which drops any comments, options and extra lines.
 func (a *SSHAccess) KnownHosts(alias string) []byte {
 	var out []byte
 	for _, key := range a.HostKeys {

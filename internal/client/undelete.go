@@ -23,7 +23,8 @@ const unnamedContract = "main"
 // UndeleteOptions selects a kept disk and the contract that receives its guest.
 type UndeleteOptions struct {
 	Target Target
-	// Contract may be empty. The contract that last used the disk is then chosen.
+	// Contract is the name of the contract that receives the guest. If it is empty, the contract
+	// that last used the disk is chosen.
 	Contract string
 	// Award selects the disk. It may be empty if only one disk matches.
 	Award string
@@ -95,7 +96,7 @@ func (u *undeletion) run(ctx context.Context) error {
 }
 
 // holder returns the name of the contract's ComputeContract if an earlier undelete has already
-// assigned the disk to it. Otherwise it returns an empty string.
+// assigned the disk to that ComputeContract. Otherwise it returns an empty string.
 func (u *undeletion) holder(ctx context.Context, d *Deployment, disk *KeptDisk) string {
 	if d == nil || disk.State != recovery.DiskInUse {
 		return ""
@@ -110,8 +111,9 @@ func (u *undeletion) holder(ctx context.Context, d *Deployment, disk *KeptDisk) 
 	return ""
 }
 
-// finish requests the contract and waits for the guest of its ComputeContract. Requesting the contract any earlier
-// would rent a new guest.
+// finish sets the contract's state to Requested, and waits for the guest of the named
+// ComputeContract. That ComputeContract must already exist, because requesting the contract without
+// it would rent a new guest.
 func (u *undeletion) finish(ctx context.Context, name string) error {
 	if err := u.setContract(ctx, v1alpha1.Contract{Name: u.Contract, State: v1alpha1.ContractRequested}); err != nil {
 		return fmt.Errorf("the guest is being undeleted, but you must still run `kubectl infra request %s %s`: %w", u.Target.Arg(), u.Contract, err)
@@ -119,7 +121,8 @@ func (u *undeletion) finish(ctx context.Context, name string) error {
 	return u.awaitGuest(ctx, name)
 }
 
-// findDisk returns the deployment, which is nil if it does not exist, and the one disk that the arguments select.
+// findDisk returns the deployment and the single disk that the options select. The deployment is
+// nil if it does not exist.
 func (u *undeletion) findDisk(ctx context.Context) (d *Deployment, disk *KeptDisk, err error) {
 	if d, err = u.settled(ctx); err != nil {
 		return nil, nil, err
@@ -164,7 +167,7 @@ func (u *undeletion) contractFor(d *Deployment, disk *KeptDisk) (string, error) 
 	return cmp.Or(name, unnamedContract), nil
 }
 
-// prepareContract makes sure that the contract exists, and that it has no guest and does not request one.
+// prepareContract ensures that the contract exists, has no guest and is not requesting a guest.
 func (u *undeletion) prepareContract(ctx context.Context, d *Deployment, disk *KeptDisk) error {
 	contract := disk.Contract
 	contract.Name, contract.State = u.Contract, v1alpha1.ContractStaged
@@ -207,7 +210,8 @@ func (u *undeletion) warnCreated(what string) {
 	fmt.Fprintf(u.Messages, "Warning: created %s, with onPowerOff: Stop. Add the contract to your manifest, because a manifest without it can end the guest again\n", what)
 }
 
-// setContract merges fields into a contract, which is added if it is missing.
+// setContract merges the given fields into a contract. It adds the contract to the deployment if
+// the contract is missing.
 func (u *undeletion) setContract(ctx context.Context, fields v1alpha1.Contract) error {
 	patch, err := json.Marshal(map[string]any{"spec": map[string]any{"contracts": []v1alpha1.Contract{fields}}})
 	if err == nil {

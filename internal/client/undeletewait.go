@@ -21,10 +21,11 @@ const (
 	finalizerGrace = 30 * time.Second
 )
 
-// settled waits until the deployment has finished ending the contract's guest, and returns the
-// deployment, or nil if it does not exist. Users often undelete immediately after an accidental
-// deletion. Without this wait, the newest disk would not be listed yet, and an older disk could be
-// chosen.
+// settled waits until the deployment has finished ending the contract's guest. It returns the
+// deployment, or nil if the deployment does not exist.
+//
+// Users often undelete immediately after an accidental deletion. Without this wait, the newest disk
+// would not be listed yet, and an older disk could be chosen.
 func (u *undeletion) settled(ctx context.Context) (d *Deployment, err error) {
 	err = u.poll(ctx, "the guests of "+u.Target.Describe()+" to end", func(ctx context.Context) (bool, error) {
 		if d, err = u.client.Deployment(ctx, u.Target); apierrors.IsNotFound(err) {
@@ -41,8 +42,8 @@ func (u *undeletion) settled(ctx context.Context) (d *Deployment, err error) {
 	return d, err
 }
 
-// settleOwner is like settled, but waits for the deployment that owns the selected award. That can
-// differ from the target deployment.
+// settleOwner is like the settled method, but waits for the deployment that owns the selected
+// award. That deployment can differ from the target of the undelete.
 func (u *undeletion) settleOwner(ctx context.Context) error {
 	if u.Award == "" {
 		return nil
@@ -77,8 +78,8 @@ func (u *undeletion) ending(d *Deployment) bool {
 		slices.ContainsFunc(d.Status.Requests, ends) || slices.ContainsFunc(d.Status.Replacements, ends)
 }
 
-// poll waits for a condition. If that takes more than a few seconds, it prints what it is waiting
-// for.
+// poll waits for a condition. If the wait takes more than a few seconds, it prints the given
+// description of the condition.
 func (u *undeletion) poll(ctx context.Context, what string, done wait.ConditionWithContextFunc) error {
 	const quiet, maxInterval = 3 * time.Second, 2 * time.Second
 	started, reported := time.Now(), false

@@ -1,4 +1,5 @@
-// Package chart renders the Helm chart, and writes the objects of the kustomization from it.
+// Package chart renders the Helm chart, and generates the manifests of the kustomization from the
+// chart.
 package chart
 
 import (
@@ -30,8 +31,8 @@ const (
 // Values contains the values of a Helm chart.
 type Values = map[string]any
 
-// parts lists the directories of the kustomization, with the files of each and the values used to
-// render them.
+// parts lists the directories of the kustomization. Each element names the files in one directory
+// and the Helm values with which they are rendered.
 var parts = []struct {
 	dir    string
 	files  []string // If it is nil, all rendered files are included.
@@ -42,8 +43,8 @@ var parts = []struct {
 	{"components/cert-manager", []string{"cert-manager.yaml"}, Values{"certManager": Values{"enabled": true}}},
 }
 
-// Render renders the chart below dir as `helm template` does, and returns the files by name. The
-// image defaults to the placeholder Image.
+// Render renders the chart below dir as `helm template` does, and returns the files by name. If
+// values specifies no image, the constant Image is used.
 func Render(dir, namespace string, values Values) (map[string]string, error) {
 	chart, err := loader.LoadDir(filepath.Join(dir, chartDir))
 	if err != nil {

@@ -42,7 +42,7 @@ func withDatabase() Values {
 	return Values{"database": Values{"secretName": "infra-apiserver-database"}}
 }
 
-// set sets a value by its name, which may have the form group.key.
+// set stores a value under the given name, which may have the form group.key.
 func set(values Values, name string, value any) Values {
 	group, key, nested := strings.Cut(name, ".")
 	if !nested {
@@ -101,7 +101,7 @@ func TestSameObjects(t *testing.T) {
 	})
 }
 
-// kustomize builds the base with components.
+// kustomize builds the base kustomization with the given components.
 func kustomize(t *testing.T, components ...string) map[string]any {
 	t.Helper()
 	const dir = "../../artifacts/deploy/"

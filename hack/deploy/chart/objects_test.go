@@ -19,8 +19,9 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// Names of the objects, and the label that distinguishes their pods. The APIService's name is
-// fixed, so a cluster has only one installation, and no name depends on the release.
+// These are the names of the objects, and the label that distinguishes their pods. The APIService's
+// name is fixed, so a cluster can have only one installation. The names therefore do not depend on
+// the name of the Helm release.
 const (
 	server, controller, etcd = "infra-apiserver", "infra-controller", "infra-apiserver-etcd"
 	componentLabel           = "app.kubernetes.io/component"
@@ -193,7 +194,7 @@ func selects(selector, labels map[string]string) bool {
 	return len(selector) > 0
 }
 
-// The component label of each pod matches only that pod's own component.
+// The component label of a pod selects no pod of another component.
 func TestSelectorsAreDisjoint(t *testing.T) {
 	components := map[string]string{server: "apiserver", etcd: "etcd", controller: "controller"}
 	for name, p := range pods(t) {

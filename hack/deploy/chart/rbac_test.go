@@ -56,7 +56,7 @@ func rules(t *testing.T, account string) map[string][]rbacv1.PolicyRule {
 }
 
 // No rule has a wildcard or grants cluster-wide access to Secrets (case C37 in test/cases). Outside
-// the credentials namespace, rules for Secrets list resource names, and so do rules that allow
+// the credentials namespace, a rule must list resource names if it applies to Secrets or allows
 // writes.
 func TestLeastPrivilege(t *testing.T) {
 	for _, account := range []string{server, etcd} {
@@ -89,8 +89,8 @@ func TestLeastPrivilege(t *testing.T) {
 	}
 }
 
-// The server and etcd, which manage their own certificates, can access only these Secrets and
-// APIServices by name.
+// The server and etcd manage their own certificates. The rules that list resource names must grant
+// them access to exactly the Secrets and APIServices below.
 func TestCertificatePermissions(t *testing.T) {
 	var got []string
 	for _, account := range []string{server, etcd} {
@@ -210,8 +210,8 @@ func TestMarketRoles(t *testing.T) {
 	}
 }
 
-// The view, edit and admin roles aggregate to the built-in roles of the same names, and each adds
-// only the intended permissions.
+// The chart's view, edit and admin roles are aggregated into the built-in roles of the same names,
+// and each adds only the intended permissions.
 func TestUserRoles(t *testing.T) {
 	seen := 0
 	const group, hosting = "socialweb.computer", "hosting.socialweb.computer"

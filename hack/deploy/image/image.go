@@ -20,9 +20,9 @@ import (
 // User is the user and group ID of the process. It matches the ID that the Deployment requires.
 const User = 65532
 
-// Programs lists the binaries in the image's root directory. The first is the entrypoint. They
-// share one image, so that a deployment pins one digest and runs only versions that were tested
-// together.
+// Programs lists the binaries in the image's root directory. The first binary is the entrypoint.
+// The binaries share one image, so that an installation pins one digest and runs only versions that
+// were tested together.
 var Programs = []string{"infra-apiserver", "infra-controller", "infra-guest"}
 
 // VirtualWorkspaces is the name of a symbolic link to the first program. The kcp operator runs

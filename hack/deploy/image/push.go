@@ -36,7 +36,8 @@ func Push(ctx context.Context, dir, to string) (string, error) {
 	return ref.Context().Digest(digest.String()).String(), nil
 }
 
-// only returns the digest of the single image in a layout that Write created.
+// only returns the digest of the single image in an OCI layout. The layout must have been created
+// by Write.
 func only(top v1.ImageIndex) (v1.Hash, error) {
 	m, err := top.IndexManifest()
 	if err != nil {

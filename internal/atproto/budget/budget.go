@@ -49,15 +49,15 @@ type Budget struct {
 	lead chan struct{}
 
 	mu sync.Mutex // guards the fields below
-	// queue contains the waiting requests. While it is not empty, turn is the limiter's reservation
-	// for the next request, which can be sent at turnAt.
+	// queue contains the waiting requests. While the queue is not empty, the field turn holds the
+	// rate limiter's reservation for the next request. That request can be sent at turnAt.
 	queue  fairQueue
 	turn   *rate.Reservation
 	turnAt time.Time
 	// paused is the time until which requests to the host are paused after a 429.
 	paused time.Time
-	// accounts maps the DIDs of accounts that wrote recently to their *WritePoints. If an entry is
-	// evicted, the account's next write is sent and restores it.
+	// accounts maps the DIDs of accounts that wrote recently to their *WritePoints. If an account
+	// is evicted, its next write is allowed, and the response adds the account again.
 	accounts *lru.Cache
 }
 
@@ -76,8 +76,8 @@ type WritePoints struct {
 	paused time.Time
 }
 
-// SameWindow reports whether both describe the same period of the same limit. The PDS rounds
-// Reset to seconds.
+// SameWindow reports whether p and other describe the same window of the same rate limit. It
+// tolerates a difference of one second, because the PDS rounds Reset to seconds.
 func (p WritePoints) SameWindow(other WritePoints) bool {
 	return p.Limit == other.Limit && p.Reset.Sub(other.Reset).Abs() <= time.Second
 }
@@ -156,7 +156,8 @@ func (b *Budget) Acquire(ctx context.Context, r Request) error {
 	return b.blocked(r) // a 429 may have arrived during the wait
 }
 
-// blocked returns a RefusedError if a 429 has paused requests like r, and otherwise nil.
+// blocked returns a RefusedError if a pause after a 429 response applies to r. Otherwise it returns
+// nil.
 func (b *Budget) blocked(r Request) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -178,9 +179,12 @@ func (b *Budget) refuse(wait time.Duration, why string) error {
 	return &RefusedError{Host: b.host, RetryAfter: max(wait, time.Second)}
 }
 
-// Observe updates the budget from the response to r. A 429 for a write pauses that account's
-// writes. A 429 for a session call pauses nothing, because atproto.PasswordAuth has its own
-// backoff. Any other 429 pauses all requests to the host.
+// Observe updates the budget from the response to r. The effect of a 429 response depends on the
+// request:
+//
+//   - After a write, the account's writes are paused.
+//   - After a session call, nothing is paused, because atproto.PasswordAuth has its own backoff.
+//   - After any other request, all requests to the host are paused.
 func (b *Budget) Observe(r Request, status int, h http.Header) {
 	limit, left, limited := pointsOf(h)
 	if status != http.StatusTooManyRequests && !(r.Write && (limited || status == http.StatusOK)) {

@@ -148,8 +148,8 @@ func TestWritePoints(t *testing.T) {
 	}
 }
 
-// TestWritePointsOfUnusedAccountsAreEvicted checks that a full cache keeps the accounts that are in
-// use and evicts the others.
+// TestWritePointsOfUnusedAccountsAreEvicted checks that a full cache keeps the recently used
+// accounts and evicts the others.
 func TestWritePointsOfUnusedAccountsAreEvicted(t *testing.T) {
 	t.Parallel()
 	b := New("h", Options{Clock: testclock.NewFakeClock(start)})

@@ -17,8 +17,9 @@ import (
 
 const testDID = "did:plc:test"
 
-// TestEachCallIsQueuedInItsTenantsFlow checks the flow and the class of each kind of call. Indirect
-// calls, such as logins, belong to the tenant's flow, and housekeeping calls do not.
+// TestEachCallIsQueuedInItsTenantsFlow checks where each kind of call waits in the fair queue.
+// Calls that the client makes on its own, such as logins, must wait in the tenant's flow.
+// Housekeeping calls must not wait there.
 func TestEachCallIsQueuedInItsTenantsFlow(t *testing.T) {
 	t.Parallel()
 	b, clk := budget.Emptied(budget.Options{Rate: 0.001, MaxWait: 24 * time.Hour})

@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// RefusedError means that a request was not sent, because it would wait too long or the PDS has
-// returned 429. Package atproto converts it to an atproto.RateLimitError.
+// RefusedError means that a request was not sent, either because it would have waited too long or
+// because the PDS has returned 429. Package atproto converts this error to an
+// atproto.RateLimitError.
 type RefusedError struct {
 	// Host is the PDS to which the Budget applies.
 	Host string

@@ -3,8 +3,8 @@ package budget
 // Emptied returns a budget whose burst is exhausted, and its fake clock.
 var Emptied = emptied
 
-// Waiting blocks until the given number of requests are queued and the leader has started its
-// timer.
+// Waiting blocks until the given number of requests are queued and one of the waiters has started
+// the dispatch timer.
 var Waiting = waiting
 
 // Waits reports whether exactly one request is queued in a flow and class.

@@ -16,27 +16,30 @@ import (
 type fairQueue struct {
 	// now is the virtual time. It advances by one turn in each round.
 	now int64
-	// flows contains the flows with waiting requests. It also keeps idle flows whose start time is
-	// after now, so that they are not treated as new. It is empty if no request is waiting.
+	// flows contains the flows that have waiting requests. It also keeps an idle flow whose start
+	// time is later than the queue's virtual time, so that the flow is not treated as new. The map
+	// is empty if no request is waiting.
 	flows   map[string]*flow
 	waiting int    // number of waiting requests
 	events  uint64 // counter for flow.served and flow.joined
 }
 
-// turn is the length of a turn in virtual time. It is divisible by 1 to 16, which avoids rounding.
+// turn is the length of a turn in virtual time. It is divisible by every number from 1 to 16, which
+// avoids rounding.
 const turn = int64(720720)
 
-// flow contains the waiting requests of one tenant, of one account without a tenant, or of the
-// server's housekeeping.
+// flow contains the waiting requests of one sender. A sender is a tenant, an account that has no
+// tenant, or the server's housekeeping.
 type flow struct {
 	name string
 	// due is the virtual time at which the flow's next turn starts.
 	due int64
-	// served and joined are the values of fairQueue.events when the flow was last served (0 if
-	// never) and when it joined the queue. They break ties between flows with the same due time.
+	// served is the value of fairQueue.events when the flow was last served, or 0 if it has never
+	// been served. joined is the value when the flow joined the queue. Both break ties between
+	// flows with the same due time.
 	served, joined uint64
-	// lines has one queue for each class. The flow alternates between them, so that neither class
-	// can starve the other.
+	// lines has one queue for each queueClass. The flow alternates between these queues, so that
+	// neither class can starve the other.
 	lines [lines][]*waiter
 	next  queueClass // the class to serve next
 }
@@ -47,8 +50,8 @@ type queueClass int
 const (
 	// bulk is the class of ordinary calls.
 	bulk queueClass = iota
-	// prerequisite is the class of calls that the account's other calls depend on, such as opening
-	// a session or reading the head or the identity.
+	// prerequisite is the class of calls on which the account's other calls depend. Examples are
+	// opening a session, reading the latest commit and reading the account's identity.
 	prerequisite
 	lines
 )
@@ -74,8 +77,8 @@ func (f *flow) position(l queueClass, i int) int {
 	return i + min(other, i+1)
 }
 
-// flow returns the flow that a new request with this name would join. It does not add a new flow to
-// the queue.
+// flow returns the flow with this name, which a new request would join. If the flow is new, it is
+// not added to the queue.
 func (t *fairQueue) flow(name string) *flow {
 	f := t.flows[name]
 	if f == nil {
@@ -112,7 +115,8 @@ func (t *fairQueue) aheadOf(w *waiter) int {
 	return t.before(w.flow, w.flow.position(w.line, slices.Index(w.flow.lines[w.line], w)))
 }
 
-// before returns how many requests, in all flows, are served before the request at a position in f.
+// before returns how many requests, in all flows, are served earlier than the request at the given
+// position in f.
 func (t *fairQueue) before(f *flow, position int) int {
 	at, n := f.due+int64(position)*turn, position
 	for _, g := range t.flows {
@@ -163,8 +167,7 @@ func (t *fairQueue) pop() *waiter {
 	return w
 }
 
-// remove deletes a request from the queue. If the request was not served, the next request gets its
-// turn.
+// remove deletes w from the queue. If w was not served, the next request takes its place.
 func (t *fairQueue) remove(w *waiter) {
 	l := &w.flow.lines[w.line]
 	*l = slices.DeleteFunc(*l, func(o *waiter) bool { return o == w })

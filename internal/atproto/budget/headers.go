@@ -7,8 +7,8 @@ import (
 )
 
 // RetryAfter returns the delay that a PDS requests, clamped to between one second and one day. It
-// reads the headers Retry-After (seconds or a date) and RateLimit-Reset (a Unix time in the
-// reference PDS, or seconds from now in the IETF draft).
+// reads two headers. Retry-After contains seconds or a date. RateLimit-Reset contains a Unix time
+// in the reference PDS, and a number of seconds in the IETF draft.
 func RetryAfter(h http.Header, now time.Time) time.Duration {
 	var d time.Duration
 	if t, ok := resetOf(h, now); ok {

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// TestUnusedBudgetsAreCollected checks that the registry drops unused budgets, and keeps returning
-// the same budget for a host that is in use.
+// TestUnusedBudgetsAreCollected checks that the registry drops budgets that are no longer
+// referenced, and keeps returning the same budget for a host while that budget is referenced.
 func TestUnusedBudgetsAreCollected(t *testing.T) {
 	t.Parallel()
 	r := NewRegistry(Options{})

@@ -2,7 +2,7 @@ package budget
 
 import "context"
 
-// Request describes a request to a Budget.
+// Request describes an XRPC request that a Budget must admit.
 type Request struct {
 	// Method is the NSID of the XRPC method.
 	Method string
@@ -24,9 +24,10 @@ func Housekeeping(ctx context.Context) context.Context {
 	return context.WithValue(ctx, housekeepingKey{}, true)
 }
 
-// flow returns the name of the request's flow. It is the tenant, the account if there is no tenant,
-// or "" for housekeeping. Reading an account requires no credentials, so a tenant must not get a
-// larger share by adding accounts.
+// flow returns the name of the request's flow. The name is "" for housekeeping. Otherwise it is the
+// tenant, or the account if there is no tenant. A tenant's accounts share one flow because reading
+// an account requires no credentials, so a tenant could otherwise get a larger share by adding
+// accounts.
 func (r Request) flow(ctx context.Context) string {
 	if ctx.Value(housekeepingKey{}) != nil {
 		return ""

@@ -26,8 +26,8 @@ func (b *Budget) enqueue(name string, l queueClass) (*waiter, error) {
 	return w, nil
 }
 
-// reserve reserves the limiter's next token for whichever request is served next. The caller must
-// hold b.mu.
+// reserve takes a reservation from the rate limiter for whichever request is served next. The
+// caller must hold b.mu.
 func (b *Budget) reserve(now time.Time) {
 	if b.turn == nil {
 		b.turn = b.limiter.ReserveN(now, 1)
@@ -47,8 +47,9 @@ func (b *Budget) untilTurn(now time.Time, before int) time.Duration {
 	return r.DelayFrom(now) + later
 }
 
-// dispatch releases the requests whose turn has come. It then rejects requests that have timed out,
-// which happens if flows with fewer turns overtook them. The caller must hold b.mu.
+// dispatch unblocks the requests that can be sent now, and then rejects the requests that have
+// timed out. A request can time out if flows that have had fewer turns overtake it. The caller must
+// hold b.mu.
 func (b *Budget) dispatch(now time.Time) {
 	for b.queue.waiting > 0 && !now.Before(b.turnAt) {
 		w := b.queue.pop()

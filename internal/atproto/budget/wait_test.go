@@ -22,8 +22,8 @@ func emptied(o Options) (*Budget, *testclock.FakeClock) {
 	return b, clk
 }
 
-// state dispatches the requests that are due. It then returns "waits" if w is queued, "goes" if w
-// can be sent, and otherwise w's error.
+// state dispatches the requests that are due, and then describes w. The result is "waits" if w is
+// queued, "goes" if w can be sent, and w's error in all other cases.
 func (b *Budget) state(w *waiter) string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -227,7 +227,7 @@ func TestBudgetInvariants(t *testing.T) {
 	})
 }
 
-// waiting blocks until n requests are queued and the leader has started its timer.
+// waiting blocks until n requests are queued and one of the waiters has started the dispatch timer.
 func waiting(t *testing.T, b *Budget, clk *testclock.FakeClock, n int) {
 	t.Helper()
 	for end := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {

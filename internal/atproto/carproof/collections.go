@@ -17,8 +17,8 @@ import (
 // NewBlocks returns an empty set of blocks.
 func NewBlocks() *Blocks { return &Blocks{blocks: map[string][]byte{}} }
 
-// ReadRootless is like Read for the response of com.atproto.sync.getBlocks, whose header names no root. The
-// result has the given root.
+// ReadRootless is like Read, but reads a response of com.atproto.sync.getBlocks, whose header
+// contains no root. The result has the given root.
 func ReadRootless(r io.Reader, root cid.Cid) (*Blocks, error) {
 	buffered := bufio.NewReader(r)
 	if _, err := car.ReadHeader(buffered); err != nil {
@@ -40,7 +40,8 @@ func ReadRootless(r io.Reader, root cid.Cid) (*Blocks, error) {
 	}
 }
 
-// Add adds the blocks of other, and returns the size of those that are new, in bytes.
+// Add copies the blocks of other into b, and returns the total size in bytes of the blocks that b
+// did not have yet.
 func (b *Blocks) Add(other *Blocks) (added int64) {
 	for key, data := range other.blocks {
 		if _, ok := b.blocks[key]; !ok {
@@ -68,7 +69,7 @@ func (b *Blocks) Has(c cid.Cid) bool {
 	return ok
 }
 
-// Selection is the part of a tree that contains some collections.
+// Selection is the part of a tree that contains the collections that were passed to Select.
 type Selection struct {
 	// Records maps paths to CIDs. It is complete only if Missing is empty.
 	Records map[string]cid.Cid
@@ -76,8 +77,9 @@ type Selection struct {
 	Nodes *Blocks
 	// Missing lists the absent nodes that can contain records of the collections.
 	Missing []cid.Cid
-	// Inside and Outside estimate how many records belong to the collections and how many do not. A missing subtree that
-	// can contain both counts as outside.
+	// Inside estimates how many records belong to the selected collections, and Outside estimates
+	// how many do not. A missing subtree that can contain records of both kinds is counted in
+	// Outside.
 	Inside, Outside int64
 }
 
@@ -93,7 +95,8 @@ func (b *Blocks) Select(root cid.Cid, collections []string) (*Selection, error) 
 	return &s.Selection, nil
 }
 
-// expectedKeys returns the average number of keys in a subtree. Each level has four times as many as the one above.
+// expectedKeys returns the average number of keys in a subtree of the given height. Each level of
+// the tree has four times as many keys as the level above it.
 func expectedKeys(height int) int64 {
 	const tallest = 15
 	return 1 << (2 * (min(height, tallest) + 1))
@@ -103,11 +106,12 @@ type selector struct {
 	Selection
 	blocks   *Blocks
 	prefixes [][]byte
-	// last is the latest key of the walk, and therefore the lower bound of the next subtree.
+	// last is the most recently visited key, and therefore the lower bound of the next subtree.
 	last []byte
 }
 
-// walk visits a subtree whose keys are between s.last and upper. A nil upper is unbounded.
+// walk visits a subtree whose keys are between s.last and upper. If upper is nil, there is no upper
+// bound.
 func (s *selector) walk(c *cid.Cid, height int, upper []byte) error {
 	overlaps := func(prefix []byte) bool {
 		return (upper == nil || bytes.Compare(prefix, upper) < 0) && (bytes.Compare(s.last, prefix) < 0 || bytes.HasPrefix(s.last, prefix))
@@ -138,7 +142,8 @@ func (s *selector) walk(c *cid.Cid, height int, upper []byte) error {
 		if err := s.walk(child, n.height-1, e.key); err != nil {
 			return err
 		}
-		// A subtree that is referenced twice fails at its first key, which bounds the walk.
+		// If a subtree is referenced twice, this check fails at its first key on the second visit.
+		// That limits the length of the walk.
 		if bytes.Compare(e.key, s.last) <= 0 || upper != nil && bytes.Compare(e.key, upper) >= 0 {
 			return fmt.Errorf("%w: node %s: keys out of order", ErrInvalid, c)
 		}

@@ -8,7 +8,8 @@ import (
 	"github.com/ipfs/go-cid"
 )
 
-// entry is a key of a node, its record, and the subtree to its right.
+// entry contains one key of a node, the CID of that key's record, and the subtree to the right of
+// the key.
 type entry struct {
 	key   []byte
 	value cid.Cid
@@ -25,7 +26,8 @@ type node struct {
 // anyHeight is the expected height of a root node, whose keys determine its actual height.
 const anyHeight = -1
 
-// load decodes the node c, whose height must be height unless that is anyHeight.
+// load decodes the node with the CID c. The node must have the given height, unless the argument is
+// anyHeight.
 func (b *Blocks) load(c cid.Cid, height int) (*node, error) {
 	data, err := b.Get(c)
 	if err != nil {
@@ -61,8 +63,11 @@ func (b *Blocks) load(c cid.Cid, height int) (*node, error) {
 	return n, nil
 }
 
-// check validates the node as a whole. Only the root of an empty repository can lack both keys and
-// children, any other root must have keys, and a node at height 0 must have no children.
+// check validates the node as a whole:
+//
+//   - Only the root of an empty repository can lack both keys and children.
+//   - Any other root must have keys.
+//   - A node at height 0 must have no children.
 func (n *node) check(c cid.Cid, root bool) error {
 	if len(n.entries) == 0 {
 		if (root && n.left == nil) || (!root && n.left != nil && n.height > 0) {

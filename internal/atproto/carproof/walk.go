@@ -24,7 +24,8 @@ func (b *Blocks) Lookup(root cid.Cid, path string) (*cid.Cid, error) {
 			return nil, fmt.Errorf("proof of %s: %w", path, err)
 		}
 		child, found := n.child(key)
-		// A key can only be in a node of its own height, so the search ends at that height.
+		// The hash of a key determines the height of the node that contains the key, so the search
+		// ends at that height.
 		if found != nil || child == nil || n.height <= want {
 			return found, nil
 		}
@@ -40,8 +41,8 @@ func (b *Blocks) Walk(root cid.Cid, f func(path string, record cid.Cid) error) e
 	return w.walk(root, anyHeight)
 }
 
-// CheckPartial validates the nodes of a tree that are present. A commit event contains only the
-// nodes that changed.
+// CheckPartial validates the nodes of a tree, and skips the nodes that are missing. It is intended
+// for commit events, which contain only the nodes that changed.
 func (b *Blocks) CheckPartial(root cid.Cid) error {
 	w := walker{blocks: b, partial: true, visit: func(string, cid.Cid) error { return nil }}
 	return w.walk(root, anyHeight)
@@ -50,7 +51,7 @@ func (b *Blocks) CheckPartial(root cid.Cid) error {
 type walker struct {
 	blocks *Blocks
 	visit  func(string, cid.Cid) error
-	// partial skips missing nodes.
+	// If partial is true, the walk skips missing nodes.
 	partial bool
 	last    []byte
 }
@@ -69,8 +70,8 @@ func (w *walker) walk(c cid.Cid, height int) error {
 		}
 	}
 	for _, e := range n.entries {
-		// Keys must increase across the whole tree, so a subtree that is referenced twice fails at
-		// its first key.
+		// Keys must increase across the whole tree. If a subtree is referenced twice, this check
+		// therefore fails on the second visit.
 		if bytes.Compare(e.key, w.last) <= 0 {
 			return fmt.Errorf("%w: node %s: keys out of order", ErrInvalid, c)
 		}

@@ -31,8 +31,9 @@ var accountCases = []testCase{
 		wantRecord(t, c, k, "A")
 		mustPut(t, c, k, "B", atproto.Swap{CID: cidOf(t, "A")})
 	}},
-	// After an admin takes a record down, getRecord no longer returns it. The record remains in the
-	// repository, so its proof contains it and its key cannot be reused.
+	// After an admin takes a record down, getRecord no longer returns it. However, the record
+	// remains in the repository, so a proof still contains the record and the record key cannot be
+	// reused.
 	{"TakenDownRecordIsHiddenNotDeleted", func(t *testing.T, e *env) {
 		c, k := e.login(t, bob), key(t)
 		put := mustPut(t, c, k, "A", absent)

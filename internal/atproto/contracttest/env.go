@@ -90,7 +90,7 @@ func (e *env) session(t *testing.T, name string) string {
 	return out.AccessJwt
 }
 
-// post calls a procedure directly, without the client, and returns the HTTP status.
+// post calls an XRPC procedure directly, without atproto.Client, and returns the HTTP status.
 func (e *env) post(t *testing.T, method, bearer string, body, out any) int {
 	t.Helper()
 	var r io.Reader
@@ -117,7 +117,8 @@ func (e *env) post(t *testing.T, method, bearer string, body, out any) int {
 	return e.do(t, req, out)
 }
 
-// adminAuth is the token value that makes post use the admin's credentials.
+// If adminAuth is passed to the post method as the bearer token, the request uses the admin's
+// credentials.
 const adminAuth = "admin"
 
 func (e *env) do(t *testing.T, req *http.Request, out any) int {

@@ -26,7 +26,7 @@ func latest(t *testing.T, c *atproto.Client) atproto.Commit {
 	return commit
 }
 
-// wantLatest checks that nothing was committed since.
+// wantLatest checks that the given commit is still the repository's latest commit.
 func wantLatest(t *testing.T, c *atproto.Client, want atproto.Commit) {
 	t.Helper()
 	if got := latest(t, c); got != want {

@@ -62,8 +62,8 @@ var proofCases = []testCase{
 		_, _, err = wrong.Export(t.Context(), []string{collection})
 		wantErr(t, err, atproto.ErrBadData)
 	}},
-	// The reference PDS reads without a snapshot. During concurrent writes, an export must either
-	// be complete or fail with ErrIncomplete.
+	// The reference PDS does not read from a consistent snapshot. During concurrent writes, an
+	// export must either be complete or fail with ErrIncomplete.
 	{"ReadsDuringWritesAreWholeOrFail", func(t *testing.T, e *env) {
 		c, reader := e.login(t, alice), e.login(t, alice)
 		const n = 60

@@ -46,7 +46,7 @@ func (r *recorder) commits() []events.Event {
 	return slices.DeleteFunc(r.all(), func(e events.Event) bool { return e.Kind != events.Commit })
 }
 
-// wait waits for an event that matches and returns the first.
+// wait returns the first event that matches, and waits for one if necessary.
 func (r *recorder) wait(t *testing.T, what string, match func(events.Event) bool) events.Event {
 	t.Helper()
 	deadline := time.After(waitTimeout)
@@ -101,8 +101,8 @@ func (e *env) firehose(t *testing.T, did string, cursor int64) (*events.Firehose
 	return f, rec, stop
 }
 
-// listening runs a firehose and waits for its first commit, so that the firehose has a cursor and
-// the repository's rev.
+// listening runs a firehose and waits until it has received a commit. From then on, the firehose
+// has a cursor and the repository's current rev.
 func (e *env) listening(t *testing.T, c *atproto.Client) (*events.Firehose, *recorder, func()) {
 	t.Helper()
 	f, rec, stop := e.firehose(t, c.DID(), 0)

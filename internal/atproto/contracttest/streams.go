@@ -130,8 +130,9 @@ var streamCases = []testCase{
 	}},
 }
 
-// wantCommits checks that the commits after since match want. Each must appear once, in order,
-// linked to the previous commit, with no Gap in between.
+// wantCommits checks that the commits after the given rev match the wanted events. Each commit must
+// appear once, in order, and refer to the previous commit. There must be no Gap between the
+// commits.
 func wantCommits(t *testing.T, rec *recorder, since string, want []events.Event) {
 	t.Helper()
 	got := slices.DeleteFunc(rec.commits(), func(e events.Event) bool { return e.Rev <= since })

@@ -85,7 +85,8 @@ var writeCases = []testCase{
 		}
 		wantLatest(t, c, before)
 	}},
-	// A swap proves that the content is equal, not that nothing happened.
+	// The record changes from A to B and back to A. A swap against the first CID must still
+	// succeed, because a swap compares only the content.
 	{"ABASwapSucceeds", func(t *testing.T, e *env) {
 		c, k := e.login(t, alice), key(t)
 		a := mustPut(t, c, k, "A", absent)

@@ -11,8 +11,8 @@ import (
 	"github.com/bluesky-social/indigo/atproto/atcrypto"
 )
 
-// account is the stored state of an account. It is immutable once it is visible, so the server
-// replaces it with a modified copy.
+// account is the stored state of an account. A value is immutable once other goroutines can read
+// it. To change an account, the server replaces the value with a modified copy.
 type account struct {
 	DID, Handle, Email string
 	Password           passwordHash

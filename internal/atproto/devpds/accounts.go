@@ -60,9 +60,9 @@ func (s *Server) createAccount(ctx context.Context, handle, email, password stri
 	return a, s.publishInitial(ctx, r, a)
 }
 
-// nextCreatedAt returns the creation time for a new account. It is at least a millisecond later
-// than that of the newest account, so that listRepos returns accounts in creation order. The caller
-// must hold accountMu.
+// nextCreatedAt returns the creation time for a new account. The result is at least a millisecond
+// after the creation time of the newest account, so that listRepos returns accounts in creation
+// order. The caller must hold accountMu.
 func (s *Server) nextCreatedAt() time.Time {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

@@ -42,8 +42,8 @@ func BenchmarkProof(b *testing.B) {
 	})
 }
 
-// each runs f against three servers with 1,000 records each. The first is called directly, the
-// second over loopback, and the third stores its data on disk.
+// each runs f against three servers that have 1,000 records. The first server is called directly,
+// the second is called over loopback, and the third stores its data on disk.
 func each(b *testing.B, f func(b *testing.B, c *caller)) {
 	for name, config := range map[string]Config{
 		"handler":  {},

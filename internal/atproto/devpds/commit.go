@@ -31,7 +31,7 @@ type write struct {
 }
 
 // commit applies the writes as one commit and publishes it. If swapCommit is nil, the commit is
-// unconditional. If commit returns an error, nothing has changed. The caller must hold r's lock.
+// unconditional. If an error is returned, nothing has changed. The caller must hold r's lock.
 func (s *Server) commit(ctx context.Context, r *repository.Repository, writes []write, swapCommit *cid.Cid) (*repository.Snapshot, error) {
 	cur := r.Current()
 	if len(writes) > maxWrites {

@@ -64,10 +64,10 @@ type Limits struct {
 	// Enabled enables the rate limits.
 	Enabled bool
 	// WriteHour and WriteDay limit the write points per account, and default to 5,000 and 35,000. A
-	// create costs 3 points, a put 2 and a delete 1, even if the swap fails.
+	// create costs 3 points, a put costs 2 and a delete costs 1, even if the swap fails.
 	WriteHour, WriteDay int
-	// PerIP limits all requests except getRepo per client address in 5 minutes. It defaults to
-	// 3,000.
+	// PerIP limits the number of requests from one client address in 5 minutes. Calls of getRepo
+	// are not counted. PerIP defaults to 3,000.
 	PerIP int
 	// GetRepo limits getRepo requests per client address in 5 minutes. It defaults to 6,000.
 	GetRepo int

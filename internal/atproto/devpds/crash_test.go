@@ -94,7 +94,7 @@ type acked struct {
 	records map[string]string
 }
 
-// crashOnce runs the child until it acknowledged n writes, and kills it.
+// crashOnce runs the child process until it has acknowledged n writes, and then kills it.
 func crashOnce(t *testing.T, dir string, n int) acked {
 	t.Helper()
 	exe, err := os.Executable()

@@ -34,8 +34,8 @@ func internalError() *xrpcError {
 	return &xrpcError{http.StatusInternalServerError, "InternalServerError", "Internal Server Error"}
 }
 
-// invalidSwap returns the error for a failed swap. what is "Record" or "Commit". current is the
-// current CID, or "null" if there is none.
+// invalidSwap returns the error for a failed swap. The argument named "what" is "Record" or
+// "Commit". The argument named "current" is the current CID, or "null" if there is none.
 func invalidSwap(what, current string) *xrpcError {
 	return badRequest("InvalidSwap", "%s was at %s", what, current)
 }

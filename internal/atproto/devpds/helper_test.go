@@ -126,7 +126,8 @@ func pairs(list []string) url.Values {
 	return q
 }
 
-// put writes a record. more contains additional body fields as pairs of name and value.
+// put writes a record. The variadic arguments are additional body fields, as pairs of name and
+// value.
 func (c *caller) put(rkey string, rec any, more ...any) xrpcResponse {
 	c.t.Helper()
 	body := object{"repo": c.did, "collection": collection, "rkey": rkey, "record": rec}

@@ -13,8 +13,8 @@ func (req *request) text(key string) (string, error) {
 	return textField(req.body, key, "$")
 }
 
-// textField returns a required string field of an object. at is the object's JSON path, for error
-// messages.
+// textField returns a required string field of an object. The last argument is the object's JSON
+// path, which is used in error messages.
 func textField(body object, key, at string) (string, error) {
 	v, ok := body[key]
 	if !ok {
@@ -48,8 +48,8 @@ func (req *request) flag(key string) (*bool, error) {
 	return &b, nil
 }
 
-// swapCID parses a swap condition. It returns nil if the field is absent, and an undefined CID if
-// the field is null and nullable is true.
+// swapCID parses a swap condition. It returns nil if the field is absent. It returns an undefined
+// CID if the field is null and nullable is true.
 func (req *request) swapCID(key string, nullable bool) (*cid.Cid, error) {
 	v, ok := req.body[key]
 	if !ok {
@@ -151,7 +151,8 @@ func recordFields(body object, at string) (collection, rkey string, err error) {
 // pathOf returns the path of a record in its repository.
 func pathOf(collection, rkey string) string { return collection + "/" + rkey }
 
-// parseCID parses a CID from a request. where is its JSON path, for error messages.
+// parseCID parses a CID from a request. The second argument is the CID's JSON path, which is used
+// in error messages.
 func parseCID(text, where string) (cid.Cid, error) {
 	c, err := cid.Decode(text)
 	if err != nil {

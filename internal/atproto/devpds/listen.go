@@ -9,9 +9,9 @@ import (
 	"strings"
 )
 
-// listenReusingPort listens on the configured address. If there is none, it tries the address of
-// the previous run, so that the URLs in cached DID documents and in an AtprotoRepo's spec.pds
-// remain valid.
+// listenReusingPort listens on the configured address. If no address is configured, it tries the
+// address of the previous run, so that the URLs in cached DID documents and in an AtprotoRepo's
+// spec.pds remain valid.
 func listenReusingPort(ctx context.Context, c Config) (net.Listener, error) {
 	if c.ListenAddr != "" || c.Memory {
 		return listenOn(ctx, or(c.ListenAddr, "127.0.0.1:0"))

@@ -8,8 +8,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/devpds/firehose"
 )
 
-// publish persists a change and its events, calls visible to apply the change in memory, and then
-// notifies the subscribers.
+// publish persists a change and its events, applies the change in memory by calling the given
+// function, and then notifies the subscribers.
 func (s *Server) publish(ctx context.Context, c change, messages []firehose.Message, visible func()) error {
 	s.publishMu.Lock()
 	defer s.publishMu.Unlock()

@@ -14,9 +14,9 @@ import (
 	"github.com/ipld/go-car"
 )
 
-// TestRandomWrites makes thousands of random commits. It verifies each event with indigo
-// (signature, records and MST inversion to prevData), checks the chain of revs, and compares the
-// repository with a model.
+// TestRandomWrites makes thousands of random commits. It uses indigo to verify each event's
+// signature and records, and to check that undoing the operations yields the tree in prevData. It
+// also checks the chain of revs, and compares the repository with a model.
 func TestRandomWrites(t *testing.T) {
 	commits := 5000
 	if testing.Short() {
@@ -192,7 +192,8 @@ func verifyExport(t *testing.T, c *caller, model map[string]string) {
 	}
 }
 
-// orphanBlocks counts the blocks of a CAR file that are not the commit, an MST node or a record.
+// orphanBlocks counts the unreferenced blocks of a CAR file. These are all blocks other than the
+// commit, the MST nodes and the records.
 func orphanBlocks(raw []byte, tree mst.Tree) int {
 	known := map[cid.Cid]bool{}
 	var walk func(n *mst.Node)

@@ -34,7 +34,7 @@ type limitStatus struct {
 	exceeded  bool
 }
 
-// spend charges points to a key.
+// spend adds the given points to the key's total for the current window.
 func (l *limiter) spend(key string, points int) limitStatus {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -14,9 +14,9 @@ const applyWritesType = "com.atproto.repo.applyWrites#"
 type writeInput struct {
 	// repo is a handle or a DID.
 	repo string
-	// validate is nil if absent.
+	// validate is nil if the request omits the field.
 	validate *bool
-	// swapCommit is nil if absent.
+	// swapCommit is nil if the request omits the field.
 	swapCommit *cid.Cid
 	writes     []inputWrite
 }
@@ -132,7 +132,7 @@ func parseApply(req *request) error {
 	return req.parseWrites(writes...)
 }
 
-// parseKey reads collection and an optional rkey.
+// parseKey reads the required field "collection" and the optional field "rkey".
 func (w *inputWrite) parseKey(body object, at string) error {
 	if _, given := body["rkey"]; given {
 		var err error

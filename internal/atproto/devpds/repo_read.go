@@ -42,8 +42,8 @@ func (s *Server) getRecord(r *request) (any, error) {
 	return recordView(snap, rec)
 }
 
-// listRecords serves com.atproto.repo.listRecords. Records are sorted by descending rkey unless
-// reverse is set. The last page also has a cursor.
+// listRecords serves com.atproto.repo.listRecords. Records are sorted by descending rkey unless the
+// parameter "reverse" is set. The response has a cursor even on the last page.
 func (s *Server) listRecords(r *request) (any, error) {
 	q := r.params
 	limit, err := limitParam(q, 50, 100)

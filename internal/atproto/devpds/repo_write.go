@@ -66,15 +66,16 @@ func (s *Server) prepare(in *writeInput, iw inputWrite) (write, error) {
 	return w, err
 }
 
-// singleWrite is the only write of a request, with its account and repository.
+// singleWrite contains the write of a request that changes one record, together with the account
+// and the repository.
 type singleWrite struct {
 	write
 	account *account
 	repo    *repository.Repository
 }
 
-// begin prepares the only write of a request and locks its repository. If it succeeds, the caller
-// must unlock the repository.
+// begin prepares the write of a request that changes one record, and locks the repository. If begin
+// succeeds, the caller must unlock the repository.
 func (s *Server) begin(r *request) (*singleWrite, error) {
 	a, err := s.writable(r)
 	if err != nil {

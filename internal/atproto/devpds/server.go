@@ -19,7 +19,8 @@ import (
 )
 
 // These are the numbers of recent events that stay in memory. A server without a disk store keeps
-// enough for any test. Other servers read older events from disk.
+// enough events for any test. A server with a disk store keeps fewer, and reads older events from
+// disk.
 const (
 	keepMemory = 20_000
 	keepDisk   = 1_000
@@ -55,10 +56,11 @@ type Server struct {
 	closeOnce  sync.Once
 	closeErr   error
 
-	// life is canceled when Close is called.
+	// life is the server's context. Close cancels it.
 	life context.Context
 	end  context.CancelFunc
-	// enterMu ensures that no request is added to running after life is canceled.
+	// enterMu ensures that no request is added to the running WaitGroup after the server's context
+	// is canceled.
 	enterMu sync.Mutex
 	// running counts requests and goroutines; Close waits for them.
 	running sync.WaitGroup
@@ -226,7 +228,7 @@ func (s *Server) Close() error {
 	return s.closeErr
 }
 
-// enter adds a request to running. It returns false if the server is closing.
+// enter registers a request in s.running. It returns false if the server is closing.
 func (s *Server) enter() bool {
 	s.enterMu.Lock()
 	defer s.enterMu.Unlock()

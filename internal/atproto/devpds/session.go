@@ -111,8 +111,8 @@ func (s *Server) token(id string) (refreshToken, bool) {
 	return t, ok
 }
 
-// refreshSession serves com.atproto.server.refreshSession. A used token remains valid for a grace
-// period, and yields the same successor each time.
+// refreshSession serves com.atproto.server.refreshSession. A used refresh token remains valid for a
+// grace period, during which each use returns a new token with the same ID.
 func (s *Server) refreshSession(r *request) (any, error) {
 	a := s.findAccount(r.auth.did)
 	if a == nil {

@@ -5,8 +5,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/devpds/repository"
 )
 
-// store persists the server's state. Each change is atomic, and survives a crash once a reader has
-// seen it.
+// store persists the server's state. Each change is atomic, and is durable before any reader can
+// see it.
 type store interface {
 	// load reads everything but the events.
 	load() (*saved, error)
@@ -26,8 +26,8 @@ type saved struct {
 	accounts []*account
 	tokens   []refreshToken
 	repos    map[string]*repository.Snapshot
-	// lastSeq is the sequence number of the newest event, and forgotten is that of the newest
-	// deleted event.
+	// lastSeq is the sequence number of the newest event. forgotten is the sequence number of the
+	// newest deleted event.
 	lastSeq, forgotten uint64
 }
 
@@ -37,14 +37,15 @@ type change struct {
 	secret []byte
 	// accounts are created or replaced.
 	accounts []*account
-	// tokens are stored, and the tokens with the IDs in revoked are deleted.
+	// tokens lists the refresh tokens to store, and revoked lists the IDs of the refresh tokens to
+	// delete.
 	tokens  []refreshToken
 	revoked []string
 	// repo, if set, is a change to one repository.
 	repo *repository.Change
 	// events are appended to the log. Their sequence numbers must follow the last stored event.
 	events []firehose.Event
-	// forget deletes the events up to this sequence number.
+	// forget is the sequence number up to which events are deleted.
 	forget uint64
 }
 

@@ -94,8 +94,8 @@ func (s *subscription) commit() *comatproto.SyncSubscribeRepos_Commit {
 	return &m
 }
 
-// TestBackfillContinuesWithLiveEvents checks that subscribers that connect with a cursor during
-// concurrent writes receive every event once and in order.
+// TestBackfillContinuesWithLiveEvents connects subscribers with a cursor while writes are in
+// progress. Each subscriber must receive every event once and in order.
 func TestBackfillContinuesWithLiveEvents(t *testing.T) {
 	for name, config := range map[string]Config{
 		"memory": {Memory: true},

@@ -49,7 +49,8 @@ type refreshToken struct {
 // claims are the JWT claims of a token.
 type claims struct {
 	Scope string `json:"scope"`
-	// Lxm and Cnf mark service tokens and bound tokens, which are refused.
+	// Lxm is set in service tokens, and Cnf is set in tokens that are bound to a key. The server
+	// refuses both kinds.
 	Lxm any `json:"lxm,omitempty"`
 	Cnf any `json:"cnf,omitempty"`
 	jwt.RegisteredClaims

@@ -41,8 +41,8 @@ type request struct {
 type endpoint struct {
 	// procedure is true for a POST method, and false for a GET method.
 	procedure bool
-	// input is true if a JSON body is required. limit is the body's maximum size, and defaults to
-	// otherBodyLimit.
+	// input is true if the method requires a JSON body. The field limit is the body's maximum size,
+	// and defaults to otherBodyLimit.
 	input bool
 	limit int64
 	// parse, if set, validates the body before the request is charged to the rate limits.
@@ -51,12 +51,13 @@ type endpoint struct {
 	params []string
 	// auth authenticates the caller. If it is nil, anyone can call the method.
 	auth func(*Server, *http.Request) (*credentials, error)
-	// charges, if set, returns the request's costs in addition to the per-address limit.
+	// If the function charges is set, it returns the request's costs for rate limits other than the
+	// per-address limit.
 	charges func(*Server, *request) []charge
 	// uncounted exempts the call from the per-address limit.
 	uncounted bool
-	// handle returns a value to encode as JSON, nil for an empty body, or handled{} if it has
-	// written the response itself.
+	// handle is the method's handler. It returns a value to encode as JSON, or nil for an empty
+	// body. It returns handled{} if it has written the response itself.
 	handle func(*Server, *request) (any, error)
 }
 
@@ -158,7 +159,7 @@ func (s *Server) call(w http.ResponseWriter, r *http.Request, nsid string) (any,
 	return e.handle(s, req)
 }
 
-// charge applies the request's costs if rate limits are enabled.
+// charge counts the request against the rate limits, if they are enabled.
 func (s *Server) charge(w http.ResponseWriter, r *http.Request, e *endpoint, req *request) error {
 	if s.limits == nil {
 		return nil

@@ -16,15 +16,16 @@ const (
 	// subscribed account. It is about 2 MB per day, which is the cost of polling the account
 	// instead.
 	allowancePerAccount = 24
-	// maxAllowance is the initial and the largest allowance, in bytes.
+	// maxAllowance is both the initial and the maximum balance of the allowance, in bytes.
 	maxAllowance = 256 << 10
 	// handshakeBytes is the approximate cost of a TLS connection whose WebSocket upgrade is refused.
 	handshakeBytes = 6 << 10
 
 	// namespace is the prefix of this project's collections.
 	namespace = "computer.socialweb."
-	// The cost of another account's commit to these collections is divided by namespaceDiscount.
-	// Other installations on the same PDS write in short bursts, which do not justify polling.
+	// If an account without a subscriber commits to this project's collections, the cost of the
+	// event is divided by namespaceDiscount. Other installations on the same PDS write in short
+	// bursts, which do not justify a switch to polling.
 	namespaceDiscount = 128
 )
 
@@ -46,7 +47,8 @@ func (a *Auto) spend(bytes int) int {
 	return int(b.bytes)
 }
 
-// cost returns how much of a frame's size counts against the allowance. m is nil if the frame has no message.
+// cost returns how many bytes of a frame count against the allowance. m is the frame's decoded
+// message, or nil if there is none.
 func (a *Auto) cost(size int, m *message) int {
 	if m == nil || m.commit == nil {
 		return size

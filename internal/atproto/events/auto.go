@@ -59,8 +59,8 @@ type Auto struct {
 	poller   atomic.Pointer[poller]
 
 	mu sync.Mutex // guards active
-	// active contains the time at which a change of each subscribed repository was last seen or
-	// expected.
+	// active maps each subscribed DID to the time at which a change of its repository was last
+	// seen, or was last announced with Expect.
 	active map[string]time.Time
 }
 
@@ -99,10 +99,12 @@ func (a *Auto) Subscribe(did string, h Handler) (cancel func()) {
 // Connected implements Source.
 func (a *Auto) Connected() bool { return a.hub.isConnected() }
 
-// Polling reports whether the source polls, because the firehose costs too much.
+// Polling reports whether the source has switched to polling because the firehose caused too much
+// traffic.
 func (a *Auto) Polling() bool { return a.poller.Load() != nil }
 
-// Expect announces that a subscribed account is about to write, so that it is polled frequently for a while.
+// Expect announces that a subscribed account is about to write, so that the account is polled
+// frequently for a while.
 func (a *Auto) Expect(did string) {
 	a.markActive(did)
 	if p := a.poller.Load(); p != nil {
@@ -177,7 +179,8 @@ func (a *Auto) poll(ctx context.Context) {
 	}
 }
 
-// quiet listens to the firehose for a short time, and reports whether it stayed within the allowance.
+// quiet listens to the firehose for a short time, and reports whether the traffic stayed within the
+// allowance.
 func (a *Auto) quiet(ctx context.Context) bool {
 	left := min(a.spend(0), probeBytes)
 	if left < 0 {
@@ -218,7 +221,8 @@ func (a *Auto) jetstream() string {
 	return a.o.Jetstream
 }
 
-// pdsStream returns the options for a connection to the PDS that records whether its address is public.
+// pdsStream returns the options for connecting to the PDS. Their dialer records in a.public whether
+// the PDS's address is public.
 func (a *Auto) pdsStream() Stream {
 	s := a.o.Stream
 	s.Dialer = addressRecorder{Dialer: s.Dialer, public: &a.public}

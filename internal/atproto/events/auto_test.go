@@ -25,11 +25,12 @@ import (
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
-// network connects only to loopback, and counts the bytes that it reads.
+// network is a dialer that connects only to loopback, and counts the bytes that its connections
+// read.
 type network struct {
 	// remote, if set, is the address that every connection reports for its peer.
 	remote net.IP
-	// down refuses new connections.
+	// While down is true, new connections are refused.
 	down atomic.Bool
 	read atomic.Int64
 
@@ -83,7 +84,8 @@ func (c countedConn) RemoteAddr() net.Addr {
 	return c.Conn.RemoteAddr()
 }
 
-// autoEnv is an Auto that follows alice. Its clock moves only if a test steps it.
+// autoEnv is an Auto with a subscription to the account alice. Its clock moves only if a test
+// advances it.
 type autoEnv struct {
 	*events.Auto
 	network

@@ -21,16 +21,17 @@ const (
 	// idleInterval is the time between two polls of a repository in which nothing happens. It is shorter than the
 	// idle timeout of an HTTP connection, so a poll does not require a TLS handshake.
 	idleInterval = 25 * time.Second
-	// activeInterval is the time between two polls right after a change. The interval then grows to the time since
-	// the change divided by slowdown.
+	// activeInterval is the time between two polls right after a change. Later, the interval grows:
+	// it is the time since the change, divided by the constant slowdown.
 	activeInterval, slowdown = 500 * time.Millisecond, 16
 	// idleSpacing and activeSpacing are the minimum average intervals between two polls on the same
 	// PDS. Bluesky allows ten requests per second from one address.
 	idleSpacing, activeSpacing = 500 * time.Millisecond, 200 * time.Millisecond
-	// triggerBurst is the number of polls that a Jetstream can trigger at once. After that, it triggers at most one in
-	// each activeInterval.
+	// triggerBurst is the number of polls that a Jetstream can trigger at once. After such a burst,
+	// the Jetstream can trigger at most one poll per activeInterval.
 	triggerBurst = 20
-	// minIndexBackoff and maxIndexBackoff bound the time for which a repository's index is not used after a failure.
+	// After a repository's index fails to update, the index is not used for a time between
+	// minIndexBackoff and maxIndexBackoff.
 	minIndexBackoff, maxIndexBackoff = time.Second, time.Hour
 	// maxJetstreamBackoff is long because polling continues without the Jetstream.
 	maxJetstreamBackoff = 5 * time.Minute
@@ -46,7 +47,8 @@ type poller struct {
 	repos map[string]*polledRepo
 }
 
-// polledRepo is one repository. Only its goroutine writes the fields.
+// polledRepo is the polling state of one repository. Only the goroutine that polls the repository
+// writes the fields.
 type polledRepo struct {
 	did  string
 	stop func()
@@ -60,11 +62,13 @@ type polledRepo struct {
 	progress chan struct{}
 
 	index *atproto.Index
-	// indexed is true if the index is at rev. After a failure, it is not used until retryIndex.
+	// indexed is true if the index reflects the repository at rev. After a failed update, the index
+	// is not used until the time retryIndex.
 	indexed      bool
 	retryIndex   time.Time
 	indexBackoff time.Duration
-	// inactive and missing are true if the latest response reported that state of the account.
+	// inactive is true if the PDS last reported that the account is inactive. missing is true if
+	// the PDS last reported that it does not host the account.
 	inactive, missing bool
 }
 
@@ -168,7 +172,8 @@ func (p *poller) interval(did string) time.Duration {
 	return d - d/10 + rand.N(d/5)
 }
 
-// pollOnce delivers the events since the previous poll, and returns the rev that they reach.
+// pollOnce delivers the events since the previous poll, and returns the rev up to which events have
+// now been delivered.
 func (p *poller) pollOnce(ctx context.Context, client *atproto.Client, r *polledRepo) (rev string, err error) {
 	head, err := client.LatestCommit(ctx)
 	if p.reportAccount(r, err) {
@@ -202,8 +207,9 @@ func (p *poller) pollOnce(ctx context.Context, client *atproto.Client, r *polled
 	return at.Rev, nil
 }
 
-// reportAccount delivers the changes of an account's state that the result of a call reveals. It reports whether
-// the PDS has responded that it does not serve the repository.
+// reportAccount delivers an event if err, the result of a call to the PDS, shows that the account's
+// state has changed. It returns true if the PDS responded that the repository is inactive or
+// missing.
 func (p *poller) reportAccount(r *polledRepo, err error) bool {
 	inactive, missing := errors.Is(err, atproto.ErrRepoInactive), errors.Is(err, atproto.ErrRepoNotFound)
 	switch {
@@ -236,7 +242,8 @@ func opsOf(changes []atproto.Change) []Op {
 	return ops
 }
 
-// finish records the result of a poll. The source is connected unless the latest poll of every repository failed.
+// finish stores the result of a poll. The source counts as connected unless the latest poll of
+// every repository failed.
 func (p *poller) finish(r *polledRepo, rev string, err error) {
 	p.mu.Lock()
 	r.rev, r.failed = rev, err != nil
@@ -268,7 +275,7 @@ func (r *polledRepo) trigger() {
 	}
 }
 
-// catchUp polls a repository at once, and waits until its events have reached rev.
+// catchUp polls a repository immediately, and waits until its events up to rev have been delivered.
 func (p *poller) catchUp(ctx context.Context, did, rev string) error {
 	// The first poll to finish may have begun before the commit.
 	for polls := 0; ; polls++ {

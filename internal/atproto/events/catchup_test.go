@@ -24,7 +24,8 @@ func TestCatchUp(t *testing.T) {
 	}
 	h.want(t, Commit, a.Rev)
 	h.want(t, Commit, b.Rev)
-	// The main connection receives the same commits later. Only the new commit is delivered.
+	// The main connection receives the same two commits later. They must not be delivered again,
+	// but the commit that follows them must be.
 	h.sendCommit(t, main, a)
 	h.sendCommit(t, main, b)
 	d := h.acct.commit(8, "d", "D")

@@ -22,8 +22,8 @@ type Stream struct {
 	Clock clock.WithTicker
 	// PingEvery is the interval between WebSocket pings. It defaults to 15 seconds.
 	PingEvery time.Duration
-	// ReadTimeout closes a connection that has received nothing for this long, not even a pong. It
-	// defaults to three times PingEvery.
+	// ReadTimeout is how long a connection can receive nothing, not even a pong, before it is
+	// closed. It defaults to three times PingEvery.
 	ReadTimeout time.Duration
 	// MinBackoff and MaxBackoff bound the delay between connection attempts, and default to 200 ms
 	// and 4 seconds. After a PDS outage, this delay also postpones the delivery of changes to

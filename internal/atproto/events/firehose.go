@@ -30,8 +30,8 @@ type Firehose struct {
 	o        FirehoseOptions
 	hub      *hub
 	errorLog throttledLogger
-	// meter is called with the size of each frame or refused handshake of the main connection. m is nil if there
-	// is no message.
+	// meter is called with the size of each frame on the main connection, and with the cost of each
+	// refused handshake. m is the decoded message, or nil if there is none.
 	meter func(bytes int, m *message)
 	// lastFrameAt is when the main connection last received a frame. Only Run uses it.
 	lastFrameAt time.Time
@@ -41,8 +41,8 @@ type Firehose struct {
 	// cursor is the sequence number of the last processed message, or 0. Messages up to this number
 	// are duplicates.
 	cursor int64
-	// revs contains the last known rev of each subscribed repository. The entry of a canceled
-	// subscription is removed with the next message.
+	// revs contains the last known rev of each subscribed repository. After a subscription is
+	// canceled, its rev is removed when the next message arrives.
 	revs map[string]string
 	// progress is closed and replaced when a message was processed.
 	progress chan struct{}
@@ -60,7 +60,8 @@ func NewFirehose(o FirehoseOptions) (*Firehose, error) {
 	return firehoseFor(o, newHub()), nil
 }
 
-// firehoseFor returns a Firehose for complete options and existing subscriptions.
+// firehoseFor returns a Firehose that uses existing subscriptions. The defaults in o must already
+// be filled in.
 func firehoseFor(o FirehoseOptions, subscriptions *hub) *Firehose {
 	return &Firehose{
 		o: o, hub: subscriptions, meter: func(int, *message) {}, lastFrameAt: o.Clock.Now(),
@@ -134,8 +135,8 @@ func (f *Firehose) session(ctx context.Context) (received bool, err error) {
 }
 
 // maxReplay is the longest disconnection after which the firehose resumes from its cursor. After a
-// longer sleep or outage, a resync of the subscribed repositories costs less than the backlog of
-// all accounts.
+// longer outage or system sleep, resyncing the subscribed repositories costs less than replaying
+// the events of all accounts.
 const maxReplay = 10 * time.Minute
 
 // forgetCursor makes the next connection start with the live events, and therefore with a Gap.
@@ -158,12 +159,12 @@ func (f *Firehose) connect(ctx context.Context) (*socket, error) {
 
 const reasonNoCursor = "connected without a cursor"
 
-// secondGapDelay is the time between a connection without a cursor and its second Gap.
+// secondGapDelay is how long after connecting without a cursor the firehose sends a second Gap.
 const secondGapDelay = 2 * time.Second
 
-// scheduleSecondGap sends another Gap shortly after a connection without a cursor. A PDS can
-// complete the handshake before it subscribes to its own events, so events in between are never
-// sent. The returned function cancels the Gap.
+// scheduleSecondGap sends another Gap shortly after the firehose has connected without a cursor. A
+// PDS can complete the handshake before it subscribes to its own events, and never sends the events
+// that occur between those two steps. The returned function cancels the Gap.
 func (f *Firehose) scheduleSecondGap(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})

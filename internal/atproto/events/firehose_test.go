@@ -217,8 +217,9 @@ func (c *conn) answerPings() <-chan struct{} {
 	return left
 }
 
-// TestSecondGapFollowsAConnectionWithoutCursor checks the second Gap, which covers writes between
-// the handshake and the time at which the PDS subscribes to its own events.
+// TestSecondGapFollowsAConnectionWithoutCursor checks that the firehose sends a second Gap shortly
+// after it connects without a cursor. That Gap covers writes that occur after the handshake but
+// before the PDS subscribes to its own events.
 func TestSecondGapFollowsAConnectionWithoutCursor(t *testing.T) {
 	clk := testclock.NewFakeClock(time.Unix(1_800_000_000, 0))
 	h := newFirehose(t, 0, func(o *FirehoseOptions) { o.Clock = clk })

@@ -32,8 +32,8 @@ func (e *streamError) Error() string { return fmt.Sprintf("stream error %s: %s",
 
 var errBadFrame = errors.New("frame cannot be decoded")
 
-// message is a decoded frame of subscribeRepos. At most one field other than seq is set, and none
-// for an unknown message type.
+// message is a decoded frame of subscribeRepos. Apart from seq, at most one field is set. For an
+// unknown message type, none of those fields is set.
 type message struct {
 	seq     int64
 	commit  *comatproto.SyncSubscribeRepos_Commit

@@ -77,7 +77,7 @@ func (u *hub) wait(ctx context.Context) {
 	}
 }
 
-// start delivers the first Gap, once.
+// start delivers the subscription's initial Gap, unless it has already been delivered.
 func (s *subscription) start(reason string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -88,7 +88,8 @@ func (s *subscription) start(reason string) {
 	s.h(Event{Kind: Gap, DID: s.did, Reason: reason})
 }
 
-// deliver calls the handler, with the first Gap before any other event.
+// deliver passes ev to the handler. It ensures that the handler receives the initial Gap before any
+// other event.
 func (s *subscription) deliver(ev Event) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -116,7 +117,7 @@ func (u *hub) gapAll(reason string) {
 	}
 }
 
-// setConnected sets the connection state. If connected is true, it sends the first Gap to the
+// setConnected sets the connection state. If the argument is true, it sends the initial Gap to the
 // subscribers that have not received one.
 func (u *hub) setConnected(connected bool) {
 	u.mu.Lock()
@@ -166,7 +167,7 @@ func (u *hub) count() int {
 }
 
 // dids returns the sorted DIDs that have a subscription. It also clears any pending signal on
-// u.changed, because the result includes that change.
+// u.changed, because the result already reflects the signaled change.
 func (u *hub) dids() []string {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -19,9 +19,9 @@ import (
 // JetstreamOptions configures NewJetstream.
 type JetstreamOptions struct {
 	Stream
-	// Overlap is how long before the last event a new connection resumes, because each Jetstream
-	// server has its own clock. Events in the overlap are delivered twice. It defaults to 5
-	// seconds.
+	// Overlap is how far a new connection rewinds from the time of the last event. Rewinding is
+	// necessary because each Jetstream server has its own clock. Events in the overlap are
+	// delivered twice. Overlap defaults to 5 seconds.
 	Overlap time.Duration
 	// MaxDowntime is the longest disconnection that does not cause a Gap. It defaults to 10
 	// minutes. A Jetstream keeps events for at least a day.
@@ -98,8 +98,8 @@ func (j *Jetstream) Run(ctx context.Context) error {
 	return nil
 }
 
-// session reads one connection. It returns a nil error if the set of DIDs changes, which requires a
-// new connection.
+// session opens one connection and reads its events. It returns a nil error if the set of DIDs
+// changes, which requires a new connection.
 func (j *Jetstream) session(ctx context.Context, dids []string) (received bool, err error) {
 	if slices.Contains(dids, Everybody) || len(dids) > maxDIDs {
 		dids = nil // request all events, and filter them locally
@@ -186,9 +186,9 @@ func (j *Jetstream) resume(dids []string) (path string, missed bool) {
 	return "/subscribe?" + q.Encode(), missed
 }
 
-// recordDisconnect records the end of a connection. If the machine was suspended since the
-// connection was opened, that time counts as downtime, because a lost connection is detected only
-// after the machine resumes.
+// recordDisconnect stores the time at which a connection ended. If the machine was suspended since
+// the connection was opened, the suspension counts as downtime, because a lost connection is
+// detected only after the machine resumes.
 func (j *Jetstream) recordDisconnect(connected time.Time) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -21,7 +21,8 @@ type PollOptions struct {
 	// seconds.
 	Interval time.Duration
 	// Leading reports whether this replica is the leader. Only the leader polls, and the other
-	// replicas see the changes that it ingests. If Leading is nil, this replica always polls.
+	// replicas see the changes that the leader ingests. If Leading is nil, this replica always
+	// polls.
 	Leading func() bool
 	// Clock defaults to the real clock.
 	Clock clock.WithTicker
@@ -36,7 +37,8 @@ type Poll struct {
 	o   PollOptions
 	hub *hub
 
-	// Only Run accesses the fields below, and the accounts that are not being polled.
+	// Only Run accesses the fields below. It also has exclusive access to each account's state,
+	// except while that account is being polled.
 	accounts  map[string]*polled
 	queue     pollQueue
 	held      []*polled // slow repositories that are due and wait for a free slot
@@ -99,8 +101,8 @@ func (p *Poll) Run(ctx context.Context) error {
 	return nil
 }
 
-// syncSubscriptions adds the repositories that have a new subscription, and removes those that no
-// longer have one.
+// syncSubscriptions adds the repositories that have a new subscription, and removes the
+// repositories that no longer have any subscription.
 func (p *Poll) syncSubscriptions() {
 	subscribed := map[string]bool{}
 	for _, did := range p.hub.dids() {

@@ -56,8 +56,8 @@ func round(t *testing.T, p *Poll, clk *testclock.FakeClock) {
 	p.pass(t.Context())
 }
 
-// until waits for the Gap with this rev. It skips connection Gaps, which have no rev, and fails on
-// any other event.
+// until waits for the Gap with this rev. It skips the Gaps that a new connection causes, which have
+// no rev, and fails the test on any other event.
 func (r *recorder) until(t *testing.T, rev string) {
 	t.Helper()
 	for {
@@ -87,7 +87,7 @@ func (r *recorder) nextWithRev(t *testing.T, clk *testclock.FakeClock) Event {
 	return Event{}
 }
 
-// pass polls the repositories that are due, and returns the time until the next poll.
+// pass polls each repository whose poll is due, and returns the time until the next poll.
 func (p *Poll) pass(ctx context.Context) time.Duration {
 	p.syncSubscriptions()
 	next := p.startDuePolls(ctx)

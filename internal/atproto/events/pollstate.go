@@ -29,8 +29,8 @@ type polled struct {
 	// dropped is true if the repository no longer has a subscription.
 	dropped bool
 
-	// pollOnce sets found to its result, wait to the delay before the next poll, and took to its
-	// duration.
+	// pollOnce sets these fields: found is the poll's result, wait is the delay before the next
+	// poll, and took is the poll's duration.
 	found      pollState
 	wait, took time.Duration
 }

@@ -82,7 +82,8 @@ func (f *Firehose) commit(ctx context.Context, c *comatproto.SyncSubscribeRepos_
 	f.hub.deliver(Event{Kind: Commit, DID: did, Rev: c.Rev, Since: since, Ops: f.ops(c)})
 }
 
-// gap sends a Gap to did's subscribers, and expects the next commit to follow rev.
+// gap sends a Gap to did's subscribers, and stores rev as the revision that the next commit must
+// follow.
 func (f *Firehose) gap(did, rev, reason string) {
 	f.revs[did] = rev
 	f.hub.deliver(Event{Kind: Gap, DID: did, Rev: rev, Reason: reason})

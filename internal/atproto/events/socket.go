@@ -17,7 +17,7 @@ const maxFrame = 6 << 20
 type socket struct {
 	conn    *websocket.Conn
 	timeout time.Duration
-	// stop stops sending pings and watching the context.
+	// stop ends the pings and stops watching the context.
 	stop func()
 }
 

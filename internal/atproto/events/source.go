@@ -10,11 +10,12 @@ const (
 	// Commit means that records were written. Event.Ops lists them.
 	Commit Kind = "Commit"
 	// Gap means that events may have been missed, so the receiver must run a full resync of the
-	// repository. Event.Rev can be empty.
+	// repository. Event.Rev can be empty. A source sends a Gap after:
 	//
-	// A Gap follows a connection without a usable cursor, the stream errors OutdatedCursor,
-	// FutureCursor and ConsumerTooSlow, and a commit that does not follow the previous rev, fails
-	// verification or is too big to list its operations.
+	//   - a connection without a usable cursor;
+	//   - the stream errors OutdatedCursor, FutureCursor and ConsumerTooSlow;
+	//   - a commit that does not follow the previous rev, fails verification or is too big to list
+	//     its operations.
 	Gap Kind = "Gap"
 	// Account means that the account's state changed. Event.Active and Event.Status contain the new
 	// state. It never means that records were deleted.

@@ -12,7 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/carproof"
 )
 
-// errUnverified means that a commit does not match its operations.
+// errUnverified means that a commit's blocks do not match the operations that its event lists.
 var errUnverified = errors.New("the operations do not match the commit")
 
 // verify checks that a #commit message is consistent and lists all operations:

@@ -32,7 +32,8 @@ type walk struct {
 	cat lexicon.Catalog
 }
 
-// value validates one value. Local references are resolved against the NSID base.
+// value validates v against its schema. base is the NSID against which local references are
+// resolved.
 func (w walk) value(base string, def, v any, path string) (string, error) {
 	if v == nil {
 		return path, errors.New("null is not allowed: omit the field")

@@ -63,7 +63,7 @@ func Validate(record map[string]any) error {
 	return ValidateAs(nsid, record)
 }
 
-// ValidateAs is [Validate] for a record that must be of the collection nsid.
+// ValidateAs is like [Validate], but also requires the record to belong to the collection nsid.
 func ValidateAs(nsid string, record map[string]any) error {
 	if record["$type"] != nsid {
 		return &InvalidError{NSID: nsid, Field: "$type", Reason: fmt.Sprintf("must be %q, not %q", nsid, fmt.Sprint(record["$type"]))}

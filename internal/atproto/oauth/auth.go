@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// lockTime is how long a refresh blocks other replicas. It covers two requests, and leaves a margin for the
-	// replicas' clocks.
+	// lockTime is how long a refresh blocks other replicas. It is long enough for two requests,
+	// plus a margin for differences between the replicas' clocks.
 	lockTime = 3 * time.Minute
 	// graceTime is a one-time extension of an expired lock. After an outage of the store, the
 	// lock's holder may be about to save new tokens.
@@ -27,7 +27,7 @@ const (
 	renewTimeout, saveTimeout = 30 * time.Second, 24 * time.Hour
 	// pollInterval is how often a locked or unavailable store is tried again.
 	pollInterval = 100 * time.Millisecond
-	// holdOff is how long a refused refresh is remembered.
+	// holdOff is how long the error of a refused refresh is returned without another attempt.
 	holdOff = time.Minute
 	// maxToken limits the size of a token or a nonce, in bytes.
 	maxToken = 4096
@@ -95,7 +95,7 @@ func (a *Auth) state() (current tokens, nonce string, generation uint64) {
 	return a.current, a.nonce, a.generation
 }
 
-// session returns a copy of the signer with tokens.
+// session returns a copy of a.signer that contains the given tokens.
 func (a *Auth) session(t tokens) *indigo.ClientSession {
 	data := *a.signer.Data
 	data.AccessToken, data.RefreshToken = t.Access, t.Refresh
@@ -105,7 +105,8 @@ func (a *Auth) session(t tokens) *indigo.ClientSession {
 	}
 }
 
-// Renew implements atproto.Auth. The work continues if ctx ends, because an abandoned refresh loses the session.
+// Renew implements atproto.Auth. The renewal continues even if ctx ends, because the session would
+// be lost if a refresh were abandoned.
 func (a *Auth) Renew(ctx context.Context, generation uint64) error {
 	result := a.flight.DoChan(strconv.FormatUint(generation, 10), func() (any, error) {
 		return nil, a.renew(context.WithoutCancel(ctx), generation)
@@ -121,8 +122,8 @@ func (a *Auth) Renew(ctx context.Context, generation uint64) error {
 	}
 }
 
-// renew adopts the stored tokens. If the PDS has rejected those same tokens, renew refreshes them
-// first.
+// renew replaces this replica's tokens with the tokens in the store. If the stored tokens are the
+// ones that the PDS has rejected, renew refreshes them first.
 func (a *Auth) renew(ctx context.Context, generation uint64) error {
 	a.renewing.Lock()
 	defer a.renewing.Unlock()
@@ -174,10 +175,12 @@ func (a *Auth) lockIfCurrent(ctx context.Context, refused tokens) (stored tokens
 	return s.Tokens, locked, err
 }
 
-// refresh exchanges the locked tokens. It saves the result, or unlocks them after a failure.
+// refresh exchanges the locked tokens for new tokens and saves the new ones. If the exchange fails,
+// it unlocks the old tokens.
 func (a *Auth) refresh(ctx context.Context, sent tokens) error {
 	transport, session := newTransport(a.http), a.session(sent)
-	// Most PDSes are their own authorization server. Otherwise, indigo retries with the right nonce.
+	// Most PDSes are their own authorization server, so try the PDS's nonce. If that nonce is
+	// wrong, indigo retries with the right one.
 	_, nonce, _ := a.state()
 	session.Client, session.Data.DPoPAuthServerNonce = transport.client(), nonce
 	_, err := session.RefreshTokens(ctx)

@@ -12,8 +12,8 @@ import (
 	indigo "github.com/bluesky-social/indigo/atproto/auth/oauth"
 )
 
-// discover returns the metadata of a PDS's authorization server. Unlike indigo's resolver, it accepts ports,
-// and accepts http if the PDS itself uses it.
+// discover returns the metadata of a PDS's authorization server. Unlike indigo's resolver, it
+// accepts URLs with a port. It also accepts http URLs if the PDS's own URL uses http.
 func discover(ctx context.Context, client *http.Client, pds string) (*indigo.AuthServerMetadata, error) {
 	var resource indigo.ProtectedResourceMetadata
 	if err := getJSON(ctx, client, pds+"/.well-known/oauth-protected-resource", &resource); err != nil {

@@ -38,7 +38,8 @@ type LoginOptions struct {
 	Resolver *atproto.DIDResolver
 	// Client is the OAuth client.
 	Client Client
-	// Out receives the instructions. In, which may be nil, receives the address that the user pastes.
+	// Instructions for the user are written to Out. The address that the user pastes is read from
+	// In, which may be nil.
 	In  io.Reader
 	Out io.Writer
 }
@@ -142,7 +143,7 @@ func serveCallback(ctx context.Context, callbacks chan<- callback) (address stri
 	return "http://" + listener.Addr().String() + "/callback", func() { _ = server.Close() }, nil
 }
 
-// readCallbacks parses each line that is not empty as an address.
+// readCallbacks reads the redirect URLs that the user pastes, one per line. It skips empty lines.
 func readCallbacks(ctx context.Context, in io.Reader, callbacks chan<- callback) {
 	for lines := bufio.NewScanner(in); lines.Scan(); {
 		line := strings.TrimSpace(lines.Text())
@@ -159,9 +160,10 @@ func readCallbacks(ctx context.Context, in io.Reader, callbacks chan<- callback)
 	}
 }
 
-// awaitCode starts an authorization request, and starts a second one when the URL of the first
-// expires. It returns the request that the user approves, and its authorization code. The first
-// request can still succeed, because a page that is already open remains valid.
+// awaitCode starts an authorization request. When the URL of that request expires, it starts a
+// second request. It returns the request that the user approves, with the authorization code. The
+// first request can still succeed after its URL has expired, because a page that is already open
+// remains valid.
 func awaitCode(ctx context.Context, start func(instruction string) (*indigo.AuthRequestData, error), expired <-chan time.Time,
 	callbacks <-chan callback, out io.Writer,
 ) (*indigo.AuthRequestData, string, error) {

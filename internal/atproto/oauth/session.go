@@ -26,7 +26,7 @@ var errInvalidSession = errors.New("not a valid OAuth session: log in again to r
 // Session is the result of a login. It contains private keys, so formatting it prints only the
 // account.
 type Session struct {
-	// DID is the account, and PDS the only server that receives its tokens.
+	// DID identifies the account. PDS is the only server that receives the session's tokens.
 	DID string `json:"did"`
 	PDS string `json:"pds"`
 	// ExpiresAt is when the PDS is expected to end the session.
@@ -67,7 +67,7 @@ func ParseSession(data []byte) (*Session, error) {
 	return s, nil
 }
 
-// client returns indigo's form of the session, without tokens.
+// client converts the session to indigo's type, without the tokens.
 func (s *Session) client() (*indigo.ClientSession, error) {
 	key, err := atcrypto.ParsePrivateMultibase(s.DPoPKey)
 	if err != nil {

@@ -18,13 +18,14 @@ import (
 // maxResponse limits a response of an authorization server, in bytes.
 const maxResponse = 64 << 10
 
-// requestTimeout is long, because a refresh whose response is abandoned loses the session.
+// requestTimeout is long because the session is lost if the client stops waiting for the response
+// to a refresh.
 const requestTimeout = time.Minute
 
 var errorCode = regexp.MustCompile(`^[a-z_]{1,40}$`)
 
-// transport limits the responses that indigo reads, and records what indigo's errors omit. It is not safe for
-// concurrent use.
+// transport limits the size of the responses that indigo reads. It also stores the status and the
+// error description, which indigo's errors omit. It is not safe for concurrent use.
 type transport struct {
 	base http.RoundTripper
 	// status and description belong to the last response.

@@ -36,7 +36,8 @@ type vault struct {
 	first  tokens
 }
 
-// newVault derives the store's key and the encryption key from the session's private key.
+// newVault derives two values from the session's private key: the key under which the state is
+// stored, and the encryption key.
 func newVault(store Store, s *Session) (*vault, error) {
 	keys, err := hkdf.Key(sha256.New, []byte(s.DPoPKey), nil, "infra-apiserver OAuth session", 48)
 	if err != nil {
@@ -63,7 +64,7 @@ func (v *vault) load(ctx context.Context) (state, error) {
 	return s, nil
 }
 
-// swap saves s unless the state has changed since s was loaded.
+// swap saves s, unless the stored state has changed since s was loaded.
 func (v *vault) swap(ctx context.Context, s state) (bool, error) {
 	plain, err := json.Marshal(s)
 	if err != nil {
@@ -73,8 +74,8 @@ func (v *vault) swap(ctx context.Context, s state) (bool, error) {
 	return saved, storeError(err)
 }
 
-// replace saves the result of a refresh and removes the lock. It does nothing if the stored tokens are no longer
-// those that were sent.
+// replace saves the tokens that a refresh returned, and removes the lock. It does nothing if the
+// stored tokens differ from the tokens that were sent in the refresh.
 func (v *vault) replace(ctx context.Context, sent, received tokens) error {
 	for {
 		s, err := v.load(ctx)
@@ -87,7 +88,8 @@ func (v *vault) replace(ctx context.Context, sent, received tokens) error {
 	}
 }
 
-// storeError hides the store's error type, which callers could mistake for the result of their own request.
+// storeError converts an error of the store to ErrUnavailable. It hides the original error type,
+// because callers could mistake that error for the result of their own request.
 func storeError(err error) error {
 	if err == nil {
 		return nil

@@ -22,9 +22,9 @@ type Dialer interface {
 	DialContext(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// NewDialer returns a dialer. Unless allowPrivate is true, it connects only to public unicast
-// addresses, because tenants choose the PDS hosts and a name can resolve to any address. It checks
-// the resolved address that it actually dials, which prevents DNS rebinding.
+// NewDialer returns a dialer. Unless allowPrivate is true, the dialer connects only to public
+// unicast addresses, because tenants choose the PDS hosts and a name can resolve to any address.
+// The check applies to the resolved address that is actually dialed, which prevents DNS rebinding.
 func NewDialer(allowPrivate bool) Dialer {
 	d := &net.Dialer{Timeout: 5 * time.Second, KeepAlive: 30 * time.Second}
 	if !allowPrivate {

@@ -10,9 +10,10 @@ import (
 // sent, which would make the write's outcome unknown.
 const idleTimeout = 45 * time.Second
 
-// maxConns limits the concurrent connections to one PDS host for all accounts. After a start or a
-// lost event stream, thousands of repositories are read at the same time. The limit exceeds the
-// number of concurrent requests that one workspace can make.
+// maxConns limits the concurrent connections to one PDS host for all accounts. A limit is necessary
+// because thousands of repositories are read at the same time after startup or after an event
+// stream is lost. The value is higher than the number of concurrent requests that one workspace can
+// make.
 const maxConns = 256
 
 // NewTransport returns the HTTP transport for PDSes. It reuses connections and sets timeouts for

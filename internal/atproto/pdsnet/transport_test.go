@@ -69,8 +69,8 @@ func TestConnectionsAreReused(t *testing.T) {
 	})
 }
 
-// piped returns a client with the production transport whose connections are in-memory pipes to
-// handler. dialed counts the connections.
+// piped returns a client that uses the production transport, but connects to handler through
+// in-memory pipes. dialed is the number of connections.
 func piped(t *testing.T, handler http.HandlerFunc) (client *http.Client, dialed *atomic.Int64) {
 	t.Helper()
 	l, dialed := pipes{make(chan net.Conn), make(chan struct{})}, &atomic.Int64{}

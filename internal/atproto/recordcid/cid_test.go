@@ -7,7 +7,7 @@ import (
 )
 
 // TestOf checks the known CID of the empty map. It also checks that the order of map keys does not
-// affect a CID, and that a null does.
+// affect a CID, and that adding a null field changes the CID.
 func TestOf(t *testing.T) {
 	empty, err := Of(map[string]any{})
 	if err != nil || empty != "bafyreigbtj4x7ip5legnfznufuopl4sg4knzc2cof6duas4b3q2fy6swua" {

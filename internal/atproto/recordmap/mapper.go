@@ -22,17 +22,20 @@ type Mapper interface {
 	// Encode returns the complete record of obj: its declaration, its observed status and the
 	// remainder that Decode returned.
 	Encode(obj runtime.Object, remainder map[string]any) (map[string]any, error)
-	// Decode copies the record's declaration to obj and applies the kind's defaults. It returns
-	// the remainder: the other content that later writes must preserve, such as unknown fields and
-	// createdAt. It does not change the rest of obj, and changes nothing if it fails. It returns
-	// an *InvalidRecordError if the record is not valid for this kind.
+	// Decode copies the record's declaration to obj and applies the kind's defaults. It does not
+	// change the rest of obj. It returns the remainder, which is the record's other content that
+	// later writes must preserve, such as unknown fields and createdAt.
+	//
+	// If Decode fails, obj is unchanged. The error is an *InvalidRecordError if the record is not
+	// valid for this kind.
 	Decode(record map[string]any, obj runtime.Object) (remainder map[string]any, err error)
 	// FirstSight initializes an object that was created through the API, or decoded from its first
-	// valid record. It sets the values that are computed only once, such as the expiry, and does
-	// what the kind's strategy does on creation.
+	// valid record. It sets the values that are computed only once, such as the expiry. It also
+	// applies the initialization that the kind's strategy performs on creation.
 	FirstSight(obj runtime.Object, s Sight)
 
-	// Binding returns the record to which obj's spec binds it. The zero value means no record.
+	// Binding returns the record that obj's spec selects. The zero value means that obj has no
+	// record.
 	Binding(obj runtime.Object) Binding
 	// SetBinding sets the binding of obj.
 	SetBinding(obj runtime.Object, b Binding)
@@ -50,9 +53,10 @@ type Mapper interface {
 type Binding struct {
 	// RepoName names an AtprotoRepo in the object's workspace. It is empty for an unbound object.
 	RepoName string
-	// URI is an existing record to follow. If empty, a record is published under the object's name.
+	// URI identifies an existing record to follow. If URI is empty, a record is published under the
+	// object's name.
 	URI string
-	// Retain keeps the record when the object is deleted.
+	// If Retain is true, the record is kept when the object is deleted.
 	Retain bool
 	// Private means that the object has no record, even if there is a default repository.
 	Private bool
@@ -62,8 +66,9 @@ type Binding struct {
 type Sight struct {
 	// Record is the source of the object. It is nil if the object is created through the API.
 	Record map[string]any
-	// Ours is true if this server served the record before its views were lost. The status in the
-	// record then came from this server, and is restored.
+	// Ours is true if this server already served the record, and then lost its views (the copies of
+	// the objects in etcd). In that case the status in the record was written by this server, and
+	// is restored.
 	Ours bool
 	// Now is the time of the observation.
 	Now time.Time
@@ -73,8 +78,8 @@ type Sight struct {
 	// Late is true if the object already exists and its record was invalid until now. Values that
 	// were computed from an earlier valid record are kept.
 	Late bool
-	// AbsentAt is set if the record was created outside this server. All stored information about
-	// earlier objects with the same record key predates this revision.
+	// AbsentAt is set if the record was created outside this server. It is a repository revision
+	// that is later than all stored information about earlier objects with the same record key.
 	AbsentAt *string
 }
 
@@ -92,10 +97,10 @@ const (
 	InSync Direction = "InSync"
 )
 
-// RecordStatus represents status.record. The storage layer sets it whenever the view's stamp
-// changes, and ignores values that clients send.
+// RecordStatus represents status.record. The storage layer sets it whenever the stored object's
+// stamp (the URI, CID and rev of its record) changes, and ignores values that clients send.
 type RecordStatus struct {
-	// URI and CID identify the record that the object reflects, and Rev the repository revision.
+	// URI and CID identify the record that the object reflects. Rev is the repository's revision.
 	URI, CID, Rev string
 	// DeclarationHash is the hexadecimal SHA-256 hash of the declaration's RFC 8785 JSON.
 	DeclarationHash string
@@ -109,7 +114,7 @@ type RecordStatus struct {
 type InvalidRecordError struct {
 	// Field is the path in the record, such as contracts[0].name.
 	Field string
-	// Reason names the invalid value and describes the valid ones.
+	// Reason states the invalid value and describes the valid values.
 	Reason string
 }
 

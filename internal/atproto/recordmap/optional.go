@@ -2,12 +2,13 @@ package recordmap
 
 import "k8s.io/apimachinery/pkg/runtime"
 
-// Indexed is a Mapper whose collection can contain an index that other software maintains. The
-// storage does not serve, overwrite or delete an index.
+// Indexed is a Mapper whose collection can contain an index record, which other software maintains.
+// The storage layer does not serve, overwrite or delete an index record.
 type Indexed interface {
 	// IsIndexKey reports whether the record with this key can be an index.
 	IsIndexKey(rkey string) bool
-	// IsIndex reports whether a record with such a key is an index.
+	// IsIndex reports whether a record is an index. It applies to records for whose key IsIndexKey
+	// returns true.
 	IsIndex(record map[string]any) bool
 }
 
@@ -20,15 +21,17 @@ type Releaser interface {
 
 // Transitioner is a Mapper whose objects pass through phases that usually end within seconds.
 type Transitioner interface {
-	// InTransition reports whether obj is in such a phase. Its status is then published only if the phase lasts.
+	// InTransition reports whether obj is in a short-lived phase. The status of such an object is
+	// published only if the object stays in that phase.
 	InTransition(obj runtime.Object) bool
 }
 
 // Concluder is a Mapper that updates an object's status before its record is detached, so that the
 // record does not keep listing guests that have ended.
 type Concluder interface {
-	// Conclude gives obj the status that its detached record keeps. It reports whether that status
-	// may contain the end of a guest, and must therefore be published first.
+	// Conclude sets obj's status to the final status that the record keeps after it is detached. It
+	// returns true if that status may report the end of a guest, and must therefore be published
+	// before the record is detached.
 	Conclude(obj runtime.Object) bool
 }
 

@@ -12,7 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/budget"
 )
 
-// admitTimeout limits how long a write waits for other writes and for a scan.
+// admitTimeout limits how long a write waits for other writes, and for a scan of the account's
+// market records.
 const admitTimeout = 5 * time.Second
 
 // Guard admits the writes to one repository. A nil Guard admits every write.
@@ -20,8 +21,8 @@ type Guard struct {
 	repo   atproto.Repo
 	budget *budget.Budget
 	clock  clock.PassiveClock
-	// turn is a lock that serializes all writes except Essential ones, so that each decision uses
-	// the points from the previous response.
+	// turn is a lock that serializes all writes except those with Essential priority. Each decision
+	// can therefore use the remaining points that the PDS reported for the previous write.
 	turn chan struct{}
 
 	mu sync.Mutex // guards the scans and their contents
@@ -40,7 +41,7 @@ func (g *Guard) Serializes(p Priority) bool {
 	return g != nil && p != Essential && !g.budget.WritesUnlimited(g.repo.DID())
 }
 
-// Do calls send, which performs w, unless w would spend reserved points.
+// Do performs the write w by calling send, unless w would spend reserved points.
 func (g *Guard) Do(ctx context.Context, w Write, send func() error) error {
 	if g == nil || g.budget.WritesUnlimited(g.repo.DID()) {
 		return send()
@@ -90,8 +91,8 @@ func (g *Guard) admit(ctx context.Context, w Write) error {
 	return nil
 }
 
-// refuse returns a RefusedError. Its retry delay can end before the limit resets, because finished
-// deals can free reserved points.
+// refuse returns a RefusedError. The error's retry delay can end before the rate limit resets,
+// because reserved points become available when a deal finishes (see Ledger).
 func (g *Guard) refuse(points budget.WritePoints, w Write) error {
 	wait := max(time.Second, min(points.Reset.Sub(g.clock.Now()), scanLifetime))
 	if w.Priority == Progress {
@@ -100,8 +101,8 @@ func (g *Guard) refuse(points budget.WritePoints, w Write) error {
 	return &RefusedError{atproto.RateLimitError{Host: g.repo.Host(), RetryAfter: wait, Local: true}, points.Reset}
 }
 
-// sent updates the ledgers after a write. If the outcome of an rfp or a bid is unknown, it assumes
-// that the record was written.
+// sent updates the ledgers after a write. If the write of an rfp or a bid has an unknown outcome,
+// the record is assumed to exist.
 func (g *Guard) sent(w Write, err error) {
 	if err != nil && (w.Priority != Request || !errors.Is(err, atproto.ErrUnknownOutcome)) {
 		return

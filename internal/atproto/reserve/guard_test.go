@@ -89,8 +89,9 @@ func bidderWrites(n int) []Write {
 	return []Write{put(lexicons.MarketBid, n, value{}), receipt("claimed"), receipt("held"), receipt("released")}
 }
 
-// TestStartedDealsFinish checks that every deal that starts has enough points to finish, despite
-// two replicas, restarts and competing writes.
+// TestStartedDealsFinish checks that once an rfp or a bid is published, enough write points remain
+// for all records that must follow it. This must hold despite two replicas, restarts and competing
+// writes.
 func TestStartedDealsFinish(t *testing.T) {
 	for side, writes := range map[string]func(int) []Write{"requester": requesterWrites, "bidder": bidderWrites} {
 		for _, windows := range [][]Window{{{5000, 400}, {35000, 9000}}, {{5000, 5000}, {35000, 400}}, {{3000, 380}, {5000, 400}}} {
@@ -127,8 +128,8 @@ func TestStartedDealsFinish(t *testing.T) {
 	}
 }
 
-// TestLargeFleet checks that a scan can span several writes, and that an account with many guests
-// can write again after the limit resets.
+// TestLargeFleet uses an account with many guests. It checks that reading the account's records can
+// be spread over several writes, and that the account can write again after the rate limit resets.
 func TestLargeFleet(t *testing.T) {
 	a := newAccount(t, Window{5000, 3000})
 	for n := range 2000 {

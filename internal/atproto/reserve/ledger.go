@@ -15,7 +15,8 @@ type Ledger struct {
 	total reservedPoints
 }
 
-// dealKey identifies an rfp and its award, or a bid and its receipt. Each pair shares a key.
+// dealKey identifies an rfp and its award, or a bid and its receipt. Both records of a pair have
+// the same record key.
 type dealKey struct {
 	bidder bool
 	rkey   string
@@ -36,8 +37,9 @@ const (
 	finished
 )
 
-// reservedPoints contains the points that are required to release all guests, and to fulfill and
-// then release all open requests.
+// reservedPoints contains the write points that must remain available. The field guests covers
+// releasing all guests. The field requests covers fulfilling all open requests and then releasing
+// their guests.
 type reservedPoints struct{ guests, requests int }
 
 func (d deal) owed() reservedPoints {
@@ -69,8 +71,8 @@ func stageOf(collection string, value map[string]any) stage {
 	return held
 }
 
-// Record notes a record's value, or its deletion if value is nil. Records that are not part of a
-// deal are ignored.
+// Record updates the ledger with a record's new value. A nil value means that the record was
+// deleted. Records that are not part of a deal are ignored.
 func (l *Ledger) Record(key atproto.Key, value map[string]any) {
 	if l.deals == nil {
 		l.deals = map[dealKey]deal{}
@@ -100,7 +102,8 @@ func (l *Ledger) owedAfter(w Write) reservedPoints {
 	return reservedPoints{l.total.guests - before.guests + after.guests, l.total.requests - before.requests + after.requests}
 }
 
-// closesUnpublished reports whether w closes an rfp that was never written.
+// closesUnpublished reports whether w writes an award without a bid, which closes an rfp, although
+// that rfp was never written.
 func (l *Ledger) closesUnpublished(w Write) bool {
 	return w.Key.Collection == lexicons.MarketAward && w.Value["bid"] == nil && !l.deals[dealKey{rkey: w.Key.RKey}].published
 }

@@ -1,8 +1,9 @@
-// Package reserve keeps enough of an account's write points to release all of its guests.
+// Package reserve keeps enough of an account's write points to release all of its guests. Write
+// points are the unit of a PDS's rate limit for writes.
 //
-// [Allow] and [Ledger] decide, without I/O. [Guard] applies the decision to a repository. Their
-// inputs are the PDS's rate limit headers and the account's market records, so replicas and
-// restarted servers share no state.
+// [Allow] and [Ledger] decide whether a write is allowed, and perform no I/O. [Guard] applies the
+// decision to a repository. The only inputs are the PDS's rate limit headers and the account's
+// market records, so replicas and restarted servers do not have to share any state.
 package reserve
 
 import (
@@ -16,29 +17,32 @@ type Priority int
 const (
 	// Background is the priority of status publishing and garbage collection.
 	Background Priority = iota
-	// Request starts a deal: an rfp or a bid.
+	// Request is the priority of a write that starts a deal, which is an rfp or a bid.
 	Request
-	// Edit creates or changes a deployment without releasing a guest.
+	// Edit is the priority of a write that creates or changes a deployment without releasing a
+	// guest.
 	Edit
-	// Progress continues or abandons a deal, or deletes a deployment's record.
+	// Progress is the priority of a write that continues or abandons a deal, or deletes a
+	// deployment's record.
 	Progress
-	// Essential is a release, a final receipt or a heartbeat. It is never refused.
+	// Essential is the priority of a release, a final receipt or a heartbeat. Such a write is never
+	// refused.
 	Essential
 )
 
 // These constants are measured in the write points of the reference PDS.
 const (
 	putCost, deleteCost = 2, 1
-	// margin covers heartbeats, failed swaps, and the first write after a start or a pause, when
-	// the remaining points are unknown. The reserves for guests and for open requests each include
-	// one margin.
+	// margin is the number of extra points for heartbeats, for failed swaps, and for the first
+	// write after a start or a pause. Before that first write, the remaining points are unknown.
+	// The reserve for guests and the reserve for open requests each include one margin.
 	margin = 20
-	// requestHeadroom and backgroundHeadroom are the points that these priorities leave for
-	// higher ones.
+	// requestHeadroom and backgroundHeadroom are the points that writes with Request and Background
+	// priority must leave for higher priorities.
 	requestHeadroom, backgroundHeadroom = 100, 500
 )
 
-// Write is a put, or a deletion if Value is nil.
+// Write describes a put of a record, or a deletion if Value is nil.
 type Write struct {
 	Key      atproto.Key
 	Value    map[string]any
@@ -53,7 +57,7 @@ func (w Write) Cost() int {
 	return putCost
 }
 
-// MarketWrite returns the write of a market record, with its priority.
+// MarketWrite returns the Write for a market record, and chooses its priority.
 func MarketWrite(key atproto.Key, value map[string]any) Write {
 	w := Write{Key: key, Value: value, Priority: Progress}
 	switch c := key.Collection; {
@@ -72,8 +76,8 @@ func MarketWrite(key atproto.Key, value map[string]any) Write {
 }
 
 // Window is the rate limit that the PDS last reported. A PDS reports whichever of its hourly, daily
-// and per-address limits has the fewest remaining points. Left is therefore a lower bound for all
-// of them.
+// and per-address limits has the fewest remaining points. The field Left is therefore a lower bound
+// for the remaining points of all three limits.
 type Window struct{ Limit, Left int }
 
 // Allow reports whether a write leaves the points that higher priorities need.
@@ -84,9 +88,9 @@ func Allow(window Window, l *Ledger, w Write) bool {
 	return window.leaves(l.owedAfter(w), w)
 }
 
-// leaves reports whether enough points remain after w for the reserve o. It caps the reserve below
-// the limit, because an account with more guests than one window can release could otherwise never
-// write again.
+// leaves reports whether the points that remain after w cover the reserve o. The reserve is capped
+// at less than the window's limit. Without the cap, an account could never write again if releasing
+// all of its guests cost more points than one window provides.
 func (window Window) leaves(o reservedPoints, w Write) bool {
 	percent := func(n int) int { return window.Limit * n / 100 }
 	guests := min(o.guests+min(margin, percent(5)), percent(80))

@@ -11,20 +11,22 @@ import (
 )
 
 const (
-	// scanLifetime is how long a scan is used when there is no sign of another writer.
+	// scanLifetime is how long the result of a scan is used if there is no sign of another writer.
 	scanLifetime = time.Minute
 	pageSize     = 100
-	// pagesPerWrite is how many pages one write waits for. Later writes continue a longer scan.
+	// pagesPerWrite is the maximum number of pages of records that are read before one write. If a
+	// scan requires more pages, later writes continue it.
 	pagesPerWrite = 16
 	// pausePerPage delays the next scan for each page beyond pagesPerWrite, so that scanning a long
 	// history uses about 5% of the reference PDS's request limit.
 	pausePerPage = 2 * time.Second
-	// owedPerPoint is the maximum increase of the reserve for each spent point. An rfp costs one
-	// put and requires three more.
+	// owedPerPoint is the most by which one spent point can increase the reserve. For example, an
+	// rfp costs one put and requires three more puts later.
 	owedPerPoint = 3
 )
 
-// scan is a ledger read from the repository and updated with this server's later writes.
+// scan contains a Ledger that was built by listing the repository's market records. This server's
+// later writes also update that Ledger.
 type scan struct {
 	ledger Ledger
 	// expected is what the PDS would report if nothing else had written since the scan began.
@@ -36,7 +38,8 @@ type scan struct {
 	finished  time.Time
 }
 
-// outdated reports whether other writers may have changed the decision on w.
+// outdated reports whether the scan must be repeated, because writes by other clients may have
+// changed whether w is allowed.
 func (s *scan) outdated(points budget.WritePoints, w Write, now time.Time) bool {
 	age := awake.Elapsed(s.finished, now)
 	if age < time.Duration(s.pages-pagesPerWrite)*pausePerPage {
@@ -67,7 +70,8 @@ func (g *Guard) refresh(ctx context.Context, points budget.WritePoints, w Write)
 	return nil
 }
 
-// maxPages limits the memory that a PDS with an endless listing can use.
+// maxPages limits the pages of a scan, so that a PDS that returns pages endlessly cannot exhaust
+// the server's memory.
 const maxPages = 10_000
 
 func (g *Guard) addPage(s *scan, page []atproto.ListedRecord, cursor string) {

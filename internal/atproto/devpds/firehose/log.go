@@ -16,16 +16,17 @@ type Event struct {
 }
 
 // Log is the sequence of events. It keeps the newest events in memory and reads older events from
-// an optional store. An event that is in neither is called forgotten.
+// an optional store. An event that is neither in memory nor in the store is called forgotten.
 type Log struct {
-	// stored reads up to limit events after a sequence number from the store, in order. It is nil
-	// if there is no store.
+	// stored is a function that reads from the store. It returns, in order, up to limit events that
+	// follow the given sequence number. It is nil if there is no store.
 	stored func(after uint64, limit int) ([]Event, error)
 
 	mu sync.Mutex // guards the fields below
 	// keep is how many events stay in memory.
 	keep int
-	// tail contains the newest events. Their sequence numbers are consecutive and end with last.
+	// tail contains the newest events. Their sequence numbers are consecutive and end with the
+	// value of the field last.
 	tail []Event
 	last uint64
 	// forgotten is the sequence number of the newest event that is no longer available.
@@ -34,9 +35,11 @@ type Log struct {
 	changed chan struct{}
 }
 
-// NewLog returns a log whose newest event has the sequence number last. Events up to forgotten are
-// no longer available. stored reads up to limit events after a sequence number from the store, and
-// is nil if there is no store. Call Keep to set the number of events in memory.
+// NewLog returns a log. The argument last is the sequence number of the newest event, and the
+// argument forgotten is the sequence number of the newest event that is no longer available.
+//
+// The function stored reads up to limit events after a sequence number from the store. It is nil if
+// there is no store. Call Keep to set the number of events in memory.
 func NewLog(last, forgotten uint64, stored func(after uint64, limit int) ([]Event, error)) *Log {
 	return &Log{stored: stored, last: last, forgotten: forgotten, changed: make(chan struct{})}
 }
@@ -92,7 +95,8 @@ func (l *Log) After(seq uint64, limit int) ([]Event, error) {
 	return l.stored(seq, limit)
 }
 
-// FirstSince returns the oldest event after seq whose time is not before t.
+// FirstSince returns the oldest event that has a sequence number greater than seq and a time of t
+// or later.
 func (l *Log) FirstSince(seq uint64, t time.Time) (Event, bool, error) {
 	for {
 		events, err := l.After(seq, 500)

@@ -19,8 +19,8 @@ type Commit struct {
 	Change Change
 	// Ops are the changes to records.
 	Ops []Op
-	// Blocks prove the change. They are the commit block, the MST nodes on the paths to the changed
-	// records, and the new records.
+	// Blocks contains the blocks that prove the change: the commit block, the MST nodes on the
+	// paths to the changed records, and the new records.
 	Blocks []CARBlock
 	// refs contains the change in the reference count of each record CID.
 	refs map[string]int
@@ -122,8 +122,8 @@ func (r *Repository) apply(ops []Op) error {
 		if _, err := repo.ApplyOp(r.tree, o.Path, value); err != nil {
 			return fmt.Errorf("change MST: %w", err)
 		}
-		// When its last key is deleted, indigo's tree keeps the height of that key. A later insert
-		// would then create a root without keys, which is not canonical.
+		// When the last key is deleted, indigo's tree keeps the height of that key. A later insert
+		// could therefore create a root without keys, and such a tree is not canonical.
 		if r.tree.IsEmpty() {
 			*r.tree = mst.NewEmptyTree()
 		}

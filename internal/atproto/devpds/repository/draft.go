@@ -31,9 +31,9 @@ func (d *draft) drop(c cid.Cid) {
 	d.change.Drop = append(d.change.Drop, c)
 }
 
-// records applies ops to the record index and the record blocks. refs counts the paths that refer
-// to each record CID, and the result is the change in those counts. A block is deleted when no path
-// refers to it.
+// records applies ops to the record index and the record blocks, and deletes each block that no
+// path refers to anymore. refs contains the number of paths that refer to each record CID. The
+// method returns the changes to those numbers.
 func (d *draft) records(ops []Op, refs map[string]int) map[string]int {
 	delta := make(map[string]int, 2*len(ops))
 	for _, o := range ops {

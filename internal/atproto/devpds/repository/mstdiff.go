@@ -8,9 +8,9 @@ import (
 	"github.com/ipfs/go-cid"
 )
 
-// dirtyNodes returns the nodes that changed since the last call of RootCID, or that are required to
-// prove those changes. Call it before RootCID, which clears the dirty flags. A clean node has no
-// dirty descendants.
+// dirtyNodes returns the nodes that changed since the last call of RootCID, and the nodes that are
+// required to prove those changes. Call dirtyNodes before RootCID, because RootCID clears the dirty
+// flags. A clean node has no dirty descendants.
 func dirtyNodes(n *mst.Node, into []*mst.Node) []*mst.Node {
 	if n == nil || !n.Dirty {
 		return into
@@ -40,8 +40,9 @@ func children(data []byte) ([]cid.Cid, error) {
 	return out, nil
 }
 
-// treeDiff returns the nodes that exist only in the new tree (added) and only in the old tree
-// (removed). root is the new tree's root, and fresh contains those of its nodes that may be new.
+// treeDiff compares two trees. The added nodes exist only in the new tree, and the removed nodes
+// exist only in the old tree. root is the new tree's root, and the map named fresh contains the
+// nodes of the new tree that may have been added.
 //
 // A node occurs at most once in a tree. treeDiff therefore walks the new tree until it reaches
 // nodes that both trees share, and then walks the old tree until it reaches the same nodes.

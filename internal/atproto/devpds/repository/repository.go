@@ -98,10 +98,10 @@ func (r *Repository) load(ctx context.Context) error {
 type Op struct {
 	// Path is "collection/rkey".
 	Path string
-	// Value and Prev are the record's CIDs after and before the commit. Each is undefined if the
-	// record does not exist at that point.
+	// Value is the record's CID after the commit, and Prev is its CID before the commit. Each is
+	// undefined if the record does not exist at that point.
 	Value, Prev cid.Cid
-	// Data are the bytes of Value.
+	// Data contains the encoded record whose CID is Value.
 	Data []byte
 }
 

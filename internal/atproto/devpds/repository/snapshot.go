@@ -61,10 +61,12 @@ func NewSnapshot(did string) *Snapshot {
 	}
 }
 
-// AddBlock adds a block to a snapshot that is being loaded and is not yet in use.
+// AddBlock adds a block to a snapshot. Call it only while the snapshot is being loaded and has no
+// readers.
 func (s *Snapshot) AddBlock(b Block) { s.blocks.ReplaceOrInsert(b) }
 
-// AddRecord adds a record to a snapshot that is being loaded and is not yet in use.
+// AddRecord adds a record to a snapshot. Call it only while the snapshot is being loaded and has no
+// readers.
 func (s *Snapshot) AddRecord(path string, id cid.Cid, takedown bool) {
 	s.records.ReplaceOrInsert(Record{Path: path, CID: id, Takedown: takedown, json: &lazyJSON{}})
 }
