@@ -12,8 +12,8 @@ const internalPrefix = "socialweb.computer/infra-apiserver/internal/"
 
 var internalName = regexp.MustCompile(regexp.QuoteMeta(internalPrefix) + `[\w/]+\.\w+`)
 
-// readMoves returns a function that applies the changes listed in moves.txt to one line of a
-// released version's API listing.
+// readMoves returns a function that takes a line of a released version's API listing. The function
+// replaces the internal type names in that line with their current names from moves.txt.
 func readMoves(t *testing.T) func(string) string {
 	t.Helper()
 	text, err := os.ReadFile("moves.txt")
