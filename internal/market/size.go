@@ -12,8 +12,9 @@ import (
 // Free is the price of a guest that costs nothing.
 var Free = Price{PerHour: new(big.Rat)}
 
-// TooLarge describes a resource in which a guest exceeds the limit, or returns "". It skips resources
-// that either side omits.
+// TooLarge returns a description of a resource for which the guest requests more than the limit. It
+// returns "" if there is no such resource. It skips resources that the guest or the limit leaves
+// unset.
 func TooLarge(guest, limit *socialweb.MarketRfp_Size) string {
 	if guest == nil || limit == nil {
 		return ""

@@ -14,16 +14,17 @@ import (
 )
 
 const (
-	// Vouched is the entry in a list of bidders or requesters that admits the accounts for which the
-	// installation's own account has vouched.
+	// Vouched is a special value in a list of allowed bidders or requesters. It admits every
+	// account that the installation's own account has vouched for.
 	Vouched = "vouched"
 	// VouchCollection is the collection in which the Git forge Tangled stores vouches. The record
 	// key is the subject's DID, and the field "kind" is either "vouch" or "denounce".
 	VouchCollection = "sh.tangled.graph.vouch"
 
-	// maxVouches limits the admitted accounts, because each can require a connection to another PDS.
+	// maxVouches limits the number of accounts that vouches can admit, because each account can
+	// require a connection to another PDS.
 	maxVouches = 256
-	// rereadVouches is how often vouches are read without an event.
+	// rereadVouches is the interval at which vouches are read again even if no event arrives.
 	rereadVouches = 10 * time.Minute
 )
 
@@ -37,13 +38,15 @@ type Vouches struct {
 	accounts map[string]*[]string // nil until the account's vouches have been read
 }
 
-// NewVouches returns a tracker that calls changed whenever a result of Of changes.
+// NewVouches returns a tracker that calls the given function whenever a result of [Vouches.Of]
+// changes.
 func NewVouches(n *Network, changed func()) *Vouches {
 	return &Vouches{network: n, changed: changed, added: make(chan struct{}, 1), accounts: map[string]*[]string{}}
 }
 
-// Of returns the sorted DIDs for which an account has vouched. It does not block: the first call starts to
-// track the account, and known is false until its vouches have been read. An outage keeps the last result.
+// Of returns the sorted DIDs that an account has vouched for. It does not block. The first call
+// starts to track the account, and the second result is false until the account's vouches have been
+// read. During an outage, Of returns the last result.
 func (v *Vouches) Of(did string) (subjects []string, known bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -123,7 +126,8 @@ func (v *Vouches) set(ctx context.Context, did string, subjects []string) {
 	}
 }
 
-// vouchedIn returns the sorted subjects of the records that vouch. It skips denouncements and unknown kinds.
+// vouchedIn returns the sorted DIDs that the given records vouch for. It skips denouncements and
+// records of unknown kinds.
 func vouchedIn(records map[string]*atproto.Record) []string {
 	var subjects []string
 	for subject, record := range records {

@@ -16,13 +16,16 @@ import (
 )
 
 const (
-	// checkedPorts is how many ports the relay must refuse before forwarding counts as disabled.
+	// checkedPorts is the number of ports that the relay must refuse before the check concludes
+	// that forwarding is disabled.
 	checkedPorts = 8
-	// checkTimeout limits the test connection. A firewall usually drops it without an answer.
+	// checkTimeout limits the wait for the test connection. A firewall usually drops a blocked
+	// connection without an answer.
 	checkTimeout = 5 * time.Second
 )
 
-// Check verifies that the relay accepts the key and publishes ports, and returns its host key.
+// Check verifies that the relay accepts the client's key and publishes ports. It returns the
+// relay's host key.
 func Check(ctx context.Context, c Config) (ssh.PublicKey, error) {
 	client, hostKey, err := c.connect(ctx)
 	if err != nil {
@@ -34,8 +37,9 @@ func Check(ctx context.Context, c Config) (ssh.PublicKey, error) {
 	return hostKey, err
 }
 
-// checkForwarding forwards a port that is not in use, and connects to it as a requester would. By default, sshd
-// reports success but listens only on its loopback interface. It returns the address at which the relay saw this host.
+// checkForwarding forwards an unused port, and connects to that port as a requester would. The
+// connection is necessary because, by default, sshd reports success but listens only on its
+// loopback interface. The result is the address of this host as the relay saw it.
 func (c *Config) checkForwarding(s *session, used []int) (netip.Addr, error) {
 	slices.Sort(used)
 	var unused []int

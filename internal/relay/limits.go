@@ -5,7 +5,8 @@ const (
 	// Each requires a file descriptor in one sshd process, whose usual limit is 1024. The remaining
 	// descriptors are for sshd itself, and for accepted connections that are about to be rejected.
 	fileBudget = 900
-	// maxGuaranteed is the number of connections that a port can have however busy the other ports are.
+	// maxGuaranteed is the number of connections that each port may always have, even if the other
+	// ports are busy.
 	maxGuaranteed = 8
 	// shareFactor limits one guest to three quarters of the connections that other guests are not
 	// using.

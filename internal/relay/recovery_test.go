@@ -106,7 +106,8 @@ func TestTheTunnelFollowsTheRelaysName(t *testing.T) {
 	<-conns
 }
 
-// Each connection to a held port restarts the timeout after which sshd would release the port.
+// The relay's sshd can still hold a port for a lost session. Each connection to that port restarts
+// the timeout after which sshd would free it.
 func TestAHeldPortIsContactedAtMostOnce(t *testing.T) {
 	for _, c := range []struct {
 		name    string

@@ -33,7 +33,8 @@ type Server struct {
 	Port       int
 }
 
-// ParseServer parses USER@HOST or USER@HOST:PORT. The error starts with the invalid value.
+// ParseServer parses USER@HOST or USER@HOST:PORT. If the text is invalid, the error message starts
+// with that text.
 func ParseServer(text string) (Server, error) {
 	u, err := url.Parse("ssh://" + strings.TrimPrefix(text, "ssh://"))
 	if err == nil {
@@ -70,14 +71,15 @@ type Config struct {
 	Server Server
 	// Key is the private key for logging in to the relay.
 	Key ssh.Signer
-	// HostKey is the relay's pinned key. Check accepts any key if it is nil.
+	// HostKey is the relay's pinned host key. If HostKey is nil, [Check] accepts any key.
 	HostKey ssh.PublicKey
 	// FirstPort and LastPort limit the ports that are used to test the relay.
 	FirstPort, LastPort int
 	// Target returns the local address for a forwarded port. The default is the same port at 127.0.0.1.
 	Target func(port int) string
-	// Dial connects to a target on behalf of a client, whose address is the zero value if it is unknown. The
-	// connection must have a CloseWrite method. The default is a TCP connection that hides the client.
+	// Dial connects to a target on behalf of a client. If the client's address is unknown, it is
+	// the zero value. The returned connection must have a CloseWrite method. The default is a TCP
+	// connection that does not reveal the client's address.
 	Dial func(ctx context.Context, target string, client netip.Addr) (net.Conn, error)
 	// Owner identifies the guest that uses a port. The ports of a guest share one connection limit.
 	// By default, each port has its own limit.
@@ -87,7 +89,7 @@ type Config struct {
 	lookup func(ctx context.Context, network, host string) ([]net.IP, error)
 }
 
-// setDefaults sets the optional functions.
+// setDefaults fills in the optional functions that are nil.
 func (c *Config) setDefaults() {
 	if c.Target == nil {
 		c.Target = func(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }

@@ -14,8 +14,9 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// session is one SSH connection to the relay. It accepts forwarded connections itself, because the library's
-// listeners can deadlock when the connection is lost while several are waiting.
+// session is one SSH connection to the relay. It accepts forwarded connections itself, because the
+// SSH library's listeners can deadlock if the SSH connection is lost while several forwarded
+// connections are waiting.
 type session struct {
 	client *ssh.Client
 	// ctx is canceled when the connection closes.
@@ -37,7 +38,7 @@ type forward struct {
 	connections, rejected int
 }
 
-// handler serves a forwarded connection. The context closed is canceled when the relay closes the
+// handler serves a forwarded connection. The second context is canceled when the relay closes the
 // connection, although data may remain to be read.
 type handler func(ctx, closed context.Context, conn ssh.Channel, client netip.Addr)
 
@@ -61,7 +62,8 @@ func (s *session) close() {
 	s.running.Wait()
 }
 
-// request sends a global request. If the relay does not answer in time, it closes the connection.
+// request sends an SSH global request. If the relay does not answer in time, request closes the
+// connection.
 func (s *session) request(name string, payload []byte) (granted bool, err error) {
 	timer := time.AfterFunc(timeout, func() { _ = s.client.Close() })
 	defer timer.Stop()
@@ -117,7 +119,8 @@ func (s *session) ports() []int {
 	return slices.Collect(maps.Keys(s.forwards))
 }
 
-// accept starts the handler for a connection to a forwarded port, and rejects all others.
+// accept handles the relay's request to open a channel. If the channel is a connection to a
+// forwarded port, accept starts the port's handler. It rejects all other channels.
 func (s *session) accept(open ssh.NewChannel) {
 	var target struct {
 		Address string
@@ -139,8 +142,8 @@ func (s *session) accept(open ssh.NewChannel) {
 			return
 		}
 		closed, cancel := context.WithCancel(f.ctx)
-		// The connection counts toward the limits until the relay closes it. A client that does not
-		// read can delay that.
+		// The connection counts toward the limits until the relay closes it, which can take longer
+		// if the client does not read.
 		var relayed sync.WaitGroup
 		relayed.Go(func() {
 			defer cancel()

@@ -22,8 +22,9 @@ const (
 	keepaliveInterval = 5 * time.Second
 	// recheckInterval is how often an open tunnel checks the relay's name and this host's public address.
 	recheckInterval = time.Minute
-	// maxBackoff limits the delay between logins, and maxDialBackoff the delay while the relay is unreachable.
-	// Common firewall rules allow five connections in 30 seconds.
+	// maxBackoff limits the delay between logins. maxDialBackoff limits the delay between attempts
+	// while the relay is unreachable. Both stay within common firewall rules, which allow five
+	// connections in 30 seconds.
 	maxBackoff, maxDialBackoff = 30 * time.Second, 8 * time.Second
 	// nudgeDelay is how long to wait for the relay to time out the old connection after this host's
 	// public address has changed.
@@ -33,7 +34,7 @@ const (
 // ErrPortTaken means that the relay refuses to listen at a port.
 var ErrPortTaken = errors.New("the port is in use on the relay")
 
-// Tunnel keeps ports of this host's loopback interface published on a relay.
+// Tunnel publishes ports of this host's loopback interface on a relay, and keeps them published.
 type Tunnel struct {
 	config Config
 	ports  func() ([]int, error)
@@ -49,7 +50,7 @@ type Tunnel struct {
 	public netip.Addr
 }
 
-// New returns a tunnel for the ports that a function lists.
+// New returns a tunnel that forwards the ports that the given function returns.
 func New(c Config, ports func() ([]int, error)) *Tunnel {
 	c.setDefaults()
 	return &Tunnel{config: c, ports: ports, recheck: recheckInterval, err: errors.New("connecting to the relay " + c.Server.Host)}
@@ -70,7 +71,7 @@ func (t *Tunnel) PublicAddress() netip.Addr {
 }
 
 // Reserve forwards a newly allocated port. It returns false if the relay refuses the port, so that
-// the caller can choose another port. While the relay is down, it returns true.
+// the caller can choose another port. While the relay is down, Reserve returns true.
 func (t *Tunnel) Reserve(port int) bool {
 	t.forwarding.Lock()
 	defer t.forwarding.Unlock()
@@ -117,7 +118,8 @@ func (t *Tunnel) Run(ctx context.Context, changed func()) {
 	}
 }
 
-// runOnce uses one connection to the relay, and returns why it ended.
+// runOnce connects to the relay and serves that one connection. It returns the reason that the
+// connection ended.
 func (t *Tunnel) runOnce(ctx context.Context, report func(error)) error {
 	client, _, err := t.config.connect(ctx)
 	if err != nil {
@@ -190,8 +192,8 @@ func (t *Tunnel) setSession(s *session) {
 	t.session = s
 }
 
-// heldPorts handles the ports that the relay refuses to one session, usually because it still holds them for
-// the previous connection.
+// heldPorts handles the ports that the relay refuses to forward for a session. The usual cause is
+// that the relay still holds the ports for the previous SSH connection.
 type heldPorts struct {
 	config *Config
 	// since is when the session began.
@@ -202,11 +204,13 @@ type heldPorts struct {
 
 // explain returns the error for the refused ports, or nil if there are none.
 //
-// It also connects to one of those ports, once. The relay then sends data over the previous SSH
-// connection, and TCP retransmits the data until this host resets that connection or the relay's
-// kernel times out. Each connection to a held port also restarts sshd's ClientAliveInterval, so
-// further attempts would keep the previous connection alive. If the public address has changed,
-// this host cannot send a reset, so waiting for sshd's timeout is faster.
+// To free the ports, explain also connects to one of them. That makes the relay send data over the
+// previous SSH connection. TCP retransmits the data until this host resets the previous connection
+// or the relay's kernel times out.
+//
+// explain connects only once, because each connection to a held port restarts sshd's
+// ClientAliveInterval, which would keep the previous connection alive. If this host's public
+// address has changed, the host cannot send the reset, so it is faster to wait for sshd's timeout.
 func (h *heldPorts) explain(ctx context.Context, taken []int) error {
 	if len(taken) == 0 {
 		h.addressChanged = false

@@ -20,8 +20,8 @@ func newSigner(t *testing.T) ssh.Signer {
 	return signer
 }
 
-// fakeRelay starts an SSH server that grants every request. It sends a connection to the returned
-// channel whenever the connection requests a forward.
+// fakeRelay starts an SSH server that grants every request. Whenever a client requests port
+// forwarding, the client's connection is sent to the returned channel.
 func fakeRelay(t *testing.T) (Config, <-chan *ssh.ServerConn) {
 	t.Helper()
 	hostKey, server, conns := newSigner(t), &ssh.ServerConfig{NoClientAuth: true}, make(chan *ssh.ServerConn, 10)

@@ -14,11 +14,12 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Adoption returns the ComputeContract that manages an orphan from now on, including its status.
-// repo is the name of the AtprotoRepo, and existing are the workspace's ComputeContracts.
+// Adoption returns a new ComputeContract, including its status, that takes over an orphan. The
+// parameter repo is the name of the AtprotoRepo, and the parameter existing lists the workspace's
+// ComputeContracts.
 //
-// The spec is rebuilt from the rfp. It describes the guest that exists, and it contains no user
-// data and no Secret that could be sent a second time.
+// The spec is rebuilt from the rfp and describes the running guest. The spec contains no user data
+// and no Secret, so neither can be sent to the guest a second time.
 func (a Account) Adoption(ctx context.Context, repo, rkey string, object metav1.ObjectMeta, existing []v1alpha1.ComputeContract) (*v1alpha1.ComputeContract, error) {
 	award, _, err := a.orphan(ctx, rkey)
 	if err != nil {

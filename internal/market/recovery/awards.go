@@ -24,8 +24,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Outcomes of a released award. An award has no outcome if its guest was released on request, or
-// before it could receive user data.
+// These are the outcomes of a released award. An award has no outcome if its guest was released on
+// request, or if the guest was released before it could receive user data.
 const (
 	// OutcomeEnded means that the contract is over and must not run again.
 	OutcomeEnded = "ended"
@@ -33,8 +33,8 @@ const (
 	OutcomeFailed = "failed"
 )
 
-// staleAfter is the age at which a heartbeat is reported as stale. Heartbeats are written daily,
-// and bidders give notice after three and a half days.
+// staleAfter is the age at which a heartbeat is reported as stale. Heartbeats are written daily. A
+// bidder announces that it will end a guest after three and a half days without a heartbeat.
 const staleAfter = 48 * time.Hour
 
 // Award summarizes an award record.
@@ -45,7 +45,8 @@ type Award struct {
 	Holder string `json:"holder"`
 	// Bidder is the DID of the host. It is empty if no bid was accepted.
 	Bidder string `json:"bidder,omitempty"`
-	// Subject is nil for a ComputeContract without a deployment, and for awards of older versions.
+	// Subject identifies the deployment and the contract that the award is for. It is nil if the
+	// ComputeContract has no deployment, or if an older version of this software wrote the award.
 	Subject    *v1alpha1.AwardSubject `json:"subject,omitempty"`
 	Price      string                 `json:"price,omitempty"`
 	CreatedAt  time.Time              `json:"createdAt"`
@@ -77,8 +78,8 @@ const maxKeyNumber = 999_999_999
 
 var keyFormat = regexp.MustCompile(`^(.+)-(\d{1,9})-[0-9a-z]+$`)
 
-// ParseKey returns the UID of the ComputeContract and the number of the attempt that a record key
-// contains. Both are zero for a key that other software chose.
+// ParseKey extracts the UID of the ComputeContract and the attempt number from a record key. Both
+// results are zero if other software chose the key.
 func ParseKey(rkey string) (uid types.UID, attempt int) {
 	match := keyFormat.FindStringSubmatch(rkey)
 	if match == nil {
@@ -130,12 +131,12 @@ type Guest struct {
 	Heartbeat time.Time `json:"heartbeat,omitzero"`
 }
 
-// AnnotationLeaveOrphans allows the deletion of an AtprotoRepo that has orphans if its value is "true".
-// The orphans stay rented.
+// AnnotationLeaveOrphans, if set to "true", allows an AtprotoRepo to be deleted even though it has
+// orphans. The orphans stay rented.
 const AnnotationLeaveOrphans = "infra.socialweb.computer/leave-orphans"
 
-// Abandoned reports whether no installation keeps the guest alive, so that its host will
-// eventually delete it.
+// Abandoned reports whether no installation sends heartbeats for the guest any more. The host will
+// eventually delete such a guest.
 func (g Guest) Abandoned(now time.Time) bool { return !g.Ours && now.Sub(g.Heartbeat) > staleAfter }
 
 // responsible reports whether this installation sends the heartbeat for an award.
@@ -183,7 +184,8 @@ func Manager(contracts []v1alpha1.ComputeContract, rkey string) *v1alpha1.Comput
 	return nil
 }
 
-// orphan reads a live award for which this installation is responsible, and returns it with its CID.
+// orphan returns the award with the given key, and the award's CID. The award must be live, and
+// this installation must be responsible for it.
 func (a Account) orphan(ctx context.Context, rkey string) (*socialweb.MarketAward, string, error) {
 	const remedy = "run `kubectl infra orphans` to list the orphans"
 	if _, err := syntax.ParseRecordKey(rkey); err != nil {
@@ -224,10 +226,10 @@ func (a Account) Release(ctx context.Context, rkey, reason string, now time.Time
 	return err
 }
 
-// AwardLost reports whether the repository lacks the award of a guest that runs for one of the
-// contracts. Awards are not deleted while their guests run, so a missing award indicates a
-// rollback. An award whose subject differs from the contract's subject also counts as lost; see
-// [RewrittenRev].
+// AwardLost reports whether one of the contracts has a running guest whose award is missing from
+// the repository. Awards are not deleted while their guests run, so a missing award indicates that
+// the repository was rolled back. An award also counts as lost if its subject differs from the
+// contract's subject; see [RewrittenRev].
 func (a Account) AwardLost(ctx context.Context, contracts []v1alpha1.ComputeContract) (bool, error) {
 	for i := range contracts {
 		status := &contracts[i].Status
@@ -238,7 +240,8 @@ func (a Account) AwardLost(ctx context.Context, contracts []v1alpha1.ComputeCont
 		if err != nil || record == nil {
 			return err == nil, err
 		}
-		// An adoption writes its subject before it accepts the receipt.
+		// During an adoption, the award's subject changes before the receipt is accepted. The
+		// subjects are therefore compared only if the status has a receipt.
 		if status.Receipt != nil && status.Attempt.Subject != nil && !ptr.Equal(SubjectIn(record), status.Attempt.Subject) {
 			return true, nil
 		}
@@ -246,8 +249,9 @@ func (a Account) AwardLost(ctx context.Context, contracts []v1alpha1.ComputeCont
 	return false, nil
 }
 
-// Unwitnessed reports whether the contracts have unreleased guests, but no award that would reveal
-// a rollback of the record. See [Witnesses].
+// Unwitnessed reports whether a rollback of the deployment's record could go unnoticed. That is the
+// case if the contracts have unreleased guests, but none of their awards would disappear in the
+// rollback. See [Witnesses].
 func Unwitnessed(contracts []v1alpha1.ComputeContract, record string, requestedSince map[string]string) bool {
 	guests := false
 	for i := range contracts {
@@ -261,8 +265,8 @@ func Unwitnessed(contracts []v1alpha1.ComputeContract, record string, requestedS
 	return guests
 }
 
-// hasGuest reports whether a contract has a guest that may contain data. An adopted guest has data
-// before its first login.
+// hasGuest reports whether a contract has a guest that may contain data. An adopted guest counts
+// even if the requester has not logged in to it yet.
 func hasGuest(status *v1alpha1.ComputeContractStatus) bool {
 	awarded := status.Receipt != nil || status.AuthorityID != "" && !Undeleting(status)
 	return awarded && status.Attempt != nil && status.Attempt.ClosedAt == nil && !status.Phase.Finished()

@@ -23,8 +23,8 @@ const ExternalHolder = "external"
 var (
 	// ClaimKey is the key of the executor claim.
 	ClaimKey = atproto.Key{Collection: lexicons.MarketExecutor, RKey: "self"}
-	// IndexKey is the key of the index record, in which the lexicon owner's own software lists the
-	// deployments that it runs.
+	// IndexKey is the key of the index record. Other software, written by the owner of the
+	// lexicons, uses this record to list the deployments that it runs.
 	IndexKey = atproto.Key{Collection: lexicons.Infra, RKey: "self"}
 )
 
@@ -40,7 +40,7 @@ type Account struct {
 	Aliases []string
 }
 
-// Is reports whether holder names this installation.
+// Is reports whether the given holder refers to this installation.
 func (a Account) Is(holder string) bool {
 	return holder == a.Holder || slices.Contains(a.Aliases, holder)
 }
@@ -112,8 +112,9 @@ func (a Account) claim(ctx context.Context, checkIndex bool) (v1alpha1.ExecutorC
 	return claim, err
 }
 
-// incumbent returns the installation that holds the live awards which may belong to the account's
-// own deployments. It returns this installation if it holds one of them, or if there are none.
+// incumbent returns the installation that already runs guests for the account. It considers the
+// live awards that may belong to the account's own deployments. If this installation holds one of
+// those awards, or if there are no such awards, incumbent returns this installation.
 func (a Account) incumbent(awards []Award) string {
 	holder := a.Holder
 	for _, award := range awards {
@@ -163,14 +164,15 @@ func (a Account) Resign(ctx context.Context) error {
 	return a.writeClaim(ctx, v1alpha1.ExecutorClaim{Generation: claim.Generation}, cid)
 }
 
-// Reverted reports whether current is older than a claim that was seen earlier, which happens
-// when the repository is restored from a backup.
+// Reverted reports whether the current claim is older than a claim that was seen earlier. This
+// happens when the repository is restored from a backup.
 func Reverted(current, seen v1alpha1.ExecutorClaim) bool {
 	return current.Generation < seen.Generation && current.TakenOverAt <= seen.TakenOverAt
 }
 
-// Reassert writes a claim that this installation held before a rollback, unless the account was
-// taken over since. The commit also moves the repository's revision forward again.
+// Reassert restores the claim that this installation held before the repository was rolled back. It
+// does not do so if another installation has taken over the account in the meantime. Writing the
+// claim also moves the repository's revision forward again.
 func (a Account) Reassert(ctx context.Context, seen v1alpha1.ExecutorClaim) error {
 	current, cid, err := a.readClaim(ctx)
 	if err != nil || current != seen && !Reverted(current, seen) {

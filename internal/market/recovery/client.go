@@ -13,7 +13,8 @@ import (
 const (
 	// SubresourceEvidence answers a [Query] with [Evidence].
 	SubresourceEvidence = "evidence"
-	// SubresourceGuests returns a [GuestList]. With the parameter kept, it lists kept disks instead of guests.
+	// SubresourceGuests returns a [GuestList]. If the request has the parameter "kept", the list
+	// contains kept disks instead of guests.
 	SubresourceGuests = "guests"
 	// SubresourceTakeover moves the executor claim to the AtprotoRepo.
 	SubresourceTakeover = "takeover"

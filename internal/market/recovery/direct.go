@@ -9,8 +9,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// maxPages and maxListBytes limit a listing, because a tenant chooses the PDS. The reference PDS's
-// daily write limit allows fewer awards than this in the 30 days for which awards are kept.
+// maxPages and maxListBytes limit how much is read when a collection is listed, because a tenant
+// chooses the PDS. Awards are kept for 30 days. In that time, the daily write limit of the
+// reference PDS does not let an account write enough awards to reach these limits.
 const maxPages, maxListBytes = 2000, 128 << 20
 
 // AccountOf returns an Account that calls the PDS directly. Only the API server can do that.

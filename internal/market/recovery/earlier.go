@@ -9,27 +9,33 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A deployment may have had guests in another installation if it was restored from an export, or if
-// it is private only because it was created before the default AtprotoRepo. The deployment
-// controller selects the checks below for such a deployment. The requester performs them, because a
-// ComputeContract can exist before the account is known.
+// A deployment may have had guests in another installation in two cases:
+//   - The deployment was restored from an export.
+//   - The deployment is private only because it was created before the default AtprotoRepo existed.
+//
+// For such a deployment, the deployment controller selects some of the checks below. The requester
+// performs the checks, because a ComputeContract can exist before the account is known.
 
-// AnnotationChecks on a ComputeContract is a comma-separated list of the checks that precede its request.
+// AnnotationChecks is an annotation on a ComputeContract. Its value is a comma-separated list of
+// the checks that must pass before a guest is requested.
 const AnnotationChecks = "infra.socialweb.computer/checks"
 
 // Values in AnnotationChecks. OutcomeEnded and OutcomeFailed are also valid. They prevent the
 // request if the contract's latest guest belonged to another installation and finished with that
 // outcome.
 const (
-	// CheckOrphans prevents the request if the record with the private deployment's name has an orphan.
+	// CheckOrphans prevents the request if a record has the same name as the private deployment,
+	// and that record has an orphan.
 	CheckOrphans = "orphans"
-	// CheckRecord prevents the request if that record exists and has had a guest.
+	// CheckRecord prevents the request if a record has the same name as the private deployment, and
+	// that record has had a guest.
 	CheckRecord = "record"
 )
 
 // Reasons of the condition Diverged that result from the checks.
 const (
-	// ReasonRecordHidden means that a private deployment has the name of a record with a guest or a finished job.
+	// ReasonRecordHidden means that a private deployment has the same name as a record, and that
+	// the record has a guest or a finished job.
 	ReasonRecordHidden = "RecordHidden"
 	// ReasonAlreadyEnded and ReasonAlreadyFailed mean that the contract finished before it was restored.
 	ReasonAlreadyEnded  = "AlreadyEnded"
@@ -41,7 +47,8 @@ func HasCheck(c *v1alpha1.ComputeContract, check string) bool {
 	return check != "" && slices.Contains(strings.Split(c.Annotations[AnnotationChecks], ","), check)
 }
 
-// inUse reports whether a deployment's record exists, and its status or its awards show a guest or a finished contract.
+// inUse reports whether a deployment's record exists and has been used. A record has been used if
+// its status or its awards show a guest or a finished contract.
 func (a Account) inUse(ctx context.Context, uri string, awards []Award) (bool, error) {
 	_, key := market.SplitURI(uri)
 	record, err := a.Records.Get(ctx, key)

@@ -21,8 +21,9 @@ import (
 type Query struct {
 	// Claim confirms the executor claim at the PDS, and takes the claim if it is free.
 	Claim bool `json:"claim,omitempty"`
-	// Sync makes the server ingest the repository first. The requester sets it before it
-	// rewrites a lost award, because the missing award is what reveals a rollback.
+	// Sync makes the server ingest the repository before it answers. The requester sets Sync before
+	// it rewrites a lost award, because the server can only detect the rollback while the award is
+	// missing.
 	Sync bool `json:"sync,omitempty"`
 	// Record and Contract select awards by their subject. An empty Contract selects all
 	// contracts of the record.
@@ -30,7 +31,7 @@ type Query struct {
 	Contract string `json:"contract,omitempty"`
 	// UID also selects the awards that the ComputeContract with this UID wrote.
 	UID types.UID `json:"uid,omitempty"`
-	// ReadRecord asks for Evidence.RecordInUse.
+	// ReadRecord makes the server fill in Evidence.RecordInUse.
 	ReadRecord bool `json:"readRecord,omitempty"`
 }
 
@@ -120,8 +121,9 @@ func (x *Index) Evidence(ctx context.Context, a Account, state RepoState, q Quer
 	return evidence, nil
 }
 
-// confirm reads the claim, and acquires it if it is free. Until the claim exists, callers are
-// serialized, because even a failed compare-and-swap counts against the PDS's write limit.
+// confirm reads the executor claim, and acquires the claim if nobody holds it. Until the claim
+// exists, callers are serialized, because even a failed compare-and-swap counts against the PDS's
+// write limit.
 func (x *Index) confirm(ctx context.Context, a Account, state RepoState) (v1alpha1.ExecutorClaim, error) {
 	x.mu.Lock()
 	if x.claim.Holder == "" {
@@ -132,7 +134,8 @@ func (x *Index) confirm(ctx context.Context, a Account, state RepoState) (v1alph
 	return a.claim(ctx, state.Observer)
 }
 
-// list returns the cached awards. claim is zero if the caller did not read it.
+// list returns the cached awards. The parameter claim is zero if the caller did not read the
+// executor claim.
 func (x *Index) list(ctx context.Context, a Account, epoch int64, claim v1alpha1.ExecutorClaim) ([]Award, sets.Set[string], error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -154,14 +157,16 @@ func (x *Index) list(ctx context.Context, a Account, epoch int64, claim v1alpha1
 	return x.awards, x.preexisting, nil
 }
 
-// PrivateContract returns the digest that identifies a private deployment's contract in an award,
-// because the names must not be published. The UID of a restored deployment is that of its origin.
+// PrivateContract returns the digest that identifies a private deployment's contract in an award. A
+// digest is used because the names must not be published. For a restored deployment, pass the UID
+// of the original deployment.
 func PrivateContract(deployment types.UID, contract string) string {
 	digest := sha256.Sum256([]byte(string(deployment) + "/" + contract))
 	return hex.EncodeToString(digest[:16])
 }
 
-// SubjectOf returns the subject of a ComputeContract's awards, or nil if no deployment owns it.
+// SubjectOf returns the subject of a ComputeContract's awards, or nil if no deployment owns the
+// ComputeContract.
 func SubjectOf(c *v1alpha1.ComputeContract) *v1alpha1.AwardSubject {
 	owner, contract := v1alpha1.ControllerOf(c), c.Labels[v1alpha1.LabelContract]
 	if owner == nil || contract == "" {

@@ -37,14 +37,16 @@ const (
 	DiskUnknown DiskState = "Unknown"
 	// DiskInUse means that a guest has the disk.
 	DiskInUse DiskState = "InUse"
-	// DiskGone means that the disk was not kept, or that its period has passed.
+	// DiskGone means that the disk was not kept, or that its retention period has passed.
 	DiskGone DiskState = "Gone"
 )
 
 const (
-	// unconfirmedFor is how long after a release a disk is listed if its host has not answered.
+	// unconfirmedFor is how long a disk stays in the list after its guest was released, if the host
+	// has not confirmed the release.
 	unconfirmedFor = 7 * 24 * time.Hour
-	// maxReceiptReads is the number of one host's receipts above which they are listed instead of read.
+	// maxReceiptReads is the maximum number of receipts that are read from one host individually.
+	// If more are needed, the host's whole collection is listed instead.
 	maxReceiptReads = 20
 	// maxConcurrentHosts limits how many hosts are read at once.
 	maxConcurrentHosts = 8
@@ -52,7 +54,7 @@ const (
 
 // KeptDisk describes the disk of an ended guest.
 type KeptDisk struct {
-	// Award belongs to the last guest that had the disk.
+	// Award is the award of the last guest that used the disk.
 	Award
 	State DiskState `json:"state"`
 	// Contract describes the guest as it was first requested. It has no name and no state.
@@ -125,7 +127,8 @@ func (a Account) disks(ctx context.Context) ([]KeptDisk, error) {
 	return disks, nil
 }
 
-// contractOf returns the contract that undelete creates for a disk. A power-off does not end its guest.
+// contractOf returns the contract that the undelete command creates for a disk. The contract's
+// guest does not end when it powers itself off.
 func contractOf(rfp *socialweb.MarketRfp) v1alpha1.Contract {
 	spec := specOf(rfp)
 	return v1alpha1.Contract{
@@ -134,7 +137,8 @@ func contractOf(rfp *socialweb.MarketRfp) v1alpha1.Contract {
 	}
 }
 
-// user returns the award with which a ComputeContract uses the disk, or nil.
+// user returns the award through which one of the ComputeContracts uses the disk. It returns nil if
+// none of them uses the disk.
 func (d *KeptDisk) user(contracts []v1alpha1.ComputeContract) *Award {
 	for i := range d.awards {
 		if c := Manager(contracts, d.awards[i].Key); c != nil && c.Status.Attempt.ClosedAt == nil && !c.Spec.Release {
@@ -184,8 +188,9 @@ func (d *KeptDisk) observe(a Account, receipts map[string]*atproto.Record, now t
 	}
 }
 
-// readReceipts returns the receipts of the disks by the key of their award. An absent receipt is nil, and one that
-// could not be read has no entry.
+// readReceipts returns the receipts of the disks, as a map from award key to receipt. If a receipt
+// does not exist, its value is nil. If a receipt could not be read, its key is missing from the
+// map.
 func (a Account) readReceipts(ctx context.Context, hosts Hosts, disks []KeptDisk) map[string]*atproto.Record {
 	byHost := map[string][]string{}
 	for i := range disks {

@@ -98,7 +98,7 @@ func (a Account) receiptKey(rkey string) atproto.Key {
 // requests contains the valid rfps of an account.
 type requests struct {
 	byKey map[string]*socialweb.MarketRfp
-	// byReceipt maps the record key of a receipt to that of its rfp.
+	// byReceipt maps the record key of a receipt to the record key of the corresponding rfp.
 	byReceipt map[string]string
 }
 

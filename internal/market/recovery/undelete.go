@@ -14,7 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// minUndeleteSeconds is the shortest time for which an undelete waits for the bid, and then for the guest.
+// minUndeleteSeconds is the minimum for two timeouts of an undelete: the wait for the bid, and the
+// wait for the guest.
 const minUndeleteSeconds = 600
 
 // KeptDisk returns the disk of an award, or an error that says why it cannot be undeleted.
@@ -47,11 +48,13 @@ func (a Account) KeptDisk(ctx context.Context, hosts Hosts, contracts []v1alpha1
 	return nil, Refuse("host %s did not keep the disk of award %q: %s", disks[0].Bidder, award, remedy)
 }
 
-// Undeletion returns the ComputeContract that undeletes a disk, including its status. repo is the name of the
-// AtprotoRepo, and existing are the workspace's ComputeContracts.
+// Undeletion returns a new ComputeContract, including its status, that undeletes a disk. The
+// parameter repo is the name of the AtprotoRepo, and the parameter existing lists the workspace's
+// ComputeContracts.
 //
-// The ComputeContract starts with its attempt, so that no fulfiller can claim it as a request for a new disk. Like
-// an adopted one, it contains no user data and no Secret.
+// The status already contains an attempt, so that no fulfiller can claim the ComputeContract as a
+// request for a new disk. As with an adoption, the ComputeContract contains no user data and no
+// Secret.
 func (a Account) Undeletion(repo string, disk *KeptDisk, object metav1.ObjectMeta, existing []v1alpha1.ComputeContract, now time.Time) (*v1alpha1.ComputeContract, error) {
 	authority, err := freeAuthority(disk.Key, disk.origin, existing)
 	if err != nil {
@@ -82,8 +85,9 @@ func (a Account) Undeletion(repo string, disk *KeptDisk, object metav1.ObjectMet
 	return c, nil
 }
 
-// Undeleting reports whether a ComputeContract asks for a kept disk and has not accepted a guest yet. Until then
-// it behaves like a new request, although it has the SSH authority of an adopted guest.
+// Undeleting reports whether a ComputeContract requests a kept disk and has not accepted a guest
+// yet. In that state, the ComputeContract behaves like a new request, although its SSH authority is
+// inherited as in an adoption.
 func Undeleting(s *v1alpha1.ComputeContractStatus) bool {
 	return s.Receipt == nil && s.Attempt != nil && s.Attempt.Undelete != nil && len(s.Attempt.Undelete.SSHHostKeys) > 0
 }

@@ -35,12 +35,12 @@ type Call struct {
 // Provider keeps its guests in memory. The zero value is ready to use. Do not change its fields
 // after the first use.
 type Provider struct {
-	// Before, if set, runs before each call, and an error from it fails the call without any
-	// change. After, if set, runs once the call has taken effect, and its error is added to the
-	// call's result.
+	// Before and After are optional hooks. Before runs before each call. If it returns an error,
+	// the call fails and changes nothing. After runs once the call has taken effect, and its error
+	// is added to the call's result.
 	Before, After func(ctx context.Context, o Call) error
-	// Observing, if set, runs before Observe and Kept. If it returns an error, they return that
-	// error.
+	// Observing is an optional hook that runs at the start of Observe and Kept. If the hook returns
+	// an error, the method returns that error.
 	Observing func() error
 	// Own is the result of OwnDisk.
 	Own bool
@@ -126,7 +126,7 @@ func (p *Provider) run(r provider.Ref, planned *provider.PlannedGuest, power pro
 	}
 }
 
-// remove deletes the ledger's guests that are not in wanted. The caller must hold the lock.
+// remove deletes the ledger's guests, except those in the given set. The caller must hold the lock.
 func (p *Provider) remove(l *provider.Ledger, wanted map[string]bool) {
 	if l.Plan == nil {
 		return

@@ -28,8 +28,8 @@ func (p *Provider) Apply(ctx context.Context, d *provider.Deployment, plan *prov
 	return o.end(ctx, o.apply(ctx))
 }
 
-// dropPrecaution lets a plan clear StopOnPowerOff, which is set as a precaution when a guest is
-// undeleted. The setting remains if the guest may have powered itself off.
+// dropPrecaution clears StopOnPowerOff if the plan does not set it. Undeleting a guest sets that
+// field as a precaution. The field stays set if the guest may have powered itself off.
 func (p *Provider) dropPrecaution(ctx context.Context, l *ledger, plan *provider.Plan) error {
 	if !l.DropsPrecaution(plan) {
 		return nil
@@ -75,8 +75,8 @@ func (o *operation) apply(ctx context.Context) error {
 	return nil
 }
 
-// keep reports whether an object should remain. It must belong to a planned guest, and must not be
-// a pod or a machine that has to be stopped or restarted.
+// keep reports whether an object should remain. An object remains if it belongs to a planned guest,
+// unless it is a pod or a machine that has to be stopped or restarted.
 func (o *operation) keep(s *observedObjects, obj object) bool {
 	start := o.starts[obj.GetName()]
 	switch {
@@ -105,8 +105,8 @@ func (p *Provider) Delete(ctx context.Context, r provider.Ref, token int64) erro
 	})
 }
 
-// endGuests deletes the guests of a deployment. If no deletion has begun, decide records in the ledger whether
-// a disk is kept.
+// endGuests deletes the guests of a deployment. Unless a deletion has already begun, it first calls
+// the given function, which records in the ledger whether a disk is kept.
 func (p *Provider) endGuests(ctx context.Context, r provider.Ref, token int64, decide func(*ledger) error) error {
 	o, err := p.admit(ctx, r, token, func(l *ledger) error {
 		if l.Deleting {
@@ -125,8 +125,8 @@ func (p *Provider) endGuests(ctx context.Context, r provider.Ref, token int64, d
 	return o.end(ctx, o.deleteAll(ctx))
 }
 
-// deleteAll deletes all objects and then the roots, so that objects that are created late are
-// garbage collected.
+// deleteAll deletes all objects of the guests, and then the root ConfigMaps that own them. If a
+// stale call creates an object later, the object has no owner and is garbage collected.
 func (o *operation) deleteAll(ctx context.Context) error {
 	if disk := o.ledger.Entry(o.config.Clock.Now()); disk != nil {
 		if err := o.keepDisk(ctx, disk); err != nil {

@@ -39,7 +39,8 @@ func (w *world) guestObjects() (guests, others []string) {
 	return guests, others
 }
 
-// disks lists the claims by UID and host key, so an entry also changes if the Secret is lost or left behind.
+// disks returns one string for each claim, made of the claim's UID and its host key. The result
+// therefore also changes if the Secret with the host key is lost or left behind.
 func (w *world) disks() []string {
 	w.Helper()
 	c, cerr := w.cluster.CoreV1().PersistentVolumeClaims(w.namespace).List(w.Context(), metav1.ListOptions{})

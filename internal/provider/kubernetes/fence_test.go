@@ -25,8 +25,8 @@ import (
 // errCut simulates a lost connection to the cluster.
 var errCut = errors.New("cut")
 
-// interceptedConnection is a transport that counts requests. It runs the hook do once, when the
-// number of sent requests equals the field at.
+// interceptedConnection is a transport that counts requests. It runs its hook once, after the
+// configured number of requests has been sent.
 type interceptedConnection struct {
 	http.RoundTripper
 	requests, at int
@@ -137,8 +137,8 @@ func deletes(w *world, p *Provider, r provider.Ref, token int64) error {
 	return p.Delete(w.Context(), r, token)
 }
 
-// pause pauses the stale call before its request n, until the newer call has finished. It returns
-// the objects that exist after the newer call, or nil if the stale call makes fewer requests.
+// pause blocks the stale call before its nth request, until the newer call has finished. It returns
+// the objects that exist after the newer call, or nil if the stale call never reaches that request.
 func (c *fencingCase) pause(w *world, r provider.Ref, n int) map[string]bool {
 	w.Helper()
 	if c.before > 0 {

@@ -32,7 +32,8 @@ func (p *Provider) Keep(ctx context.Context, r provider.Ref, token int64, until 
 	})
 }
 
-// keepable returns the claim of the ledger's only guest, or nil if there is none that can be kept.
+// keepable returns the claim of the ledger's only guest. It returns nil if there is no claim that
+// can be kept.
 func (l *ledger) keepable(s *observedObjects) *corev1.PersistentVolumeClaim {
 	g := l.OnlyGuest()
 	if g == nil {
@@ -45,8 +46,8 @@ func (l *ledger) keepable(s *observedObjects) *corev1.PersistentVolumeClaim {
 	return claim
 }
 
-// keepDisk deletes all objects of a guest except its claim and its Secret, and detaches those two
-// from the deployment.
+// keepDisk deletes all objects of a guest except the claim and the Secret, which it detaches from
+// the deployment.
 func (o *operation) keepDisk(ctx context.Context, disk *provider.KeptDisk) error {
 	name := objectName(&o.ledger.Ledger, o.ledger.OnlyGuest())
 	for {
@@ -94,7 +95,8 @@ func (o *operation) detach(ctx context.Context, claim *corev1.PersistentVolumeCl
 // Undelete implements provider.Keeper.
 func (p *Provider) Undelete(ctx context.Context, d *provider.Deployment, token int64) error {
 	for {
-		// The claim is read before the call is admitted, and only that version is patched. See fenceUndelete.
+		// The claim is read before this call passes the fencing check, and the later patch is
+		// conditional on that version of the claim. See fenceUndelete.
 		var kept *keptClaim
 		o, err := p.admit(ctx, d.Ref, token, func(l *ledger) (err error) {
 			kept, err = p.beginUndelete(ctx, l, d)
@@ -115,7 +117,8 @@ func (p *Provider) Undelete(ctx context.Context, d *provider.Deployment, token i
 	}
 }
 
-// beginUndelete returns the kept claim to assign. It returns nil if an earlier call has assigned it.
+// beginUndelete returns the kept claim that must be assigned to the deployment. It returns nil if
+// an earlier call has already assigned the claim.
 func (p *Provider) beginUndelete(ctx context.Context, l *ledger, d *provider.Deployment) (*keptClaim, error) {
 	resumed := l.Undeleting()
 	if done, err := l.BeginUndelete(d); done || err != nil {
@@ -139,7 +142,8 @@ func (p *Provider) beginUndelete(ctx context.Context, l *ledger, d *provider.Dep
 	return nil, l.CheckKept(nil)
 }
 
-// assign makes a kept claim the disk of the call's deployment. The claim keeps its entry for inherit.
+// assign makes a kept claim the disk of the call's deployment. The claim keeps annotationKept,
+// because the inherit method reads it.
 func (o *operation) assign(ctx context.Context, kept *keptClaim, d *provider.Deployment) error {
 	meta, err := o.meta(o.ledger.Ref, kept.GetName())
 	if err != nil {

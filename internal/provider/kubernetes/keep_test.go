@@ -62,8 +62,9 @@ func TestAnUndeletedGuestHasItsFiles(t *testing.T) {
 	}
 }
 
-// A call pauses before each of its requests. Meanwhile, newer calls keep the disk and give it to another
-// deployment, or leave it kept. The stale call then resumes, and must harm neither the claim nor its Secret.
+// The test pauses a provider call before each of its requests in turn. During the pause, newer
+// calls delete the guest and keep its disk, and in some cases undelete the disk into another
+// deployment. When the paused call resumes, it must harm neither the claim nor the claim's Secret.
 func TestAStaleCallNeverHarmsAKeptDisk(t *testing.T) {
 	t.Parallel()
 	for _, call := range []string{"Apply", "Keep", "Undelete"} {

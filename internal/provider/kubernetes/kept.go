@@ -16,7 +16,8 @@ const (
 	labelKept = "hosting.socialweb.computer/kept"
 	// annotationKept contains the provider.KeptDisk of a claim as JSON.
 	annotationKept = "hosting.socialweb.computer/kept"
-	// annotationFence has a random value. See fenceUndelete.
+	// annotationFence is set to a random value in order to change a claim's resourceVersion. See
+	// fenceUndelete.
 	annotationFence = "hosting.socialweb.computer/fence"
 	// maxEntry is the maximum size of annotationKept in bytes. All annotations must fit in 256 KiB.
 	maxEntry = 128 << 10
@@ -33,7 +34,8 @@ type keptClaim struct {
 	disk provider.KeptDisk
 }
 
-// encodeEntry returns the value of annotationKept. A plan with many long keys is stored in the anchor instead.
+// encodeEntry returns the value of annotationKept. If the disk's plan is too large for the
+// annotation, because it has many long keys, the plan is stored in the anchor ConfigMap instead.
 func (o *operation) encodeEntry(ctx context.Context, disk *provider.KeptDisk) (string, error) {
 	content, err := json.Marshal(disk)
 	if err != nil || len(content) <= maxEntry {
@@ -49,7 +51,8 @@ func (o *operation) encodeEntry(ctx context.Context, disk *provider.KeptDisk) (s
 	return string(content), err
 }
 
-// decodeEntry returns the entry of a claim, or nil if it has no valid entry.
+// decodeEntry returns the KeptDisk in a claim's annotationKept, or nil if the annotation is missing
+// or invalid.
 func (p *Provider) decodeEntry(ctx context.Context, claim metav1.Object) (*provider.KeptDisk, error) {
 	disk := &provider.KeptDisk{}
 	if json.Unmarshal([]byte(claim.GetAnnotations()[annotationKept]), disk) != nil {
@@ -119,8 +122,8 @@ func (p *Provider) DeleteKept(ctx context.Context, disk *provider.KeptDisk) erro
 	}
 }
 
-// listKeptSecrets adds the Secrets that belong to undeleted claims to s. No root owns these
-// Secrets, so they are not in s.all.
+// listKeptSecrets adds the Secrets of undeleted claims to s. These Secrets are not in s.all,
+// because no root ConfigMap owns them.
 func (p *Provider) listKeptSecrets(ctx context.Context, s *observedObjects) error {
 	for name, claim := range s.claims {
 		secret, err := p.objects.Resource(secrets).Namespace(p.config.Namespace).Get(ctx, name, metav1.GetOptions{})

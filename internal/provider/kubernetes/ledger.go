@@ -13,16 +13,17 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// These keys of the anchor's data contain the ledger. A ledger with virtual machines uses the
-// second key. Releases that do not support virtual machines would delete their objects, and the
-// different key keeps those releases from reading the ledger.
+// The ledger is stored under one of these keys in the anchor ConfigMap. A ledger with virtual
+// machines uses the second key, so that older versions of this software cannot read it. Those
+// versions do not support virtual machines and would delete the machines' objects.
 const (
 	ledgerKey        = "ledger.json"
 	machineLedgerKey = "machines-ledger.json"
 )
 
-// undeletedPrefix precedes either key while the deployment has an undeleted guest, so that releases without kept
-// disks refuse to read the anchor. After a downgrade, they would plan other objects, and delete the disk.
+// undeletedPrefix is prepended to the ledger's key while the deployment has an undeleted guest.
+// Older versions of this software, which do not support kept disks, then refuse to read the anchor.
+// Without the prefix, they would expect other objects after a downgrade, and would delete the disk.
 const undeletedPrefix = "undeleted-"
 
 // ledger is the state that is stored in the anchor ConfigMap.
@@ -34,7 +35,8 @@ type ledger struct {
 	// the current call. Earlier roots are deleted after their objects have been transferred to the
 	// last root.
 	Roots []root `json:"roots,omitempty"`
-	// HoldsPlan is true if the plan is too large for the entry of the kept disk, and remains here after the deletion.
+	// HoldsPlan is true if the plan of a kept disk is too large for the claim's annotation. In that
+	// case, the plan stays in this ledger after the guest is deleted.
 	HoldsPlan bool `json:"holdsPlan,omitempty"`
 	// Machines is true if some guests may be virtual machines.
 	Machines bool `json:"-"`
@@ -77,8 +79,9 @@ func (l *ledger) key() string {
 	return key
 }
 
-// write stores the ledger in the anchor, or creates the anchor if it is nil. It returns a conflict
-// if another call has written the anchor since it was read.
+// write stores the ledger in the anchor ConfigMap. If the parameter anchor is nil, write creates
+// the ConfigMap. It returns a conflict if another call has updated the ConfigMap since the caller
+// read it.
 func (p *Provider) write(ctx context.Context, anchor *corev1.ConfigMap, l *ledger) (*corev1.ConfigMap, error) {
 	content, err := json.Marshal(l)
 	if err != nil {

@@ -18,7 +18,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// A machine finds its disks by these serial numbers, and writes its console to this device.
+// These are the serial numbers by which a machine finds its disks, and the device to which the
+// machine writes its console output.
 const (
 	seedSerial  = "infra-seed"
 	agentSerial = "infra-guest"
@@ -107,8 +108,8 @@ func macAddress(name string) string {
 }
 
 // userData returns the cloud-config that installs the agent in a cloud image. KubeVirt stops a
-// machine with its power button. The button is configured to halt the machine, so that a power-off
-// always comes from the guest itself.
+// machine by pressing its virtual power button. The cloud-config makes that button halt the machine
+// instead of powering it off, so a power-off always comes from the guest itself.
 func userData(g *provider.PlannedGuest) []byte {
 	install := []string{
 		"mount -o ro /dev/disk/by-id/virtio-" + seedSerial + " /run/infra-seed",

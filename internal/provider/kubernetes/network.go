@@ -91,8 +91,9 @@ func tenantID(r provider.Ref) string {
 	return hex.EncodeToString(sum[:16])
 }
 
-// tenantPolicy lets the guests of one tenant reach each other. The cluster translates a guest's public
-// endpoint to its private address before it applies policies, so the general policy blocks it.
+// tenantPolicy lets the guests of one tenant reach each other. The general policy would block that
+// traffic, because the cluster translates a guest's public endpoint to a private address before it
+// applies policies.
 func (p *Provider) tenantPolicy(r provider.Ref) *networkingv1.NetworkPolicy {
 	guests := metav1.LabelSelector{MatchLabels: map[string]string{labelTenant: tenantID(r)}}
 	return &networkingv1.NetworkPolicy{

@@ -37,14 +37,15 @@ var (
 	machines = kubevirt.SchemeGroupVersion.WithResource("virtualmachineinstances")
 )
 
-// anchorName returns the name of a deployment's anchor. It uses a hash, so the name is valid for
-// every kind, however long the workspace and the identity are.
+// anchorName returns the name of a deployment's anchor ConfigMap. The name contains a hash, so it
+// is a valid name for any kind of object even if the workspace and the identity are long.
 func anchorName(r provider.Ref) string {
 	sum := sha256.Sum256([]byte(r.Workspace + "/" + r.Identity))
 	return "infra-" + hex.EncodeToString(sum[:8])
 }
 
-// objectName returns the name of a guest's objects. An undeleted guest keeps it, because a claim cannot be renamed.
+// objectName returns the name of a guest's objects. The objects of an undeleted guest keep their
+// original name, because a claim cannot be renamed.
 func objectName(l *provider.Ledger, g *provider.PlannedGuest) string {
 	r := l.Ref
 	r.Identity = cmp.Or(l.KeptDisk, r.Identity)
@@ -101,8 +102,9 @@ func (p *Provider) listObjects(ctx context.Context, l *ledger) (*observedObjects
 	}
 	for i := range podList.Items {
 		pod := &podList.Items[i]
-		// KubeVirt manages the launchers. A launcher whose machine no longer exists is treated as
-		// an ordinary pod, because it must be deleted before another machine starts.
+		// KubeVirt manages the launcher pods. If a launcher's machine no longer exists, the
+		// launcher is treated as an ordinary pod, because it must be deleted before another machine
+		// starts.
 		if owner := rootOf(pod); s.hasMachine(owner) {
 			s.launchers[owner] = pod
 		} else {

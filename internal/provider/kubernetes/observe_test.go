@@ -33,7 +33,7 @@ func newProvider(t *testing.T, change func(*Config)) (*Provider, error) {
 	return New(c)
 }
 
-// podInPhase returns a pod with a status like one that the kubelet writes.
+// podInPhase returns a pod in the given phase, with a status like the kubelet's.
 func podInPhase(phase corev1.PodPhase, change func(*corev1.Pod)) *corev1.Pod {
 	p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(created), Annotations: map[string]string{}}, Status: corev1.PodStatus{Phase: phase}}
 	if change != nil {
@@ -64,7 +64,8 @@ func diskMaker(p *corev1.Pod) {
 	ready(p)
 }
 
-// machineInPhase returns an instance with a status like one that KubeVirt writes.
+// machineInPhase returns a VirtualMachineInstance in the given phase, with a status like
+// KubeVirt's.
 func machineInPhase(phase kubevirt.VirtualMachineInstancePhase, ready corev1.ConditionStatus) *kubevirt.VirtualMachineInstance {
 	return &kubevirt.VirtualMachineInstance{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(created)}, Status: kubevirt.VirtualMachineInstanceStatus{
 		Phase: phase, NodeName: "node", Conditions: []kubevirt.VirtualMachineInstanceCondition{{Type: kubevirt.VirtualMachineInstanceReady, Status: ready}},

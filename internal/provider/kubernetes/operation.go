@@ -12,8 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// operation is a provider call that has been admitted. It may change the objects that its root owns
-// until another call is admitted.
+// operation is a provider call that has passed the fencing check in admit. Until another call
+// passes that check, the operation may change the objects that its root ConfigMap owns.
 type operation struct {
 	*Provider
 	anchor *corev1.ConfigMap // as this call last wrote it
@@ -22,10 +22,12 @@ type operation struct {
 	silent []types.UID       // stopped machines whose consoles show no power-off
 }
 
-// admit checks the fencing token and starts an operation. A caller with a lower token than the
-// ledger's has lost its lease, and changes nothing. begin records the intended change in the
-// ledger. Unless the deployment is being deleted, admit creates a new root if there is none or if
-// the anchor is busy.
+// admit checks the fencing token and starts an operation. If the token is lower than the ledger's
+// token, the caller has lost its lease, and admit changes nothing. The callback begin records the
+// intended change in the ledger.
+//
+// Unless the deployment is being deleted, admit creates a new root ConfigMap if there is none or if
+// the anchor is marked as busy.
 func (p *Provider) admit(ctx context.Context, r provider.Ref, token int64, begin func(*ledger) error) (*operation, error) {
 	for {
 		anchor, l, err := p.read(ctx, r)

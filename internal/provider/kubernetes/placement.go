@@ -10,8 +10,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 )
 
-// ParseToleration parses a toleration in the syntax of kubectl taint: KEY[=VALUE][:EFFECT]. Without a
-// value or an effect, it matches any.
+// ParseToleration parses a toleration in the syntax of kubectl taint: KEY[=VALUE][:EFFECT]. If the
+// value or the effect is omitted, the toleration matches any value or any effect.
 func ParseToleration(text string) (corev1.Toleration, error) {
 	taint, effect, _ := strings.Cut(text, ":")
 	key, value, hasValue := strings.Cut(taint, "=")

@@ -91,7 +91,7 @@ var (
 	defaultMemory = resource.MustParse("1Gi")
 	// scratch limits what a guest can write outside its disk, in /tmp and /run.
 	scratch = resource.MustParse("1Gi")
-	// small limits the init containers.
+	// small contains the resource limits of the init containers.
 	small = corev1.ResourceRequirements{Limits: corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("256Mi")}}
 )
 

@@ -38,11 +38,11 @@ type Config struct {
 	AgentImage string
 	// Image is the default image for guests that do not specify one.
 	Image string
-	// Nameservers lists the DNS servers that guests use. The cluster's own DNS server would reveal
-	// its Services.
+	// Nameservers lists the DNS servers that guests use. Guests do not use the cluster's DNS
+	// server, because it would reveal the cluster's Services.
 	Nameservers []net.IP
-	// HostUsers runs guests without a user namespace, for nodes that do not support them. Root in a
-	// guest is then root on its node, but without most capabilities.
+	// HostUsers runs guests without a user namespace. It is meant for nodes that do not support
+	// user namespaces. Root in a guest is then also root on the node, but lacks most capabilities.
 	HostUsers bool
 	// Restricted makes pods comply with the restricted level of the Pod Security Standards. Root is
 	// then the only user in a guest. Restricted cannot be combined with HostUsers.
@@ -52,7 +52,8 @@ type Config struct {
 	RuntimeClass string
 	// StorageClass is the storage class of new disks. It defaults to the cluster's default class.
 	StorageClass string
-	// NodeSelector and Tolerations choose the nodes for guests from their next start.
+	// NodeSelector and Tolerations determine the nodes on which guests run. A change takes effect
+	// when a guest next starts.
 	NodeSelector map[string]string
 	Tolerations  []corev1.Toleration
 	// Clock defaults to the real clock.

@@ -20,7 +20,7 @@ import (
 // quotaTimeout is how long a provider call waits for a ResourceQuota to release the storage of deleted claims.
 const quotaTimeout = 15 * time.Second
 
-// classInfix separates the storage class from the resource in the name of a limit.
+// classInfix separates the storage class from the resource in the name of a ResourceQuota limit.
 const classInfix = ".storageclass.storage.k8s.io/"
 
 // createClaim creates a claim. If a ResourceQuota refuses the claim, createClaim evicts kept disks,
@@ -45,9 +45,9 @@ func (o *operation) createClaim(ctx context.Context, claim *corev1.PersistentVol
 	}
 }
 
-// evictForClaim evicts the kept disks that prevent a claim from fitting, and reports whether the
-// claim now fits. It adds up the claims itself, because the status of a quota still includes claims
-// that were just deleted.
+// evictForClaim evicts kept disks to make room for a new claim, and reports whether the claim now
+// fits in the quotas. It computes the usage from the existing claims, because a quota's status
+// still counts claims that were just deleted.
 func (o *operation) evictForClaim(ctx context.Context, claim *corev1.PersistentVolumeClaim, refusal string) (bool, error) {
 	kept, err := o.Kept(ctx)
 	if err != nil {
@@ -102,8 +102,9 @@ func (l claimLimit) usage(claim *corev1.PersistentVolumeClaim) int64 {
 	return l.amount(claim)
 }
 
-// claimLimits returns the limits that apply to a new claim. If the claim has the cluster's default storage
-// class, only the message of its refusal reveals that class.
+// claimLimits returns the limits that apply to a new claim. refusal is the message with which the
+// cluster rejected the claim. If the claim uses the cluster's default storage class, only that
+// message reveals the name of the class.
 func claimLimits(quotas []corev1.ResourceQuota, claim *corev1.PersistentVolumeClaim, refusal string) []claimLimit {
 	var limits []claimLimit
 	for i := range quotas {

@@ -60,8 +60,8 @@ func (o *operation) remove(ctx context.Context, keep func(*observedObjects, obje
 	}
 }
 
-// delete deletes an object unless it has changed since it was read. In that case, the caller's next
-// poll reads it again.
+// delete deletes an object unless it has changed since it was read. If the object has changed, the
+// caller reads it again in its next poll.
 func (o *operation) delete(ctx context.Context, s *observedObjects, obj object) error {
 	uid, version := obj.GetUID(), obj.GetResourceVersion()
 	options, brief := metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &uid, ResourceVersion: &version}}, ptr.To[int64](destroyAfter)

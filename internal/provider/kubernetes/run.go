@@ -18,7 +18,7 @@ import (
 const annotationShort = "hosting.socialweb.computer/short-starts"
 
 // annotationBoot is set on a guest's Pod or VirtualMachineInstance. It contains the ledger's boot
-// counter, and is omitted if that is 0.
+// counter, and is omitted if the counter is 0.
 const annotationBoot = "hosting.socialweb.computer/boot"
 
 // run describes one run of a guest, which is one Pod or one VirtualMachineInstance.
@@ -27,7 +27,8 @@ type run struct {
 	fingerprint string
 	short       int
 	boot        int64
-	// deleting is true while the object is being deleted. A new run cannot start until it is gone.
+	// deleting is true while the Pod or VirtualMachineInstance is being deleted. A new run cannot
+	// start until that object is gone.
 	deleting bool
 	finished bool
 	// ending is true if the machine has stopped, but it is not yet known whether the guest powered

@@ -31,8 +31,8 @@ const (
 	// annotationHostKey is set on a guest's Secret. It contains the public host key in
 	// authorized_keys format.
 	annotationHostKey = "hosting.socialweb.computer/ssh-host-key"
-	// annotationTenants marks a Secret that guests may mount. It contains a comma-separated list of
-	// the accounts (DIDs) whose guests may do so, or AnyTenant.
+	// annotationTenants marks a Secret that guests may mount. Its value is AnyTenant, or a
+	// comma-separated list of the accounts (DIDs) whose guests may mount the Secret.
 	annotationTenants = "hosting.socialweb.computer/tenants"
 	// annotationVersion contains the version of a Secret that guests may mount.
 	annotationVersion = "hosting.socialweb.computer/version"
@@ -42,9 +42,9 @@ const (
 // namespace.
 const secretStore = "kubernetes"
 
-// ensureSecret creates or updates the Secret with a guest's seed. The host key never changes. If
-// rewrite is true, the seed is written even if its fingerprint matches, because another release may
-// have written it.
+// ensureSecret creates or updates the Secret that contains a guest's cloud-init seed. The host key
+// never changes. If rewrite is true, the seed is written even if its fingerprint matches, because
+// another version of this software may have written the existing seed.
 func (o *operation) ensureSecret(ctx context.Context, existing *metav1.PartialObjectMetadata, meta metav1.ObjectMeta, s *start, rewrite bool) error {
 	data := map[string][]byte{metaDataKey: s.metaData}
 	if isMachine(&meta) {

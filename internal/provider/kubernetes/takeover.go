@@ -10,8 +10,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// takeOver transfers the objects of unfinished calls to this call's root, and deletes the earlier
-// roots. Those calls may still be running, but they cannot change anything after takeOver returns.
+// takeOver transfers the objects of earlier, unfinished provider calls to this call's root
+// ConfigMap, and deletes the earlier roots. The earlier calls may still be running, but they cannot
+// change anything after takeOver returns.
 func (o *operation) takeOver(ctx context.Context) error {
 	last := len(o.ledger.Roots) - 1
 	if last == 0 {

@@ -34,19 +34,21 @@ func endOnDisk(disk *corev1.PersistentVolumeClaim, boot int64) *terminationStatu
 }
 
 // poweredOff reports whether a machine may have powered itself off. A machine that is stopped from
-// outside halts and does not reach the Succeeded phase; see userData. Some images ignore that
-// setting, so poweredOff also requires that neither the machine nor its launcher is being deleted.
-// The launcher succeeds a few seconds after the machine, when its log contains the complete console
-// output.
+// outside halts and does not reach the Succeeded phase, because userData configures the power
+// button that way. Some images ignore that configuration, so poweredOff also requires that neither
+// the machine nor its launcher pod is being deleted. The launcher succeeds a few seconds after the
+// machine. By that time, the launcher's log contains the complete console output.
 func poweredOff(m *kubevirt.VirtualMachineInstance, launcher *corev1.Pod) bool {
 	return m.Status.Phase == kubevirt.Succeeded && m.DeletionTimestamp == nil &&
 		launcher != nil && launcher.DeletionTimestamp == nil && launcher.Status.Phase == corev1.PodSucceeded
 }
 
-// writeEnds records the termination status of each machine that has powered itself off on the
-// machine's claim, because the instance and its console log may be deleted long before the guest.
-// An ended guest loses its disk, so the agent must also have reported the power-off on the console.
-// The agent of a killed machine reports nothing.
+// writeEnds finds the machines that have powered themselves off, and stores the termination status
+// of each on the machine's claim. The claim is used because the instance and its console log may be
+// deleted long before the guest is.
+//
+// Ending a guest can delete its disk, so writeEnds also requires that the agent reported the
+// power-off on the console. The agent of a killed machine reports nothing.
 func (o *operation) writeEnds(ctx context.Context) error {
 	if !o.ledger.Machines {
 		return nil

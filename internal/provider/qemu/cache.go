@@ -20,10 +20,12 @@ import (
 )
 
 const (
-	// keepFailure is how long the error of a download is returned before the download is retried.
-	// Every deployment that waits for the image is reconciled within that time.
+	// keepFailure is how long the cache keeps returning the error of a failed download before it
+	// retries the download. Every deployment that waits for the image is reconciled within that
+	// time.
 	keepFailure = 15 * time.Second
-	// keepUnused is how long an image stays after its last guest was deleted.
+	// keepUnused is how long an image stays in the cache after the last guest that used it was
+	// deleted.
 	keepUnused = 7 * 24 * time.Hour
 	// expireInterval is how often the cache checks for unused images.
 	expireInterval = time.Hour
@@ -31,8 +33,8 @@ const (
 	partialPrefix = ".new-"
 )
 
-// cache downloads images in the background and deletes those that are no longer used. The
-// modification time of an image is when it was last seen in use.
+// cache downloads images in the background, and deletes the images that no guest uses any more. The
+// modification time of an image file records when the cache last saw a guest use it.
 type cache struct {
 	dir string
 	// guestDirs returns the directories of all guests.
@@ -116,8 +118,8 @@ func (c *cache) run(ctx context.Context) {
 	c.running.Wait()
 }
 
-// expire deletes old images that no disk depends on, and abandoned downloads. It deletes nothing if it
-// cannot read a guest's disk.
+// expire deletes abandoned downloads, and old images that no disk depends on. It deletes nothing if
+// it cannot read a guest's disk.
 func (c *cache) expire(now time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -20,8 +20,10 @@ const (
 	ReasonOutdated   = "RestartRequired"
 )
 
-// These timeouts limit how long a machine may take to shut down. infra-vm then kills QEMU, so it exits within
-// exitTimeout. systemd waits 90 seconds for a service that hangs, and then still has to unmount the disks.
+// These timeouts limit how long a machine may take to shut down. If a machine takes longer,
+// infra-vm kills QEMU, so infra-vm always exits within exitTimeout. The limit must allow for the
+// guest's systemd, which waits 90 seconds for a hanging service and then still has to unmount the
+// disks.
 const (
 	stopTimeout         = 2 * time.Minute
 	emulatedStopTimeout = 3 * time.Minute
@@ -78,9 +80,10 @@ func (h *host) warning() *provider.Warning {
 	return &provider.Warning{Reason: reason, Message: strings.Join(problems, "; ")}
 }
 
-// scope returns the command that runs its arguments in a new systemd scope, as the same process. The
-// scope is a cgroup outside the controller's unit, so a restart of that unit does not affect the machine.
-// When the host shuts down, systemd sends SIGTERM to the scope before it unmounts the disks.
+// scope returns a command prefix that runs a program in a new systemd scope without forking. The
+// scope is a cgroup outside the controller's unit, so a restart of that unit does not affect the
+// machine. When the host shuts down, systemd sends SIGTERM to the scope before the host's disks are
+// unmounted.
 func scope(name string, cpus int, memory int64) []string {
 	// QEMU, its translation cache and the network's buffers require memory and CPU time of their own.
 	const overhead = 768 << 20

@@ -38,8 +38,9 @@ type denyList struct {
 	denied vm.Denied
 }
 
-// newDenyList starts with the addresses that the previous process wrote to the file, because the
-// network may still be down.
+// newDenyList returns a deny list that initially contains the addresses that the previous process
+// wrote to the file. The current addresses may not be discoverable yet, because the network may
+// still be down.
 func newDenyList(dir string, c *Config) *denyList {
 	l := &denyList{dir: dir, advertised: c.Advertised, public: c.PublicAddress, lookup: net.DefaultResolver.LookupNetIP}
 	var previous vm.Denied

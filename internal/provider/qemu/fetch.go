@@ -30,10 +30,12 @@ const (
 type download struct {
 	// received and total are in bytes. total is not positive if it is unknown.
 	received, total atomic.Int64
-	// stalled cancels the download unless it is reset.
+	// stalled is a timer that cancels the download when it fires. It is reset whenever data
+	// arrives.
 	stalled      *time.Timer
 	stallTimeout time.Duration
-	// space measures the file system of dir, which receives the image.
+	// space measures the file system that contains dir, the directory to which the image is
+	// written.
 	dir   string
 	space func(dir string) (freespace.Space, error)
 

@@ -12,7 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 )
 
-// FindProgram returns the path of infra-vm. It is next to the guest agent or this binary, or on the PATH.
+// FindProgram returns the path of infra-vm. It searches next to the guest agent, next to this
+// binary and on the PATH.
 func FindProgram(agent string) (string, error) {
 	if path, err := exec.LookPath(filepath.Join(filepath.Dir(agent), "infra-vm")); err == nil {
 		return path, nil
@@ -20,7 +21,8 @@ func FindProgram(agent string) (string, error) {
 	return supervisor.FindProgram("infra-vm")
 }
 
-// ParseReach parses the networks of Config.Reach. The error starts with the invalid value.
+// ParseReach parses the networks for Config.Reach. If a value is invalid, the error message starts
+// with that value.
 func ParseReach(networks []string) ([]netip.Prefix, error) {
 	var out []netip.Prefix
 	for _, text := range networks {
@@ -39,7 +41,8 @@ func CheckSource(source string) error {
 	return err
 }
 
-// ParseDeny parses the networks and the single addresses of Config.Deny. The error starts with the invalid value.
+// ParseDeny parses the networks and single addresses for Config.Deny. If a value is invalid, the
+// error message starts with that value.
 func ParseDeny(destinations []string) ([]netip.Prefix, error) {
 	var out []netip.Prefix
 	for _, text := range destinations {

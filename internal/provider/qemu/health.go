@@ -19,11 +19,12 @@ import (
 const (
 	// probeTimeout limits the request that checks whether an image can be downloaded.
 	probeTimeout = 15 * time.Second
-	// probeInterval is how often an image that is available but not downloaded yet is checked
-	// again.
+	// probeInterval is the time between checks of an image that is available but has not been
+	// downloaded yet.
 	probeInterval = 10 * time.Minute
-	// The delay after a failure doubles from firstRetry to lastRetry. If the attempt has downloaded more than
-	// costlyBytes, it doubles from lastRetry to lastCostlyRetry.
+	// The delay after a failed attempt starts at firstRetry and doubles up to lastRetry. If the
+	// attempt downloaded more than costlyBytes, the delay starts at lastRetry and doubles up to
+	// lastCostlyRetry.
 	firstRetry, lastRetry, lastCostlyRetry = 2 * time.Second, 30 * time.Second, time.Hour
 	costlyBytes                            = 1 << 20
 	// maxCause limits the part of a message that a remote server can influence.
@@ -70,8 +71,8 @@ func imageProblem(source string, err error) provider.Problem {
 	}
 }
 
-// fetchError adds a diagnostic code to the error of a download, and makes its message the same for
-// each attempt.
+// fetchError adds a diagnostic code to the error of a download. It also normalizes the message, so
+// that repeated attempts produce the same text.
 func fetchError(i *image, err error) error {
 	if _, refused := provider.CodeOf(err); refused || err == nil {
 		return err
@@ -100,7 +101,8 @@ type availability struct {
 	// next is the time of the next attempt, and delay is the current backoff.
 	next  time.Time
 	delay time.Duration
-	// probing is true during a probe. downloadFailed is true if only a download can clear err.
+	// probing is true while a probe is running. downloadFailed is true if the last error came from
+	// a download, so that a successful probe must not clear it.
 	probing, downloadFailed bool
 }
 
@@ -128,7 +130,8 @@ func (c *cache) availabilityOf(i *image) *availability {
 }
 
 // available returns the error of the last attempt to reach an image, and starts another attempt in
-// the background if one is due. It downloads the image only if a guest has requested it before.
+// the background if one is due. The attempt downloads the image only if a guest has already
+// requested that image.
 func (c *cache) available(i *image) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

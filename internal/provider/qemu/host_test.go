@@ -84,7 +84,8 @@ func (r *rented) await(p *supervisor.Provider, what string, ok func(*provider.Gu
 	})
 }
 
-// read returns a file whose path starts with the guest's directory, or the error.
+// read returns the content of the file whose path is the guest's directory plus suffix. If reading
+// fails, it returns the text of the error.
 func (r *rented) read(suffix string) string {
 	content, err := os.ReadFile(r.dir + suffix)
 	if err != nil {
@@ -119,8 +120,9 @@ func must(t *testing.T, err error) {
 
 func stopped(g *provider.Guest) bool { return g.Phase == v1alpha1.GuestLost && g.Down }
 
-// Two machines run as different users and reach only each other's published ports. They survive a
-// controller, shut down cleanly with their host, and are killed if they hang.
+// The test runs two machines on one host. They must run as different users, and must reach each
+// other only on published ports. They must also keep running when the controller restarts, shut
+// down cleanly when the host does, and be killed if they hang.
 func TestMachinesShareAHost(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Fatal("this test switches users: run it as root")
@@ -172,7 +174,8 @@ func TestMachinesShareAHost(t *testing.T) {
 	front.await(p, "a stop of the hung machine", stopped)
 }
 
-// A machine is paused while its host's disk is full, and loses no write. Deleting it frees the disk.
+// When the host's disk is full, a machine must be paused without losing a write. Deleting the
+// machine must free the space.
 func TestAFullDisk(t *testing.T) {
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=256m"); err != nil {

@@ -34,7 +34,8 @@ func (i *image) String() string {
 // key identifies the image and its source.
 func (i *image) key() string { return i.from.String() + "#" + i.digest }
 
-// checkDirectory verifies that an image without a checksum contains its files.
+// checkDirectory verifies that an image without a checksum is a directory that contains a kernel
+// and an initrd.
 func (i *image) checkDirectory() error {
 	for _, name := range []string{kernel, initrd} {
 		if _, err := os.Stat(filepath.Join(i.from.Path, name)); err != nil {
@@ -52,7 +53,8 @@ func (i *image) newHash() hash.Hash {
 	return sha256.New()
 }
 
-// isFile reports whether path exists and is not a directory. Such an image requires a checksum.
+// isFile reports whether path exists and is not a directory. An image that is a file requires a
+// checksum.
 func isFile(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && !info.IsDir()

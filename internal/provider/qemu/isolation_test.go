@@ -16,7 +16,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// The machine only contacts a server of the test at the host's own address.
+// In this test, the machine connects only to a server that the test starts on the host's own
+// address.
 func TestIsolation(t *testing.T) {
 	const extensions = `echo extensions=$(busybox grep -c -w -E 'vmx|svm' /proc/cpuinfo)`
 	dir, w := t.TempDir(), workload(t)

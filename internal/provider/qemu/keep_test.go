@@ -20,8 +20,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// A machine that used the provider's default image can be undeleted after the image is deleted and
-// the default is unset.
+// A machine is created from the provider's default image. It must be possible to undelete the
+// machine even after that image has been deleted and the provider no longer has a default.
 func TestAKeptMachineOutlivesItsImage(t *testing.T) {
 	dir, image, w := t.TempDir(), filepath.Join(t.TempDir(), "image"), workload(t)
 	require.NoError(t, os.Symlink(bin(t, "machine"), image))
@@ -39,8 +39,8 @@ func TestAKeptMachineOutlivesItsImage(t *testing.T) {
 	r.expect(&g, "cat /root/file", "unsynced")
 }
 
-// Kept disks are evicted when the host's disk fills up. On a full disk, Keep evicts another kept
-// disk before its own.
+// Kept disks are evicted when the host's disk fills up. If the host's disk is already full, Keep
+// must evict another kept disk in preference to the disk that it was asked to keep.
 func TestKeptDisksOnAFullDisk(t *testing.T) {
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=512m"); err != nil {

@@ -27,8 +27,8 @@ func (k *kind) HandOver(ctx context.Context, g *supervisor.Guest) error {
 	return vm.HandOver(ctx, g.Dir, &vm.Identity{Ports: m.Ports, MetaData: string(meta)})
 }
 
-// metaData returns the meta-data of a guest's seed. A guest from a pool keeps the instance ID of its first
-// boot, because cloud-init replaces the host keys of a new instance.
+// metaData returns the meta-data file of a guest's seed. A guest from a pool keeps the instance ID
+// of its first boot, because cloud-init would replace the host keys if the ID changed.
 func metaData(g *supervisor.Guest) ([]byte, error) {
 	meta, err := provider.MetaData(g.PlannedGuest, g.SSHAuthorizedKeys, g.Boot)
 	if err != nil || g.PoolName == "" {

@@ -21,7 +21,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// An image that is a directory contains these files.
+// If an image is a directory, it contains these files.
 const (
 	kernel = "vmlinuz"
 	initrd = "initrd"
@@ -51,15 +51,17 @@ type Config struct {
 	// Advertised is the host name or address at which clients reach the guests, such as a router or a relay. Guests
 	// can connect only to the guests' ports there. It may be empty.
 	Advertised string
-	// PublicAddress, if set, returns the host's address on the internet, or the zero value while that is unknown.
-	// Guests cannot connect to it. The function must not block.
+	// PublicAddress, if set, returns the host's address on the internet, or the zero value while
+	// the address is unknown. Guests cannot connect to that address. The function must not block.
 	PublicAddress func() netip.Addr
-	// NestedVirtualization shows the CPU's virtualization extensions to each machine from its next start.
+	// NestedVirtualization exposes the CPU's virtualization extensions to machines. A change takes
+	// effect when a machine next starts.
 	NestedVirtualization bool
-	// Limits apply to each machine from its next start.
+	// Limits apply to each machine. A change takes effect when a machine next starts.
 	Limits vm.Limits
-	// FirstUID is the first of 65536 IDs. If this process runs as root, each machine runs with its own
-	// user and group ID from that range. If it is zero, machines run as this process does.
+	// FirstUID is the start of a range of 65536 IDs. If this process runs as root, each machine
+	// runs with its own user and group ID from that range. If FirstUID is zero, machines run as the
+	// same user as this process.
 	FirstUID int
 	// TolerateMissingQEMU makes New succeed even if QEMU is unusable, so that the running guests are still
 	// managed. Health then reports the problem.

@@ -7,8 +7,9 @@ import (
 	"path/filepath"
 )
 
-// FindAgent returns the path of infra-guest, the agent that runs in each guest. It uses given if that is not
-// empty. Otherwise it searches next to this binary and then on the PATH.
+// FindAgent returns the path of infra-guest, the agent that runs in each guest. If the argument is
+// not empty, it is used as the path. Otherwise FindAgent searches next to this binary and then on
+// the PATH.
 func FindAgent(given string) (string, error) {
 	if given != "" {
 		return exec.LookPath(given)

@@ -116,7 +116,8 @@ func (p *Provider) run(at deploymentDir, g *guest, desc *Guest) error {
 			return err
 		}
 	}
-	// The guest reads the seed only when it starts. It stops first, so that no crash leaves it running with an old seed.
+	// The guest reads the seed only when it starts. The guest is stopped before the seed is
+	// written, so that a crash of the controller cannot leave it running with an old seed.
 	if running != nil && len(files) > 0 {
 		if err := running.end(p.stopTimeout()); err != nil {
 			return err
@@ -226,7 +227,8 @@ func (p *Provider) Delete(ctx context.Context, r provider.Ref, token int64) erro
 	})
 }
 
-// end deletes the guests of a deployment. decide records in the ledger whether a disk is kept.
+// end deletes the guests of a deployment. The callback decide records in the ledger whether a disk
+// is kept.
 func (p *Provider) end(ctx context.Context, r provider.Ref, token int64, decide func(deploymentDir, *provider.Ledger) error) error {
 	return p.withLedger(ctx, r, token, func(at deploymentDir, l *provider.Ledger) error {
 		err := decide(at, l)

@@ -52,8 +52,9 @@ func (at deploymentDir) write(l *provider.Ledger) error {
 	return writeJSON(filepath.Join(at.dir, "ledger.json"), &storedLedger{l})
 }
 
-// storedLedger encodes the ledger of an undeleted guest in an array, which releases without kept disks refuse
-// to read. After a downgrade, they would plan a guest with another name, and delete the disk.
+// storedLedger is the JSON encoding of a ledger. It wraps the ledger of an undeleted guest in an
+// array, so that older versions, which do not support kept disks, refuse to read it. Otherwise,
+// after a downgrade, they would expect a guest with another name and would delete the disk.
 type storedLedger struct{ ledger *provider.Ledger }
 
 // MarshalJSON implements json.Marshaler.
@@ -83,7 +84,8 @@ func (at deploymentDir) admit(r provider.Ref, token int64) (*provider.Ledger, er
 	return l, err
 }
 
-// withLedger calls change while it holds the deployment's lock, if the ledger admits the token.
+// withLedger acquires the deployment's lock, checks the fencing token against the ledger, and then
+// calls the given function.
 func (p *Provider) withLedger(ctx context.Context, r provider.Ref, token int64, change func(deploymentDir, *provider.Ledger) error) error {
 	at, err := p.dirOf(r)
 	if err != nil {

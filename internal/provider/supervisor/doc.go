@@ -1,7 +1,7 @@
 // Package supervisor implements provider.Provider for guests that run as processes on this host. A [Kind]
 // supplies the process: package local runs the agent in a sandbox, and package qemu runs a virtual machine.
 //
-// A deployment's state is stored next to its guests, so it is lost only if they are:
+// A deployment's state is stored next to its guests, so it is lost only if the guests are lost too:
 //
 //	<dir>/deployments/<workspace>/<identity>/ledger.json        the highest token and the plan
 //	<dir>/deployments/<workspace>/<identity>/lock               held during changes

@@ -45,10 +45,11 @@ func exists(path string) (bool, error) {
 }
 
 // GuestDirs returns the directories of all guests and kept disks in a provider's directory. It
-// fails if the directory contains neither deployments nor pools, because its volume may not be
-// mounted.
+// fails if that directory contains neither deployments nor pools, because this can mean that the
+// volume is not mounted.
 func GuestDirs(dir string) ([]string, error) {
-	// A disk can be kept or undeleted in the meantime, so the kept disks are listed twice.
+	// A disk can move to or from the kept disks while the guests are being listed. The kept disks
+	// are therefore listed both before and after the guests.
 	before, beforeErr := keptDirs(dir)
 	guests, err := activeGuestDirs(dir)
 	after, afterErr := keptDirs(dir)
@@ -59,7 +60,8 @@ func GuestDirs(dir string) ([]string, error) {
 }
 
 func activeGuestDirs(dir string) ([]string, error) {
-	// A guest moves from a pool to a deployment, so this order lists it at least once.
+	// Pools are listed before deployments, so that a guest that moves from a pool to a deployment
+	// in the meantime is listed at least once.
 	pooled, poolErr := guestDirsIn(filepath.Join(dir, poolsDir))
 	if poolErr != nil && !errors.Is(poolErr, fs.ErrNotExist) {
 		return nil, poolErr
@@ -80,8 +82,9 @@ func guestDirsIn(root string) ([]string, error) {
 	return dirsBelow(root, "", "", "guests") // workspaces, identities and guests
 }
 
-// dirsBelow descends from root once for each entry in levels, and returns the directories at the
-// last level. A non-empty entry names a subdirectory to enter before listing, which may be missing.
+// dirsBelow descends one directory level from root for each element of levels, and returns the
+// directories at the last level. If an element is not empty, it names a subdirectory to enter
+// before listing that level. The subdirectory may be missing.
 func dirsBelow(root string, levels ...string) ([]string, error) {
 	dirs := []string{root}
 	for _, below := range levels {

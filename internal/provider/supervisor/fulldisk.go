@@ -11,8 +11,9 @@ import (
 // isFull reports whether an error means that the host's disk is full.
 func isFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
-// recordDeletion writes a ledger that records a deletion. If the host's disk is full, it first removes
-// the guests' disks. Their records remain, so an Apply after a crash does not create new disks.
+// recordDeletion writes a ledger in which the deployment is marked as deleted. If the host's disk
+// is full, it first removes the guests' disks to free space. The guests' record files remain, so an
+// Apply call after a crash does not create new disks.
 func (at deploymentDir) recordDeletion(l *provider.Ledger) error {
 	err := at.write(l)
 	if !isFull(err) {

@@ -22,7 +22,8 @@ type guest struct {
 	dir    string // the guest's disk
 	step   func(string)
 	record record
-	// inside is true while the record and the log are in the guest's directory, as they are in a pool.
+	// inside is true while the guest's record and log are inside the guest's directory instead of
+	// next to it. That is the case for a guest in a pool.
 	inside bool
 }
 
@@ -43,12 +44,14 @@ type record struct {
 	Short     int       `json:"short,omitempty"`
 	// Killed is true if the process had to be killed because it did not stop in time.
 	Killed bool `json:"killed,omitempty"`
-	// Boot is the value of the ledger's boot counter that the process and any power-off belong to.
+	// Boot is the value of the ledger's boot counter for the current boot. Process and any
+	// power-off report belong to that boot.
 	Boot int64 `json:"boot,omitempty"`
-	// End is the power-off report for that boot, after consumePowerOff has moved it here.
+	// End is the power-off report for the boot in Boot. consumePowerOff moves the report here from
+	// the state directory.
 	End *agent.End `json:"end,omitempty"`
-	// Origin is set if the guest was started in a pool. It is the directory that the guest had there, relative
-	// to the provider's directory. That path remains the owner of the SSH port.
+	// Origin is set if the guest was started in a pool. It is the guest's former directory in the
+	// pool, relative to the provider's directory. The SSH port stays registered under that path.
 	Origin string `json:"origin,omitempty"`
 	// Pooled describes a guest from a pool until its hand-over is complete.
 	Pooled *provider.PooledGuest `json:"pooled,omitempty"`
@@ -96,7 +99,8 @@ func (g *guest) ended() *agent.End {
 	if e := g.reportedEnd(); e != nil {
 		return e
 	}
-	// The report may have moved to the record after the record was read.
+	// Another call may have moved the report into the record file since g.record was read, so the
+	// file is read again.
 	if now := (&guest{dir: g.dir}); now.read() == nil && now.record.Boot == g.record.Boot {
 		return now.record.End
 	}
@@ -132,8 +136,8 @@ func (g *guest) running() *process {
 	return nil
 }
 
-// awaitUnlocked waits until no process holds the guest's lock. The child of a killed supervisor exits
-// slightly later than the supervisor, and can write to the disk until then.
+// awaitUnlocked waits until no process holds the guest's lock. If the guest's main process is
+// killed, its child exits slightly later, and can write to the disk until it does.
 func (g *guest) awaitUnlocked() error {
 	lock, err := os.Open(filepath.Join(g.dir, "lock"))
 	if errors.Is(err, os.ErrNotExist) {
@@ -154,7 +158,8 @@ func (g *guest) awaitUnlocked() error {
 	}
 }
 
-// changedSeed returns the files that the guest's process reads when it starts, except those that are up to date.
+// changedSeed returns the seed files that are missing or outdated. The guest's process reads the
+// seed files when it starts.
 func (g *guest) changedSeed(k Kind, desc *Guest) (map[string][]byte, error) {
 	files, err := k.Files(desc)
 	maps.DeleteFunc(files, func(name string, content []byte) bool {

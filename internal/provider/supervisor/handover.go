@@ -44,8 +44,8 @@ func (p *Provider) guestOrPooled(ctx context.Context, at deploymentDir, planned 
 	return g, err
 }
 
-// takePooled moves a ready guest from one of a workspace's pools to dir. It does nothing if there is no such
-// guest, or if dir exists.
+// takePooled moves a ready guest from one of a workspace's pools to dir. It does nothing if no
+// matching guest is ready, or if dir already exists.
 func (p *Provider) takePooled(ctx context.Context, workspace string, wanted provider.PooledGuest, dir string) error {
 	refs, err := p.Pools(ctx)
 	refs = slices.DeleteFunc(refs, func(r provider.PoolRef) bool { return r.Workspace != workspace })
@@ -80,7 +80,8 @@ func (p *Provider) takePooled(ctx context.Context, workspace string, wanted prov
 	return nil
 }
 
-// moveRecordOut moves the record and the log of a guest that has left its pool next to its directory.
+// moveRecordOut moves a guest's record and log from inside the guest's directory to next to it. It
+// is called after the guest has left its pool.
 func (g *guest) moveRecordOut() error {
 	if !g.inside {
 		return nil
@@ -96,8 +97,9 @@ func (g *guest) moveRecordOut() error {
 	return atomicfile.Sync(filepath.Dir(g.dir))
 }
 
-// completeHandOver gives a guest from a pool its identity. If the running guest does not accept the identity,
-// completeHandOver stops it, so that it starts again with the new seed.
+// completeHandOver gives an identity to a guest that came from a pool. If the running guest does
+// not accept the identity, completeHandOver stops the guest, so that the guest restarts with the
+// new seed.
 func (p *Provider) completeHandOver(ctx context.Context, g *guest, desc *Guest) error {
 	files, err := g.changedSeed(p.kind, desc)
 	if err != nil {
@@ -125,8 +127,8 @@ func (p *Provider) completeHandOver(ctx context.Context, g *guest, desc *Guest) 
 }
 
 const (
-	// refillPause is how long no pooled guest starts after a hand-over, so that a boot does not compete with
-	// the requester's first login.
+	// refillPause is how long the pools wait after a hand-over before they start another guest, so
+	// that the new guest's boot does not slow down the requester's first login.
 	refillPause = 15 * time.Second
 	// maxRefillPause limits how long consecutive hand-overs can extend that pause.
 	maxRefillPause = time.Minute

@@ -18,7 +18,8 @@ import (
 const (
 	// writableFile is opened for writing to find out whether the volume is read-only. It stays empty.
 	writableFile = "writable"
-	// recheckInterval is how long Health reuses the error of Kind.Check, which starts programs.
+	// recheckInterval is how long Health caches an error of Kind.Check. The check is expensive,
+	// because it starts programs.
 	recheckInterval = 10 * time.Second
 	// maxCause limits the part of a message that quotes an error.
 	maxCause = 600
@@ -26,13 +27,14 @@ const (
 
 var _ provider.HealthChecker = (*Provider)(nil)
 
-// failedCheck is an error of Kind.Check and its time.
+// failedCheck contains an error of Kind.Check and the time at which the error occurred.
 type failedCheck struct {
 	problem provider.Problem
 	at      time.Time
 }
 
-// Health implements provider.HealthChecker. A Kind can implement that interface too, and adds its problems.
+// Health implements provider.HealthChecker. If the Kind also implements that interface, the result
+// includes the Kind's problems.
 func (p *Provider) Health(ctx context.Context, images []string) []provider.Problem {
 	var problems []provider.Problem
 	for _, problem := range []*provider.Problem{p.volumeProblem(), p.checkProblem(ctx)} {
@@ -98,7 +100,8 @@ func (p *Provider) checkProblem(ctx context.Context) *provider.Problem {
 	}
 	problem, ok := errors.AsType[*provider.Problem](err)
 	if !ok {
-		// An unexpected error can contain anything, and the message is stored in the offer.
+		// The error is only logged, because an unexpected error can contain anything and the
+		// problem's message is stored in the ComputeOffer.
 		klog.FromContext(ctx).V(2).Info("The check of the host failed", "err", err)
 		code, _ := provider.CodeOf(err)
 		problem = &provider.Problem{Code: code, Message: "the check of the host failed: check that infra-guest can run, or use -v=2 to log the error"}

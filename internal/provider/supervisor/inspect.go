@@ -78,9 +78,9 @@ func (p *Provider) inspect(at deploymentDir, o *provider.Observed) {
 	}
 }
 
-// noteReport records a guest's report, and returns whether it has changed since the last poll.
-// polled is false if Observe is the caller. Observe can see a state that is gone by the next poll,
-// so that state also counts as a change.
+// noteReport stores a guest's report, and returns whether the report has changed since the last
+// poll. The parameter polled is false if the caller is Observe. Observe can see a temporary state
+// that is gone by the next poll, so such a state also counts as a change.
 func (p *Provider) noteReport(dir string, report Report, polled bool) (changed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

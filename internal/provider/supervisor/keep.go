@@ -14,9 +14,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// A kept disk is a guest's directory below keptDir, with its entry inside. One rename moves the directory
-// there, and one rename assigns it to another deployment. The ledger records the intent before either
-// rename, so the next call can complete an interrupted one.
+// A kept disk is a guest's directory below keptDir. The directory contains keptFile, which
+// describes the disk. One rename moves the directory below keptDir, and another assigns it to a new
+// deployment. The ledger records each rename in advance, so that the next provider call can
+// complete an interrupted move.
 
 var _ provider.Keeper = (*Provider)(nil)
 
@@ -36,7 +37,7 @@ func (p *Provider) Keep(ctx context.Context, r provider.Ref, token int64, until 
 	})
 }
 
-// keepable returns the only guest of a ledger if it has a disk, or nil.
+// keepable returns the only guest of a ledger, or nil if there is no such guest or it has no disk.
 func (at deploymentDir) keepable(l *provider.Ledger) (*guest, error) {
 	planned := l.OnlyGuest()
 	if planned == nil {
@@ -52,9 +53,9 @@ func (at deploymentDir) keepable(l *provider.Ledger) (*guest, error) {
 	return g, nil
 }
 
-// keepDisk records the decision to keep a disk, stops the guest and moves the disk. If the host's
-// disk is full, it evicts other kept disks. It deletes this disk only if no other kept disks
-// remain.
+// keepDisk writes the decision to keep a disk to the ledger, stops the guest and moves the guest's
+// disk. If the host's file system is full, keepDisk evicts other kept disks. It deletes the guest's
+// disk only if no other kept disks remain.
 func (p *Provider) keepDisk(ctx context.Context, at deploymentDir, l *provider.Ledger) error {
 	for {
 		err := p.moveToKept(ctx, at, l)
@@ -167,9 +168,9 @@ func (p *Provider) takeKept(ctx context.Context, at deploymentDir, l *provider.L
 	return at.moveDisk(from, filepath.Join(at.guests(), e.Plan.Guests[0].Name))
 }
 
-// completeUndelete writes the guest record for a disk that has been moved to the deployment, and
-// copies the disk's plan to the ledger. It reports whether there is such a disk. The caller must
-// write the ledger.
+// completeUndelete finishes an undelete after the kept disk has been moved to the deployment. It
+// writes the guest's record, and copies the disk's plan to the ledger. It returns false if the
+// deployment has no such disk. The caller must write the ledger.
 func (at deploymentDir) completeUndelete(l *provider.Ledger, d *provider.Deployment) (bool, error) {
 	names, err := at.names()
 	if err != nil || len(names) == 0 {
@@ -183,7 +184,8 @@ func (at deploymentDir) completeUndelete(l *provider.Ledger, d *provider.Deploym
 	if err := l.Inherit(&e.KeptDisk, d); err != nil {
 		return false, fmt.Errorf("%s: %w", g.dir, err)
 	}
-	// The record has the previous boot, so the next Apply call discards the power-off.
+	// The record gets the boot counter from before the disk was kept, so the next Apply call starts
+	// a new boot and discards any power-off report.
 	g.record = record{Made: true, Boot: e.Boot, Origin: e.Origin}
 	return true, g.write()
 }

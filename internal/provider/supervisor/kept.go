@@ -18,10 +18,12 @@ import (
 )
 
 const (
-	// keptDir contains a directory for each workspace, which contains the kept disks by their IDs.
+	// keptDir has a subdirectory for each workspace. That subdirectory contains the workspace's
+	// kept disks, each named after its ID.
 	keptDir = "kept"
-	// keptFile is the entry in a kept disk's directory. Removing it deletes the disk in one step that requires
-	// no space. A directory below keptDir without an entry is therefore garbage.
+	// keptFile is the file in a kept disk's directory that describes the disk. It is called the
+	// disk's entry. Removing this file marks the disk as deleted, in one step that requires no free
+	// space. A disk's directory without this file is therefore garbage.
 	keptFile = "kept.json"
 )
 
@@ -32,7 +34,7 @@ type keptEntry struct {
 	Origin string `json:"origin,omitempty"`
 }
 
-// disk returns nil if e is nil.
+// disk returns the KeptDisk in e, or nil if e is nil.
 func (e *keptEntry) disk() *provider.KeptDisk {
 	if e == nil {
 		return nil
@@ -53,7 +55,8 @@ func (p *Provider) keptPath(workspace, id string) string {
 	return filepath.Join(p.config.Dir, keptDir, workspace, id)
 }
 
-// lockKept locks all kept disks. A caller that also needs a deployment's lock must acquire that first.
+// lockKept locks all kept disks. A caller that also needs a deployment's lock must acquire the
+// deployment's lock first.
 func (p *Provider) lockKept(ctx context.Context) (unlock func(), err error) {
 	return lockFile(ctx, filepath.Join(p.config.Dir, "kept.lock"))
 }
@@ -67,7 +70,8 @@ func keptDirs(dir string) ([]string, error) {
 	return dirsBelow(root, "", "")
 }
 
-// keptCache contains the entries that were read, so that listing an unchanged disk requires only one lstat.
+// keptCache caches the content of each keptFile, so that listing an unchanged disk requires only
+// one lstat call.
 type keptCache struct {
 	mu      sync.Mutex
 	entries map[string]*cachedEntry // keyed by directory
@@ -84,7 +88,8 @@ type cachedEntry struct {
 	bytes atomic.Int64
 }
 
-// Kept implements provider.Keeper. A disk's size is measured in the background, and is unknown until then.
+// Kept implements provider.Keeper. Disk sizes are measured in the background, so a disk's size is
+// unknown until it has been measured.
 func (p *Provider) Kept(ctx context.Context) ([]provider.KeptDisk, error) {
 	entries, garbage, err := p.listKept(ctx)
 	disks, untidy := disksOf(entries), len(garbage) > 0
@@ -106,8 +111,9 @@ func disksOf(entries []*cachedEntry) []provider.KeptDisk {
 	return disks
 }
 
-// listKept returns the kept disks, and the directories without an entry. It skips a disk whose entry is
-// unreadable, so that the disk is never deleted and does not hide the others.
+// listKept returns the kept disks, and separately the directories that have no keptFile. It skips a
+// disk whose keptFile is unreadable, so that the disk is never deleted and the other disks are
+// still listed.
 func (p *Provider) listKept(ctx context.Context) (entries []*cachedEntry, garbage []string, err error) {
 	dirs, err := keptDirs(p.config.Dir)
 	if err := errors.Join(err, p.checkVolume()); err != nil {
@@ -165,7 +171,8 @@ func (p *Provider) tidyKept(ctx context.Context) ([]provider.KeptDisk, error) {
 	return disksOf(entries), err
 }
 
-// diskUsage returns the bytes that the files below a directory occupy, as far as they can be read.
+// diskUsage returns the number of bytes that the files below a directory occupy. It skips files
+// that it cannot read.
 func diskUsage(ctx context.Context, dir string) (bytes int64) {
 	_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error { // It fails only if ctx is canceled.
 		var stat syscall.Stat_t
@@ -189,8 +196,8 @@ func (p *Provider) DeleteKept(ctx context.Context, disk *provider.KeptDisk) erro
 	return err
 }
 
-// removeKept removes a directory below keptDir if it has no entry, or has the entry of the given deployment.
-// It reports whether it removed that entry.
+// removeKept removes a directory below keptDir if the directory has no keptFile, or if its keptFile
+// belongs to the given deployment. It reports whether it removed a keptFile.
 func (p *Provider) removeKept(ctx context.Context, dir string, owner *provider.Ref) (bool, error) {
 	unlock, err := p.lockKept(ctx)
 	if err != nil {

@@ -13,7 +13,8 @@ type Kind interface {
 	Plan(d *provider.Deployment) (*provider.Plan, error)
 	// Check verifies that guests can run on this host. The provider calls it until it succeeds once.
 	Check(ctx context.Context) error
-	// Prepare sets up what the guests of an image require before the first guest starts.
+	// Prepare sets up everything that guests with the given image require. It is called before the
+	// first such guest starts.
 	Prepare(ctx context.Context, image string) error
 	// Files returns the files that the guest's process reads when it starts, keyed by their paths in the guest's
 	// directory. If the files change, the provider restarts the guest.

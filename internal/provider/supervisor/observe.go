@@ -36,7 +36,8 @@ func (p *Provider) Observe(ctx context.Context, r provider.Ref) (*provider.Obser
 		}
 		o.Guests = append(o.Guests, *g)
 	}
-	// Another controller may have recorded a stop after the ledger was read, and caused the power-off.
+	// After this call read the ledger, another controller may have recorded a stop in it. That stop
+	// could be the cause of the power-off.
 	if slices.ContainsFunc(o.Guests, func(g provider.Guest) bool { return g.Phase == v1alpha1.GuestEnded }) {
 		if now, err := at.ledger(); err != nil || now == nil || now.Fingerprint != l.Fingerprint || now.Boot != l.Boot {
 			return nil, errors.Join(errors.New("the ledger changed while the guests were observed"), err)

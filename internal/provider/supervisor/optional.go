@@ -47,7 +47,8 @@ func (p *Provider) stopTimeout() time.Duration {
 type Warmer interface {
 	// Ready reports whether the running guest in a directory of a pool has finished booting.
 	Ready(dir string) bool
-	// HandOver makes a running guest from a pool behave as if it had started with the files of g. Its
-	// directory has already moved to g.Dir. The call can be repeated. If it fails, the guest is restarted.
+	// HandOver makes a running guest from a pool behave as if it had started with the files of g.
+	// The guest's directory has already moved to g.Dir. The call can be repeated. If the call
+	// fails, the guest is restarted.
 	HandOver(ctx context.Context, g *Guest) error
 }

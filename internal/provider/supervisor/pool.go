@@ -18,10 +18,11 @@ import (
 )
 
 const (
-	// poolsDir contains a directory for each workspace, which contains one for each pool.
+	// poolsDir has a subdirectory for each workspace, and each of those has a subdirectory for each
+	// pool.
 	poolsDir = "pools"
-	// pooledFile is the base name of the record and the log in the directory of a pooled guest. They are
-	// inside it so that one rename moves the whole guest.
+	// pooledFile is the base name of a pooled guest's record and log. Both files are inside the
+	// guest's directory, so that one rename moves the whole guest.
 	pooledFile = "pooled"
 	// poolBootTimeout is how long a pooled guest may take to become ready before it is replaced.
 	poolBootTimeout = 30 * time.Minute
@@ -29,7 +30,8 @@ const (
 
 var _ provider.Pooler = (*Provider)(nil)
 
-// lockPools locks all pools. A caller that also needs a deployment's lock must acquire that first.
+// lockPools locks all pools. A caller that also needs a deployment's lock must acquire the
+// deployment's lock first.
 func (p *Provider) lockPools(ctx context.Context) (unlock func(), err error) {
 	return lockFile(ctx, filepath.Join(p.config.Dir, "pools.lock"))
 }
@@ -94,7 +96,7 @@ func (p *Provider) checkPool(ctx context.Context, pool *provider.Pool) error {
 	return p.check(ctx)
 }
 
-// poolState is the state of a pool that has no surplus guests.
+// poolState is the state of a pool after trimPool has deleted its surplus guests.
 type poolState struct {
 	provider.PoolStatus
 	// missing lists the wanted guests that do not exist.
@@ -134,7 +136,8 @@ func (p *Provider) trimPool(at deploymentDir, wanted []provider.PooledGuest) (po
 	return state, errors.Join(errs...)
 }
 
-// pooledGuests returns the guests of a pool that can be handed over, and all others.
+// pooledGuests returns the guests of a pool in two lists: those that are ready to be handed over,
+// and all others.
 func (p *Provider) pooledGuests(at deploymentDir) (ready, others []*guest, err error) {
 	names, err := at.names()
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -93,8 +93,9 @@ func (r *record) setPort(name string, port int) {
 	r.Ports[name] = port
 }
 
-// choosePort allocates a port that the owner then keeps. The search always begins at the same port for an owner,
-// so it finds a port that a controller claimed but did not record before it crashed.
+// choosePort allocates a port to an owner. For the same owner, the search always begins at the same
+// port. If a controller claimed a port and crashed before recording it, the next search therefore
+// finds that port again.
 func (p *Provider) choosePort(ctx context.Context, owner string) (int, error) {
 	first, n := p.config.Ports[0], p.config.Ports[1]-p.config.Ports[0]
 	h := fnv.New32a()
@@ -120,8 +121,8 @@ func (p *Provider) choosePort(ctx context.Context, owner string) (int, error) {
 	return 0, provider.Refuse(provider.CodeNoRoom, fmt.Errorf("none of the ports %d to %d is free", first, first+n-1))
 }
 
-// claim reserves a port for an owner, and returns false if the port has another owner. The owner that creates the
-// port's file holds the port.
+// claim reserves a port for an owner, and returns false if the port has another owner. A port
+// belongs to whichever owner first creates the port's file.
 func (p *Provider) claim(port int, owner string) (bool, error) {
 	err := os.Symlink(owner, p.portFile(port)) // A symbolic link is created atomically with its content.
 	if errors.Is(err, fs.ErrExist) {
@@ -138,8 +139,9 @@ func (p *Provider) freePort(port int) error {
 	return nil
 }
 
-// freePortsOf frees the ports of a guest's directory, or of all guests below a directory. It checks each port's
-// owner, because after an interrupted removal a recorded port can belong to another guest.
+// freePortsOf frees the ports of the guest in dir, or of all guests below dir. It checks each
+// port's owner, because after an interrupted removal, a port in a guest's record can already belong
+// to another guest.
 func (p *Provider) freePortsOf(dir string) error {
 	ports, err := ClaimedPorts(p.config.Dir)
 	if err != nil {

@@ -36,8 +36,9 @@ func (g *guest) powerOff(grace time.Duration) error {
 	return g.stop(grace)
 }
 
-// beginBoot stops the previous boot and discards its power-off. The record changes last, so that the
-// power-off stays ignored after a crash.
+// beginBoot stops the process of the previous boot, and discards that boot's power-off report. The
+// guest's record is updated last, so that the old report is still ignored if the controller crashes
+// in between.
 func (g *guest) beginBoot(boot int64, grace time.Duration) error {
 	if err := g.stop(grace); err != nil {
 		return err
@@ -61,7 +62,7 @@ func (g *guest) removeReportedEnd() error {
 	return nil
 }
 
-// keepsPoweredOff reports whether a guest that powers itself off is Stopped.
+// keepsPoweredOff reports whether a guest that powers itself off becomes Stopped instead of Ended.
 func keepsPoweredOff(l *provider.Ledger) bool {
 	if l == nil || l.Plan == nil || l.Deleting {
 		return false
@@ -70,9 +71,10 @@ func keepsPoweredOff(l *provider.Ledger) bool {
 	return phase == v1alpha1.GuestStopped
 }
 
-// consumePowerOff moves the power-off report of a Stopped guest to its record. A release without power states
-// would read the report as the guest's end, and delete the disk after a downgrade. The guest's state does not
-// change, so no fencing token is required.
+// consumePowerOff moves the power-off report of a Stopped guest from the state directory to the
+// guest's record. After a downgrade, a version without power states would otherwise treat the
+// report as the guest's end, and would delete the disk. The guest's state does not change, so no
+// fencing token is required.
 func (at deploymentDir) consumePowerOff(ctx context.Context, name string) error {
 	unlock, err := lockFile(ctx, filepath.Join(at.dir, "lock"))
 	if err != nil {
@@ -95,8 +97,8 @@ func (at deploymentDir) consumePowerOff(ctx context.Context, name string) error 
 	return g.removeReportedEnd()
 }
 
-// dropPrecaution lets a plan clear StopOnPowerOff, which is set as a precaution when a guest is
-// undeleted. The setting remains if the guest has powered itself off.
+// dropPrecaution clears StopOnPowerOff if the plan does not set it. Undeleting a guest sets that
+// field as a precaution. The field stays set if the guest has powered itself off.
 func (at deploymentDir) dropPrecaution(l *provider.Ledger, plan *provider.Plan) error {
 	if !l.DropsPrecaution(plan) {
 		return nil

@@ -30,7 +30,8 @@ func TestRestartRecoversFrozenGuest(t *testing.T) {
 	require.NotEqual(t, frozen, w.processes())
 }
 
-// A virtual machine reports an ordinary power-off when a stop presses its power button.
+// To stop a virtual machine, the provider presses its power button, and the machine reports an
+// ordinary power-off. That report must not end the guest.
 func TestPowerOffCausedByStopDoesNotEndGuest(t *testing.T) {
 	w := newWorld(t)
 	p := w.provider(stopping)
@@ -73,7 +74,8 @@ func TestDeclaredPortBelongsToOneGuest(t *testing.T) {
 	require.Empty(t, declare("other", free, 1))
 }
 
-// Release cfa564e deletes every guest whose state directory has a power-off report.
+// The version at commit cfa564e deletes every guest whose state directory contains a power-off
+// report.
 func TestAStoppedGuestLeavesNoReportThatEndsItAfterADowngrade(t *testing.T) {
 	w := newWorld(t)
 	p := w.provider(stopping)

@@ -26,8 +26,9 @@ type process struct {
 	Boot string `json:"boot"`
 }
 
-// processOf returns the process that currently has a PID, or nil if there is none. A process that has exited is
-// still returned, with ended set to true, until its parent reaps it.
+// processOf returns the process that currently has the given PID, or nil if there is none. A
+// process that has exited is still returned until its parent reaps it. In that case, the second
+// result is true.
 func processOf(pid int) (p *process, ended bool) {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
@@ -50,7 +51,8 @@ func processOf(pid int) (p *process, ended bool) {
 	return &process{pid, start, strings.TrimSpace(string(boot))}, fields[0] == "Z" || fields[0] == "X"
 }
 
-// open returns a handle that can never refer to another process, or nil if the process no longer exists.
+// open returns a handle (a pidfd) for the process, or nil if the process no longer exists. Unlike a
+// PID, the handle can never refer to another process.
 func (p *process) open() (*os.File, error) {
 	if p == nil || p.PID <= 0 {
 		return nil, nil
@@ -87,8 +89,9 @@ func (p *process) alive() bool {
 	return !ended
 }
 
-// await waits for the process of a handle to exit, and reaps it if it is a child of this process. It returns false
-// if the handle was closed or its deadline has passed.
+// await waits until the process behind a handle has exited. If that process is a child of the
+// current process, await reaps it. The result is false if the handle was closed or the handle's
+// deadline has passed.
 func await(handle *os.File) bool {
 	conn, err := handle.SyscallConn()
 	if err != nil {
@@ -105,11 +108,11 @@ func await(handle *os.File) bool {
 	return err == nil && ended
 }
 
-// end stops the process and waits until it has exited. It sends SIGKILL after the grace period, or at
-// once if that is zero.
+// end stops the process and waits until it has exited. It sends SIGKILL after the grace period, or
+// immediately if the grace period is zero.
 func (p *process) end(grace time.Duration) error { return p.endWith(unix.SIGTERM, grace) }
 
-// endWith is like end, but sends another signal first.
+// endWith is like end, but starts with the given signal instead of SIGTERM.
 func (p *process) endWith(first unix.Signal, grace time.Duration) error {
 	handle, err := p.open()
 	if handle == nil || err != nil {
@@ -153,8 +156,8 @@ func send(handle *os.File, signal unix.Signal) error {
 	return sent
 }
 
-// find searches for a guest's process by the guest's directory. It recovers a process that a controller started
-// but did not record before it crashed.
+// find searches for a guest's process by the guest's directory. This is needed if a controller
+// started the process and crashed before recording it.
 func find(dir string) *process {
 	all, err := filepath.Glob("/proc/[0-9]*/cmdline")
 	if err != nil {

@@ -14,10 +14,11 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// recordPlan writes a plan to the ledger. If guests share the host's network, it first refuses a
-// plan that adds a port that is in use, because the guest could not listen on the port and its
-// endpoint would lead to another program. The ledgers record which deployment uses each port, so a
-// stopped guest keeps its ports.
+// recordPlan writes a plan to the ledger.
+//
+// If guests share the host's network, recordPlan refuses a plan that adds a port that is already
+// taken. The guest could not listen on that port, and its endpoint would lead to another program.
+// The ledgers record which deployment uses each port, so a stopped guest keeps its ports.
 func (p *Provider) recordPlan(ctx context.Context, at deploymentDir, l *provider.Ledger, generation int64, plan *provider.Plan) error {
 	if added := addedPorts(appliedPlan(l), plan); len(added) > 0 && !p.kind.OwnPorts() {
 		unlock, err := lockFile(ctx, filepath.Join(p.config.Dir, "ports.lock"))
@@ -57,7 +58,8 @@ func declaredPorts(plan *provider.Plan) map[int32]int {
 	return ports
 }
 
-// addedPorts returns the ports that more guests declare in next than in last, with their new counts.
+// addedPorts compares two plans. It returns each port that more guests declare in the new plan than
+// in the previous plan, mapped to the number of guests that declare it in the new plan.
 func addedPorts(last, next *provider.Plan) map[int32]int {
 	ports := declaredPorts(next)
 	for port, n := range declaredPorts(last) {

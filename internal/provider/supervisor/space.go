@@ -22,8 +22,8 @@ const (
 	maxFreeInodes = 1000
 )
 
-// reserve returns how many bytes must be free before the provider keeps disks or accepts new
-// guests. It exceeds the minimum free space below which running guests are paused.
+// reserve returns how many bytes must be free for the provider to keep disks or accept new guests.
+// The result is larger than the threshold at which running guests are paused.
 func reserve(s freespace.Space) int64 {
 	return max(min(s.Total/freeFraction, maxFreeBytes), s.Floor()+s.Floor()/4)
 }
@@ -42,7 +42,8 @@ func shortage(dir string) (int64, error) {
 	return missing, nil
 }
 
-// keptChanged makes the provider measure the kept disks and watch the free space, until it is closed.
+// keptChanged triggers a measurement of the kept disks, and makes the provider watch the free space
+// until the provider is closed.
 func (p *Provider) keptChanged() {
 	p.kept.untidy.Store(true)
 	p.kept.watch.Do(func() {
@@ -66,8 +67,8 @@ func (p *Provider) checkSpace(ctx context.Context) {
 }
 
 // evict deletes kept disks until it has freed the given number of bytes, and reports whether any
-// kept disks existed. It adds up the sizes of the disks, because a file system can be slow to
-// report freed space.
+// kept disks existed. It computes the freed space from the sizes of the disks, because a file
+// system can be slow to report it.
 func (p *Provider) evict(ctx context.Context, bytes int64) (bool, error) {
 	disks, err := p.tidyKept(ctx)
 	if err != nil || len(disks) == 0 {

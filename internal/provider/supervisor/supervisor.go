@@ -29,12 +29,12 @@ type Config struct {
 	// excludes the second. It defaults to 31000 through 32767, which operating systems do not assign as ephemeral
 	// ports.
 	Ports [2]int
-	// ReservePort, if set, is called for each new port after ClaimedPorts lists it. If it returns false, another
-	// port is chosen.
+	// ReservePort, if set, is called for each newly allocated port. By that time, [ClaimedPorts]
+	// already lists the port. If ReservePort returns false, another port is chosen.
 	ReservePort func(port int) bool
-	// StopGuestsOnExit stops the guests and deletes pooled guests when the provider is closed. The
-	// next provider restarts the guests with the same disks, host keys and ports. If it is false,
-	// the guests keep running and the next provider takes them over.
+	// If StopGuestsOnExit is true, closing the provider stops the guests and deletes the pooled
+	// guests. The next provider restarts the guests with the same disks, host keys and ports. If
+	// StopGuestsOnExit is false, the guests keep running and the next provider takes them over.
 	StopGuestsOnExit bool
 	// Clock defaults to the real clock.
 	Clock clock.PassiveClock

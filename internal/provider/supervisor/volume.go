@@ -12,11 +12,13 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// volumePollInterval is how often an empty directory is checked for a late mount.
+// volumePollInterval is how often the provider checks whether a volume has been mounted on its
+// empty directory.
 const volumePollInterval = time.Second
 
-// checkVolume returns ErrStorageUnavailable if the deployments have disappeared from the
-// directory. The provider never removes a ledger, so the volume was unmounted or moved.
+// checkVolume returns ErrStorageUnavailable if the deployments have disappeared from the directory.
+// The provider never removes a ledger, so this can only mean that the volume was unmounted or
+// moved.
 func (p *Provider) checkVolume() error {
 	populated := p.populated.Load()
 	found, err := exists(filepath.Join(p.config.Dir, "deployments"))
@@ -31,7 +33,8 @@ func (p *Provider) checkVolume() error {
 	return nil
 }
 
-// whenPopulated calls f once the directory contains deployments, unless stop is called first.
+// whenPopulated calls f as soon as the provider's directory contains deployments. Calling the
+// returned function cancels the wait.
 func (p *Provider) whenPopulated(f func()) (stop func()) {
 	populated := func() bool { return p.checkVolume() == nil && p.populated.Load() }
 	if populated() {

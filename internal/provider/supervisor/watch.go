@@ -26,14 +26,16 @@ const (
 type watch struct {
 	process      process
 	hasResponded bool
-	// report is the most recent report, and reportChanged is true until the controllers are notified of it.
+	// report is the most recent Report. reportChanged is true if the controllers have not been
+	// notified of that Report yet.
 	report        Report
 	reportChanged bool
 }
 
-// follow starts to monitor a guest's process unless it is already monitored, and reports whether the guest
-// responds. It probes a guest that has not responded yet instead of waiting for the monitor. Otherwise, two
-// controllers that detected the response at different times would report conflicting states.
+// follow starts to monitor a guest's process unless it is already monitored, and reports whether
+// the guest responds. If the guest has not responded yet, follow probes it directly instead of
+// waiting for the monitor. Otherwise, two controllers could detect the first response at different
+// times and report conflicting states.
 func (p *Provider) follow(ctx context.Context, at deploymentDir, g *guest, running process) bool {
 	if p.hasResponded(g, running, false) {
 		return true
@@ -75,8 +77,8 @@ func (p *Provider) follow(ctx context.Context, at deploymentDir, g *guest, runni
 	return hasResponded
 }
 
-// hasResponded reports whether a monitored process is known to respond. If now is true, it first
-// records that the process has responded.
+// hasResponded reports whether a monitored process is known to respond. If the last argument is
+// true, it first records that the process has responded.
 func (p *Provider) hasResponded(g *guest, running process, now bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -121,7 +123,8 @@ func probeSSH(ctx context.Context, address string) bool {
 	}
 	defer conn.Close() //nolint:errcheck // only the greeting matters
 	defer context.AfterFunc(ctx, func() { _ = conn.SetReadDeadline(time.Unix(1, 0)) })()
-	// The agent of a cloud image waits for the client's identification, to choose between itself and sshd.
+	// The agent in a cloud image waits for the client's identification string, which determines
+	// whether the agent or sshd serves the connection.
 	_, _ = io.WriteString(conn, agent.ClientVersionPrefix+"probe\r\n")
 	greeting := make([]byte, len("SSH-"))
 	if _, err := io.ReadFull(conn, greeting); err != nil {

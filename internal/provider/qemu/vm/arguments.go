@@ -60,8 +60,8 @@ func (c *command) block(format, path string, writable bool) object {
 	return object{"driver": format, "read-only": !writable, "file": object{"driver": "file", "filename": c.share(path, writable)}}
 }
 
-// overlay returns the description of the disk of a cloud image. QEMU can write the disk's header, so the image
-// that the header names is ignored.
+// overlay returns the description of the disk of a cloud image. The path of the base image in the
+// disk's header is ignored, because QEMU can overwrite the header.
 func (c *command) overlay(dir string) object {
 	disk := c.block("qcow2", filepath.Join(dir, overlayDisk), true)
 	disk["backing"] = c.block("qcow2", filepath.Join(dir, baseLink), false)
@@ -82,19 +82,22 @@ func (c *command) close() {
 	}
 }
 
-// CPUModel returns QEMU's default CPU model for an accelerator. It hides the virtualization extensions, because
-// they expose complex code of the host's kernel to the tenant.
+// CPUModel returns the CPU model that a machine uses by default with an accelerator. The model
+// hides the virtualization extensions, because they expose complex code of the host's kernel to the
+// tenant.
 func CPUModel(accelerator string) string {
 	model := nestingCPUModel(accelerator) + ",vmx=off,svm=off"
 	if accelerator == Emulation {
-		// Without svm, an emulated CPU has fewer CPUID leaves, and programs that use some versions of glibc abort.
+		// Without the svm flag, an emulated CPU has fewer CPUID leaves, which makes some versions
+		// of glibc abort.
 		model += ",min-xlevel=0x8000000a"
 	}
 	return model
 }
 
-// nestingCPUModel returns the model with all features. An emulated CPU does not announce fast string
-// instructions, because Linux then copies memory with them, and QEMU emulates them one byte at a time.
+// nestingCPUModel returns the CPU model that includes the virtualization extensions. For an
+// emulated CPU, it disables the flags for fast string instructions. Linux would use those
+// instructions to copy memory, and QEMU emulates them one byte at a time.
 func nestingCPUModel(accelerator string) string {
 	if accelerator == Emulation {
 		return "max,erms=off,fsrm=off"
@@ -102,8 +105,8 @@ func nestingCPUModel(accelerator string) string {
 	return "max"
 }
 
-// command returns the command line of QEMU. A machine that reboots exits, and the provider starts it
-// again as after a crash.
+// command returns the command line of QEMU. QEMU exits when the machine reboots, and the provider
+// then restarts the machine as it does after a crash.
 func (m *Machine) command(config *Config) *command {
 	c := &command{user: config.User}
 	path := func(name string) string { return filepath.Join(config.Dir, name) }
@@ -137,8 +140,8 @@ func (m *Machine) command(config *Config) *command {
 	}
 	c.addDisk("disk", c.overlay(config.Dir))
 	c.addDisk("seed", c.block("raw", path(seedDisk), false))
-	// GRUB hangs without a display adapter. Its fixed address keeps the names of the other devices.
-	// With graphics=off, the BIOS also writes to the console.
+	// GRUB hangs without a display adapter. The adapter has a fixed PCI address, so that the names
+	// of the other devices do not change. With graphics=off, the BIOS also writes to the console.
 	c.add("-device", "VGA,addr=0x10", "-machine", "graphics=off")
 	if exists(path(firmwareVars)) {
 		c.addFlash("pflash0", path(firmwareCode), false)

@@ -14,8 +14,9 @@ import (
 const (
 	// seedDisk is the NoCloud disk, which also contains the agent.
 	seedDisk = "seed.img"
-	// legacyNetworkConfig exists for machines that an earlier release created. They keep it, because
-	// cloud-init would rename the interface without configuring it again.
+	// legacyNetworkConfig is a file that exists only for machines that an earlier version created.
+	// These machines keep using the file, because with a different configuration cloud-init would
+	// rename the interface without configuring it again.
 	legacyNetworkConfig = "cidata/network-config"
 )
 
@@ -25,8 +26,8 @@ var userData = guest.CloudConfig(netip.PrefixFrom(guest.Network.Address, guest.N
 	"install -m 755 /run/infra-seed/infra-guest /usr/local/sbin/infra-guest.new",
 })
 
-// networkConfig uses version 1 of cloud-init's format. Version 2 describes the gateway as a route,
-// which cloud-init configures for ifupdown with a program that most images lack.
+// networkConfig uses version 1 of cloud-init's format. Version 2 describes the gateway as a route.
+// On images with ifupdown, cloud-init adds routes with a program that most of these images lack.
 const networkConfig = `version: 1
 config:
 - type: physical

@@ -99,8 +99,9 @@ func TestOnlyImagesWithoutBIOSBootCodeGetUEFI(t *testing.T) {
 	}
 }
 
-// A disk has the larger of the requested size and the image's size. It keeps its image when the
-// workload's image changes, even if an earlier release created it.
+// A disk's size is the requested size or the image's size, whichever is larger. The disk keeps its
+// base image when the workload's image changes, even if an earlier version of infra-vm created the
+// disk.
 func TestOverlay(t *testing.T) {
 	image := filepath.Join(t.TempDir(), "image")
 	tool(t, "", "qemu-img", "create", "-f", "qcow2", image, "8M")

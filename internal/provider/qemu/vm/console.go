@@ -29,8 +29,8 @@ const (
 	bootSize = 8 << 10
 	// saveInterval is how often new output is saved.
 	saveInterval = 2 * time.Second
-	// firstReport is when bootFile is first written. The interval then doubles, because each version
-	// costs the host a write to its PDS.
+	// firstReport is the delay before bootFile is first written. The interval doubles after each
+	// write, because each update of the file costs the host a write to its PDS.
 	firstReport = 30 * time.Second
 )
 
@@ -81,7 +81,8 @@ func (c *console) record(output io.Reader) {
 	}
 }
 
-// save writes the files. A machine keeps running if that fails, as it does on a full disk.
+// save writes the console files. If that fails, for example on a full disk, the machine keeps
+// running.
 func (c *console) save(report bool) {
 	c.mu.Lock()
 	tail, unsaved := last(c.tail, consoleSize), c.unsaved
@@ -92,16 +93,16 @@ func (c *console) save(report bool) {
 		c.unsaved = true
 		c.mu.Unlock()
 	}
-	// The host key is checked after the output was taken. No client can log in without the key, so
-	// the output cannot contain anything that a tenant has sent.
+	// The check for the host key comes after the output was copied. No client can log in before the
+	// key exists, so the copied output cannot contain anything that a tenant has sent.
 	if report && !hasHostKey(c.dir) {
 		_ = atomicfile.WriteUnsynced(filepath.Join(c.dir, bootFile), last(tail, bootSize), 0o600)
 	}
 }
 
-// BootOutput returns the tail of the console if the machine in a guest's directory is slow or fails to
-// boot for the first time. The output is untrusted, but contains no data of the tenant. ok is false
-// once the agent has started.
+// BootOutput returns the tail of the console if the first boot of the machine in a guest's
+// directory is slow or fails. The output is untrusted, but contains no data of the tenant. The
+// second result is false once the agent has started.
 func BootOutput(dir string) (output []byte, ok bool) {
 	state := filepath.Join(dir, stateDir)
 	if hasHostKey(state) || !exists(filepath.Join(state, bootFile)) {
@@ -114,8 +115,8 @@ func hasHostKey(state string) bool { return exists(filepath.Join(state, guest.Ho
 
 func last(b []byte, n int) []byte { return b[max(0, len(b)-n):] }
 
-// readTail returns the last n bytes of a regular file, or nil. The machine's user can put a link or a
-// pipe in its place.
+// readTail returns the last n bytes of a file, or nil if it is not a regular file or cannot be
+// read. The type is checked because the machine's user can replace the file with a link or a pipe.
 func readTail(path string, n int64) []byte {
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
 	if err != nil {

@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// DeniedFile is the name of the file in Config.Denied that contains a Denied.
+// DeniedFile is the name of the file that contains a [Denied] as JSON. The file is in the directory
+// Config.Denied.
 const DeniedFile = "denied.json"
 
 // deniedMaxAge is how long a running machine uses the content of DeniedFile before it reads the file again.
@@ -21,8 +22,9 @@ const deniedMaxAge = time.Second
 type Denied struct {
 	// Networks are denied without exception.
 	Networks []netip.Prefix `json:"networks,omitempty"`
-	// Advertised contains the addresses at which clients reach the guests, and Public is the host's address on
-	// the internet. They count as addresses of the host, although none of its interfaces may have them.
+	// Advertised contains the addresses at which clients reach the guests, and Public is the host's
+	// address on the internet. Both are treated as addresses of the host, even if they are not
+	// assigned to any of the host's interfaces.
 	Advertised []netip.Addr `json:"advertised,omitempty"`
 	Public     netip.Addr   `json:"public,omitzero"`
 }

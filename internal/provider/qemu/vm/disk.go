@@ -16,7 +16,7 @@ import (
 const (
 	overlayDisk = "disk.qcow2"
 	rawDisk     = "disk.raw"
-	// baseLink is a symbolic link to the image below the overlay.
+	// baseLink is a symbolic link to the overlay's base image.
 	baseLink = "base.qcow2"
 )
 
@@ -75,7 +75,8 @@ func (m *Machine) makeRaw(ctx context.Context, path string) error {
 	return run(ctx, "mke2fs", "-q", "-F", "-t", "ext4", "-L", "root", path)
 }
 
-// linkBase records the overlay's image before an unprivileged QEMU can change the overlay's header.
+// linkBase creates baseLink from the overlay's header. It must run before QEMU starts, because the
+// unprivileged QEMU can change the header.
 func linkBase(dir string) error {
 	base, err := Base(dir)
 	if err != nil {
@@ -100,7 +101,7 @@ func Base(dir string) (string, error) {
 	return h.backing, err
 }
 
-// header contains the size of a qcow2 disk in bytes, and the path of the image below it.
+// header contains the size of a qcow2 disk in bytes, and the path of the disk's base image.
 type header struct {
 	size    int64
 	backing string

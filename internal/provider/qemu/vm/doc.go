@@ -1,6 +1,7 @@
-// Package vm implements infra-vm, which runs one QEMU virtual machine for the lifetime of the process.
-// It requires no privileges, but only access to /dev/kvm isolates the machine. If root starts it, it
-// opens the machine's files and ports, and then switches to an unprivileged user before it starts QEMU.
+// Package vm implements infra-vm, which runs one QEMU virtual machine for the lifetime of the
+// process. The program requires no privileges, but the machine is isolated only if the program has
+// access to /dev/kvm. If infra-vm starts as root, it opens the machine's files and ports, and
+// switches to an unprivileged user before it starts QEMU.
 //
 // The virtual machine is stored in a guest directory of package supervisor:
 //
@@ -10,7 +11,7 @@
 //	base.qcow2      a link to that image
 //	uefi-*.fd       its firmware, if the image does not boot with a BIOS
 //	paused          locked while the host's disk is full
-//	isolated        locked while it runs, except by earlier releases
+//	isolated        locked while it runs, unless an earlier version started it
 //	handover.sock   where a pooled machine receives its ports and identity
 //	state/          its console, and the host key and termination status that its agent reported
 //

@@ -24,8 +24,9 @@ const (
 
 var little = binary.LittleEndian
 
-// writeFAT creates a sparse disk with one FAT16 partition that contains files with ASCII names. QEMU's
-// vvfat driver does the same, but Red Hat's builds omit it and it requires access to a directory.
+// writeFAT creates a sparse disk with one FAT16 partition that contains the given files. Their
+// names must be ASCII. QEMU's vvfat driver could do the same, but Red Hat's builds omit that
+// driver, and it requires access to a directory.
 func writeFAT(path, label string, files []archiveFile) (err error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"strings"
 )
 
-// A machine that boots with UEFI has its own copy of the firmware, because the variables only work
-// with the matching code.
+// A machine that boots with UEFI has its own copy of both firmware files, because the file with the
+// UEFI variables works only with the matching firmware code.
 const (
 	firmwareCode = "uefi-code.fd"
 	firmwareVars = "uefi-vars.fd"

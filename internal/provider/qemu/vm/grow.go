@@ -42,7 +42,8 @@ func (m *Machine) growDisk(ctx context.Context, c *Config) error {
 	if err != nil {
 		return err
 	}
-	// QEMU has written the disk's header, so qemu-img gets no more privileges and files than QEMU does.
+	// The disk's header is untrusted, because QEMU can write it. qemu-img therefore runs with the
+	// same privileges and files as QEMU.
 	shared := &command{user: c.User}
 	defer shared.close()
 	description, err := json.Marshal(shared.overlay(c.Dir))

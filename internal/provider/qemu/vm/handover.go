@@ -65,7 +65,8 @@ func HandOver(ctx context.Context, dir string, identity *Identity) error {
 	return nil
 }
 
-// atSocket calls use with a short path of the socket in dir, because a socket's path is limited to 107 bytes.
+// atSocket calls the given function with a short path to the socket in dir, because a socket's path
+// is limited to 107 bytes.
 func atSocket[T any](dir string, use func(path string) (T, error)) (none T, err error) {
 	d, err := os.Open(dir)
 	if err != nil {
@@ -144,7 +145,8 @@ func (h *handOverServer) accept(running context.Context, identity *Identity) err
 	return h.result
 }
 
-// apply sends the meta-data to the agent, and opens the ports once the agent has applied it.
+// apply sends the meta-data to the agent, and opens the ports once the agent has confirmed the
+// meta-data.
 func (h *handOverServer) apply(running context.Context, identity *Identity) error {
 	h.line.send(guest.HostMessage{MetaData: identity.MetaData})
 	select {

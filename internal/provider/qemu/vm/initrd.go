@@ -14,10 +14,12 @@ import (
 // and its seed. The kernel unpacks the second archive over the first.
 const initrd = "initrd"
 
-// kernel is a copy of the image's kernel, which the machine's user may not be allowed to read.
+// kernel is a copy of the image's kernel. The machine's user may not be allowed to read the
+// original.
 const kernel = "vmlinuz"
 
-// These are the paths in the initrd of the agent, which runs as the first process, and of its seed.
+// These are the paths of the agent and of its seed inside the initrd. The agent runs as the first
+// process.
 const (
 	initPath = "init"
 	seedPath = "infra-seed"

@@ -2,8 +2,9 @@ package vm
 
 // Limits restrict what one machine can use of its host. Zero means no limit.
 type Limits struct {
-	// Connections is the maximum number of outbound TCP connections, and of inbound connections to each
-	// port. The maximum number of UDP flows is a quarter of it.
+	// Connections is the maximum number of outbound TCP connections. It is also the maximum number
+	// of inbound connections to each port. The maximum number of UDP flows is a quarter of this
+	// value.
 	Connections int `json:"connections,omitempty"`
 	// Bandwidth is the network throughput in each direction, in bytes per second.
 	Bandwidth int64 `json:"bandwidth,omitempty"`

@@ -31,8 +31,9 @@ type Machine struct {
 	Reach []netip.Prefix `json:"reach,omitempty"`
 	// Pooled is true if the machine waits for a [HandOver]. Until then, its ports are not forwarded.
 	Pooled bool `json:"pooled,omitempty"`
-	// PreserveHostname leaves the hostname to the agent. Otherwise cloud-init would apply the name from a
-	// hand-over at the next boot, and replace a name that the tenant has set since.
+	// PreserveHostname stops cloud-init from setting the hostname, so that only the agent sets it.
+	// Otherwise, at the next boot, cloud-init would apply the hostname from the hand-over and
+	// overwrite any hostname that the tenant has set.
 	PreserveHostname bool `json:"preserveHostname,omitempty"`
 }
 

@@ -21,7 +21,7 @@ const pausedFile = "paused"
 // resumeInterval is how often a paused machine retries its write.
 const resumeInterval = 5 * time.Second
 
-// The less free space remains, the more often it is checked. The interval assumes that a machine
+// The host's free space is checked more often as it runs low. The interval assumes that a machine
 // can write writeRate bytes per millisecond.
 const (
 	minSpaceInterval, maxSpaceInterval = 100 * time.Millisecond, time.Second
@@ -104,8 +104,9 @@ func (m *monitor) markPaused() {
 	m.stopped, m.changedAt = true, time.Now()
 }
 
-// checkSpace pauses or resumes the machine. The pause is reported until the machine has run for resumeInterval,
-// because its write can fail again.
+// checkSpace pauses or resumes the machine, depending on the host's free space. A resumed machine
+// is still reported as paused until it has run for resumeInterval, because the write that it
+// retries can fail again.
 func (m *monitor) checkSpace() {
 	now := m.usage()
 	full, grown := now.usable < 0, now.allocated > m.last.allocated

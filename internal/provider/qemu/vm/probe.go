@@ -23,9 +23,10 @@ const probeTime = 20 * time.Second
 // derived from the written value.
 var probe = append([]byte{0xb0, 42, 0xe6, 0xf4, 0xf4}, append(make([]byte, 505), 0x55, 0xaa)...)
 
-// Accelerator returns KVM if a machine of the user boots with it, and is not much slower than with
-// emulation. Inside another hypervisor, /dev/kvm can exist and be unusable. Otherwise it returns
-// Emulation, or an error if QEMU does not work at all. User 0 is the current user.
+// Accelerator returns KVM if a test machine boots with KVM and is not much slower than with
+// emulation. The test is necessary because, inside another hypervisor, /dev/kvm can exist and be
+// unusable. If the test fails, Accelerator returns Emulation, or an error if QEMU does not work at
+// all. The test machine runs as the given user, where 0 means the current user.
 func Accelerator(ctx context.Context, user int) (string, error) {
 	disk, err := os.CreateTemp("", "infra-vm-")
 	if err != nil {

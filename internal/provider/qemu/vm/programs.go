@@ -82,7 +82,7 @@ func findProgram(name string) (string, error) {
 	return "", fmt.Errorf("%s was not found: install %s", name, programs[name].packages)
 }
 
-// run runs one of the programs. An error contains its output.
+// run runs one of the required programs. If the program fails, the error contains its output.
 func run(ctx context.Context, name string, args ...string) error {
 	path, err := findProgram(name)
 	if err != nil {

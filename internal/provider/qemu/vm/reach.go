@@ -62,12 +62,12 @@ func openShared(dir string) (*os.Root, error) {
 type policy struct {
 	reach   []netip.Prefix
 	blocked []uint16
-	// denied returns the host's current list. It may be nil.
+	// denied returns the host's current deny list. It may be nil.
 	denied func() *Denied
 	// own reports whether an address belongs to the host.
 	own func(netip.Addr) bool
-	// published contains an entry for each port on the host address that is forwarded to a guest.
-	// It may be nil.
+	// published is a directory with a file for each port on the host address that is forwarded to a
+	// guest. It may be nil.
 	published *os.Root
 	host      netip.Addr
 }
@@ -124,7 +124,7 @@ func (p *policy) isPublished(port uint16) bool {
 }
 
 // ofThisHost reports whether an address belongs to the host. If the interfaces cannot be listed, it
-// assumes that every public address does.
+// assumes that every public address belongs to the host.
 func ofThisHost(a netip.Addr) bool {
 	own, err := net.InterfaceAddrs()
 	if err != nil {

@@ -18,14 +18,15 @@ import (
 	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm/network"
 )
 
-// lockTime is how long to wait for the QEMU of a killed predecessor to exit.
+// lockTime is how long to wait for the directory's lock. If the previous infra-vm was killed, its
+// QEMU holds the lock until it exits.
 const lockTime = 5 * time.Second
 
 // stateDir is the only part of a guest's directory that the machine's user owns.
 const stateDir = "state"
 
-// Config contains the host's settings for a machine. Unlike a change to the Machine, a change to
-// these settings does not restart it.
+// Config contains the host's settings for a machine. A change to these settings does not restart
+// the machine, whereas a change to the [Machine] does.
 type Config struct {
 	// Dir is the guest's directory.
 	Dir string
@@ -40,9 +41,11 @@ type Config struct {
 	// Limits restrict the machine's network and disk.
 	Limits Limits
 	// Published is a directory with an entry for each port of the host that leads to a guest. The
-	// machine can connect to those ports. If it is empty, the machine cannot reach other guests.
+	// machine can connect to those ports. If Published is "", the machine cannot reach other
+	// guests.
 	Published string
-	// Denied is the directory that contains [DeniedFile]. If it is empty, nothing is denied beyond the default.
+	// Denied is the directory that contains [DeniedFile]. If Denied is "", only the default
+	// restrictions apply.
 	Denied string
 	// StopTimeout is how long the machine may take to shut down before it is killed.
 	StopTimeout time.Duration
@@ -125,7 +128,7 @@ func Run(ctx context.Context, c Config) error {
 	return (&process{cmd: cmd, wires: wires, paused: paused, disk: disk, stopTimeout: c.StopTimeout, flush: c.Flush, cloud: m.Image != "", handOvers: handOvers}).run(ctx)
 }
 
-// hold locks the directory against a second machine. QEMU inherits the lock.
+// hold locks the directory, so that no second machine can run in it. QEMU inherits the lock.
 func hold(dir string) (*os.File, error) {
 	lock, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
@@ -207,8 +210,9 @@ func (p *process) run(ctx context.Context) error {
 	return err
 }
 
-// powerCutFile exists in the state directory if the machine's last run ended because it did not shut down in time.
-// It is empty, so it can usually be created on a full disk.
+// powerCutFile exists in the state directory if the machine was killed at the end of its last run
+// because it did not shut down in time. The file is empty, so it can usually be created on a full
+// disk.
 const powerCutFile = "power-cut"
 
 // PowerWasCut reports whether the machine in a guest's directory was killed because it did not shut down in time.

@@ -14,8 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
-// serialLine is the serial connection to the agent. It saves the agent's reports in the same files that the agent
-// of a sandbox writes directly.
+// serialLine is the serial connection to the agent. It saves the agent's reports to files. In a
+// sandbox, the agent writes the same files directly.
 type serialLine struct {
 	conn  net.Conn
 	state string // the state directory
@@ -90,8 +90,8 @@ func (l *serialLine) send(m guest.HostMessage) {
 	}
 }
 
-// end records that the machine has powered itself off. While the host's disk is full, it retries until ctx is
-// canceled, because the provider would otherwise start the machine again.
+// end records that the machine has powered itself off. While the host's disk is full, it retries
+// until ctx is canceled, because without that file the provider would start the machine again.
 func (l *serialLine) end(ctx context.Context) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -8,9 +8,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// startDependent starts a process that is killed when the calling thread exits, and that does not
-// receive SIGTERM. When the host shuts down, systemd sends that signal to every process at once, and
-// QEMU would exit before the machine has shut down. The caller must be locked to its thread.
+// startDependent starts a process that does not receive SIGTERM, and that is killed when the
+// calling thread exits. When the host shuts down, systemd sends SIGTERM to every process at once,
+// which would make QEMU exit before the machine has shut down. The calling goroutine must be locked
+// to its thread.
 func startDependent(cmd *exec.Cmd) error {
 	var blocked, previous unix.Sigset_t
 	blocked.Val[0] = 1<<(unix.SIGTERM-1) | 1<<(unix.SIGHUP-1) | 1<<(unix.SIGINT-1)

@@ -22,7 +22,8 @@ func credential(user int) *syscall.Credential {
 	return c
 }
 
-// grant lets a user open a file through an inherited descriptor. The directories keep other users out.
+// grant lets a user open a file through an inherited descriptor. Other users cannot reach the file,
+// because they have no access to its parent directories.
 func grant(f *os.File, user int, writable bool) error {
 	switch {
 	case user == 0:

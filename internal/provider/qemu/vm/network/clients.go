@@ -29,8 +29,9 @@ func AnnounceClient(conn io.Writer, client netip.Addr) error {
 	return err
 }
 
-// clientOf returns the source address that the machine sees for an inbound connection. Only a Unix socket
-// carries an announcement, so the data of a TCP client cannot influence the result.
+// clientOf returns the source address that the machine sees for an inbound connection. It reads the
+// address from [AnnounceClient] only on a Unix socket, so a TCP client cannot forge its address by
+// sending data.
 func clientOf(conn net.Conn) (netip.Addr, error) {
 	if remote, ok := conn.RemoteAddr().(*net.TCPAddr); ok {
 		client := remote.AddrPort().Addr().Unmap()
@@ -44,7 +45,8 @@ func clientOf(conn net.Conn) (netip.Addr, error) {
 	if _, err := io.ReadFull(conn, address[:]); err != nil {
 		return netip.Addr{}, err
 	}
-	// A private address at the relay is not part of the host's network, and the relay is not trusted.
+	// Private addresses are hidden, because the relay is not trusted, and because a private address
+	// in the relay's network is not part of the host's network.
 	return visibleAddress(netip.AddrFrom16(address).Unmap(), false), conn.SetReadDeadline(time.Time{})
 }
 

@@ -47,7 +47,8 @@ func TestTheMachineSeesTheAddressesOfClients(t *testing.T) {
 	served, err := gonet.ListenTCP(s, tcpip.FullAddress{NIC: nic, Port: 80}, ipv4.ProtocolNumber)
 	require.NoError(t, err)
 
-	// seen returns the address that the machine sees. The client's data imitates an announcement.
+	// seen connects as a client, and returns the source address that the machine sees. The client
+	// sends data that imitates the output of AnnounceClient.
 	seen := func(l net.Listener, client string) netip.Addr {
 		conn, err := net.Dial(l.Addr().Network(), l.Addr().String())
 		require.NoError(t, err)

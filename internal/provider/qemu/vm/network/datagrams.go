@@ -85,8 +85,8 @@ func (n *Network) exchange(r *udp.ForwarderRequest) {
 		return
 	}
 	f := &flow{here: gonet.NewUDPConn(&queue, endpoint), there: there}
-	// The first datagram is already queued. It is sent now, because a burst can replace the flow before
-	// its goroutines run.
+	// The first datagram is already queued. It is sent synchronously, because a burst of new flows
+	// can evict this flow before its goroutines run.
 	buffer := make([]byte, maxFrame)
 	if f.here.SetReadDeadline(time.Now().Add(10*time.Millisecond)) == nil {
 		if size, err := f.here.Read(buffer); err == nil {

@@ -17,7 +17,7 @@ import (
 const (
 	// maxFrame is the size of the largest frame that QEMU passes on.
 	maxFrame = 68 << 10
-	// batchSize is the size at which no further frame is added to a write.
+	// batchSize is the size at which a batch of frames is complete and is written to QEMU.
 	batchSize = 64 << 10
 	// maxBatch is the maximum size of a write.
 	maxBatch = batchSize + 4 + maxFrame
@@ -61,7 +61,8 @@ func (n *Network) receive(ctx context.Context, wire net.Conn) error {
 	}
 }
 
-// inject passes a frame of the machine to the stack, which releases it.
+// inject passes a frame from the machine to the TCP/IP stack. The stack releases the frame's
+// buffer.
 func (n *Network) inject(frame *buffer.View) {
 	packet := stack.NewPacketBuffer(stack.PacketBufferOptions{Payload: buffer.MakeWithView(frame)})
 	n.link.InjectInbound(0, packet)
@@ -102,7 +103,8 @@ func appendFrame(batch []byte, packet *stack.PacketBuffer) []byte {
 	return batch
 }
 
-// ended converts the error that closed the connection to errEnded. It keeps the cause only if it is unexpected.
+// ended converts the error that closed the connection to errEnded. The result includes the original
+// error only if that error is unexpected.
 func ended(err error) error {
 	if err == nil || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, context.Canceled) {
 		return errEnded

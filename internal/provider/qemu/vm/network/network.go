@@ -1,6 +1,6 @@
 // Package network connects one virtual machine through a user-space TCP/IP stack, so it requires no
-// privileges on the host. The machine has one address. Through its gateway, it can connect to the
-// destinations that the host can reach and Config.Route allows.
+// privileges on the host. The machine has one address. Through its gateway, the machine can connect
+// to a destination if the host can reach it and Config.Route allows it.
 package network
 
 import (
@@ -36,8 +36,9 @@ const (
 	minMTU, maxMTU = 1500, 65520
 )
 
-// MTU returns the MTU of the link for a Config.Bandwidth. Large frames save CPU time in the machine, in QEMU and
-// in this process, and never leave the host. With a low limit, a frame must still pass within 10 milliseconds.
+// MTU returns the MTU of the link for a value of Config.Bandwidth. Large frames save CPU time in
+// the machine, in QEMU and in this process, and they never leave the host. If the bandwidth is low,
+// the MTU is reduced so that a frame still passes within 10 milliseconds.
 func MTU(bandwidth int64) int {
 	if bandwidth == 0 {
 		return maxMTU
@@ -56,10 +57,12 @@ type Config struct {
 	// Listeners maps each listener on the host to the machine's port that it forwards to. The machine sees the
 	// address of each client. A connection to a Unix listener must start with [AnnounceClient].
 	Listeners map[net.Listener]uint16
-	// Ping sends the machine's echo requests, and is closed by Run. If it is nil, only the gateway replies.
+	// Ping is the socket through which the machine's echo requests are sent. Run closes it. If Ping
+	// is nil, only the gateway replies to echo requests.
 	Ping net.PacketConn
-	// Connections is the maximum number of outbound TCP connections, and of inbound connections for each
-	// listener. The maximum number of UDP flows is a quarter of it. Zero means no limit.
+	// Connections is the maximum number of outbound TCP connections. It is also the maximum number
+	// of inbound connections for each listener. The maximum number of UDP flows is a quarter of
+	// this value. Zero means no limit.
 	Connections int
 	// Bandwidth limits each direction, in bytes per second. Zero means no limit.
 	Bandwidth int64
@@ -123,7 +126,8 @@ func New(c Config) (*Network, error) {
 	return n, nil
 }
 
-// Run serves the machine at the other end of wire until wire is closed or ctx is canceled.
+// Run serves the machine over the given connection to QEMU, until the connection is closed or ctx
+// is canceled.
 func (n *Network) Run(ctx context.Context, wire net.Conn) error {
 	g, ctx := errgroup.WithContext(ctx)
 	context.AfterFunc(ctx, func() { _ = wire.Close() }) // Closing the connection interrupts pending reads.

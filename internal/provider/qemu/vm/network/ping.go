@@ -19,7 +19,8 @@ import (
 // maxPings is the number of echo requests that can wait for a reply. A further request replaces the oldest.
 const maxPings = 256
 
-// OpenPingSocket returns a socket for Config.Ping. It requires a group in net.ipv4.ping_group_range, or root.
+// OpenPingSocket returns a socket for Config.Ping. The process must run as root, or belong to a
+// group in net.ipv4.ping_group_range.
 func OpenPingSocket() (net.PacketConn, error) {
 	conn, err := icmp.ListenPacket("udp4", "0.0.0.0")
 	if err == nil {
@@ -84,7 +85,7 @@ func (n *Network) holdPing(frame []byte) bool {
 	return true
 }
 
-// send sends a copy of an echo request, and keeps the frame that contains it.
+// send sends a copy of an echo request, and stores the original frame until the reply arrives.
 func (p *pings) send(to netip.Addr, request header.ICMPv4, frame []byte) {
 	request = bytes.Clone(request)
 	p.mu.Lock()
@@ -126,7 +127,8 @@ func (p *pings) answered(from net.Addr, reply header.ICMPv4) []byte {
 	return frame
 }
 
-// answerPings releases the requests whose destinations reply, until the socket is closed.
+// answerPings reads echo replies until the socket is closed. For each reply, it passes the stored
+// request to the stack, which answers the machine.
 func (n *Network) answerPings() {
 	for message := make([]byte, maxFrame); ; {
 		size, from, err := n.pings.conn.ReadFrom(message)

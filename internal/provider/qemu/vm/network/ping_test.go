@@ -17,8 +17,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// internet is a fake ping socket. Every destination replies, except the address in the constant
-// gone.
+// internet is a fake ping socket. Every destination replies, except the address that is named
+// "gone".
 type internet struct {
 	net.PacketConn
 	replies chan reply
@@ -64,7 +64,8 @@ func TestOnlyReachableAddressesAnswerAPing(t *testing.T) {
 		require.Nil(t, failed)
 		conn := gonet.NewUDPConn(&queue, endpoint)
 		require.NoError(t, conn.SetReadDeadline(time.Now().Add(testwait.Timeout)))
-		// Replies keep the order of the requests, so a false reply would arrive first.
+		// Replies arrive in the order of the requests. If the unreachable address were wrongly
+		// answered, that reply would arrive first.
 		for _, size := range []int{56, 4000} {
 			request := append([]byte{byte(header.ICMPv4Echo), 0, 0, 0, 0, 0, 0, 1}, bytes.Repeat([]byte("x"), size)...)
 			for _, to := range []string{blocked, "192.168.127.9", gone, want} {
