@@ -24,8 +24,8 @@ var (
 	ErrUnavailable = errors.New("failed to read credentials")
 )
 
-// These are the entries of an account's credentials. They are used as file names or as the keys of
-// a Secret.
+// These are the names of the parts of an account's credentials. They are used as file names or as
+// the keys of a Secret.
 const (
 	// IdentifierKey holds the account's handle or DID.
 	IdentifierKey = "identifier"
@@ -33,7 +33,7 @@ const (
 	PasswordKey = "password"
 	// PDSKey is optional, and holds the base URL of the only PDS to which the password may be sent.
 	PDSKey = "pds"
-	// OAuthKey holds an OAuth session. If it exists, the other entries are ignored.
+	// OAuthKey holds an OAuth session. If this key exists, the other keys are ignored.
 	OAuthKey = "oauth"
 )
 
@@ -48,8 +48,8 @@ type Credentials struct {
 	OAuth string
 }
 
-// Provider looks up credentials. Callers do not cache the result, so that they notice a changed
-// password, and may therefore call it often.
+// Provider looks up credentials. Callers may call it often, because they do not cache the result.
+// That lets them notice a changed password.
 type Provider interface {
 	// Get returns the named credentials of a workspace. It returns ErrNotFound if they do not
 	// exist, and ErrUnavailable if the lookup fails.
@@ -64,8 +64,8 @@ func (None) Get(context.Context, string, string) (Credentials, error) {
 	return Credentials{}, ErrNotFound
 }
 
-// parse builds Credentials from their entries. It trims surrounding white space, such as a file's
-// final newline.
+// parse builds Credentials from a map of keys, such as IdentifierKey, to values. It trims
+// surrounding white space, such as a file's final newline.
 func parse(entries map[string][]byte) (Credentials, error) {
 	if data := entries[OAuthKey]; len(data) > 0 {
 		s, err := oauth.ParseSession(data)

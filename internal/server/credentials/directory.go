@@ -11,7 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 )
 
-// Directory reads each entry of the credentials from a file in <root>/<workspace>/<name>.
+// Directory reads credentials from the directory <root>/<workspace>/<name>, which contains one file
+// for each key.
 type Directory struct{ root string }
 
 var _ Provider = Directory{}

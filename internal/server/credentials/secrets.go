@@ -44,7 +44,8 @@ func (s Secrets) Get(ctx context.Context, workspace, name string) (Credentials, 
 	return c, nil
 }
 
-// unavailable returns ErrUnavailable with the message of err. A cancellation is wrapped instead.
+// unavailable returns ErrUnavailable with the message of err. If err is a context cancellation,
+// unavailable wraps err instead.
 func unavailable(workspace, name string, err error) error {
 	if errors.Is(err, context.Canceled) {
 		return fmt.Errorf("credentials %s/%s: %w", workspace, name, err)

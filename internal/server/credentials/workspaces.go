@@ -83,9 +83,9 @@ func (w *Workspaces) Secret(ctx context.Context, workspace, namespace, name stri
 	if err != nil {
 		return nil, err
 	}
-	// Account credentials have the same label as Secrets for guests. The user who bound this Secret
-	// to a guest may not be allowed to read it, and kcp does not identify that user, so passwords
-	// are never sent.
+	// Account credentials have the same label as Secrets for guests, so this Secret could contain
+	// an account's password. Such a Secret is never sent to a guest. The user who bound it to the
+	// guest may not be allowed to read it, and kcp does not identify that user.
 	if len(secret.Data[IdentifierKey]) > 0 && len(secret.Data[PasswordKey]) > 0 {
 		return nil, fmt.Errorf("%w: Secret %s/%s contains an account password (keys %s and %s) and cannot be sent to a guest", ErrNotFound, w.namespace, name, IdentifierKey, PasswordKey)
 	}
@@ -124,7 +124,7 @@ func (w *Workspaces) find(ctx context.Context, workspace, name string) (*corev1.
 }
 
 // shardURLs returns the URLs of all shards, starting with the shard that last had the workspace.
-// fresh is true if the URLs were just refreshed.
+// The second result is true if the URLs were just refreshed.
 func (w *Workspaces) shardURLs(ctx context.Context, workspace string) (urls []string, fresh bool, err error) {
 	w.mu.Lock()
 	old := w.reads == 0 || w.clock.Since(w.read) >= shardURLsTTL
@@ -217,8 +217,8 @@ func (w *Workspaces) tryShards(ctx context.Context, urls []string, workspace, na
 }
 
 // getFromShard reads the Secret from one shard. It returns ErrNotFound only if the shard has the
-// workspace and reports that this Secret does not exist, or that its labels do not match the
-// accepted permission claim.
+// workspace and reports that the Secret is missing. A Secret also appears to be missing if its
+// labels do not match the accepted permission claim.
 func (w *Workspaces) getFromShard(ctx context.Context, at, workspace, name string) (*corev1.Secret, error) {
 	var s corev1.Secret
 	path := at + "/clusters/" + workspace + "/api/v1/namespaces/" + url.PathEscape(w.namespace) + "/secrets/" + url.PathEscape(name)
@@ -247,8 +247,8 @@ func isSecretNotFound(err error, name string) bool {
 	return d != nil && d.Kind == "secrets" && d.Name == name && !apierrors.HasStatusCause(err, metav1.CauseTypeUnexpectedServerResponse)
 }
 
-// whyForbidden works out why a shard denied access, because kcp gives no reason. It returns nil if
-// the shard shows no APIBinding for the export in the workspace.
+// whyForbidden determines why a shard denied access, because kcp gives no reason. It returns nil if
+// the shard reports no APIBinding for the APIExport in the workspace.
 func (w *Workspaces) whyForbidden(ctx context.Context, at, workspace string) error {
 	bindings, err := w.export.BindingsIn(ctx, at, workspace)
 	if apierrors.IsForbidden(err) {

@@ -37,7 +37,8 @@ func inKCP(t *testing.T) (*testkcp.KCP, *Workspaces, *testclock.FakeClock) {
 	return k, NewWorkspaces(client, "infra", clock), clock
 }
 
-// secretsAsked returns one letter for the shard of each Secret request since the previous call.
+// secretsAsked returns a string with one letter for each Secret request since the previous call.
+// The letter identifies the shard that received the request.
 func secretsAsked(k *testkcp.KCP) string {
 	var out strings.Builder
 	for _, p := range k.Requests() {

@@ -14,9 +14,9 @@ import (
 // Authenticator authenticates requests from kcp shards, and delegates all other requests to the
 // embedded authenticator. It logs and counts authentication failures on workspace paths.
 //
-// kcp puts its shards and some administrators in the group system:masters. The CA for shards may
-// also be in --client-ca-file, as it is with kcp's operator. A certificate from that CA therefore
-// never grants system:masters on this server.
+// A certificate from the shards' CA never grants the group system:masters on this server. This rule
+// is needed because kcp puts its shards and some administrators in that group, and the shards' CA
+// may also be in --client-ca-file, as it is with kcp's operator.
 type Authenticator struct{ authenticator.Request }
 
 // AuthenticateRequest implements authenticator.Request.

@@ -71,9 +71,13 @@ func (e *entry) unauthenticated(ctx context.Context, err error) {
 	e.refuse(ctx, metrics.RejectedUnauthenticated, more...)
 }
 
-// Authorizer authorizes requests on workspace paths. kcp has already authorized a shard's request,
-// so Authorizer only rejects kinds of request that kcp never sends. Other users require Open and
-// the verb access on the workspace's path, except for the server itself. Their requests must then
+// Authorizer authorizes requests on workspace paths.
+//
+// If a request comes from a shard, kcp has already authorized it, so Authorizer rejects only the
+// kinds of request that kcp never sends.
+//
+// Any other client, except the server itself, is admitted only if the field Open is true and the
+// client has the verb "access" on the workspace's path. Requests that do not come from a shard must
 // also pass the embedded authorizer, which is unaware of workspaces.
 type Authorizer struct {
 	authorizer.Authorizer
@@ -134,7 +138,8 @@ func (a Authorizer) decide(ctx context.Context, attrs authorizer.Attributes) aut
 }
 
 // deny returns a denial. It logs the denial only if attrs describes the request itself or an
-// impersonation, because a check of some other permission does not reject the request.
+// impersonation. A failed check of some other permission is not logged, because it does not reject
+// the request.
 func (Authorizer) deny(ctx context.Context, e *entry, attrs authorizer.Attributes, why metrics.RejectionReason, reason string) authzResult {
 	info, ok := request.RequestInfoFrom(ctx)
 	same := ok && info.Verb == attrs.GetVerb() && info.Resource == attrs.GetResource() && info.Subresource == attrs.GetSubresource() && info.Name == attrs.GetName()
@@ -153,7 +158,7 @@ func IsServer(u user.Info) bool {
 	return u != nil && u.GetName() == user.APIServerUser && slices.Contains(u.GetGroups(), user.SystemPrivilegedGroup)
 }
 
-// ExecuteAuthorizer authorizes the verb execute. It always denies the verb on workspace paths,
+// ExecuteAuthorizer authorizes the verb "execute". It always denies that verb on workspace paths,
 // because clients there act for users that this server cannot identify.
 type ExecuteAuthorizer struct{ authorizer.Authorizer }
 

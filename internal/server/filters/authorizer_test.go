@@ -51,7 +51,7 @@ func decided(t *testing.T, ctx context.Context, a Authorizer, attrs authorizer.A
 	return got, reason, err
 }
 
-// A user of a workspace path needs the verb access on that path.
+// To use a workspace path, a user needs the verb "access" on that path.
 func TestAccess(t *testing.T) {
 	outage := errors.New("away")
 	for name, c := range map[string]struct {

@@ -10,9 +10,9 @@ import (
 type concurrencyLimit struct {
 	what, limit  string // labels for error messages and for the metric
 	perWorkspace int    // limit for each workspace, or 0 for no limit
-	// shared is the total above which each workspace is limited to an equal share. Without it, a
-	// few workspaces with slow PDSes could use all of the server's concurrency. Zero means no
-	// limit.
+	// shared is a threshold for the requests of all workspaces together. Above it, each workspace
+	// is limited to an equal share. Without this limit, a few workspaces with slow PDSes could use
+	// all of the server's concurrency. Zero means no limit.
 	shared int
 
 	counts map[string]int // requests in flight by workspace, without zero entries
@@ -38,8 +38,8 @@ func (l *Limits) limitsFor(info *genericapirequest.RequestInfo) []*concurrencyLi
 	return []*concurrencyLimit{&l.inflight, &l.writes}
 }
 
-// enter counts a request until leave is called. If a limit has been reached, enter counts nothing
-// and returns that limit with an error message.
+// enter counts a request as in flight until [Limits.leave] is called. If one of the limits has been
+// reached, enter does not count the request, and returns an error message and that limit.
 func (l *Limits) enter(ws string, limits []*concurrencyLimit) (why string, full *concurrencyLimit) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -14,11 +14,11 @@ import (
 // ExecutePolicy lists the accounts whose records a kcp workspace may execute.
 type ExecutePolicy map[workspaceDID]bool
 
-// workspaceDID is an account, in one workspace or in any ("*").
+// workspaceDID identifies an account in one workspace. The workspace "*" matches all workspaces.
 type workspaceDID struct{ workspace, did string }
 
-// NewExecutePolicy parses entries of the form DID, which applies to all workspaces, or
-// WORKSPACE/DID.
+// NewExecutePolicy parses a list of entries. An entry of the form WORKSPACE/DID applies to one
+// workspace, and a plain DID applies to all workspaces.
 func NewExecutePolicy(entries []string) (ExecutePolicy, error) {
 	p := ExecutePolicy{}
 	for _, entry := range entries {

@@ -19,10 +19,10 @@ var (
 	label         = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]*[a-z0-9])?$`)
 )
 
-// FuzzDoors checks that an admitted request is in exactly the workspace that its path names. Its
-// inner path must have no dot segments or empty segments, and must not change if it is decoded
-// again. A request without a workspace path must be in the default workspace, keep its path, and
-// not come from a shard.
+// FuzzDoors checks that an admitted request is assigned to exactly the workspace that its path
+// names. The rest of the path must have no dot segments or empty segments, and must not change if
+// it is decoded again. A request without a workspace path must be assigned to the default
+// workspace, keep its path, and not come from a shard.
 func FuzzDoors(f *testing.F) {
 	for _, p := range []string{
 		"/services/infra/clusters/w1/apis/socialweb.computer/v1alpha1/infras/a/status?watch=1", "/clusters/w1/apis", "/clusters/%2A/apis", "/clusters/*/openapi/v3",

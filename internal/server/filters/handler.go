@@ -60,8 +60,9 @@ func (d handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	d.next.ServeHTTP(w, r2)
 }
 
-// enter returns the request's entry and inner URL, or a rejection. All results are nil if the
-// request is admitted and does not use a workspace path.
+// enter determines the workspace of a request. It returns either the request's entry and the URL
+// without the workspace prefix, or a rejection. All results are nil if the request is admitted and
+// does not use a workspace path.
 func (d handler) enter(r *http.Request, v *requestLogInfo, c caller) (*entry, *url.URL, *rejection) {
 	rest, atPrefix, inWorkspace := d.kcp.cut(v.path)
 	if refused := d.kcp.admit(c, atPrefix, inWorkspace); refused != nil {
@@ -104,8 +105,8 @@ func splitWorkspace(rest, method string) (ws string, inner *url.URL, err error) 
 	return ws, inner, nil
 }
 
-// checkSegments rejects an escaped path whose segments could change if it is decoded once or twice.
-// No valid object name is rejected.
+// checkSegments rejects an escaped path if decoding it once or twice could change how it splits
+// into segments. No valid object name is rejected.
 func checkSegments(escaped, method string) error {
 	for s := range strings.SplitSeq(escaped, "/") {
 		if s == "" {

@@ -91,8 +91,8 @@ func TestInvalidWorkspacePaths(t *testing.T) {
 	}
 }
 
-// Only the server itself may use workspace paths unless they are open. Opening them grants nothing
-// that the inner authorizer denies.
+// Unless Authorizer.Open is set, only the server itself may use workspace paths. Setting Open does
+// not allow anything that the inner authorizer denies.
 func TestWorkspacePathsAreClosedByDefault(t *testing.T) {
 	server := &user.DefaultInfo{Name: user.APIServerUser, Groups: []string{user.SystemPrivilegedGroup}}
 	for name, c := range map[string]struct {

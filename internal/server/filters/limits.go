@@ -50,7 +50,7 @@ func NewLimits(o LimitConfig, c clock.PassiveClock) *Limits {
 	}
 }
 
-// Handler applies the limits to next. Requests for all workspaces ("*") are exempt, because the
+// Handler wraps a handler with the limits. Requests for all workspaces ("*") are exempt, because a
 // shard sends them for its own use.
 func (l *Limits) Handler(next http.Handler, resolver genericapirequest.RequestInfoResolver, codecs runtime.NegotiatedSerializer) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

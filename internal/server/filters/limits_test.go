@@ -14,7 +14,7 @@ import (
 	testclock "k8s.io/utils/clock/testing"
 )
 
-// limitedHandler is a handler behind the limits for kcp's requests.
+// limitedHandler is a test handler that is wrapped by [Limits].
 type limitedHandler struct {
 	*testing.T
 	limits *Limits
@@ -41,7 +41,8 @@ func (d *limitedHandler) send(method, path, workspace, shard string) *httptest.R
 
 func ok(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusOK) }
 
-// tooMany checks that a response is a 429 for workspace one, and returns its Retry-After header.
+// tooMany checks that a response is a 429 for the workspace named "one", and returns the
+// Retry-After header.
 func tooMany(t *testing.T, what string, w *httptest.ResponseRecorder) string {
 	t.Helper()
 	var s metav1.Status

@@ -14,7 +14,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/server/startup"
 )
 
-// The configured path prefix is recognized, and so are workspace paths without it.
+// Workspace paths are recognized both with and without the configured path prefix.
 func TestPathPrefix(t *testing.T) {
 	for prefix, c := range map[string]struct{ own, other string }{
 		kcpPrefix: {kcpPrefix + "/clusters/w1", "/services/other/clusters/w1"},

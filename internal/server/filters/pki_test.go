@@ -116,8 +116,8 @@ func refusals(t testing.TB) map[string]int {
 }
 
 // send passes a request to h, and returns the response and the log. It checks that the request is
-// rejected for reason, and is logged and counted once. If reason is empty, it checks that no
-// rejection is recorded.
+// rejected for the given reason, and that the rejection is logged and counted once. If the reason
+// is empty, it checks that no rejection is recorded.
 func send(t *testing.T, h http.Handler, r *http.Request, reason metrics.RejectionReason) (*httptest.ResponseRecorder, string) {
 	t.Helper()
 	before := refusals(t)

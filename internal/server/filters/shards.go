@@ -35,10 +35,11 @@ const ShardNamesFlag = "--kcp-shard-allowed-names"
 // from other clients.
 var ErrNoAuthenticator = errors.New("the server has no authenticator")
 
-// OpenToShards configures the server to request client certificates and to accept kcp shards.
-// authorities is the path of the shards' CA file, which is reloaded while the server runs. names
-// contains patterns for the shards' common names. prefix precedes /clusters/ in the paths that kcp
-// uses.
+// OpenToShards configures the server to request client certificates and to accept kcp shards. It
+// has these parameters:
+//   - authorities is the path of the shards' CA file, which is reloaded while the server runs.
+//   - names contains patterns for the shards' common names.
+//   - prefix is the part before /clusters/ in the paths that kcp uses.
 func OpenToShards(c *genericapiserver.Config, authorities string, names []string, prefix string) (*Shards, error) {
 	if c.Authentication.Authenticator == nil {
 		return nil, ErrNoAuthenticator
@@ -53,8 +54,9 @@ func OpenToShards(c *genericapiserver.Config, authorities string, names []string
 	return &Shards{prefix: prefix + ClustersPrefix, names: names, authorities: ca.VerifyOptions}, nil
 }
 
-// kcpNamePrefix starts the common names of kcp's own certificates. If the shard CA signed such a
-// certificate and its name is not an allowed shard name, the request is rejected.
+// kcpNamePrefix is the prefix of the common names in kcp's own certificates. A request is rejected
+// if its certificate has this prefix and is signed by the shard CA, but its name is not an allowed
+// shard name.
 const kcpNamePrefix = "system:kcp:"
 
 // caller describes the client certificate of a request.

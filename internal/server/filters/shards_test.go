@@ -195,7 +195,8 @@ func TestLogOfRefusals(t *testing.T) {
 	}
 }
 
-// In HTTP/2, a rejection closes the connection of an unknown client but not that of a shard.
+// With HTTP/2, a rejection closes the connection if the client is unknown. A shard's connection
+// stays open.
 func TestRejectionClosesUnknownConnections(t *testing.T) {
 	ca := newAuthority(t, "kcp")
 	for chain, want := range map[*certpair.Pair]string{certificate(t, nil, shardName, nil): "close", certificate(t, ca, shardName, nil): ""} {

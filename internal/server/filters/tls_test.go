@@ -37,7 +37,7 @@ type site struct {
 }
 
 // newSite starts a site that trusts one CA file for both shards and ordinary clients. The groups
-// admins and system:masters may do everything.
+// "admins" and "system:masters" may do everything.
 func newSite(t *testing.T, ca *certpair.Pair) *site {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "ca.crt")

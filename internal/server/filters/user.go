@@ -56,8 +56,8 @@ func kcpUser(r *http.Request, ws, shard string) (user.Info, error) {
 	return u, nil
 }
 
-// remoteUser reads the user from the headers. It uses a copy, because the authenticator deletes the
-// headers that it reads.
+// remoteUser reads the user from the request's headers. It works on a copy of the headers, because
+// the authenticator deletes the headers that it reads.
 func remoteUser(r *http.Request) (user.Info, bool) {
 	resp, ok, err := remoteHeaders.AuthenticateRequest(&http.Request{Header: r.Header.Clone()})
 	if err != nil || !ok {

@@ -1,9 +1,12 @@
 // Package gcfinalizers completes foreground and orphan deletions where no garbage collector runs.
 //
-// Such a deletion adds the finalizer foregroundDeletion or orphan, which only a garbage collector
-// removes. kcp's garbage collector does not see virtual resources, and a server without a host cluster
-// has none. Every kind that has dependents handles them under a finalizer of its own, so it is enough
-// to remove the two finalizers after those. Owner references that users add are not followed.
+// Such a deletion adds the finalizer "foregroundDeletion" or "orphan", which normally only a
+// garbage collector removes. kcp's garbage collector does not see virtual resources, and a server
+// without a host cluster has no garbage collector at all.
+//
+// Every kind that has dependents already handles them under its own finalizer. This package
+// therefore only has to remove the garbage collector's finalizers once the kind's own finalizers
+// are gone. It does not follow owner references that users add.
 package gcfinalizers
 
 import (
@@ -34,7 +37,7 @@ import (
 )
 
 const (
-	// ownDomain is contained in the finalizers of this server and its controllers.
+	// ownDomain is a substring of every finalizer that this server or its controllers add.
 	ownDomain = "socialweb.computer/"
 	workers   = 8
 )
@@ -56,7 +59,8 @@ type key struct {
 	workspace, name string
 }
 
-// Run works until ctx is canceled. It also handles objects that were deleted before it started.
+// Run removes finalizers until ctx is canceled. It also handles objects whose deletion began before
+// Run was called.
 func (r *Remover) Run(ctx context.Context) {
 	queue := workqueue.NewTypedRateLimitingQueue(workqueue.NewTypedItemExponentialFailureRateLimiter[key](100*time.Millisecond, time.Minute))
 	pool := &fairqueue.WorkerPool[key]{
@@ -83,7 +87,8 @@ func (r *Remover) Run(ctx context.Context) {
 	wg.Wait()
 }
 
-// watch enqueues the objects that are due. It starts with the contents of the cache, and contacts no PDS.
+// watch enqueues the objects whose finalizers must be removed. It starts with the contents of the
+// cache, and contacts no PDS.
 func (r *Remover) watch(ctx context.Context, resource schema.GroupVersionResource, enqueue func(key)) {
 	all := workspaces.With(request.WithNamespace(ctx, metav1.NamespaceNone), workspaces.All)
 	w, err := r.Resources[resource].Watch(all, &internalversion.ListOptions{ResourceVersion: "0"})
@@ -108,7 +113,8 @@ func (r *Remover) watch(ctx context.Context, resource schema.GroupVersionResourc
 	}
 }
 
-// remaining returns the finalizers that an object keeps, and whether the others must be removed now.
+// remaining returns the finalizers that an object must keep, and reports whether its other
+// finalizers must be removed now.
 func (r *Remover) remaining(obj metav1.Object) (finalizers []string, due bool) {
 	if obj.GetDeletionTimestamp() == nil || r.HostCluster && obj.GetAnnotations()[workspaces.Annotation] == workspaces.Default {
 		return nil, false

@@ -18,7 +18,8 @@ const kindInfra, kindEphemeralInfra = "Infra", "EphemeralInfra"
 
 var resourceOf = map[string]string{kindInfra: "infras", kindEphemeralInfra: "ephemeralinfras"}
 
-// argument returns how the plugin's commands name a deployment.
+// argument returns the command-line argument that identifies a deployment in the kubectl plugin's
+// commands.
 func argument(kind, name string) string {
 	if kind == kindEphemeralInfra {
 		return socialweb.ShortNameEphemeralInfra + "/" + name
@@ -46,7 +47,7 @@ func deploymentOf(obj runtime.Object) *deployment {
 	return nil
 }
 
-// requested returns a contract if the deployment wants a guest for it, and otherwise nil.
+// requested returns the named contract if the deployment wants a guest for it, and otherwise nil.
 func (d *deployment) requested(name string) *socialweb.Contract {
 	if d == nil || d.DeletionTimestamp != nil || d.ended {
 		return nil
@@ -75,8 +76,8 @@ func (w Warner) Deployment(ctx context.Context, change registry.Change) []string
 		if request.Superseded || g.Replaced && !w.replaces(ctx, old, updated, status, request.ComputeContract) {
 			continue
 		}
-		// A guest without a request either belongs to another installation or is an orphan. Writes
-		// to the deployment do not end orphans.
+		// A guest without a ComputeContract either belongs to another installation or is an orphan.
+		// Writes to the deployment do not end orphans.
 		if g.Elsewhere = request.ComputeContract == ""; g.Elsewhere && !w.reachesExecutor(ctx, old, updated) {
 			continue
 		}
@@ -88,8 +89,8 @@ func (w Warner) Deployment(ctx context.Context, change registry.Change) []string
 	return warnings
 }
 
-// reachesExecutor reports whether a write changes a record that another installation runs. updated is
-// nil for a deletion.
+// reachesExecutor reports whether a write changes the record of a deployment that another
+// installation runs. The parameter updated is nil for a deletion.
 func (w Warner) reachesExecutor(ctx context.Context, old, updated *deployment) bool {
 	record := old.spec.Record
 	if record == nil || updated == nil && record.DeletionPolicy == socialweb.DeletionRetain || updated != nil && updated.spec.Record == nil {
@@ -99,8 +100,9 @@ func (w Warner) reachesExecutor(ctx context.Context, old, updated *deployment) b
 	return repo != nil && meta.IsStatusConditionFalse(repo.Status.Conditions, v1alpha1.ConditionExecutor)
 }
 
-// replaces reports whether a write makes the policy OnChange replace the guest of a contract that stays
-// requested. That requires an edit that outdates the guest, or setting the policy after such an edit.
+// replaces reports whether a write causes the replace policy OnChange to replace the guest of a
+// contract that stays requested. That happens if the write changes the contract so that it needs a
+// new guest, or if the write sets the policy after such a change.
 func (w Warner) replaces(ctx context.Context, old, updated *deployment, status socialweb.ContractStatus, computeContract string) bool {
 	if updated.requested(status.Name).Replace != socialweb.ReplaceOnChange {
 		return false
@@ -122,7 +124,7 @@ func (w Warner) replaces(ctx context.Context, old, updated *deployment, status s
 	return is.NeedsNewGuest(cmp.Or(c.Annotations[v1alpha1.AnnotationBaseline], c.Spec.Baseline()), status.Winner)
 }
 
-// guestSpec returns what determines the guest of a requested contract.
+// guestSpec returns the ComputeContract spec that describes the guest of a requested contract.
 func (d *deployment) guestSpec(name string) *v1alpha1.ComputeContractSpec {
 	var c v1alpha1.Contract
 	_ = v1alpha1.Convert_socialweb_Contract_To_v1alpha1_Contract(d.requested(name), &c, nil) // The conversion only copies fields.

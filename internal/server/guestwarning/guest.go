@@ -12,7 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 )
 
-// These names are suggested for a guest that has no deployment, or whose deployment is unknown.
+// These names appear in the suggested undelete command if a guest has no deployment, or if its
+// deployment is unknown.
 const defaultDeployment, defaultContract = "undeleted", "vm"
 
 // guest describes a guest that is about to end.
@@ -21,7 +22,7 @@ type guest struct {
 	Deployment, Contract string
 	// Subject names the guest in the warning. It defaults to the contract and its deployment.
 	Subject string
-	// Award is the record key of the guest's award. It is empty if it is unknown.
+	// Award is the record key of the guest's award, or "" if the key is unknown.
 	Award string
 	// KeepSeconds is how long the host keeps the disk. It is nil if that is unknown.
 	KeepSeconds *int32

@@ -17,7 +17,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry"
 )
 
-// listTimeout limits how long a deletion waits for a PDS before its warnings are based on the cache.
+// listTimeout limits how long a deletion waits for a PDS. After the timeout, the warnings are
+// computed from the cache.
 const listTimeout = 2 * time.Second
 
 // Warner implements registry.Kind.EndedGuests for each kind that can end a guest.
@@ -39,14 +40,16 @@ func (w Warner) get(ctx context.Context, resource, name, resourceVersion string)
 	return obj
 }
 
-// ComputeContract returns the warning for a write that releases or deletes a held ComputeContract.
+// ComputeContract returns the warning for a write that releases or deletes a ComputeContract that
+// has a guest.
 func (w Warner) ComputeContract(ctx context.Context, change registry.Change) []string {
 	c := change.Old.(*socialweb.ComputeContract)
 	if c.Status.Phase != socialweb.ComputeHeld || c.Spec.Release || c.DeletionTimestamp != nil ||
 		change.New != nil && !change.New.(*socialweb.ComputeContract).Spec.Release {
 		return nil
 	}
-	// Without a deployment, undelete creates one for the guest.
+	// If the ComputeContract has no deployment, the undelete command creates a deployment for the
+	// guest.
 	g := guest{Deployment: c.Name, Contract: defaultContract, Subject: `ComputeContract "` + c.Name + `"`, KeepSeconds: c.Status.KeepSeconds}
 	if a := c.Status.Attempt; a != nil {
 		g.Award = path.Base(a.RFP.URI)

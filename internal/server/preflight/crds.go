@@ -59,7 +59,7 @@ func (l checker) checkHiddenCRDs(ctx context.Context, r *Report, apiService stri
 }
 
 // owner reports whether the APIService is served by CRDs or by a Service. Both results are false if
-// it does not exist or reading it is forbidden.
+// the APIService does not exist or may not be read.
 func (l checker) owner(ctx context.Context, apiService string) (byCRDs, byService bool, err error) {
 	o, err := l.objects.Resource(apiServices).Get(ctx, apiService, metav1.GetOptions{})
 	switch {
@@ -73,8 +73,8 @@ func (l checker) owner(ctx context.Context, apiService string) (byCRDs, byServic
 	return byCRDs, !byCRDs, nil
 }
 
-// crds returns the names of the group's CRDs that serve the version. It returns nothing if listing
-// CRDs is forbidden, as it is for the server's own account.
+// crds returns the names of the group's CRDs that serve the version. It returns nothing if the
+// client may not list CRDs. The server's own service account lacks that permission.
 func (l checker) crds(ctx context.Context, group, version string) ([]string, error) {
 	list, err := l.objects.Resource(crds).List(ctx, metav1.ListOptions{})
 	switch {

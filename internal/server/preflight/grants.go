@@ -23,8 +23,8 @@ type grant struct {
 	rights []permission
 	// remedy is the command that creates the object, with %s in place of the subject.
 	remedy string
-	// unless describes an alternative that cannot be checked here. If it is set, a missing grant is
-	// only a warning.
+	// unless describes another way to provide the permissions, which cannot be checked here. If
+	// this field is set, a missing grant is only a warning.
 	unless string
 }
 
@@ -157,7 +157,8 @@ func verbs(r permission, verbs ...string) []permission {
 // sequential reviews could exceed the check's timeout on a slow control plane.
 const maxConcurrentReviews = 8
 
-// missing runs access reviews, and returns descriptions of the denied permissions for each grant.
+// missing runs access reviews. For each grant, it returns descriptions of the permissions that were
+// denied.
 func (l checker) missing(ctx context.Context, grants []grant) ([][]string, error) {
 	lacks := make([][]bool, len(grants))
 	group, ctx := errgroup.WithContext(ctx)

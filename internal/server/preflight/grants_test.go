@@ -17,7 +17,7 @@ import (
 )
 
 // Exactly maxConcurrentReviews access reviews run in parallel. The fake control plane responds only
-// once that many are waiting.
+// when that number of reviews is waiting.
 func TestReviewsRunConcurrently(t *testing.T) {
 	var mu sync.Mutex // guards waiting and most
 	var waiting, most int

@@ -11,7 +11,8 @@ import (
 const (
 	admissionGroup   = "admissionregistration.k8s.io"
 	flowControlGroup = "flowcontrol.apiserver.k8s.io"
-	// hostVersion is the version of both groups that this server's libraries use.
+	// hostVersion is the API version that this server's libraries use for the admission group and
+	// the flow control group.
 	hostVersion = "v1"
 )
 

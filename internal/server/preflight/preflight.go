@@ -91,8 +91,8 @@ func Run(ctx context.Context, c Config) (*Report, error) {
 	return l.run(ctx)
 }
 
-// checker runs the checks once. self acts as the user whose permissions are checked, and client
-// reads the cluster's objects.
+// checker holds the state of one run of the checks. The field self is a client that acts as the
+// user whose permissions are checked. The field client reads the cluster's objects.
 type checker struct {
 	Config
 	client  kubernetes.Interface
@@ -101,8 +101,8 @@ type checker struct {
 }
 
 func (l checker) run(ctx context.Context) (*Report, error) {
-	// Older clusters do not serve SelfSubjectReview. The suggested commands then name the service
-	// account from the manifests.
+	// Older clusters do not serve SelfSubjectReview. On those clusters, the suggested commands name
+	// the service account from the manifests.
 	who := defaultAccount
 	if self, err := l.self.AuthenticationV1().SelfSubjectReviews().Create(ctx, newSelfSubjectReview(), metav1.CreateOptions{}); err == nil {
 		who = self.Status.UserInfo.Username

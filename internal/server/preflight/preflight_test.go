@@ -128,8 +128,9 @@ func TestMissingRights(t *testing.T) {
 	}
 }
 
-// A missing permission to get all credential Secrets is only a warning, because a Role that names
-// each Secret is sufficient but cannot be detected.
+// If the server may not get every Secret in the credentials namespace, the result is only a
+// warning. A Role that names each Secret would be sufficient, and the check cannot detect such a
+// Role.
 func TestCredentialsByNameAreEnough(t *testing.T) {
 	c := newCluster(t)
 	c.forbidden = []string{"get secrets in creds"}
@@ -144,8 +145,8 @@ func TestCredentialsByNameAreEnough(t *testing.T) {
 	}
 }
 
-// Permission to create reviews is checked only for the reviews that the server sends with this
-// client.
+// The permission to create TokenReviews or SubjectAccessReviews is checked only if the server sends
+// those reviews with the checked client.
 func TestReviewsOfAnotherIdentity(t *testing.T) {
 	c := newCluster(t)
 	c.forbidden = []string{"create "}

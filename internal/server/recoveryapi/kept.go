@@ -14,10 +14,11 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// hostsTimeout limits how long one request reads from hosts, so that it can still report the slow ones.
+// hostsTimeout limits how long one request reads from the hosts' repositories, so that there is
+// still time to respond and report which hosts were too slow.
 const hostsTimeout = 20 * time.Second
 
-// guestsQuery contains the parameters of the subresource guests.
+// guestsQuery contains the parameters of the "guests" subresource.
 type guestsQuery struct {
 	kept  bool
 	award string
@@ -63,7 +64,7 @@ func (s *Server) undeletion(ctx context.Context, scope orphanScope, repo string,
 	return lifecycle.Undeletion(scope.account, repo, disk, deployment, request.Contract, scope.contracts, s.Clock.Now())
 }
 
-// hosts returns a reader for one request.
+// hosts returns a reader for the hosts' records that is valid for one request.
 func (s *Server) hosts() recovery.Hosts {
 	return &limitedHosts{s.NewHosts(), time.Now().Add(hostsTimeout)}
 }

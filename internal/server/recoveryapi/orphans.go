@@ -25,8 +25,8 @@ type orphanScope struct {
 	contracts []v1alpha1.ComputeContract
 }
 
-// withOrphans runs do under a lock, so that two requests cannot both act on one orphan or one
-// contract.
+// withOrphans calls the given function under a lock, so that two requests cannot act on the same
+// orphan or contract at once.
 func (s *Server) withOrphans(ctx context.Context, repo string, do func(orphanScope) (any, error)) (any, error) {
 	account, err := s.account(ctx, repo, true)
 	if err != nil {
@@ -47,7 +47,8 @@ func (s *Server) withOrphans(ctx context.Context, repo string, do func(orphanSco
 	return do(scope)
 }
 
-// listContracts returns the workspace's ComputeContracts, or none if another server has them.
+// listContracts returns the workspace's ComputeContracts. The result is empty if another server
+// serves ComputeContracts.
 func (s *Server) listContracts(ctx context.Context, client typed.SocialwebV1alpha1Interface) ([]v1alpha1.ComputeContract, error) {
 	if s.Contracts == nil {
 		return nil, nil

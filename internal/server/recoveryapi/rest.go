@@ -1,5 +1,6 @@
-// Package recoveryapi serves the recovery subresources that package recovery defines, and gives
-// the storage the checks that protect guests from a rollback.
+// Package recoveryapi serves the subresources that are defined in package recovery. It also
+// provides the storage layer with the checks that protect guests when a store or repository is
+// rolled back.
 package recoveryapi
 
 import (
@@ -23,8 +24,8 @@ import (
 // maxBody limits the size of a request in bytes.
 const maxBody = 64 << 10
 
-// endpoint is a subresource that takes and returns plain JSON. As a rest.Connecter it keeps its
-// bodies, which can contain keys, out of the audit log and away from admission webhooks.
+// endpoint is a subresource that takes and returns plain JSON. The bodies can contain keys, so
+// endpoint is a rest.Connecter, whose bodies reach neither the audit log nor admission webhooks.
 type endpoint[In any] struct {
 	parent runtime.Object
 	method string

@@ -87,7 +87,8 @@ func (s *Server) ObserveOnly(ctx context.Context, mount repostore.MountedRepo, o
 	return policy.EffectiveExecution() == socialweb.ExecutionObserveOnly, nil
 }
 
-// collectionOf returns the spec of the collection that serves a deployment. It is empty if there is none.
+// collectionOf returns the spec of the collection that a deployment belongs to. The spec is empty
+// if the deployment belongs to no collection.
 func collectionOf(ctx context.Context, client typed.SocialwebV1alpha1Interface, obj runtime.Object) (v1alpha1.InfraCollectionSpec, error) {
 	object := obj.(metav1.Object)
 	name := object.GetLabels()[v1alpha1.LabelCollection]

@@ -33,8 +33,8 @@ type Server struct {
 	// NewHosts returns a reader for the receipts of other accounts. Tenants choose these accounts, so a reader
 	// and its caches last for only one request.
 	NewHosts func() recovery.Hosts
-	// Contracts creates ComputeContracts, and SSH signs for them. Both are nil if another server
-	// serves ComputeContracts.
+	// Contracts creates ComputeContracts, and SSH is the signer for their guests. Both fields are
+	// nil if another server serves ComputeContracts.
 	Contracts rest.Creater
 	SSH       *computecontract.SSHREST
 	// ValidateContract returns the validating admission check for the creation of a ComputeContract
@@ -104,7 +104,8 @@ func (s *Server) takeOver(ctx context.Context, name string, _ none) (any, error)
 	if err != nil {
 		return nil, err
 	}
-	// Ingest the previous executor's last statuses while this installation still follows them.
+	// Before the takeover, ingest the last statuses that the previous executor published.
+	// Afterwards, this installation no longer takes statuses from the records.
 	if err := s.Hub.Sync(ctx, workspaceOf(ctx), name); err != nil {
 		return nil, err
 	}
@@ -115,8 +116,8 @@ func (s *Server) takeOver(ctx context.Context, name string, _ none) (any, error)
 	return none{}, nil
 }
 
-// keys exports or extends the key ring. The keys open the guests of every workspace, so only the
-// operator's workspace can reach them.
+// keys exports the key ring or adds keys to it. The keys grant access to the guests of every
+// workspace, so this subresource is available only in the operator's workspace.
 func (s *Server) keys(ctx context.Context, name string, request recovery.KeyRequest) (any, error) {
 	if workspaceOf(ctx) != workspaces.Default {
 		return nil, apierrors.NewForbidden(v1alpha1.Resource("computecontracts/"+recovery.SubresourceKey), name,

@@ -14,8 +14,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// If a spec's event source cannot be created, the conditions for that generation report the error.
-// A repository that was mounted for an earlier spec stays mounted.
+// If the event source in an AtprotoRepo's spec cannot be created, the conditions for that
+// generation report the error. If the repository was already mounted with an earlier spec, it stays
+// mounted.
 func TestSpecThatCantBeApplied(t *testing.T) {
 	const did, pds = "did:plc:alicealicealicealicealic", "https://pds.example"
 	boom := errors.New("no Jetstream anywhere")

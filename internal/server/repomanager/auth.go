@@ -34,8 +34,8 @@ func (r *rotatingAuth) Authorize(ctx context.Context, req *http.Request) (uint64
 		return 0, err
 	}
 	gen, err := inner.Authorize(ctx, req)
-	// Logins are rate-limited after failures. Reload in that case too, because the password may
-	// have been corrected since.
+	// The PDS rate-limits logins after failures. The credentials are reloaded in that case too,
+	// because the password may have been corrected in the meantime.
 	if errors.Is(err, atproto.ErrUnauthorized) || errors.Is(err, atproto.ErrRateLimited) {
 		changed, rerr := r.reload(ctx, epoch)
 		if rerr != nil || !changed {
@@ -84,8 +84,9 @@ func (r *rotatingAuth) current(ctx context.Context) (atproto.Auth, uint32, error
 	return r.inner, r.epoch, nil
 }
 
-// reload reads the credentials from the provider, and reports whether they have changed since
-// epoch. If another caller has already replaced them, it keeps that caller's result.
+// reload reads the credentials from the provider, and reports whether they have changed since the
+// given epoch. If another caller has already replaced the credentials, reload keeps that caller's
+// result.
 func (r *rotatingAuth) reload(ctx context.Context, epoch uint32) (bool, error) {
 	creds, err := find(ctx, r.provider, r.workspace, r.name)
 	if err != nil {

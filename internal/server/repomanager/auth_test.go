@@ -103,7 +103,7 @@ func TestCredentialsRotate(t *testing.T) {
 	}
 }
 
-// A renewal for a generation from an earlier session has no effect.
+// Calling Renew with a generation that belongs to an earlier session has no effect.
 func TestSessionGenerationsDoNotCollide(t *testing.T) {
 	p := &provider{password: "right"}
 	r := newRotating(p)

@@ -50,8 +50,9 @@ func (m *Manager) terminateCollection(ctx context.Context, client versioned.Inte
 	if err != nil {
 		return 0, err
 	}
-	// An object with the label but no owner reference has already been orphaned, either here or by
-	// a garbage collector, and its label must still be removed.
+	// An object that has the collection's label but no owner reference has already been orphaned,
+	// either here or by a garbage collector. It still counts as a child, because the label must be
+	// removed.
 	children := slices.DeleteFunc(all, func(o metav1.Object) bool { return !c.owns(o) && !c.labels(o) })
 	if len(children) == 0 {
 		return 0, m.release(ctx, client, c)
@@ -87,15 +88,15 @@ func (c *collection) labels(o metav1.Object) bool {
 	return o.GetLabels()[v1alpha1.LabelCollection] == v1alpha1.LabelValue(c.Name)
 }
 
-// reappears reports whether deleted children would be recreated from their records, which happens
-// in a read-only default repository. Such children are orphaned instead, because they would exist
-// without the collection too.
+// reappears reports whether the collection's children would be recreated from their records after
+// being deleted. That happens in a read-only default repository, whose records appear as objects
+// even without a collection. Such children are orphaned instead of deleted.
 func (m *Manager) reappears(c *collection) bool {
 	repo := m.mirror.get(c.slot().repo)
 	return repo != nil && repo.Spec.Default && (repo.Spec.Access == v1alpha1.AccessRead || repo.Spec.CredentialsRef == nil)
 }
 
-// forEachChild calls end for all children in parallel, and returns the first error.
+// forEachChild calls the given function for all children in parallel, and returns the first error.
 func (m *Manager) forEachChild(ctx context.Context, client versioned.Interface, c *collection, children []metav1.Object, end func(context.Context, collectionAPI, *collection, metav1.Object) error) error {
 	api := c.kind.api(client)
 	var group errgroup.Group

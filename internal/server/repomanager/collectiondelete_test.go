@@ -123,8 +123,9 @@ func deleted(finalizers ...string) func(*v1alpha1.InfraCollection) {
 	}
 }
 
-// An orphan deletion is recorded before any child is changed. It still orphans the children after a
-// garbage collector has removed the orphan finalizer.
+// When a collection is deleted with the orphan policy, the manager records the policy in the status
+// before it changes any child. It must still orphan the children after a garbage collector has
+// removed the orphan finalizer.
 func TestOrphaningIsRemembered(t *testing.T) {
 	hub := &collectionHub{}
 	c, child := aCollection("col")
@@ -226,8 +227,8 @@ func TestCollectionThatCantBeClosed(t *testing.T) {
 	}
 }
 
-// The delay between status writes grows with the number of children, because each write sends all
-// of them to every watcher.
+// The delay between status writes grows with the number of children, because each write sends the
+// list of all children to every watcher.
 func TestStatusOfALargeCollection(t *testing.T) {
 	hub := &collectionHub{members: repostore.Members{Compared: true}}
 	add := func(n int) {
@@ -298,8 +299,9 @@ func TestCollectionStatusIsThrottled(t *testing.T) {
 	}
 }
 
-// If two collections were created in the same second, the one that already holds the slot keeps it.
-// A terminating collection holds its slot until it is gone.
+// Two collections can refer to the same records, but only one serves them. If both were created in
+// the same second, the one that already serves the records continues to do so. A terminating
+// collection continues to serve them until it is gone.
 func TestSlotHolder(t *testing.T) {
 	hub := &collectionHub{}
 	c, _ := aCollection("z")

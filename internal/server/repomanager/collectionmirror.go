@@ -33,8 +33,8 @@ func (c *collection) slot() collectionSlot {
 	return collectionSlot{c.kind, key{c.Annotations[workspaces.Annotation], c.Spec.RepoRef.Name}}
 }
 
-// collectionMirror caches the collections of all workspaces, and calls change for each slot whose
-// collections change.
+// collectionMirror caches the collections of all workspaces. When a collection changes, the mirror
+// invokes its callback for the affected slots.
 type collectionMirror struct {
 	change func(collectionSlot)
 
@@ -111,9 +111,9 @@ func (m *collectionMirror) setLocked(k collectionKey, c *collection) (was *colle
 	return was
 }
 
-// holder returns the collection that serves a slot, which is the oldest one. A terminating
-// collection keeps the slot until it is gone. Otherwise another collection could recreate the
-// children of read-only records, and the deletion would never finish.
+// holder returns the collection that serves a slot, which is the oldest collection that refers to
+// the slot. A terminating collection keeps the slot until it is gone. Otherwise another collection
+// could recreate the children from read-only records, and the deletion would never finish.
 func (m *collectionMirror) holder(s collectionSlot) *collection {
 	var first *collection
 	for _, c := range m.at(s) {

@@ -29,7 +29,7 @@ const defaultMaxItems = 1000
 type collectionState struct {
 	mark  repostore.MembersMark // version of the members in the status
 	ready readiness             // readiness in the status
-	// workspace is the workspace's presence when the status was computed.
+	// workspace records whether the workspace existed when the status was computed.
 	workspace presence
 	read      time.Time // when the members were last read
 	wrote     time.Time // when the status was last written

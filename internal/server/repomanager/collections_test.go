@@ -66,9 +66,12 @@ func eventually(t *testing.T, f func() string) {
 	t.Fatal(last)
 }
 
-// shows waits until a collection has the given children and conditions. A child is written as
-// "name", a record that another object binds as "name!", and a name conflict as "rkey?". A
-// condition is written as "type=reason".
+// shows waits until a collection has the given children and conditions. The arguments use this
+// notation:
+//   - "name" is a child.
+//   - "name!" is a record that is bound to another object.
+//   - "rkey?" is a record with a name conflict.
+//   - "type=reason" is a condition.
 func (w *world) shows(t *testing.T, name string, children []string, reasons ...string) *v1alpha1.InfraCollection {
 	t.Helper()
 	var c *v1alpha1.InfraCollection
@@ -134,9 +137,9 @@ func (w *world) infras(t *testing.T) map[string]*v1alpha1.Infra {
 	return out
 }
 
-// A collection of a read-only repository starts serving once its AtprotoRepo exists, enforces
-// maxItems, and excludes a second collection. Deleting it deletes its children but not their
-// records.
+// A collection of a read-only repository creates its children once its AtprotoRepo exists, and
+// enforces maxItems. A second collection cannot serve the same records. Deleting the collection
+// deletes its children but not their records.
 func TestCollectionOfAReadRepo(t *testing.T) {
 	w := start(t)
 	bob := w.directClient(t, w.pds.Accounts[1])

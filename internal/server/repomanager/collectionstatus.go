@@ -19,9 +19,9 @@ import (
 // size limit.
 const childrenBytes = 900_000
 
-// childPause is the minimum delay between status writes, per child. Every write sends all children
-// to every watcher, so this limits that traffic to about 200 KB per second however fast records are
-// created.
+// childPause, multiplied by the number of children, is the minimum delay between status writes.
+// Every write sends the list of all children to every watcher. The delay limits that traffic to
+// about 200 KB per second, no matter how fast records are created.
 const childPause = time.Millisecond
 
 // readiness is the content of a collection's Ready condition.
@@ -33,8 +33,8 @@ type readiness struct {
 // coarse returns r without its message, which changes constantly during a PDS outage.
 func (r readiness) coarse() readiness { return readiness{r.verdict, r.reason, ""} }
 
-// readinessOf determines from a collection's slot and AtprotoRepo whether its records can be
-// served. It does not consider the members.
+// readinessOf determines whether a collection's records can be served, based on the collection's
+// slot and AtprotoRepo. It does not consider the individual records.
 func (m *Manager) readinessOf(c *collection) readiness {
 	s := c.slot()
 	if first := m.collections.holder(s); first != nil && first.UID != c.UID {

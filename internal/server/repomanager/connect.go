@@ -54,8 +54,8 @@ type sourceError struct{ error }
 // Unwrap returns the cause.
 func (e *sourceError) Unwrap() error { return e.error }
 
-// tenantOf returns the tenant for a workspace's PDS request budget. The default workspace has no
-// tenant, so its accounts are queued separately.
+// tenantOf returns the name under which a workspace's requests share a PDS's request budget. The
+// name is empty for the default workspace, so each account in that workspace is queued separately.
 func tenantOf(workspace string) string {
 	if workspace == workspaces.Default {
 		return ""

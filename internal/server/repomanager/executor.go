@@ -11,8 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// claimNeedsRepair reports whether a rollback requires this AtprotoRepo to write its claim again:
-// either the claim was reverted, or reads fail until the repository has a new commit.
+// claimNeedsRepair reports whether this AtprotoRepo must write its executor claim again after a
+// rollback of the repository. That is necessary if the rollback reverted the claim, or if reads
+// will fail until the repository has a new commit.
 func claimNeedsRepair(obj *v1alpha1.AtprotoRepo, state repostore.RepoState) bool {
 	held := obj.Status.Executor
 	if held == nil || held.Holder != string(obj.UID) || obj.DeletionTimestamp != nil || obj.Status.Access != v1alpha1.AccessReadWrite {
@@ -37,8 +38,8 @@ func (m *Manager) repairClaim(ctx context.Context, k key, r *repo, obj *v1alpha1
 	return err
 }
 
-// resign gives up the claim of an AtprotoRepo that is being deleted. A failure does not block the
-// deletion, because the PDS or the credentials may be gone for good.
+// resign gives up the executor claim of an AtprotoRepo that is being deleted. A failure does not
+// block the deletion, because the PDS or the credentials may be permanently gone.
 func resign(ctx context.Context, r *repo, obj *v1alpha1.AtprotoRepo) {
 	if r.conn == nil || obj.Status.Access != v1alpha1.AccessReadWrite {
 		return
@@ -50,8 +51,9 @@ func resign(ctx context.Context, r *repo, obj *v1alpha1.AtprotoRepo) {
 	}
 }
 
-// orphanUsers returns an InUse entry if the AtprotoRepo has orphans, which depend on its heartbeat.
-// The entry blocks deletion, unless a user has chosen to leave the orphans.
+// orphanUsers returns an item for the InUse condition if the AtprotoRepo has orphans, because they
+// depend on its heartbeat. The item blocks the deletion of the AtprotoRepo, unless a user has
+// chosen to leave the orphans running.
 func orphanUsers(obj *v1alpha1.AtprotoRepo) []string {
 	leave := obj.Annotations[recovery.AnnotationLeaveOrphans] == "true"
 	orphans := meta.FindStatusCondition(obj.Status.Conditions, v1alpha1.ConditionOrphans)
@@ -61,8 +63,8 @@ func orphanUsers(obj *v1alpha1.AtprotoRepo) []string {
 	return []string{"the guests that `kubectl infra orphans` lists"}
 }
 
-// executor sets status.executor and the Executor condition. The status remembers a claim that a
-// rollback removed until repairClaim has restored it.
+// executor sets status.executor and the Executor condition. If a rollback removed the claim, the
+// status keeps the old claim until repairClaim has restored it.
 func (c conditions) executor(obj *v1alpha1.AtprotoRepo, status *v1alpha1.AtprotoRepoStatus, state repostore.RepoState) {
 	if state.Executor.Epoch == 0 || claimNeedsRepair(obj, state) {
 		return

@@ -36,9 +36,10 @@ func (m *Manager) terminate(ctx context.Context, k key, r *repo, obj *v1alpha1.A
 	if err != nil {
 		return 0, err
 	}
-	// The order matters. Closing the repository stops every replica from starting a new binding,
-	// even if it has not seen the deletion. Once no write is in flight, the list of users includes
-	// every object that earlier writes created.
+	// The order matters. Closing the repository stops every replica from binding another object to
+	// it, even a replica that has not seen the deletion. The objects that use the repository are
+	// listed only when no write is in flight, so the list includes every object that earlier writes
+	// created.
 	if err := m.Hub.CloseRepo(ctx, k.workspace, k.name, obj.UID); err != nil {
 		return 0, err
 	}
@@ -149,8 +150,8 @@ func usersOf(ctx context.Context, client versioned.Interface, repo string) ([]st
 }
 
 // contractsBy returns the names of the unfinished ComputeContracts that requested their guests
-// through a repository. They need the repository to release those guests. The result is empty if
-// this server does not serve ComputeContracts.
+// through a repository. These ComputeContracts need the repository to release their guests. The
+// result is empty if this server does not serve ComputeContracts.
 func contractsBy(ctx context.Context, client versioned.Interface, repo string) ([]string, error) {
 	list, err := client.SocialwebV1alpha1().ComputeContracts().List(ctx, metav1.ListOptions{})
 	if apierrors.IsNotFound(err) {
@@ -169,7 +170,8 @@ func contractsBy(ctx context.Context, client versioned.Interface, repo string) (
 	return users, nil
 }
 
-// offersWithGuests names the ComputeOffers that need a repository to write their guests' receipts.
+// offersWithGuests returns the names of the ComputeOffers that need a repository to write their
+// guests' receipts.
 func (m *Manager) offersWithGuests(ctx context.Context, k key) ([]string, error) {
 	if m.HostingFor == nil {
 		return nil, nil
@@ -192,7 +194,8 @@ func (m *Manager) offersWithGuests(ctx context.Context, k key) ([]string, error)
 		if o.Spec.RepoRef.Name != k.name {
 			continue
 		}
-		// The status counts a guest until its final receipt, but it counts new guests late.
+		// The offer's status counts a guest until the guest's final receipt is written. However, a
+		// new guest appears in that count only after a delay.
 		used := o.Status.Guests > 0
 		if !used {
 			guests, err := api.ManagedDeployments().List(ctx, metav1.ListOptions{LabelSelector: hostingv1alpha1.LabelOffer})

@@ -64,7 +64,8 @@ type Config struct {
 	All versioned.Interface
 	// For returns a client for one workspace.
 	For func(workspace string) (versioned.Interface, error)
-	// HostingFor returns a workspace's client of the hosting group. If nil, there are no offers.
+	// HostingFor returns a workspace's client for the hosting API group. If HostingFor is nil, the
+	// server has no ComputeOffers.
 	HostingFor func(workspace string) (hostingclient.Interface, error)
 	// Credentials looks up the accounts' credentials.
 	Credentials credentials.Provider
@@ -103,7 +104,7 @@ type Manager struct {
 	collectionStates map[collectionKey]collectionState
 	repos            map[key]*repo
 	// loading contains the AtprotoRepos from the initial list that have not been reconciled yet. It
-	// is nil before that list arrives and after all are reconciled.
+	// is nil until that list arrives, and is nil again once all of them are reconciled.
 	loading map[key]bool
 	loaded  bool
 }
@@ -218,8 +219,8 @@ func (m *Manager) pollStatuses(ctx context.Context) {
 	}
 }
 
-// staleRepos returns the AtprotoRepos whose status is out of date, or that need their DID document
-// read or their claim repaired.
+// staleRepos returns the AtprotoRepos that need a reconcile, because the status is out of date, the
+// DID document must be read again, or the executor claim must be repaired.
 func (m *Manager) staleRepos() []key {
 	type pair struct {
 		key  key

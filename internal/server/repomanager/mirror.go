@@ -13,8 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 )
 
-// mirror caches the AtprotoRepos of all workspaces, and calls change for each one that changes. It
-// replaces an informer, whose keys do not include the workspace.
+// mirror caches the AtprotoRepos of all workspaces, and invokes its callback for each AtprotoRepo
+// that changes. An informer cannot be used, because its keys do not include the workspace.
 type mirror struct {
 	store  cache.Store
 	change func(key)

@@ -40,7 +40,7 @@ func (d *directory) Resolve(_ context.Context, did string) (*identity.Identity, 
 }
 
 // When an account's PDS fails, the manager reads the DID document again and follows the account to
-// its new PDS. It does not read the document early while the PDS works.
+// its new PDS. While the PDS works, the manager reads the document only at the regular interval.
 func TestAccountThatMoved(t *testing.T) {
 	clk := clocktesting.NewFakeClock(time.Unix(1_800_000_000, 0))
 	hub, dir := &failing{}, &directory{pds: "https://old.example"}

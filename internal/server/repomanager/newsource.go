@@ -26,7 +26,7 @@ type EventOptions struct {
 	Jetstream string
 	// DisablePublicJetstream keeps the source type Auto from using events.PublicJetstream.
 	DisablePublicJetstream bool
-	// Keys verify the commits that the source type Auto polls.
+	// Keys resolves the signing keys that verify the commits that the source type Auto polls.
 	Keys atproto.KeyResolver
 	// PollInterval is the interval of the source type Poll. Zero selects the default.
 	PollInterval time.Duration

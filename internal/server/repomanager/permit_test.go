@@ -75,7 +75,8 @@ func (l *listener) logins() (n int) {
 	return n
 }
 
-// plc is a fake directory that resolves DIDs and handles. If outage is set, every call returns it.
+// plc is a fake directory that resolves DIDs and handles. If the field outage is set, every call
+// returns that error.
 type plc struct {
 	pds     map[string]string // PDS by DID
 	handles map[string]string // DID by handle

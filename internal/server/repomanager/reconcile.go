@@ -58,9 +58,9 @@ func (m *Manager) reconcile(ctx context.Context, k key) (requeueAfter time.Durat
 	return requeueAfter, errors.Join(err, werr)
 }
 
-// mountKnown mounts a repository without network calls, if the spec and the status contain its DID
-// and PDS. A writable repository is mounted only after its PDS has been probed, unless the server's
-// readiness is waiting for the mount.
+// mountKnown mounts a repository without network calls, if its DID and PDS are known from the spec
+// and the status. A writable repository is normally mounted only after its PDS has been probed for
+// swapRecord support. It is mounted earlier if the server cannot become ready without the mount.
 func (m *Manager) mountKnown(k key, r *repo, obj *v1alpha1.AtprotoRepo) error {
 	a, ok := known(obj)
 	if !ok {

@@ -28,8 +28,8 @@ type repo struct {
 	resolved bool
 	// resolvedAt is when the DID document was last read.
 	resolvedAt time.Time
-	// authorized is the error from the last check of the credentials. They are valid if it is nil
-	// and authChecked is set.
+	// authorized is the error from the last check of the credentials. The credentials are valid if
+	// this error is nil and authChecked is set.
 	authorized  error
 	authChecked time.Time
 	// swap records whether the PDS enforces swapRecord.
@@ -39,10 +39,11 @@ type repo struct {
 	wrote time.Time
 	// reconciles counts completed reconciles. The fields above change only during a reconcile.
 	reconciles int
-	// shown is the state that the current status reflects exactly. It is zero if that state is
-	// unknown.
+	// shown is the observed state from which the current status was computed. It is zero if that
+	// state is unknown.
 	shown observedState
-	// claimRepaired is one more than the epoch in which the executor claim was last repaired.
+	// claimRepaired is the epoch in which the executor claim was last repaired, plus one. Zero
+	// means that the claim has never been repaired.
 	claimRepaired int64
 }
 
@@ -67,9 +68,9 @@ func (r *repo) granted(spec *v1alpha1.AtprotoRepoSpec) repostore.Access {
 	}
 }
 
-// observedState contains the inputs of a healthy, caught-up repository's status. The manager
-// compares it every second to avoid computing each status. It does not cover errors or lag, which
-// appear in the status as messages and durations.
+// observedState contains the inputs from which the status of a healthy, caught-up repository is
+// computed. The manager compares these inputs every second, which is cheaper than computing each
+// status. They do not include errors or lag, which appear in the status as messages and durations.
 type observedState struct {
 	obj              *v1alpha1.AtprotoRepo // the cached object, which is immutable
 	reconciles       int
@@ -82,8 +83,8 @@ type observedState struct {
 	executor         repostore.ExecutorState
 }
 
-// snapshot returns the current inputs of the status. known is true if the status already reflects
-// them.
+// snapshot returns the current inputs of the status. The second result is true if the status
+// already reflects those inputs.
 func (r *repo) snapshot(obj *v1alpha1.AtprotoRepo, state repostore.RepoState, workspace presence) (s observedState, known bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

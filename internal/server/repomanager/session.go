@@ -15,8 +15,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// sessionWarning is how long before the end of an OAuth session its condition becomes True. The alert
-// InfraAPIServerSessionExpiring uses the same time.
+// sessionWarning is how long before the end of an OAuth session the SessionExpiring condition
+// becomes True. The alert InfraAPIServerSessionExpiring uses the same duration.
 const sessionWarning = 5 * 24 * time.Hour
 
 // sessionAuth is the Auth of an OAuth session.
@@ -80,7 +80,8 @@ func (r *repo) sessionEndLocked() time.Time {
 	return s.expiresAt
 }
 
-// sessionExpiring sets the condition for an OAuth session that ends at the given time, or removes it if that is zero.
+// sessionExpiring sets the condition for an OAuth session that ends at the given time. If the time
+// is zero, it removes the condition.
 func (c conditions) sessionExpiring(end time.Time) {
 	at := end.UTC().Format(time.RFC3339)
 	const remedy = ": log in again, because hosts delete the guests of an account that stops sending heartbeats"

@@ -11,7 +11,8 @@ import (
 )
 
 // Workspaces returns the workspaces that have AtprotoRepos or collections in the cache, except for
-// the default workspace. Other workspaces have no objects on which to set a condition.
+// the default workspace. A workspace without such objects is omitted, because it has nothing on
+// which to set a condition.
 func (m *Manager) Workspaces() []string {
 	var out []string
 	for _, o := range m.mirror.store.List() {

@@ -24,9 +24,10 @@ const (
 	fieldManager = "infra-apiserver-etcd-certificates"
 )
 
-// Ensure generates any certificates that the Secrets lack, and returns etcd's TLS files by name.
-// The CA is written first. If Ensure is interrupted after that, the next call sees that the client
-// certificate is from a different CA and replaces it.
+// Ensure generates any certificates that the Secrets lack, and returns etcd's TLS files as a map
+// from file name to content. The CA is written before the client certificate. If Ensure is
+// interrupted in between, the next call sees that the client certificate is from a different CA,
+// and replaces the client certificate.
 func Ensure(ctx context.Context, o Options) (map[string][]byte, error) {
 	if o.Clock == nil {
 		o.Clock = clock.RealClock{}
@@ -91,7 +92,8 @@ func (o Options) ensureClient(ctx context.Context, ca *certpair.Pair) error {
 	return o.update(ctx, secret, data, leaf.Cert.NotAfter)
 }
 
-// files returns a certificate, its key and the CA certificate that verifies the peer, by file name.
+// files returns a map from file name to content. The files are a certificate, its key, and the CA
+// certificate that verifies the peer.
 func files(p, ca *certpair.Pair) (map[string][]byte, error) {
 	out := map[string][]byte{}
 	var err error

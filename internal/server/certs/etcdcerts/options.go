@@ -13,9 +13,11 @@ type Options struct {
 	Client kubernetes.Interface
 	// Namespace is the namespace of both Secrets.
 	Namespace string
-	// ServerSecret holds ca.crt, ca.key, tls.crt and tls.key of etcd.
+	// ServerSecret is the name of the Secret that contains etcd's ca.crt, ca.key, tls.crt and
+	// tls.key.
 	ServerSecret string
-	// ClientSecret holds ca.crt, tls.crt and tls.key for the API server.
+	// ClientSecret is the name of the Secret that contains the API server's ca.crt, tls.crt and
+	// tls.key.
 	ClientSecret string
 	// Names are the DNS names at which the API server reaches etcd. localhost and
 	// 127.0.0.1 are added, for etcdctl in the pod.

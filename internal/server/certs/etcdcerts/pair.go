@@ -16,7 +16,8 @@ const (
 	lifetime = 10 * 365 * 24 * time.Hour
 	// renewal is how long before its expiry a certificate is replaced.
 	renewal = 365 * 24 * time.Hour
-	// backdate allows for clock skew.
+	// backdate is how long before its creation a certificate becomes valid, to allow for clock
+	// skew.
 	backdate = 5 * time.Minute
 )
 
@@ -29,8 +30,8 @@ func newAuthority(now time.Time) (*certpair.Pair, error) {
 	})
 }
 
-// newServer generates etcd's server certificate. It also allows client authentication, because
-// etcd's gateway uses it to connect to etcd.
+// newServer generates etcd's server certificate. The certificate is also valid for client
+// authentication, because etcd's gateway presents it when connecting to etcd.
 func newServer(now time.Time, ca *certpair.Pair, names []string) (*certpair.Pair, error) {
 	return sign(now, ca, x509.Certificate{
 		Subject:     pkix.Name{CommonName: names[0]},

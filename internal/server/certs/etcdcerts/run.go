@@ -14,9 +14,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
-// Run fills in the Secrets and writes etcd's files. It tries until it succeeds or ctx
-// ends, and says why it couldn't: the cluster may not be up, or the Secrets and
-// rights not applied yet.
+// Run fills in the Secrets and writes etcd's files. It retries until it succeeds or ctx is
+// canceled, and reports why an attempt failed. Failures are expected at first, because the cluster
+// may not be up, and the Secrets and RBAC rules may not have been applied yet.
 func Run(ctx context.Context, o Options) error {
 	backoff := wait.Backoff{Duration: time.Second, Factor: 2, Jitter: 0.2, Steps: 5, Cap: 15 * time.Second}
 	var files map[string][]byte

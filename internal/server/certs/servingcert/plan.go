@@ -35,8 +35,8 @@ const (
 	removedExpired change = "removed expired CAs from the trust bundle"
 )
 
-// plan returns the next state of the Secret, which is s if nothing is due. published is true if
-// clients already have the newest CA in their trust bundle.
+// plan returns the next state of the Secret. If no renewal is due, it returns s unchanged. The
+// parameter published is true if clients already have the newest CA in their trust bundle.
 func (s state) plan(now time.Time, names []string, published bool) (state, []change, error) {
 	var changes []change
 	valid := slices.DeleteFunc(slices.Clone(s.trusted), func(ca *x509.Certificate) bool { return !now.Before(ca.NotAfter) })
@@ -76,9 +76,9 @@ func (s state) leafDue(now time.Time, names []string, published bool) bool {
 	return due && known
 }
 
-// leafNames returns the DNS names for the next leaf. It keeps the names of a current leaf that is
-// not due for renewal. Otherwise replicas with different flags, as during a rolling update, would
-// keep removing each other's names.
+// leafNames returns the DNS names for the next leaf. If the current leaf is not due for renewal,
+// its names are included. Otherwise replicas with different flags, as during a rolling update,
+// would keep removing each other's names.
 func (s state) leafNames(now time.Time, names []string) []string {
 	out := slices.Clone(names)
 	if s.leaf != nil && now.Before(s.leaf.Cert.NotAfter.Add(-leafRenewal)) {

@@ -70,8 +70,7 @@ type Rotator struct {
 	unregistered bool
 }
 
-// New returns a Rotator that serves its own certificate until Run has read the
-// Secret.
+// New returns a Rotator. Until Run has read the Secret, the Rotator serves a temporary certificate.
 func New(c Config) (*Rotator, error) {
 	if len(c.DNSNames) == 0 {
 		return nil, errors.New("serving certificate: no DNS names")
@@ -183,8 +182,8 @@ func (r *Rotator) reconcileOnce(ctx context.Context) error {
 	return registrationErr
 }
 
-// serve switches to leaf. It keeps the current certificate if that is still valid and clients may
-// not trust leaf yet.
+// serve starts to serve the given leaf certificate. However, if clients may not trust that
+// certificate yet, and the current certificate is still valid, serve keeps the current one.
 func (r *Rotator) serve(ctx context.Context, leaf *certpair.Pair) error {
 	if canServe(r.served, r.config.Clock.Now(), r.config.DNSNames) && !slices.ContainsFunc(r.trusted, leaf.SignedBy) {
 		return nil

@@ -147,8 +147,8 @@ func (c *cluster) bundle(t *testing.T) string {
 	return string(b)
 }
 
-// settled waits until every replica serves the Secret's certificate, that certificate differs from
-// before, and the APIService trusts it.
+// settled waits until every replica serves the Secret's certificate and the APIService trusts it.
+// The certificate must differ from the one in the parameter "before".
 func (c *cluster) settled(t *testing.T, before string, replicas ...*Rotator) (served string) {
 	t.Helper()
 	eventually(t, func() (ok bool) {
@@ -172,7 +172,8 @@ func (c *cluster) renewed(t *testing.T, before string, d time.Duration, replicas
 	return served
 }
 
-// served returns the Secret's certificate, and whether the conditions of settled are met.
+// served returns the Secret's certificate, and reports whether the conditions that
+// [cluster.settled] waits for are met.
 func (c *cluster) served(t *testing.T, before string, replicas []*Rotator) (string, bool) {
 	t.Helper()
 	s, err := c.client.CoreV1().Secrets("infra").Get(t.Context(), "serving", metav1.GetOptions{})
@@ -243,8 +244,8 @@ func TestBundleAndSecretAreRestored(t *testing.T) {
 	c.settled(t, first, r) // The watch triggers this reconcile.
 }
 
-// While the APIService cannot be patched, a replica switches to an untrusted certificate only if it
-// has no other.
+// While the APIService cannot be patched, a new certificate is untrusted. A replica must switch to
+// such a certificate only if it has no other valid certificate.
 func TestTrustComesFirst(t *testing.T) {
 	c := newCluster(t, newAPIService(nil))
 	var forbidden atomic.Bool
@@ -258,7 +259,7 @@ func TestTrustComesFirst(t *testing.T) {
 	first := c.settled(t, "", r)
 	forbidden.Store(true)
 	stop()
-	// Deleting the Secret forces a new CA, which cannot be published.
+	// Deleting the Secret forces the creation of a new CA, which cannot be added to the APIService.
 	if err := c.client.CoreV1().Secrets("infra").Delete(t.Context(), "serving", metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
