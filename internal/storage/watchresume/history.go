@@ -14,8 +14,8 @@ import (
 // progressInterval is how often a scan requests a progress notification.
 const progressInterval = 10 * time.Millisecond
 
-// historyLimits bounds the cost of scanning history, so that a scan is never worse than returning
-// 410.
+// historyLimits bounds the cost of scanning etcd's history, so that a scan is never worse than
+// rejecting the watch with 410 Gone.
 type historyLimits struct {
 	scan time.Duration // timeout for one scan of etcd's history
 	// wait limits how long a watch waits for another scan, because a waiting watch occupies a
@@ -40,9 +40,9 @@ type history struct {
 	mu sync.Mutex // guards the fields below, and is not held during a scan
 	// The resource is known to have no changes in the revision range (from, to].
 	from, to int64
-	// event is the revision of the latest change that a scan has found.
+	// The event field is the revision of the latest change that a scan has found.
 	event int64
-	// The history before the revision compacted is no longer available.
+	// etcd has compacted the history before this revision, so that history cannot be scanned.
 	compacted int64
 	// pause is the time until which scans are suspended after a failure.
 	pause time.Time
@@ -82,7 +82,7 @@ func (h *history) unchanged(ctx context.Context, from, to int64) bool {
 	return known && unchanged
 }
 
-// known returns the result of unchanged if it can be determined without a scan.
+// known returns the result of the unchanged method if that result can be determined without a scan.
 func (h *history) known(from, to int64) (unchanged, known bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -136,14 +136,14 @@ var scanCount atomic.Uint64
 
 // ownStream returns a context that gives a watch its own gRPC stream. The etcd client shares a
 // stream between watches whose contexts have the same metadata, and delivers progress notifications
-// to all of them. A notification that an earlier scan requested could then reach a new watch before
-// its events, and wrongly suggest that there are none.
+// to all of those watches. On a shared stream, a new watch could receive an earlier scan's
+// notification before its own events, and would wrongly conclude that there are no events.
 func ownStream(ctx context.Context) context.Context {
 	return metadata.AppendToOutgoingContext(clientv3.WithRequireLeader(ctx), "infra-look", strconv.FormatUint(scanCount.Add(1), 10))
 }
 
-// learn caches the result of a scan. events contains the first events after from, in order, and is
-// empty if there were none up to the revision to.
+// learn caches the result of a scan of the revision range (from, to]. The events argument contains
+// the first events after the start of that range, in order. It is empty if the range has no events.
 func (h *history) learn(events []*clientv3.Event, from, to int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -153,7 +153,8 @@ func (h *history) learn(events []*clientv3.Event, from, to int64) {
 			whole = true
 			break
 		}
-		// A watch can still resume from the last change or later.
+		// The range without changes starts at the last change, so a watch can resume from that
+		// revision or a later one.
 		from = e.Kv.ModRevision
 		h.event = max(h.event, from)
 	}

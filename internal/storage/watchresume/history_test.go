@@ -92,7 +92,7 @@ func newPast(t *testing.T, changes ...int) *past {
 }
 
 // TestResumingConcurrently checks that many concurrent watches with different revisions share one
-// scan, whatever its result.
+// scan, regardless of the scan's result.
 func TestResumingConcurrently(t *testing.T) {
 	const callers = 1000
 	for name, c := range map[string]struct {
@@ -176,8 +176,8 @@ func TestResumingRemembers(t *testing.T) {
 	}
 }
 
-// TestResumingUsesSeparateStreams checks that each scan has its own stream, so that its progress
-// notifications cannot overtake another scan's events.
+// TestResumingUsesSeparateStreams checks that each scan has its own gRPC stream, so that one scan's
+// progress notifications cannot overtake another scan's events.
 func TestResumingUsesSeparateStreams(t *testing.T) {
 	p := newPast(t, 2)
 	another := slowHistory(p.etcd, p.history.prefix+"another/")
@@ -224,8 +224,8 @@ func TestResumingWaitIsBounded(t *testing.T) {
 	}
 }
 
-// TestResumingClientLeaves checks that a client that disconnects during its scan does not cause
-// other watches to be rejected.
+// TestResumingClientLeaves checks that other watches are not rejected when a client disconnects
+// during the scan that it started.
 func TestResumingClientLeaves(t *testing.T) {
 	p := newPast(t)
 	p.etcd.silent.Store(true)

@@ -15,11 +15,13 @@ import (
 	"k8s.io/apiserver/pkg/storage"
 )
 
-// Storage wraps a watch cache, whose history begins when its process starts. The cache returns 410
-// for an older resourceVersion even if nothing has changed since, so after a rolling update all
-// watchers of idle resources would list again at once. Storage checks etcd's history instead. If
-// nothing changed in between, it starts the watch at the beginning of the cache, which is
-// equivalent for the client.
+// Storage wraps a watch cache. The cache's history begins when the process starts, and the cache
+// returns 410 for an older resourceVersion even if nothing has changed since. After a rolling
+// update, all watchers of idle resources would therefore list again at once.
+//
+// To avoid that, Storage checks etcd's history. If nothing changed between the requested
+// resourceVersion and the cache's oldest revision, Storage starts the watch at that oldest
+// revision. The client receives the same events.
 type Storage struct {
 	storage.Interface
 	history *history
@@ -61,8 +63,8 @@ func peek(w watch.Interface) (out watch.Interface, asked, begin int64) {
 	}
 }
 
-// parseTooOld extracts the requested and the oldest revision from the cache's error message, which
-// is the only place that has them.
+// parseTooOld extracts the requested revision and the cache's oldest revision from the cache's
+// error message. They are not available in any other form.
 func parseTooOld(e watch.Event) (asked, begin int64) {
 	if e.Type != watch.Error {
 		return 0, 0
@@ -78,7 +80,7 @@ func parseTooOld(e watch.Event) (asked, begin int64) {
 	return asked, begin
 }
 
-// withFirst returns a watch that delivers first, and then the events of w.
+// withFirst returns a watch that delivers the given event, followed by the events of w.
 func withFirst(w watch.Interface, first watch.Event) watch.Interface {
 	out := &resumed{Interface: w, events: make(chan watch.Event), stopped: make(chan struct{})}
 	go func() {

@@ -17,7 +17,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testetcd"
 )
 
-// fakeCache is a watch cache whose history starts at the revision begin.
+// fakeCache is a fake watch cache. Its begin field is the revision at which its history starts.
 type fakeCache struct {
 	storage.Interface
 	begin int64
@@ -50,8 +50,8 @@ func touch(t *testing.T, etcd *clientv3.Client, key string) int64 {
 	return r.Header.Revision
 }
 
-// A watch from before the cache's start resumes if the resource has not changed since, and
-// otherwise fails as expired.
+// A watch requests a revision that is older than the cache. It resumes if the resource has not
+// changed since that revision, and otherwise fails as expired.
 func TestResumingWatches(t *testing.T) {
 	etcd, root := testetcd.Client(t), newRoot()
 	prefix := root + "/resource/"
@@ -114,7 +114,7 @@ func TestResumingWatches(t *testing.T) {
 	}
 }
 
-// The event that peek reads from a watch is still delivered.
+// The peek function reads a watch's first event. The client must still receive that event.
 func TestResumingKeepsEvents(t *testing.T) {
 	cache := &fakeCache{fill: 3}
 	r := &Storage{Interface: cache}

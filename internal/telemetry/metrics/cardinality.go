@@ -6,13 +6,13 @@ import (
 	"strings"
 )
 
-// MaxRepositories is the maximum number of repositories that have their own series. They are chosen
-// in order of workspace and name. The rest share one series, labeled Others, that reports their
-// worst values.
+// MaxRepositories is the maximum number of repositories that have their own series. Repositories
+// are chosen in order of workspace and name. The remaining repositories share one series, labeled
+// Others, which reports the worst value among them.
 const MaxRepositories = 1000
 
-// Others is the workspace and name label of the series that the repositories beyond MaxRepositories
-// share. It is not a valid workspace name.
+// Others is the value of the workspace and name labels on the series that is shared by all
+// repositories beyond MaxRepositories. It is not a valid workspace name.
 const Others = "*"
 
 // bounded sorts repositories, merges duplicates, and merges all repositories beyond MaxRepositories
@@ -39,7 +39,7 @@ func bounded(all []Repository) (out []Repository, n int) {
 	return out, n
 }
 
-// worse merges b into a, keeping the worse value of each field.
+// worse merges two Repository values, and keeps the worse value of each field.
 func worse(a, b Repository) Repository {
 	a.Reachable = a.Reachable && b.Reachable
 	a.Streaming = a.Streaming && b.Streaming

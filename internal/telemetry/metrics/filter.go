@@ -12,8 +12,8 @@ type RejectionReason string
 const (
 	// RejectedNoCertificate means that a request on kcp's path had no client certificate.
 	RejectedNoCertificate RejectionReason = "no_certificate"
-	// RejectedCertificate means that a request on kcp's path had a certificate that is not a
-	// shard's.
+	// RejectedCertificate means that a request on kcp's path had a client certificate that does not
+	// belong to a kcp shard.
 	RejectedCertificate RejectionReason = "certificate"
 	// RejectedName means that a certificate from the shard CA does not have an allowed shard name.
 	RejectedName RejectionReason = "name"

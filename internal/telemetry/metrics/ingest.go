@@ -19,10 +19,10 @@ func IngestEvent(kind string) { ingestEvents.WithLabelValues(kind).Inc() }
 // DecodeError counts an invalid record. collection must be one of this project's collections.
 func DecodeError(collection string) { decodeErrors.WithLabelValues(collection).Inc() }
 
-// ConsistentRead is the reason for a full resync that a consistent read requested.
+// ConsistentRead is the reason to pass to Resync when a consistent read triggers the full resync.
 const ConsistentRead = "consistent read"
 
-// gaps maps a substring of a gap's reason to a metric label. The first match applies.
+// gaps maps a substring of the reason for a resync to a metric label. The first match applies.
 var gaps = []struct{ part, label string }{
 	{ConsistentRead, "consistent_read"},
 	{"first connect", "first_connect"},

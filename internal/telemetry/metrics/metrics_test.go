@@ -56,8 +56,8 @@ func TestNames(t *testing.T) {
 	}
 }
 
-// TestSeriesOfRepositories checks that a repository has series only while it is mounted. A
-// repository that two sources report has one series with the worst values.
+// TestSeriesOfRepositories checks that a repository has series only while it is mounted. If two
+// sources report the same repository, there is one series, with the worse of their values.
 func TestSeriesOfRepositories(t *testing.T) {
 	Register()
 	repos := []Repository{

@@ -22,7 +22,7 @@ func PDSRequest(method string, status int, took time.Duration) {
 const noResponse = "<error>"
 
 // distinctStatuses are the HTTP statuses that have their own label. Other statuses are grouped by
-// class, so that a PDS cannot create arbitrary series.
+// class, such as 5xx, so that a PDS cannot create arbitrary series.
 var distinctStatuses = map[int]bool{200: true, 400: true, 401: true, 403: true, 404: true, 413: true, 429: true, 500: true, 502: true, 503: true, 504: true}
 
 func code(status int) string {

@@ -16,5 +16,6 @@ func Published(ok bool) {
 	publisherWrites.WithLabelValues(result).Inc()
 }
 
-// Coalesced counts a change that was merged into the write of an earlier change.
+// Coalesced counts a status change that needed no write of its own, because it was merged into the
+// write for an earlier change.
 func Coalesced() { publisherCoalesced.WithLabelValues().Inc() }

@@ -19,7 +19,8 @@ type Session struct {
 // AddSessions adds OAuth sessions to the metrics until remove is called.
 func AddSessions(list func() []Session) (remove func()) { return sources.sessions.add(list) }
 
-// sessionEnds returns the ends of the MaxRepositories sessions that end first, by workspace and name.
+// sessionEnds returns the end time of each session, keyed by workspace and name. It includes at
+// most MaxRepositories sessions, and prefers those that end first.
 func sessionEnds() map[[2]string]time.Time {
 	var all []Session
 	for _, list := range sources.sessions.all() {

@@ -18,8 +18,8 @@ type Repository struct {
 	// the number of commits that they are behind.
 	Lag     time.Duration
 	LagRevs int
-	// WritePoints is the number of points left in the account's tightest rate limit. It is valid
-	// only if WritePointsKnown is true.
+	// WritePoints is the number of points left in the account's most restrictive rate limit at the
+	// PDS. It is valid only if WritePointsKnown is true.
 	WritePoints      int
 	WritePointsKnown bool
 }
@@ -48,7 +48,8 @@ var sources struct {
 	sync.Mutex
 	next   int
 	states sourceSet[Source]
-	// certificates return the expiry time of a serving certificate, or zero if there is none.
+	// Each function in certificates returns the expiry time of a serving certificate, or zero if
+	// there is no certificate.
 	certificates sourceSet[func() time.Time]
 	databases    sourceSet[func() Database]
 	sessions     sourceSet[func() []Session]
@@ -56,7 +57,7 @@ var sources struct {
 	limits       sourceSet[map[string]float64] // workspace limits, by limit name
 }
 
-// sourceSet holds the sources of one type. The mutex of sources guards it.
+// sourceSet holds the sources of one type. It is guarded by the mutex in the sources variable.
 type sourceSet[S any] struct{ of map[int]S }
 
 // add registers a source until remove is called.
@@ -115,8 +116,8 @@ type Database struct {
 // AddDatabase adds a database's size to the metrics until remove is called.
 func AddDatabase(usage func() Database) (remove func()) { return sources.databases.add(usage) }
 
-// current merges the states of all sources. Only tests have several sources. If more than one
-// reports the same repository, the worst values are used.
+// current merges the states of all sources. There are several sources only in tests. If more than
+// one source reports the same repository, the worst values are used.
 func current() (sum State, mounted int) {
 	for _, s := range sources.states.all() {
 		st := s()

@@ -110,7 +110,8 @@ func BarrierWait(took time.Duration, err error) {
 	barrierWaits.WithLabelValues(result).Observe(took.Seconds())
 }
 
-// CatchUp describes how a repository's views reached its head.
+// CatchUp describes how a repository's views were brought up to date with the repository's latest
+// commit.
 type CatchUp string
 
 const (
@@ -122,11 +123,12 @@ const (
 	CatchUpAsked CatchUp = "catch_up"
 	// CatchUpCompared means that a full resync was required.
 	CatchUpCompared CatchUp = "comparison"
-	// CatchUpFailed means that the views did not reach the head.
+	// CatchUpFailed means that the views could not be brought up to date.
 	CatchUpFailed CatchUp = "failed"
 )
 
-// CaughtUp counts an attempt to bring a repository's views up to its head.
+// CaughtUp counts an attempt to bring a repository's views up to date with the repository's latest
+// commit.
 func CaughtUp(by CatchUp) { catchUps.WithLabelValues(string(by)).Inc() }
 
 // IntentSettled counts an intent that was resolved after its writer failed to finish it.

@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// MaxWorkspaces is the maximum number of workspaces that have their own series. The rest share the
-// label Others, for which gauges report the maximum and counters the sum.
+// MaxWorkspaces is the maximum number of workspaces that have their own series. The remaining
+// workspaces share the label Others. For that label, gauges report the maximum and counters report
+// the sum.
 const MaxWorkspaces = 1000
 
 // workspaceIdle is how long a workspace without objects keeps its series after its last activity.
@@ -59,8 +60,8 @@ func WorkspaceRefused(workspace, limit string) {
 var workspaceSeries = seriesAllocator{limit: MaxWorkspaces}
 
 // seriesAllocator assigns a limited number of series to workspaces in order of arrival. A workspace
-// keeps its series for as long as it exists, because a counter that moved between series would be
-// counted twice.
+// keeps its series until the workspace no longer exists, because a counter that moved between
+// series would be counted twice.
 type seriesAllocator struct {
 	limit int
 
@@ -84,7 +85,8 @@ func (s *seriesAllocator) take(workspace string, now time.Time) string {
 	return workspace
 }
 
-// evict frees the series of idle workspaces that no longer exist, and returns their names.
+// evict frees the series of idle workspaces that no longer exist, and returns the names of those
+// workspaces.
 func (s *seriesAllocator) evict(present map[string]bool, now time.Time) (gone []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// TestSeriesOfWorkspaces checks that a workspace's usage is reported, and that it keeps its series
-// for a while after its objects are gone.
+// TestSeriesOfWorkspaces checks that a workspace's usage is reported, and that the workspace keeps
+// its series for a while after its objects are gone.
 func TestSeriesOfWorkspaces(t *testing.T) {
 	Register()
 	const ws = "of-this-test"
@@ -39,8 +39,8 @@ func TestSeriesOfWorkspaces(t *testing.T) {
 	}
 }
 
-// TestWorkspacesBeyondTheBound checks that workspaces beyond the limit share a series until one is
-// freed, and that an existing workspace keeps its own.
+// TestWorkspacesBeyondTheBound checks that workspaces beyond the limit share one series until
+// another series becomes free, and that a workspace that still exists keeps its own series.
 func TestWorkspacesBeyondTheBound(t *testing.T) {
 	t.Parallel()
 	s, now := seriesAllocator{limit: 2}, time.Now()

@@ -1,8 +1,8 @@
-// Package tracing creates OpenTelemetry spans for storage steps and PDS calls. They are exported as
-// configured by --tracing-config-file.
+// Package tracing creates OpenTelemetry spans for storage steps and PDS calls. The spans are
+// exported as configured by --tracing-config-file.
 //
-// Spans identify objects, repositories and methods. They record the kind of an error but not its message,
-// because a PDS may quote the request in it.
+// Spans identify objects, repositories and methods. They record the kind of an error but not its
+// message, because a PDS may quote the request in the message.
 package tracing
 
 import (
@@ -31,7 +31,7 @@ func Child(ctx context.Context, name string, kind trace.SpanKind, attributes ...
 }
 
 // Start is like Child, for a step that can also run outside a request. If ctx has no span, Start
-// begins a new trace with p. If p is also nil, nothing is recorded.
+// begins a new trace with the provider p. If ctx has no span and p is nil, nothing is recorded.
 func Start(ctx context.Context, p trace.TracerProvider, name string, attributes ...attribute.KeyValue) (context.Context, Span) {
 	if p == nil || trace.SpanContextFromContext(ctx).IsValid() {
 		return Child(ctx, name, trace.SpanKindInternal, attributes...)

@@ -1,5 +1,5 @@
-// Package testbinary manages what the tests in one binary share: the log, and fixtures that are
-// created once and last until the process exits.
+// Package testbinary manages the state that all tests in one binary share: the log, and fixtures
+// that are created once and last until the process exits.
 package testbinary
 
 import (
@@ -11,8 +11,8 @@ import (
 )
 
 // TB is a testing.TB for fixtures that all tests of a binary share. Its cleanup functions run when
-// Cleanups is called, and the caller removes the parent of its temporary directories. Fatal and
-// Fatalf panic.
+// Cleanups is called. Its temporary directories are created in the directory passed to New, which
+// the caller must remove. Fatal and Fatalf panic.
 type TB struct {
 	testing.TB // It is nil, so methods that TB does not override panic.
 	dir        string

@@ -53,15 +53,16 @@ type Options struct {
 	// Guests is the path of infra-guest. If it is set, the server hosts guests, which requires
 	// Controller.
 	Guests string
-	// QEMUImage, if set, makes the guests virtual machines with this image. infra-vm must be next to
-	// Guests. QEMUReach lists the private networks that they may connect to.
+	// If QEMUImage is set, the guests are virtual machines that boot this image. The infra-vm
+	// binary must be in the same directory as infra-guest. QEMUReach lists the private networks
+	// that the guests may connect to.
 	QEMUImage string
 	QEMUReach []string
 	// Postgres stores the objects in PostgreSQL instead of etcd. TEST_STORE=postgres in the
 	// environment does the same for all tests.
 	Postgres bool
-	// PDSUnavailable means that the PDS is unavailable. Start then does not wait for it, and Dev.Repo is
-	// nil.
+	// PDSUnavailable means that the PDS is unavailable. In that case, Start does not wait for the
+	// PDS, and Dev.Repo is nil.
 	PDSUnavailable bool
 }
 
@@ -84,7 +85,7 @@ type Dev struct {
 
 var globals sync.Once
 
-// Start runs dev until the test ends or Stop is called.
+// Start runs the dev server until the test ends or Stop is called.
 func Start(t testing.TB, o Options) *Dev {
 	t.Helper()
 	globals.Do(func() {
@@ -148,8 +149,8 @@ func Start(t testing.TB, o Options) *Dev {
 	return d
 }
 
-// settle waits until the AtprotoRepo is ready and its objects can be listed. The dev server itself
-// waits for only ten seconds.
+// settle waits until the AtprotoRepo is ready and its objects can be listed. The dev server also
+// waits for this, but gives up after ten seconds.
 func (d *Dev) settle(t testing.TB) {
 	t.Helper()
 	api := d.Client.SocialwebV1alpha1()

@@ -20,8 +20,8 @@ import (
 // the data directory.
 const processVariable = "TESTETCD_PROCESS"
 
-// RunProcess runs etcd and never returns if StartProcess started this process. Otherwise it does
-// nothing. Call it first in TestMain.
+// RunProcess must be the first call in TestMain. If StartProcess started this process, RunProcess
+// runs etcd and never returns. Otherwise it does nothing.
 func RunProcess() {
 	dir := os.Getenv(processVariable)
 	if dir == "" {

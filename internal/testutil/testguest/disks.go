@@ -7,8 +7,9 @@ import (
 	"testing"
 )
 
-// Disks identifies the disks in the directory of a local or qemu provider, including kept and pooled ones. It
-// gives each disk a random mark when it first sees it, so a disk has the same entry after it has moved.
+// Disks returns an identifier for each disk in the directory of a local or qemu provider, including
+// the disks of ended guests and of the warm pool. The identifier is a random string, which Disks
+// writes to the disk the first time. A disk therefore keeps its identifier when it is moved.
 func Disks(t testing.TB, dir string) []string {
 	t.Helper()
 	var marks []string
@@ -32,8 +33,9 @@ func Disks(t testing.TB, dir string) []string {
 	return marks
 }
 
-// isGarbage reports whether a disk was kept and has lost its entry. The provider removes such a disk in the
-// background, and a new file would make that removal fail.
+// isGarbage reports whether a disk is in the directory of kept disks but has no kept.json file. The
+// provider removes such a disk in the background, and creating a file in it would make that removal
+// fail.
 func isGarbage(dir, disk string) bool {
 	_, err := os.Stat(filepath.Join(disk, "kept.json"))
 	return err != nil && filepath.Dir(filepath.Dir(disk)) == filepath.Join(dir, "kept")

@@ -139,8 +139,8 @@ func (g *Guest) Launch() error {
 // Stop stops the guest gracefully, as its provider does.
 func (g *Guest) Stop() { g.signal(syscall.SIGTERM) }
 
-// Kill kills the guest's supervisor, which must also stop the guest. It simulates a crash of the
-// machine.
+// Kill kills the guest's supervisor, to simulate a crash of the machine. The guest is expected to
+// stop too.
 func (g *Guest) Kill() { g.signal(syscall.SIGKILL) }
 
 func (g *Guest) signal(sig syscall.Signal) {
@@ -216,8 +216,8 @@ func NewKeyPair(t testing.TB) (ssh.Signer, ed25519.PrivateKey) {
 	return signer, key
 }
 
-// Certify returns a certificate for key that is valid for ten minutes. If change is not nil, it can
-// modify the certificate before it is signed.
+// Certify returns a ten-minute certificate for the given key. If change is not nil, it can modify
+// the certificate before signing.
 func (g *Guest) Certify(t testing.TB, key ssh.Signer, change func(*ssh.Certificate)) ssh.Signer {
 	t.Helper()
 	c := &ssh.Certificate{

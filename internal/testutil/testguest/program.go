@@ -37,8 +37,8 @@ func Program(t testing.TB) string {
 	return path
 }
 
-// copyProgram copies the test binary to dir, because another user may not have access to its
-// original directory.
+// copyProgram copies the test binary to dir, because another user may not have access to the
+// binary's original directory.
 func copyProgram(t testing.TB, dir string) string {
 	t.Helper()
 	binary, err := os.ReadFile("/proc/self/exe")

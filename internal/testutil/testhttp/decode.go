@@ -13,7 +13,7 @@ import (
 const shown = 1000
 
 // Unmarshal decodes a JSON body. If the body is a Status that reports a failure, Unmarshal returns
-// it as an *apierrors.StatusError, unless into is a *metav1.Status.
+// that failure as an *apierrors.StatusError, unless the target is a *metav1.Status.
 func Unmarshal(body []byte, into any) error {
 	if _, wanted := into.(*metav1.Status); !wanted {
 		if s, failed := failure(body); failed {

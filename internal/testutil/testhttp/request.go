@@ -36,8 +36,8 @@ type Request struct {
 	Path string
 	// Accept, if set, overrides the Accept header in Header.
 	Accept string
-	// Kind is the content type of the body. It defaults to the Content-Type in Header, and then to
-	// JSON. It is ignored if there is no body.
+	// Kind is the content type of the body. If it is empty, the Content-Type in Header is used, or
+	// JSON if Header has none. Kind is ignored if there is no body.
 	Kind string
 	// Body is sent unchanged if it is a string or a []byte, and as JSON otherwise. If it is nil or
 	// a nil []byte, the request has no body.

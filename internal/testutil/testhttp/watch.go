@@ -93,8 +93,8 @@ func (w *Watch) read(ctx context.Context, resp *http.Response) {
 	w.err = err
 }
 
-// Lines calls each for every line of a body, until the body ends or each returns an error. The line
-// is valid only during the call.
+// Lines calls the given function for every line of a body, until the body ends or the function
+// returns an error. The line is valid only during the call.
 func Lines(resp *http.Response, each func(line []byte) error) error {
 	body, err := unpacked(resp)
 	if err != nil {
@@ -136,8 +136,9 @@ func (w *Watch) Next(atMost time.Duration) (Event, bool) {
 	}
 }
 
-// Until consumes events until ok returns true, and returns that event. It fails the test if the
-// watch ends first, or if only bookmarks arrive for testwait.Timeout.
+// Until consumes events until the function ok returns true for one, and returns that event. It
+// fails the test if the watch ends before that, or if testwait.Timeout passes without an event
+// other than a bookmark.
 func (w *Watch) Until(t testing.TB, what string, ok func(Event) bool) Event {
 	t.Helper()
 	late := time.NewTimer(testwait.Timeout)

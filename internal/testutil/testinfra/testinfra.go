@@ -44,8 +44,8 @@ func Change(t testing.TB, infras typed.InfraInterface, name string, edit func(*v
 	return out
 }
 
-// Settled waits until every Infra is in sync with its record. After that, the server changes
-// nothing by itself.
+// Settled waits until every Infra is in sync with its record. After that, the server does not
+// modify the Infras unless a client does.
 func Settled(t testing.TB, infras typed.InfraInterface) {
 	t.Helper()
 	testwait.Until(t, "everything in sync", func() error {

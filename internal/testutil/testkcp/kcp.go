@@ -112,7 +112,7 @@ func (k *KCP) Unlist(yes bool) {
 	k.unlisted = yes
 }
 
-// ClaimSecrets sets whether the export has a permission claim for Secrets.
+// ClaimSecrets sets whether the APIExport has a permission claim for Secrets.
 func (k *KCP) ClaimSecrets(yes bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

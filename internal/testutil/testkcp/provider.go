@@ -23,7 +23,8 @@ type Version int
 const (
 	// V032 requires storage.virtual.identityHash in an APIExport, and serves CachedResource.
 	V032 Version = iota
-	// Renamed is a development build between the two releases. It is like V032, but serves ClusterCachedResource.
+	// Renamed is a development build of kcp between v0.32 and v0.33. It is like V032, but serves
+	// ClusterCachedResource.
 	Renamed
 	// V033 rejects identityHash, and creates a ClusterCachedResource for the object that an APIExport references.
 	V033
@@ -36,8 +37,8 @@ const (
 	clusterCachedResources = "clustercachedresources"
 )
 
-// Upgrade switches to a version and keeps the stored objects. It also keeps serving CachedResource if
-// such objects exist, but no longer reconciles them.
+// Upgrade switches to another kcp version and keeps the stored objects. If CachedResource objects
+// exist, the fake keeps serving that kind, but no longer reconciles the objects.
 func (k *KCP) Upgrade(to Version) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -180,7 +181,8 @@ func (k *KCP) store(resource string, obj *unstructured.Unstructured) {
 	k.objects[resource][obj.GetName()] = obj
 }
 
-// replicateReferences creates the ClusterCachedResources of the APIExports, unless admission rejects them.
+// replicateReferences creates a ClusterCachedResource for the objects that the APIExports
+// reference, unless admission rejects it.
 func (k *KCP) replicateReferences() {
 	if k.version != V033 {
 		return

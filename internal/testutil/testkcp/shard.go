@@ -30,7 +30,8 @@ type workspace struct {
 // URL returns the URL of the shard's virtual workspace.
 func (s *Shard) URL() string { return s.kcp.server.URL + s.root }
 
-// Bind makes a workspace bind the export. accept sets whether it accepts the permission claim.
+// Bind makes a workspace bind the APIExport. If accept is true, the workspace also accepts the
+// permission claim.
 func (s *Shard) Bind(ws string, accept bool) {
 	s.kcp.mu.Lock()
 	defer s.kcp.mu.Unlock()

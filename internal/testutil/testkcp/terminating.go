@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// terminator is the terminator of the WorkspaceType that has the export's name.
+	// terminator is the name of the kcp terminator of the WorkspaceType that is named after the
+	// APIExport. A terminator delays the deletion of a workspace, like a finalizer.
 	terminator = "root:provider:" + Export
 	// otherTerminator is the terminator of a base type that this WorkspaceType extends.
 	otherTerminator = "root:other"
@@ -38,8 +39,8 @@ func (s *Shard) Awaited(ws string) []string {
 	return slices.Clone(s.deleted[ws])
 }
 
-// terminating returns the path of the virtual workspace that lists the workspaces waiting for
-// terminator.
+// terminating returns the path of the virtual workspace for the terminator constant. That virtual
+// workspace lists the workspaces whose deletion waits for the terminator.
 func (s *Shard) terminating() string {
 	shard, _, _ := strings.Cut(s.root, "/services/")
 	return shard + "/services/terminatingworkspaces/" + terminator
@@ -68,8 +69,8 @@ func (s *Shard) logicalCluster(ws string) map[string]any {
 	}
 }
 
-// serveTerminating lists the terminating workspaces, and accepts only a patch that removes
-// terminator.
+// serveTerminating lists the terminating workspaces. The only write that it accepts is a patch that
+// removes the APIExport's terminator.
 func (s *Shard) serveTerminating(w http.ResponseWriter, r *http.Request, ws, path string) {
 	awaited := s.deleted[ws]
 	switch {

@@ -46,8 +46,8 @@ func (k *Kubectl) Follow(t testing.TB, args ...string) <-chan string {
 	return lines
 }
 
-// Expect waits for a line that contains all of want, and returns the lines up to and including that
-// line.
+// Expect waits for a line that contains all of the given strings, and returns the lines up to and
+// including that line.
 func Expect(t testing.TB, lines <-chan string, want ...string) (seen []string) {
 	t.Helper()
 	timeout := time.After(testwait.Timeout)

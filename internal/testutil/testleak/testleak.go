@@ -9,12 +9,12 @@ import (
 	"go.uber.org/goleak"
 )
 
-// leakTimeout is how long a goroutine may take to stop. goleak itself waits for less than half a
-// second, during which a busy machine may not schedule the goroutine at all.
+// leakTimeout is how long a goroutine may take to stop. goleak's own timeout is less than half a
+// second, and a busy machine may not schedule the goroutine at all in that time.
 const leakTimeout = time.Minute
 
-// Main implements a package's TestMain and never returns. It runs the tests and, if they pass,
-// fails if a goroutine remains that ignore does not match.
+// Main implements a package's TestMain and never returns. It runs the tests. If they pass, it fails
+// the run if any goroutine is still running, except for goroutines that match the ignore options.
 func Main(m goleak.TestingM, ignore ...goleak.Option) {
 	code := m.Run()
 	if code == 0 {
@@ -26,11 +26,11 @@ func Main(m goleak.TestingM, ignore ...goleak.Option) {
 	os.Exit(code)
 }
 
-// Find waits until all goroutines that ignore does not match have stopped. After a timeout, it
-// returns an error that lists them.
+// Find waits until all goroutines have stopped, except for those that match the ignore options.
+// After a timeout, it returns an error that lists the remaining goroutines.
 func Find(ignore ...goleak.Option) error { return find(time.Now().Add(leakTimeout), ignore...) }
 
-// find checks for leaks until end, and at least once.
+// find checks for leaks repeatedly until the given time. It always checks at least once.
 func find(end time.Time, ignore ...goleak.Option) error {
 	for {
 		if err := goleak.Find(ignore...); err == nil || time.Now().After(end) {

@@ -52,8 +52,8 @@ func (c *Collector) Close() {
 }
 
 // Config returns a TracingConfiguration for --tracing-config-file that exports to the collector.
-// The server exports every trace that a client has sampled, and perMillion out of a million of the
-// traces that it starts itself.
+// The server exports every trace that a client has sampled. perMillion is the sampling rate for the
+// traces that the server starts itself.
 func (c *Collector) Config(perMillion int) string {
 	return fmt.Sprintf("apiVersion: apiserver.config.k8s.io/v1\nkind: TracingConfiguration\nendpoint: %s\nsamplingRatePerMillion: %d\n", c.addr, perMillion)
 }

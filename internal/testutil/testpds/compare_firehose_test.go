@@ -9,7 +9,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// both runs f on the embedded and the reference PDS and compares the texts.
+// both runs f against the embedded PDS and the reference PDS, and compares the strings that f
+// returns.
 func both(t *testing.T, o Options, f func(p *peer) []string) {
 	t.Helper()
 	var texts [][]string
@@ -21,10 +22,13 @@ func both(t *testing.T, o Options, f func(p *peer) []string) {
 	}
 }
 
-// live returns a subscription that is known to be active. The reference PDS subscribes some time
-// after it accepts the connection, so live writes probe records until one arrives. It waits for
-// each probe on sure, a stream that misses nothing, because a burst would overflow a small buffer.
-// The final state of the repository does not depend on the number of probes.
+// live returns a firehose subscription that is known to be active. The reference PDS activates a
+// subscription some time after accepting the connection, so this function writes probe records
+// until the subscription delivers one.
+//
+// A burst of probes would overflow a small buffer, so the function waits for each probe on the
+// stream passed as its argument, which must miss no events. The final state of the repository does
+// not depend on the number of probes.
 func (p *peer) live(sure *stream) *stream {
 	p.t.Helper()
 	s := p.subscribe("")
@@ -64,10 +68,11 @@ func (s *stream) skip(part string) {
 	}
 }
 
-// probe reports whether an event comes from a probe record that live wrote.
+// probe reports whether an event comes from a probe record that the live method wrote.
 func probe(text string) bool { return strings.Contains(text, infraCollection+"/probe ") }
 
-// TestFirehoseAsReference compares the live stream, and the same events by cursor.
+// TestFirehoseAsReference checks that the embedded PDS and the reference PDS send the same events,
+// both live and when replayed from a cursor.
 func TestFirehoseAsReference(t *testing.T) {
 	both(t, Options{Accounts: []string{"alice", "bob"}}, func(p *peer) []string {
 		p.login("bob")
@@ -127,9 +132,11 @@ func TestFirehoseAsReference(t *testing.T) {
 	})
 }
 
-// TestLaggingSubscribersAsReference compares two cases: a cursor from before the backfill window,
-// which yields an #info event and then the events within the window, and a subscriber that stops
-// reading.
+// TestLaggingSubscribersAsReference compares the embedded PDS with the reference PDS in two cases:
+//
+//   - A cursor is older than the backfill window. The subscriber gets an #info event, and then the
+//     events within the window.
+//   - A subscriber stops reading.
 func TestLaggingSubscribersAsReference(t *testing.T) {
 	const window = 5 * time.Second
 	both(t, Options{Backfill: window, MaxBuffer: 5}, func(p *peer) []string {

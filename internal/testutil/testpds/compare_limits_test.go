@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// limitText describes a response's rate limit headers in a comparable form. It reports only whether
-// the reset time is plausible. It reports the remaining general limit relative to the first
-// response, because creating the accounts also uses some of it.
+// limitText describes a response's rate limit headers in a form that can be compared between PDSes.
+// The reset time is reduced to whether it is plausible. The remaining points of the general limit
+// are given relative to the first response, because creating the accounts also uses some points.
 func (p *peer) limitText(a answer) string {
 	reset, _ := strconv.ParseInt(a.header.Get("RateLimit-Reset"), 10, 64)
 	ahead := time.Until(time.Unix(reset, 0))
@@ -29,8 +29,8 @@ func (p *peer) limitText(a answer) string {
 		ahead > -2*time.Second && ahead < 25*time.Hour, retry > 0)
 }
 
-// TestRateLimitsAsReference compares the points that calls cost, the headers, and
-// the refusal.
+// TestRateLimitsAsReference checks that the embedded PDS and the reference PDS agree on the points
+// that each call costs, on the rate limit headers, and on the response when a limit is exceeded.
 func TestRateLimitsAsReference(t *testing.T) {
 	both(t, Options{RateLimits: true}, func(p *peer) []string {
 		out := []string{p.limitText(p.login("alice"))}

@@ -10,8 +10,8 @@ func query(name, call string) step {
 	return step{name: name, run: func(p *peer) answer { p.as(""); return p.get(call) }}
 }
 
-// readSteps compare com.atproto.repo.getRecord, listRecords and describeRepo. The
-// record with a random key, which putSteps made, is removed first.
+// readSteps compare com.atproto.repo.getRecord, listRecords and describeRepo. They begin by
+// deleting the record that putSteps created with a random key.
 func readSteps() []step {
 	const get, list = "com.atproto.repo.getRecord?", "com.atproto.repo.listRecords?"
 	const in = "&collection=" + infraCollection

@@ -22,8 +22,8 @@ var random = map[string]bool{
 	"blobUploadLimit": true,
 }
 
-// normal returns a response in a normalized form that is equal for two PDSes with the same
-// behavior.
+// normal returns a response in a normalized form. Two PDSes with the same behavior produce the same
+// normalized form.
 func (p *peer) normal(a answer, loose bool) string {
 	var v any
 	switch {
@@ -100,8 +100,8 @@ func (p *peer) mask(s string) string {
 // a listRepos cursor.
 var ownState = regexp.MustCompile(`^(Commit was at )\w+$|^\d{13}(::.*)$`)
 
-// carBlocks returns the sorted CIDs of the blocks in a CAR file. It masks the commit, because only
-// the other blocks depend solely on the records.
+// carBlocks returns the sorted CIDs of the blocks in a CAR file. It masks the commit block's CID,
+// which differs between PDSes even if the records are the same.
 func carBlocks(raw []byte) any {
 	r, err := car.NewCarReader(bytes.NewReader(raw))
 	if err != nil {

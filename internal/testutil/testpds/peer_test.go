@@ -20,7 +20,8 @@ type peer struct {
 	server *Server
 	// auth is the Authorization header of the next requests.
 	auth string
-	// vars remembers values by name; newPeer sets "alice" and "bob" to their DIDs.
+	// vars holds saved values by name. newPeer saves the DIDs of the two accounts as "alice" and
+	// "bob".
 	vars map[string]string
 }
 
@@ -112,8 +113,8 @@ func (p *peer) post(nsid, body string) answer {
 	return p.fetch(http.MethodPost, p.server.URL+"/xrpc/"+nsid, contentType, p.expand(body))
 }
 
-// put writes a record in alice's repository. more contains additional JSON fields, starting with a
-// comma.
+// put writes a record in alice's repository. The last argument contains additional JSON fields for
+// the request, and starts with a comma.
 func (p *peer) put(rkey, record, more string) answer {
 	p.t.Helper()
 	return p.post("com.atproto.repo.putRecord",
@@ -127,7 +128,7 @@ func (p *peer) remove(rkey, more string) answer {
 		`{"repo":"{alice}","collection":"`+infraCollection+`","rkey":"`+rkey+`"`+more+`}`)
 }
 
-// apply is applyWrites on alice's repository.
+// apply calls applyWrites on alice's repository.
 func (p *peer) apply(writes, more string) answer {
 	p.t.Helper()
 	return p.post("com.atproto.repo.applyWrites", `{"repo":"{alice}","writes":[`+writes+`]`+more+`}`)
@@ -149,13 +150,14 @@ func (p *peer) login(name string) answer {
 	return r
 }
 
-// keep remembers a session's tokens, and uses them.
+// keep saves a session's tokens, and uses that session for later requests.
 func (p *peer) keep(name string, r answer) {
 	p.vars[name+".access"], p.vars[name+".refresh"] = r.text("accessJwt"), r.text("refreshJwt")
 	p.as(name)
 }
 
-// as switches to an existing session. An empty name sends no credentials.
+// The as method switches to an existing session. If the name is empty, later requests have no
+// credentials.
 func (p *peer) as(name string) {
 	if p.auth = ""; name != "" {
 		p.auth = "Bearer " + p.vars[name+".access"]

@@ -22,10 +22,12 @@ func (a *Client) Post(t testing.TB, n int) {
 	}
 }
 
-// KeepPosting makes the account a stranger whose posts add at least bytesPerSecond to the firehose of its PDS,
-// until stop is called or the test ends. It makes four commits a second, so the PDS must not have rate limits if the
-// test takes longer than six minutes. A failed post is not retried, because a test may stop the PDS, but the test
-// fails if no post succeeded.
+// KeepPosting simulates a busy, unrelated account. Its posts add at least bytesPerSecond to the
+// firehose of the PDS, until stop is called or the test ends.
+//
+// It makes four commits a second, so a test that takes longer than six minutes needs a PDS without
+// rate limits. A failed post is not retried, because a test may stop the PDS. The test fails if no
+// post has succeeded.
 func (a *Client) KeepPosting(t testing.TB, bytesPerSecond int) (stop func()) {
 	t.Helper()
 	const perSecond = 4

@@ -26,7 +26,7 @@ import (
 const (
 	// referenceDir is the npm project of the reference PDS, below the module's root.
 	referenceDir = "test/pds"
-	// installCommand installs it.
+	// installCommand installs the reference PDS.
 	installCommand = "npm ci --ignore-scripts --no-audit --no-fund"
 	// startTimeout limits the start of the reference PDS. A start normally takes 4 to 17 s, but can
 	// take minutes with many accounts on a busy machine. An early exit is detected immediately.
@@ -130,8 +130,9 @@ func (o Options) args() []string {
 	return args
 }
 
-// ports returns the arguments that set the ports of the PDS and its directory. If DataDir has no
-// saved ports yet, it reserves ports for this process, so that they are still free for a restart.
+// ports returns the arguments that set the ports of the PDS and of its did:plc directory. If
+// DataDir has no saved ports yet, it reserves ports for this process, so that they are still free
+// when the PDS restarts.
 func (o Options) ports() ([]string, error) {
 	var args []string
 	if o.Port != 0 {
@@ -226,7 +227,7 @@ func waitHealthy(base string) error {
 	return fmt.Errorf("it does not serve: %w", last)
 }
 
-// referencePath finds test/pds from the test's directory upwards.
+// referencePath finds test/pds by searching upwards from the test's directory.
 func referencePath() (string, error) {
 	dir, err := os.Getwd()
 	if err != nil {
@@ -252,8 +253,8 @@ type process struct {
 	once   sync.Once
 }
 
-// run sends the child's first output line to ready, or nil if the child exits first. It then
-// discards the remaining output and reaps the child.
+// run sends the child's first output line on the ready channel, or sends nil if the child exits
+// without output. It then discards the remaining output and reaps the child.
 func (p *process) run(stdin io.WriteCloser, stdout io.Reader, ready chan<- []byte) {
 	defer close(p.done)
 	r := bufio.NewReader(stdout)

@@ -21,8 +21,8 @@ type stream struct {
 	t    *testing.T
 	p    *peer
 	conn *websocket.Conn
-	// last is the seq of the last event that was read. rev is the rev of each account's last
-	// commit, by DID.
+	// The last field is the sequence number of the most recently read event. The rev field maps
+	// each account's DID to the rev of its latest commit.
 	last int64
 	rev  map[string]string
 }
@@ -40,8 +40,9 @@ func (p *peer) subscribe(query string) *stream {
 	return &stream{t: p.t, p: p, conn: conn, rev: map[string]string{}}
 }
 
-// next reads one message and describes it, so that two PDSes with the same behavior give the same
-// text. It verifies commits. For a closed connection, it returns the close code and text.
+// next reads one message and returns a description of it. Two PDSes with the same behavior produce
+// the same description. Commits are also verified. If the connection is closed, the result is the
+// close code and text.
 func (s *stream) next() string {
 	s.t.Helper()
 	if err := s.conn.SetReadDeadline(time.Now().Add(2 * time.Minute)); err != nil {

@@ -15,8 +15,8 @@ type Options struct {
 	// MaxBuffer is the number of events by which a firehose consumer may lag before it gets
 	// ConsumerTooSlow. Zero selects the default.
 	MaxBuffer int
-	// Backfill is the window in which a firehose cursor is served without OutdatedCursor. Zero
-	// selects the default of 24 hours.
+	// Backfill is how far back a firehose cursor may point before the PDS reports OutdatedCursor.
+	// Zero selects the default of 24 hours.
 	Backfill time.Duration
 	// DataDir is the data directory. If it is empty, the reference PDS uses a temporary directory
 	// and the embedded PDS uses memory.
@@ -24,9 +24,9 @@ type Options struct {
 	// Port is the port to listen on. Zero selects the port that was last used with DataDir, or a
 	// free port.
 	Port int
-	// PLCURL is the did:plc directory of another PDS, which may still be starting. If it is empty,
-	// the PDS runs its own directory on PLCPort, or on a free port if PLCPort is zero. Both apply
-	// only to the reference PDS.
+	// PLCURL is the URL of the did:plc directory of another PDS, which may still be starting. If
+	// PLCURL is empty, the PDS runs its own directory on PLCPort, or on a free port if PLCPort is
+	// zero. Both fields apply only to the reference PDS.
 	PLCURL  string
 	PLCPort int
 	// PublicURL is the PDS's URL in the DID documents of its accounts. It defaults to the listening

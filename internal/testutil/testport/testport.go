@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// The range is below the ephemeral port range. While a test server is down, the kernel therefore
-// cannot assign its port to another listener or to an outgoing connection.
+// Ports are allocated from a range below the ephemeral port range. The kernel therefore cannot
+// assign a stopped test server's port to another listener or to an outgoing connection.
 const (
 	first = 10_000
 	end   = 32_000
@@ -21,8 +21,8 @@ const (
 )
 
 // claims holds a UDP socket for each port number that this process has allocated. The sockets stay
-// open until the process exits, so that other test processes cannot allocate a port while its
-// server is down.
+// open until the process exits, so that other test processes cannot allocate the same port while
+// its server is stopped.
 var claims struct {
 	sync.Mutex
 	held []net.PacketConn
@@ -66,8 +66,8 @@ func claim(address string) error {
 // A forked child has copies of all its parent's sockets until the kernel closes them, shortly after
 // exec. A port can therefore stay in use for a moment after its listener is closed.
 
-// vacant returns an error if a socket listens on address. It binds without listening, so that a
-// child's copy of its socket cannot block the port.
+// vacant returns an error if a socket listens on address. It checks this by binding a test socket.
+// That socket never listens, so a copy that a child process inherits cannot block the port.
 func vacant(address string) error {
 	a, err := net.ResolveTCPAddr("tcp4", address)
 	if err != nil {

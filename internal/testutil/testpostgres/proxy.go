@@ -12,7 +12,8 @@ import (
 	"testing"
 )
 
-// Proxy forwards connections to a Server, and can make one go silent as a failed network does.
+// Proxy forwards connections to a Server. It can simulate a network failure by silently dropping a
+// connection's traffic.
 type Proxy struct {
 	// DSN is the address of the database through the proxy.
 	DSN string
@@ -33,7 +34,8 @@ func (s *Server) Proxy(t testing.TB) *Proxy {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// With the query mode exec, each request contains the text of its statements.
+	// In the query mode "exec", each request contains the text of its statements, which Silence
+	// matches.
 	p := &Proxy{DSN: fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable&default_query_exec_mode=exec", l.Addr())}
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -66,9 +68,10 @@ func (s *Server) Proxy(t testing.TB) *Proxy {
 	return p
 }
 
-// Silence waits for a client to send text. Starting with that client's next protocol message of the
-// given kind, the proxy forwards nothing to the server, not even the closing of the connection. The
-// returned channel is closed at that point.
+// Silence arranges for one connection to fail silently. The proxy waits for a client to send a
+// message that contains the given text. From that client's next protocol message of the given kind,
+// the proxy forwards nothing to the server, not even the closing of the connection. The returned
+// channel is closed when forwarding stops.
 func (p *Proxy) Silence(text string, kind byte) <-chan struct{} {
 	next := &trigger{[]byte(text), kind, make(chan struct{})}
 	p.trigger.Store(next)

@@ -1,5 +1,5 @@
-// Package testpostgres starts PostgreSQL for tests, from Debian's package or the PATH, on a socket
-// of its own.
+// Package testpostgres starts PostgreSQL servers for tests. It uses the programs from Debian's
+// package or from the PATH. Each server listens on its own socket.
 package testpostgres
 
 import (
@@ -190,7 +190,7 @@ func (s *Server) Remove() {
 	_ = os.RemoveAll(s.dir) // a leftover temporary directory is harmless
 }
 
-// Exec runs SQL as its superuser.
+// Exec runs SQL as the server's superuser.
 func (s *Server) Exec(t testing.TB, sql string, args ...any) {
 	t.Helper()
 	conn, err := pgx.Connect(t.Context(), s.DSN())

@@ -35,8 +35,8 @@ func altered(contentType string, body []byte) []byte {
 	})
 }
 
-// damage flips one bit. If fromEnd is 1, the bit is in the last byte. Otherwise it is in byte 40,
-// or in the last byte of a shorter body.
+// damage returns a copy of body with one bit flipped. If fromEnd is 1, the bit is in the last byte.
+// Otherwise it is in byte 40, or in the last byte if the body is shorter than that.
 func damage(body []byte, fromEnd int) []byte {
 	if len(body) == 0 {
 		return body

@@ -70,8 +70,9 @@ func (p *Proxy) handle(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// passSession forwards a response, and marks the tokens of a new session as valid. A PDS that
-// derives its tokens from the time can issue a revoked token again within the same second.
+// passSession forwards a response, and marks the tokens of a new session as valid. This is needed
+// because a PDS that derives its tokens from the time can issue a revoked token again within the
+// same second.
 func (p *Proxy) passSession(method string) responder {
 	if method != "com.atproto.server.createSession" {
 		return pass
@@ -151,7 +152,8 @@ func truncate(w http.ResponseWriter, resp *http.Response, body []byte) {
 	panic(http.ErrAbortHandler) // closes the connection without the rest
 }
 
-// changing returns a responder that applies change to the body of each successful response.
+// changing returns a responder that applies the given function to the body of each successful
+// response.
 func changing(change func(contentType string, body []byte) []byte) responder {
 	return func(w http.ResponseWriter, resp *http.Response, body []byte) {
 		if resp.StatusCode == http.StatusOK {

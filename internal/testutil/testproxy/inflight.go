@@ -1,8 +1,8 @@
 package testproxy
 
-// AwaitAnswers waits until no request for the methods (NSIDs) is in flight. Call it after Set to be
-// sure that all later responses are subject to the fault, because a request that arrived before Set
-// can still be forwarded.
+// AwaitAnswers waits until no request for the given methods (NSIDs) is in flight. A request that
+// arrived before Set can still be forwarded without the fault. Call AwaitAnswers after Set to be
+// sure that the fault applies to all later responses.
 func (p *Proxy) AwaitAnswers(methods ...string) {
 	for {
 		p.mu.Lock()
@@ -18,7 +18,7 @@ func (p *Proxy) AwaitAnswers(methods ...string) {
 	}
 }
 
-// end marks a request that take has counted as finished.
+// The end method marks a request as no longer in flight. It is the counterpart of the take method.
 func (p *Proxy) end(method string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -137,7 +137,7 @@ func (p *Proxy) Tokens() []string {
 	return out
 }
 
-// Close ends the proxy and waits for it.
+// Close stops the proxy and waits until it has stopped.
 func (p *Proxy) Close() error {
 	p.mu.Lock()
 	p.closed = true
@@ -189,8 +189,9 @@ func (p *Proxy) stopLocked() {
 	p.server = nil
 }
 
-// track records the open connections for stopLocked. The server does not report when a hijacked
-// connection closes, so its handler calls release.
+// The track method maintains the set of open connections, which stopLocked resets. The HTTP server
+// does not report when a hijacked connection closes, so the handler of such a connection calls the
+// release method.
 func (p *Proxy) track(c net.Conn, s http.ConnState) {
 	switch s {
 	case http.StateNew:
@@ -216,8 +217,8 @@ func reset(c net.Conn) {
 	_ = c.Close()
 }
 
-// take counts a request as in flight until end is called. It returns the request's fault, and a
-// channel that is closed when the faults change.
+// The take method counts a request as in flight until the end method is called. It returns the
+// fault for the request, and a channel that is closed when the faults change.
 func (p *Proxy) take(method string, h http.Header) (f Fault, changed <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

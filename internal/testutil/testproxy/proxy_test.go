@@ -193,8 +193,8 @@ func TestRevoked(t *testing.T) {
 	}
 }
 
-// Refused for all methods closes the listener and the open streams. After Clear, the proxy serves
-// at the same address.
+// Setting the fault Refused for all methods closes the listener and the open streams. After Clear,
+// the proxy serves at the same address again.
 func TestRefusedAltogether(t *testing.T) {
 	_, p, client := start(t)
 	s := subscribe(t, p)

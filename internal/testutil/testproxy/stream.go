@@ -32,8 +32,8 @@ func (p *Proxy) stream(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer p.release(down.NetConn())
-	// Add the whole stream to the WaitGroup, unless Close is already waiting. The goroutines that
-	// relay starts are then added to a counter that is not zero, as WaitGroup requires.
+	// Count this stream in the WaitGroup, unless Close is already waiting. This keeps the counter
+	// above zero when the relay method adds its own goroutines, as WaitGroup requires.
 	p.mu.Lock()
 	closed := p.closed
 	if !closed {
@@ -48,7 +48,8 @@ func (p *Proxy) stream(w http.ResponseWriter, r *http.Request) {
 	p.relay(up, down)
 }
 
-// relay passes messages from up to down. It returns when both are closed.
+// relay forwards messages from the PDS's connection (up) to the client's connection (down). It
+// returns when both connections are closed.
 func (p *Proxy) relay(up, down *websocket.Conn) {
 	gone := make(chan struct{})
 	p.wg.Go(func() { // The client sends only pings. The stream ends when it disconnects.

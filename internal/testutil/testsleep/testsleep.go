@@ -32,10 +32,12 @@ func (c *Clock) Now() time.Time {
 // Since implements clock.PassiveClock.
 func (c *Clock) Since(t time.Time) time.Duration { return c.Now().Sub(t) }
 
-// Reading returns what time.Now returns at the given wall time on a machine that has slept for a total of slept.
+// Reading returns the value that time.Now would return at the given wall time, on a machine that
+// has been asleep for the given total duration.
 func Reading(wall time.Time, slept time.Duration) time.Time {
 	awake := origin.Add(wall.Round(0).Sub(origin))
-	// The time package cannot change only one of a time's two readings. The second word is the monotonic one.
+	// A time.Time has a wall reading and a monotonic reading, and the time package cannot change
+	// one without the other. Edit the monotonic reading directly: it is the struct's second word.
 	t := awake
 	(*[2]int64)(unsafe.Pointer(&t))[1] -= int64(slept)
 	if awake.Sub(t) != slept || !t.Round(0).Equal(wall.Round(0)) {

@@ -7,7 +7,7 @@ import (
 )
 
 // Timeout is the timeout for a condition that must eventually become true. It can be long, because
-// only a failing test waits for all of it.
+// only a failing test waits that long.
 const Timeout = 2 * time.Minute
 
 // The polling interval equals the duration of the last check, within these bounds, so that polling
@@ -31,7 +31,8 @@ func Within(t testing.TB, timeout time.Duration, what string, ok func() error) {
 	}
 }
 
-// until calls ok at least once. Its last call starts after end.
+// The until function polls ok until it succeeds or the end time has passed. It gives up only after
+// a failed call that started after the end time.
 func until(end time.Time, ok func() error) error {
 	for {
 		begin := time.Now()

@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// until returns when the condition is met, and otherwise returns the last error. It polls once more
-// after the timeout, because a single slow poll may have used all of the time.
+// TestUntil checks that polling stops when the condition is met, and otherwise returns the last
+// error. The condition is polled once more after the timeout, because a single slow poll may have
+// used all of the time.
 func TestUntil(t *testing.T) {
 	const many = int(Timeout/shortest) + 2
 	for name, c := range map[string]struct {

@@ -1,13 +1,13 @@
 // Package awake handles time on a machine that sleeps.
 //
-// During sleep, the wall clock advances while Go's monotonic clock and timers stop. Two results of
-// time.Now are compared by the monotonic clock, and a stored or parsed time by the wall clock. Either can
-// be wrong:
+// During sleep, the wall clock advances while Go's monotonic clock and timers stop. Go compares two
+// results of time.Now by the monotonic clock, but compares a stored or parsed time by the wall
+// clock. Which clock is correct depends on the purpose:
 //
-//   - Something that expires, such as a heartbeat or a rate limit, also expires during sleep. Use Elapsed,
-//     Reached, Remaining and QueueClock.
-//   - A failure is not observed during sleep, so a timeout that ends a guest must not count that time. Use
-//     a Tracker.
+//   - Something that expires, such as a heartbeat or a rate limit, also expires during sleep. Use
+//     Elapsed, Reached, Remaining and QueueClock.
+//   - A failure cannot be observed during sleep, so a timeout that ends a guest must not count the
+//     time asleep. Use a Tracker.
 package awake
 
 import (
@@ -17,8 +17,8 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// Elapsed returns the time from since to now, including any sleep. Setting the wall clock back does not
-// shorten it if both times have a monotonic reading.
+// Elapsed returns the duration between two times, including any sleep. If both times have a
+// monotonic reading, setting the wall clock back does not shorten the result.
 func Elapsed(since, now time.Time) time.Duration {
 	return max(now.Sub(since), now.Round(0).Sub(since.Round(0)))
 }
@@ -29,20 +29,23 @@ func Reached(deadline, now time.Time) bool { return Elapsed(deadline, now) >= 0 
 // Remaining returns the time until a deadline, counting any sleep, or zero if the deadline has passed.
 func Remaining(deadline, now time.Time) time.Duration { return -min(Elapsed(deadline, now), 0) }
 
-// Slept returns how much further the wall clock advanced between two times than the monotonic clock did.
-// It is negative if the wall clock was set back, and zero unless both times have a monotonic reading.
+// Slept returns the time that the machine slept between two times: the advance of the wall clock
+// minus the advance of the monotonic clock. The result is negative if the wall clock was set back.
+// It is zero unless both times have a monotonic reading.
 func Slept(since, now time.Time) time.Duration {
 	return now.Round(0).Sub(since.Round(0)) - now.Sub(since)
 }
 
-// QueueClock returns the clock for a delaying work queue. Its time advances during sleep, and ignores a
-// wall clock that is set back, so do not compare it with another clock's. The queue checks its earliest
-// item every ten seconds, and therefore finds overdue items soon after a wake-up at no extra cost.
+// QueueClock returns the clock for a delaying work queue. The returned clock advances during sleep,
+// and does not go back when the wall clock is set back, so do not compare its times with those of
+// another clock. The queue already checks its earliest item every ten seconds, and therefore finds
+// overdue items soon after a wake-up.
 func QueueClock(c clock.WithTicker) clock.WithTicker {
 	return &queueClock{WithTicker: c, last: c.Now()}
 }
 
-// minSetBack exceeds the noise between the readings of the two clocks.
+// minSetBack is the smallest difference that counts as setting the wall clock back. It exceeds the
+// normal jitter between the wall and monotonic clocks.
 const minSetBack = time.Second
 
 type queueClock struct {

@@ -15,8 +15,9 @@ const (
 	maxGap = 30 * time.Second
 )
 
-// Tracker reports how long the process has run without an interruption. It detects a gap between its readings
-// of the wall clock, so a paused process or virtual machine, and a clock that is set, count as sleep too.
+// Tracker reports how long the process has run without an interruption. It treats a large gap
+// between two of its readings of the wall clock as an interruption. Besides sleep, this detects a
+// paused process, a paused virtual machine and a change of the clock.
 type Tracker struct {
 	clock clock.WithTicker
 
@@ -24,11 +25,12 @@ type Tracker struct {
 	since, last time.Time
 }
 
-// NewTracker returns a Tracker. Unless Run is running, every pause between two calls counts as an interruption.
+// NewTracker returns a Tracker. The caller should also start Run. Without it, any long pause
+// between two calls of Since counts as an interruption.
 func NewTracker(c clock.WithTicker) *Tracker { return &Tracker{clock: c} }
 
-// Since returns the wall clock's time at the start of the process or its last wake-up. It is correct
-// immediately after a wake-up, before any timer has fired.
+// Since returns the wall time at which the process started or last woke up. The result is correct
+// immediately after a wake-up, even before any timer has fired.
 func (t *Tracker) Since() time.Time {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -11,12 +11,14 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// defaultDetachAfter is much longer than an item takes when the servers that it calls are healthy.
+// defaultDetachAfter is the default for DetachAfter. It is much longer than the time to process an
+// item when all servers are healthy.
 const defaultDetachAfter = 500 * time.Millisecond
 
-// WorkerPool processes a queue. When an item takes longer than DetachAfter, it continues in the background
-// and its worker starts the next item. Each workspace runs at most Workers items at a time, and its
-// other items wait. Call Run only once, and do not change the fields afterward.
+// WorkerPool processes a queue. When an item takes longer than DetachAfter, the item continues in
+// the background and its worker starts the next item. At most Workers items of one workspace run at
+// a time, and the workspace's other items wait. Call Run only once, and do not change the fields
+// after calling it.
 type WorkerPool[K comparable] struct {
 	// Queue supplies the items. Shut it down to stop Run.
 	Queue workqueue.TypedInterface[K]

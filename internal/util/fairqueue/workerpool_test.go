@@ -88,7 +88,8 @@ func TestSlowWorkspaceDoesNotBlockOthers(t *testing.T) {
 		b.Queue.Add("other/x")
 		b.await(t, "other/x")
 	}
-	// A worker detaches after DetachAfter, even if the item's goroutine has not started yet.
+	// Poll, because a worker detaches from an item after DetachAfter even if the item's goroutine
+	// has not started yet.
 	testwait.Until(t, "the slow workspace runs one item per worker", func() error {
 		b.mu.Lock()
 		defer b.mu.Unlock()

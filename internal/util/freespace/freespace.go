@@ -8,7 +8,8 @@ import "syscall"
 // The floor is an eighth of the file system, but at most maxFloor bytes.
 const floorFraction, maxFloor = 8, 512 << 20
 
-// Space describes a file system. Total and Free are in bytes, and Free excludes what only root can use.
+// Space describes a file system. Total and Free are in bytes. Free excludes the space that is
+// reserved for root.
 type Space struct {
 	Total, Free        int64
 	Inodes, FreeInodes uint64

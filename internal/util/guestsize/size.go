@@ -1,4 +1,4 @@
-// Package guestsize defines the size with which a guest counts against an offer's capacity.
+// Package guestsize computes how much of an offer's capacity a guest uses.
 package guestsize
 
 import (

@@ -1,5 +1,6 @@
-// Package health maintains the conditions Reconciling and Stalled, from which kstatus computes the
-// verdict that Helm and Flux wait for. An object has at most one of them, and only while it is True.
+// Package health maintains the conditions Reconciling and Stalled. The kstatus library computes an
+// object's health from them, and Helm and Flux wait for that result. An object has at most one of
+// the two conditions, and a condition is present only while it is True.
 package health
 
 import (
@@ -13,18 +14,20 @@ import (
 const (
 	// ConditionReconciling means that the object can still reach its desired state by itself.
 	ConditionReconciling = "Reconciling"
-	// ConditionStalled means that a person must act. A problem that another object of the same release
-	// can fix, such as a missing Secret, is Reconciling instead. That fix does not change this object's
-	// generation, so an outdated Stalled would fail the release that contains the fix.
+	// ConditionStalled means that a person must act. If another object of the same Helm release can
+	// fix the problem, as with a missing Secret, use Reconciling instead. Such a fix does not
+	// change this object's generation, so an outdated Stalled condition would fail the Helm release
+	// that contains the fix.
 	ConditionStalled = "Stalled"
 )
 
-// UserDataTimeout is how long running user data keeps an object Reconciling. User data that runs
-// longer is assumed to be the guest's service.
+// UserDataTimeout is how long an object stays Reconciling while its guest's user data is running.
+// User data that runs longer is assumed to be a long-running service.
 const UserDataTimeout = 10 * time.Minute
 
-// MessageUserDataKeepsRunning is the message of Configured=Unknown after UserDataTimeout. The server
-// compares it with stored statuses, so do not reword it. The reason stays the same for existing clients.
+// MessageUserDataKeepsRunning is the message of Configured=Unknown after UserDataTimeout. The
+// server compares this text with the messages in stored statuses, so do not reword it. The
+// condition's reason does not change after the timeout, for compatibility with existing clients.
 const MessageUserDataKeepsRunning = "the user data is still running after 10 minutes"
 
 // Verdict is the health of an object. The zero value means that the object is in its desired state.
@@ -66,7 +69,7 @@ func FromReady(conditions []metav1.Condition, stalledReasons ...string) Verdict 
 	return Reconciling(ready.Reason, ready.Message)
 }
 
-// Set makes the conditions show a verdict. It modifies the slice's elements in place.
+// Set updates the conditions to reflect a verdict. It modifies the slice's elements in place.
 func Set(conditions *[]metav1.Condition, v Verdict, generation int64, now time.Time) {
 	for _, kind := range []string{ConditionReconciling, ConditionStalled} {
 		if kind != v.Type {

@@ -19,8 +19,9 @@ func HasDeploymentLabels(contract metav1.Object) bool {
 	return labels["infra.socialweb.computer/contract"] != "" || labels["infra.socialweb.computer/kind"] != "" && labels["infra.socialweb.computer/name"] != ""
 }
 
-// CopiedContract checks a pending ComputeContract that has no owner. It returns a message if the
-// contract must not request a guest, and otherwise an empty string.
+// CopiedContract detects whether a pending ComputeContract without an owner is a restored copy,
+// which must not request a guest. It returns an explanation for a copy, and otherwise an empty
+// string.
 func CopiedContract(contract metav1.Object) string {
 	switch {
 	case HasDeploymentLabels(contract):

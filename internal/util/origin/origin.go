@@ -10,16 +10,17 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// Annotation contains the NAME/UID that an object had when it first requested a guest. The server sets
-// it. On a deployment's ComputeContract, it is the origin of the deployment.
+// Annotation contains the NAME/UID that an object had when it first requested a guest. The server
+// sets the annotation. If a deployment owns a ComputeContract, the ComputeContract's annotation has
+// the deployment's value.
 const Annotation = "infra.socialweb.computer/origin"
 
 // AnnotationNoDefaultRepo marks a deployment that is private only because no default AtprotoRepo
 // existed at its creation. A record for the same deployment may already exist.
 const AnnotationNoDefaultRepo = "infra.socialweb.computer/no-default-repo"
 
-// In returns the UID that annotations record for the named object, or "". An export that is created
-// under another name is a new object.
+// In returns the UID from the origin annotation, or "" if the annotation is missing or has another
+// name. An exported object that is recreated under another name therefore counts as a new object.
 func In(annotations map[string]string, name string) types.UID {
 	if uid, found := strings.CutPrefix(annotations[Annotation], name+"/"); found {
 		return types.UID(uid)
@@ -33,7 +34,8 @@ func Restored(o metav1.Object) bool {
 	return uid != "" && uid != o.GetUID()
 }
 
-// Record sets the annotation, unless the object already has an origin.
+// Record sets the origin annotation to the object's name and UID, unless the annotation already has
+// that name.
 func Record(o metav1.Object) {
 	if In(o.GetAnnotations(), o.GetName()) != "" {
 		return

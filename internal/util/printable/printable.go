@@ -23,7 +23,8 @@ func Quote(s string) string {
 // Applying it twice changes nothing.
 func Line(s string) string { return escape(s, false) }
 
-// escape uses JSON's escape syntax, so that a JSON document keeps its value.
+// escape uses JSON's escape syntax, so that an escaped JSON document still decodes to the same
+// value.
 func escape(s string, multiline bool) string {
 	var b strings.Builder
 	for i, r := range s {
@@ -42,7 +43,8 @@ func escape(s string, multiline bool) string {
 type Writer struct {
 	// To receives the escaped text.
 	To io.Writer
-	// pending is the start of a character or a CRLF that the next write may complete.
+	// The pending field holds an incomplete character or CRLF from the end of the last write. The
+	// next write may complete it.
 	pending string
 }
 

@@ -12,16 +12,16 @@ const (
 )
 
 // FinalizerGuests blocks the deletion of a ManagedDeployment until its provider reports that all
-// guests are deleted, and of a ComputeOffer until it has no guests.
+// guests are deleted. It also blocks the deletion of a ComputeOffer until the offer has no guests.
 const FinalizerGuests = "hosting.socialweb.computer/guests"
 
-// AnnotationDeleteGeneration allows a protected ManagedDeployment to be deleted if the value equals
-// its metadata.generation.
+// AnnotationDeleteGeneration allows a protected ManagedDeployment to be deleted if the annotation's
+// value equals the object's metadata.generation.
 const AnnotationDeleteGeneration = "hosting.socialweb.computer/delete-generation"
 
 // EndpointSSH is the name of the endpoint that every guest has.
 const EndpointSSH = "ssh"
 
-// ConditionReady is True while a ManagedDeployment matches its spec, and while a ComputeOffer is
-// published.
+// ConditionReady is True on a ManagedDeployment that matches its spec, and on a ComputeOffer that
+// is published.
 const ConditionReady = "Ready"

@@ -10,17 +10,18 @@ type KeptDisksStatus struct {
 	Items []KeptDisk
 }
 
-// KeptDisk is the disk of an ended guest. It counts toward no capacity or quota.
+// KeptDisk is the disk of an ended guest. It does not count toward any capacity or quota.
 type KeptDisk struct {
-	// name is the identity of the ManagedDeployment that last had the disk.
+	// name is the spec.identity of the ManagedDeployment that last had the disk.
 	Name string
-	// id is the identity of the ManagedDeployment that created the disk. It never changes.
+	// id is the spec.identity of the ManagedDeployment that created the disk. It never changes.
 	ID string
 	// tenant is the account (DID) that can undelete the disk.
 	Tenant string
 	// region is the provider's region in which the disk is stored.
 	Region string
-	// host is the host that has the disk, if the provider stores its guests on one host.
+	// host is the machine that stores the disk. It is set only if the provider stores its guests on
+	// one machine.
 	Host string
 	// size is the size of the disk's guest.
 	Size GuestSize

@@ -22,15 +22,15 @@ type ManagedDeploymentLeaseSpec struct {
 	// holder identifies the caller, at most 253 bytes. It is reported to other callers that wait for the
 	// lease.
 	Holder string
-	// host is the host whose disks the holder can access, at most 253 bytes. It must match the
-	// deployment's status.host if that field is set.
+	// host is the name of the machine whose disks the holder can access, at most 253 bytes. It must
+	// match the deployment's status.host if that field is set.
 	Host string
-	// ledgerToken is the highest token that the provider has seen. The lease gets a
-	// higher one.
+	// ledgerToken is the highest fencing token that the provider has seen. The new lease gets a
+	// higher token.
 	LedgerToken int64
 	// fencingToken identifies the lease to renew or release. Omit it to acquire a new lease.
 	FencingToken int64
-	// release releases the lease if true.
+	// release requests the release of the lease if it is true.
 	Release bool
 }
 

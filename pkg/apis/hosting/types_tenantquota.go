@@ -7,8 +7,9 @@ import (
 
 // +k8s:deepcopy-gen:interfaces=k8s.io/apimachinery/pkg/runtime.Object
 
-// TenantQuota limits the total resources of a tenant's ManagedDeployments. Its name is the tenant's
-// DID, as set in their spec.tenant. A tenant without a TenantQuota has no limits.
+// TenantQuota limits the total resources of a tenant's ManagedDeployments. The name of a
+// TenantQuota is the tenant's DID, as set in spec.tenant of the ManagedDeployments. A tenant
+// without a TenantQuota has no limits.
 type TenantQuota struct {
 	metav1.TypeMeta
 	// Standard object's metadata. The name is the DID of the tenant.
@@ -47,13 +48,13 @@ type TenantQuotaStatus struct {
 type TenantResources struct {
 	// guests is the number of guests. If omitted from spec.hard, it is unlimited.
 	Guests *int32
-	// cpu is the number of CPU cores. If omitted from spec.hard, it is unlimited. If limited, every
-	// workload must specify it.
+	// cpu is the number of CPU cores. If omitted from spec.hard, it is unlimited. If it is limited,
+	// every workload must specify a value.
 	CPU *resource.Quantity
-	// memory in bytes. If omitted from spec.hard, it is unlimited. If limited, every workload must specify
-	// it.
+	// memory in bytes. If omitted from spec.hard, it is unlimited. If it is limited, every workload
+	// must specify a value.
 	Memory *resource.Quantity
-	// storage in bytes. If omitted from spec.hard, it is unlimited. If limited, every workload must
-	// specify it.
+	// storage in bytes. If omitted from spec.hard, it is unlimited. If it is limited, every
+	// workload must specify a value.
 	Storage *resource.Quantity
 }

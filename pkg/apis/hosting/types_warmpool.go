@@ -13,7 +13,8 @@ type WarmGuests struct {
 
 // WarmPoolStatus is the observed state of an offer's warm pool.
 type WarmPoolStatus struct {
-	// host is the host that runs the pool, if the provider stores its guests on one host.
+	// host is the machine that runs the pool. It is set only if the provider stores its guests on
+	// one machine.
 	Host string
 	// desired is the number of guests in spec.warmPool that fit in the offer's free capacity.
 	Desired int32

@@ -8,8 +8,8 @@ const (
 	// ConditionRecordValid is False while the record is not a valid declaration. The object keeps its last
 	// valid declaration, and the message names the record's CID and the error.
 	ConditionRecordValid = "RecordValid"
-	// ConditionSyncConflict is True when an API write lost a conflict with an external edit. The next
-	// successful write of the declaration clears it.
+	// ConditionSyncConflict is True when an API write lost a conflict with an external edit. The
+	// next successful write of the declaration clears the condition.
 	ConditionSyncConflict = "SyncConflict"
 	// ConditionStatusContested is True while another client keeps overwriting the status in the record.
 	ConditionStatusContested = "StatusContested"
@@ -17,8 +17,9 @@ const (
 	// message lists the contracts that will be replaced and the contracts that you must stage and request
 	// again.
 	ConditionContractsCurrent = "ContractsCurrent"
-	// ConditionContractsConfigured is True once all guests have applied their user data, and False if that
-	// failed. It is absent until then, or if no guest has user data. The message names the contracts.
+	// ConditionContractsConfigured is True once all guests have applied their user data, and False
+	// if a guest's user data failed. It is absent until one of these happens, or if no guest has
+	// user data. The message names the contracts.
 	ConditionContractsConfigured = "ContractsConfigured"
 	// ConditionExecuting is False while contracts are requested but not allowed to run. The message gives
 	// the reason.
@@ -27,8 +28,9 @@ const (
 	// contracts, usually the creation of a ComputeContract. The message names the operation, the contracts
 	// and the API error. The condition is absent otherwise.
 	ConditionContractsAdmitted = "ContractsAdmitted"
-	// ConditionSecretsAgreed is False while contracts are blocked because the record changed after the
-	// recipients of their Secrets were approved. It is absent otherwise.
+	// ConditionSecretsAgreed is False while contracts are blocked because the recipients of their
+	// Secrets are no longer the approved ones. This happens if the record changes after the
+	// approval. The condition is absent otherwise.
 	ConditionSecretsAgreed = "SecretsAgreed"
 	// ConditionWorkspaceBound is False, with reason WorkspaceGone, while the object's workspace does not
 	// exist or no longer binds the APIExport. The object is kept, but no new guests are requested. The
@@ -49,8 +51,8 @@ const (
 	ConditionStreaming = "Streaming"
 	// ConditionSwapSupported is True when the server has verified that the PDS enforces swapRecord.
 	ConditionSwapSupported = "SwapSupported"
-	// ConditionInUse is True while objects are bound to the repository, which
-	// keeps it from being deleted. The message lists them.
+	// ConditionInUse is True while objects are bound to the repository. The AtprotoRepo cannot be
+	// deleted during that time. The message lists the objects.
 	ConditionInUse = "InUse"
 )
 
@@ -64,8 +66,8 @@ const (
 
 // Reasons for conditions.
 const (
-	// ReasonRecordWon is the reason for SyncConflict: the record's edit was committed and the API write
-	// was not.
+	// ReasonRecordWon is the reason for SyncConflict: an external edit of the record was committed,
+	// and the conflicting API write was not.
 	ReasonRecordWon = "RecordWon"
 	// ReasonNoConflict is the reason for SyncConflict=False.
 	ReasonNoConflict = "NoConflict"
@@ -99,7 +101,8 @@ const (
 	ReasonForbidden = "Forbidden"
 	// ReasonInvalid means that the controller's request failed validation.
 	ReasonInvalid = "Invalid"
-	// ReasonNameTaken means that other objects use all candidate names for the ComputeContract.
+	// ReasonNameTaken means that every candidate name for the ComputeContract is already taken by
+	// another object.
 	ReasonNameTaken = "NameTaken"
 )
 

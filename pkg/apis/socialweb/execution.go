@@ -1,8 +1,8 @@
 package socialweb
 
-// EffectiveExecution returns spec.execution, which defaults to Follow if access is ReadWrite and to
+// EffectiveExecution returns spec.execution. The default is Follow if access is ReadWrite, and
 // ObserveOnly otherwise. The server's account pays for guests, so the contracts of a read-only
-// repository run only if explicitly enabled.
+// repository run only if a user sets Follow explicitly.
 func (s *AtprotoRepoSpec) EffectiveExecution() ExecutionPolicy {
 	switch {
 	case s.Execution != "":

@@ -19,8 +19,9 @@ const (
 )
 
 const (
-	// FinalizerRelease blocks the deletion of a deployment until its contracts are released, and of a
-	// ComputeContract until it is Released or Failed and its deployment has recorded the result.
+	// FinalizerRelease blocks the deletion of a deployment until its contracts are released. It
+	// also blocks the deletion of a ComputeContract until the ComputeContract is Released or Failed
+	// and its deployment has recorded the result.
 	FinalizerRelease = "infra.socialweb.computer/release"
 	// FinalizerInUse blocks the deletion of an AtprotoRepo while objects are bound to it.
 	FinalizerInUse = "infra.socialweb.computer/in-use"

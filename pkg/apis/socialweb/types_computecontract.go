@@ -27,8 +27,9 @@ const (
 // +k8s:deepcopy-gen:interfaces=k8s.io/apimachinery/pkg/runtime.Object
 
 // ComputeContract is a request for one guest. A fulfiller (a controller such as the built-in
-// requester) claims it by changing its phase from Pending to Requesting, using the resourceVersion
-// that it read. The fulfiller then finds a bidder and reports the result in the status.
+// requester) claims the contract by changing the phase from Pending to Requesting, in an update
+// that is conditional on the resourceVersion. The fulfiller then finds a bidder and reports the
+// result in the status.
 type ComputeContract struct {
 	metav1.TypeMeta
 	// Standard object's metadata.
@@ -86,7 +87,8 @@ type ComputeContractSpec struct {
 	// ports lists the TCP ports that the guest exposes in addition to SSH, at most 32, with unique names.
 	// Each port is reachable at the endpoint with the same name.
 	Ports []ContractPort
-	// release releases the contract and its guest if true. It cannot be changed back to false.
+	// release requests the release of the contract and its guest if it is true. It cannot be
+	// changed back to false.
 	Release bool
 	// ttlSecondsAfterFinished is how long the object is kept after it becomes Released or Failed, in
 	// seconds, 0 to 315360000. If omitted, the object is kept until you delete it.
@@ -94,15 +96,17 @@ type ComputeContractSpec struct {
 	// powerState is the desired power state: Running (the default) or Stopped. A stopped guest keeps its
 	// disk and its addresses, and stays rented. Changing this field never replaces the guest.
 	PowerState PowerState
-	// restartToken restarts the guest whenever it changes to a value that is not empty, at most 64 bytes.
-	// This also starts a guest that has powered itself off, if onPowerOff is Stop.
+	// restartToken is a string of at most 64 bytes. Changing it to a value that is not empty
+	// restarts the guest. Such a change also starts a guest that has powered itself off, if
+	// onPowerOff is Stop.
 	RestartToken string
 	// onPowerOff controls what happens when the guest powers itself off. Release (the default) ends the
 	// contract. Stop keeps the contract and the guest. A change from Stop to Release takes effect at the
 	// guest's next start or restart.
 	OnPowerOff PowerOffPolicy
-	// keepSeconds limits how long the host keeps the disk after the guest ends, in seconds, 0 to 2592000 (30
-	// days). With 0, the host deletes the disk at once. If omitted, the host's period applies.
+	// keepSeconds limits how long the host keeps the disk after the guest ends, in seconds, 0 to
+	// 2592000 (30 days). With 0, the host deletes the disk at once. If omitted, the host's own
+	// retention period applies.
 	KeepSeconds *int32
 }
 
@@ -150,9 +154,9 @@ type ComputeContractStatus struct {
 	Attempt *ContractAttempt
 	// conditions of the contract. The deployment controller sets WorkspaceBound.
 	Conditions []metav1.Condition
-	// AuthorityID is set if the guest was adopted. It is the UID of the ComputeContract that
-	// requested the guest, from which the guest's SSH authority is derived. Only the server
-	// writes this field, and it is immutable.
+	// AuthorityID is set if this ComputeContract adopted an existing guest. It is the UID of the
+	// ComputeContract that originally requested the guest. The guest's SSH certificate authority is
+	// derived from that UID. Only the server writes this field, and it is immutable.
 	AuthorityID string
 	// keepSeconds is how long the host has promised to keep the disk after the guest ends, in seconds. It is 0
 	// if the disk is deleted at once, and absent if the host's receipt does not state a period.

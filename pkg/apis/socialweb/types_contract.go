@@ -58,8 +58,9 @@ type Contract struct {
 	State ContractState
 	// vmName is the name of the guest, a DNS-1123 subdomain of at most 253 bytes.
 	VMName string
-	// bidderDids are the accounts (DIDs) whose bids are considered. If empty, the contract does not
-	// restrict bidders. At most 64 unique entries are allowed, each at most 2048 bytes.
+	// bidderDids are the accounts (DIDs) whose bids are considered. If empty, all bidders that the
+	// installation allows are considered. At most 64 unique entries are allowed, each at most 2048
+	// bytes.
 	BidderDIDs []string
 	// denyBidderDids are the accounts (DIDs) whose bids are rejected. At most 64 unique entries are
 	// allowed, each at most 2048 bytes. An entry must not also be in bidderDids.
@@ -70,8 +71,8 @@ type Contract struct {
 	// userData is the cloud-init data that the guest receives on first boot, at most 65536 bytes. It is
 	// public: anyone can read it in the record.
 	UserData string
-	// policy is the name of the policy that chooses among the bids, at most 253 bytes. If empty, the
-	// fulfiller uses its default policy.
+	// policy is the name of the policy that chooses among the bids, at most 253 bytes: first (the
+	// default), cheapest, prefer, or a policy that another fulfiller implements.
 	Policy string
 	// policyArgs are the arguments of the policy, in order: at most 64 strings, each at most 1024 bytes.
 	// Their meaning depends on the policy.
@@ -85,9 +86,10 @@ type Contract struct {
 	// bidder's first image.
 	Image string
 	// replace controls when the guest is replaced. The new guest starts with a new disk. Never (the
-	// default) disables replacement. OnFailure replaces the guest after a failure, such as a drained host,
-	// at most once every 10 minutes. OnChange also replaces it when the contract describes another guest
-	// or excludes its host, and keeps the old guest until the new one is ready.
+	// default) disables replacement. OnFailure replaces the guest after a failure, such as a
+	// drained host, at most once every 10 minutes. OnChange also replaces the guest when an edit of
+	// the contract describes a different guest or excludes the current host. The old guest is kept
+	// until the new one is ready.
 	Replace ReplacePolicy
 	// ports lists the TCP ports that the guest exposes in addition to SSH, at most 32, with unique names.
 	// Each port is reachable at the endpoint with the same name.
@@ -98,17 +100,19 @@ type Contract struct {
 	// powerState is the desired power state: Running (the default) or Stopped. A stopped guest keeps its
 	// disk and its addresses, and stays rented. Changing this field never replaces the guest.
 	PowerState PowerState
-	// restartToken restarts the guest whenever it changes to a value that is not empty, at most 64 bytes.
-	// This also starts a guest that has powered itself off, if onPowerOff is Stop.
+	// restartToken is a string of at most 64 bytes. Changing it to a value that is not empty
+	// restarts the guest. Such a change also starts a guest that has powered itself off, if
+	// onPowerOff is Stop.
 	RestartToken string
 	// onPowerOff controls what happens when the guest powers itself off. Release (the default) ends the
 	// contract. Stop keeps the contract and the guest. A change from Stop to Release takes effect at the
 	// guest's next start or restart.
 	OnPowerOff PowerOffPolicy
-	// keepSeconds limits how long the host keeps the disk after the guest ends, in seconds, 0 to 2592000 (30
-	// days). Until then, `kubectl infra undelete` brings the guest back. With 0, the host deletes the disk at
-	// once. The default is the host's period for an Infra, and 0 for an EphemeralInfra. A change applies to the
-	// next guest, and never replaces the current one.
+	// keepSeconds limits how long the host keeps the disk after the guest ends, in seconds, 0 to
+	// 2592000 (30 days). While the disk is kept, `kubectl infra undelete` brings the guest back.
+	// With 0, the host deletes the disk at once. For an Infra, the default is the host's own
+	// retention period. For an EphemeralInfra, it is 0. A change applies to the next guest, and
+	// never replaces the current one.
 	KeepSeconds *int32
 }
 
@@ -143,10 +147,10 @@ type ContractSecret struct {
 	Contract string
 	// secretRef is the Secret whose data is delivered to the guest.
 	SecretRef SecretReference
-	// recipient is a fingerprint of the approved recipient of the Secret: the contract's bidders, keys,
-	// user data, policy and image. The server sets it when an API write attaches the Secret or changes
-	// those fields. If an external edit of the record changes them, the fingerprint no longer matches and
-	// the contract is blocked.
+	// recipient is a fingerprint of the approved recipient of the Secret: the contract's bidders,
+	// keys, user data, policy and image. The server sets the fingerprint when an API write attaches
+	// the Secret or changes those fields. If an external edit of the record changes the fields, the
+	// fingerprint no longer matches and the contract is blocked.
 	Recipient string
 }
 

@@ -33,8 +33,8 @@ type ContractAttempt struct {
 	Holder string
 	// startedAt is when the attempt began.
 	StartedAt metav1.Time
-	// readyWithinSeconds is how long the requester waits for bids, and then how long it waits for the
-	// guest.
+	// readyWithinSeconds is how long the requester waits for bids. After accepting a bid, the
+	// requester waits equally long for the guest.
 	ReadyWithinSeconds int32
 	// authorizedKey is the authorized_keys line that grants access to the guest. It is unique to this
 	// attempt.
@@ -60,7 +60,8 @@ type ContractAttempt struct {
 	// Subject identifies the contract in the award. It is absent if no deployment owns the
 	// ComputeContract.
 	Subject *AwardSubject
-	// power is the power request in the award. It is absent if all values are the defaults.
+	// power contains the power settings that are published in the award. It is absent if all values
+	// are the defaults.
 	Power *AwardPower
 	// stopDeferred is true if a stop was requested before the guest was configured. The guest is stopped
 	// after its user data finishes.
@@ -86,7 +87,7 @@ type ConsideredBid struct {
 type AttemptUndelete struct {
 	// receipt is the final receipt of the guest that had the disk.
 	Receipt RecordReference
-	// sshHostKeys are the host keys of that guest, which the new receipt must repeat. The list is empty if the
-	// guest was already running when it was adopted.
+	// sshHostKeys are the host keys of the guest that had the disk. The new receipt must contain
+	// the same keys. The list is empty if the guest was already running when it was adopted.
 	SSHHostKeys []string
 }

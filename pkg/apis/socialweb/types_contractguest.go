@@ -7,7 +7,7 @@ type ContractGuest struct {
 	// endpoints of the guest: one named ssh, and one for each of the contract's ports.
 	Endpoints []ContractEndpoint
 	// stopReason is why the guest is not running: Stopped (on request), PoweredOff (by itself) or
-	// Suspended (by its host). It is empty otherwise.
+	// Suspended (by its host). It is empty if none of these applies.
 	StopReason string
 	// award is the record key of the guest's award, which `kubectl infra undelete --award` accepts.
 	Award string

@@ -2,8 +2,9 @@ package socialweb
 
 import "k8s.io/apimachinery/pkg/types"
 
-// ContractRequest is internal controller state that links a contract to its ComputeContract. It exists
-// from before the ComputeContract is created until after it is deleted. It is never published.
+// ContractRequest is internal controller state that links a contract to its ComputeContract. It is
+// added before the ComputeContract is created, and removed after the ComputeContract is deleted. It
+// is never published.
 type ContractRequest struct {
 	// contract is the name of the contract in spec.contracts.
 	Contract string

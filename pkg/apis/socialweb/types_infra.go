@@ -66,15 +66,15 @@ type InfraSpec struct {
 	// repository, if there is one. An explicit null at creation makes the object private. Removing the
 	// field later unbinds the object and keeps both the object and the record.
 	Record *RecordBinding
-	// private is true if the object has no record. Setting it on an existing object deletes the record,
-	// unless the deletion policy is Retain. Requests for guests are still public. The server sets this
-	// field on every object without a record, so that the object remains private wherever you recreate it.
-	// Binding the object to a record clears it.
+	// private is true if the object has no record. Setting this field on an existing object deletes
+	// the record, unless the deletion policy is Retain. Requests for guests are still public. The
+	// server sets this field on every object without a record, so that the object remains private
+	// wherever you recreate it. Binding the object to a record clears the field.
 	Private *bool
-	// replaceUnreachableAfterSeconds replaces a guest that has been unreachable for this
-	// long, 60 to 31536000, if its contract sets replace to OnFailure or OnChange. This
-	// ends the guest, even if the fault is in the requester's network. If absent,
-	// unreachable guests are kept. Not published.
+	// replaceUnreachableAfterSeconds is how many seconds a guest may be unreachable before it is
+	// replaced, 60 to 31536000. It applies only to contracts that set replace to OnFailure or
+	// OnChange. Replacement ends the guest, even if the fault is in the requester's network. If
+	// this field is absent, unreachable guests are kept. Not published.
 	ReplaceUnreachableAfterSeconds *int32
 }
 
@@ -89,9 +89,9 @@ type InfraStatus struct {
 	Contracts []ContractStatus
 	// requests lists the ComputeContract of each contract. Not published.
 	Requests []ContractRequest
-	// replacements lists the additional ComputeContract of each contract that is being replaced. An entry
-	// refers to the new ComputeContract until its guest is ready, and then to the superseded one until it
-	// is deleted. Not published.
+	// replacements lists the additional ComputeContract of each contract that is being replaced.
+	// Until the new guest is ready, an entry refers to the new ComputeContract. After that, the
+	// entry refers to the old ComputeContract until that object is deleted. Not published.
 	Replacements []ContractRequest
 	// guests lists the endpoints of each contract that has a guest. Not published.
 	Guests []ContractGuest
@@ -99,8 +99,8 @@ type InfraStatus struct {
 	Conditions []metav1.Condition
 	// record is the observed state of the object's record. Only the server writes it.
 	Record *RecordStatus
-	// RequestedSince maps each requested contract to the revision of the repository at
-	// which the current request began. Finished awards for earlier revisions belong to
-	// earlier requests. Only the server writes this field.
+	// RequestedSince maps each requested contract to the revision of the repository at which the
+	// current request began. If a finished award names an earlier revision, it belongs to an
+	// earlier request. Only the server writes this field.
 	RequestedSince map[string]string
 }

@@ -57,13 +57,13 @@ type EphemeralInfraCollectionList struct {
 type InfraCollectionSpec struct {
 	// repoRef names the AtprotoRepo whose records are served. It is immutable.
 	RepoRef RepoReference
-	// execution controls whether the contracts of the records run: Follow or ObserveOnly. Defaults to
-	// Follow if the repository is writable, and to ObserveOnly otherwise. Follow on a read-only repository
-	// requires the RBAC verb execute on the collection, because you pay for the guests that another
-	// account's records request.
+	// execution controls whether the contracts of the records run: Follow or ObserveOnly. Defaults
+	// to Follow if the repository is writable, and to ObserveOnly otherwise. Setting Follow for a
+	// read-only repository requires the RBAC verb execute on the collection, because you pay for
+	// the guests that another account's records request.
 	Execution ExecutionPolicy
-	// maxItems limits how many records are served, 1 to 10000, 1000 by default. The Truncated condition is
-	// True if there are more.
+	// maxItems limits how many records are served, 1 to 10000. The default is 1000. The Truncated
+	// condition is True if there are more records.
 	MaxItems *int32
 }
 
@@ -71,8 +71,8 @@ type InfraCollectionSpec struct {
 type InfraCollectionStatus struct {
 	// observedGeneration is the metadata.generation that was most recently reconciled.
 	ObservedGeneration int64
-	// executeGranted is true if a user with the execute verb set spec.execution to Follow. Only the server
-	// writes it.
+	// executeGranted is true if spec.execution was set to Follow by a user who has the RBAC verb
+	// execute. Only the server writes this field.
 	ExecuteGranted bool
 	// items is the number of the repository's records that are served in this workspace, including records
 	// served independently of this collection.
@@ -92,10 +92,11 @@ type CollectionChild struct {
 	Name string
 	// cid is the content identifier of the record that the object reflects.
 	CID string
-	// boundBy is the object that is bound to the record independently of the collection.
+	// boundBy names the object that is bound to the record, if that object does not belong to the
+	// collection.
 	BoundBy string
-	// conflict is the reason why the record is not served. NameConflict means that another object already
-	// uses its name.
+	// conflict is the reason why the record is not served. NameConflict means that another object
+	// already uses the record's name.
 	Conflict ChildConflict
 }
 

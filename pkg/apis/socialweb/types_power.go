@@ -20,12 +20,13 @@ const (
 	PowerOffStop PowerOffPolicy = "Stop"
 )
 
-// AwardPower is the power request that the requester publishes in an award. Default values are omitted.
+// AwardPower contains the power settings that the requester publishes in an award. Default values
+// are omitted.
 type AwardPower struct {
 	// powerState is the requested power state.
 	PowerState PowerState
 	// restartToken is the token of the most recent restart.
 	RestartToken string
-	// onPowerOff is the requested policy for the guest's own power-off.
+	// onPowerOff is the policy that applies when the guest powers itself off.
 	OnPowerOff PowerOffPolicy
 }

@@ -4,7 +4,8 @@ package socialweb
 type AwardSubject struct {
 	// Record is the at-uri of the deployment's record. It is empty for a private deployment.
 	Record string
-	// Contract is the name of the contract, or an opaque digest for a private deployment.
+	// Contract is the name of the contract. For a private deployment, it is an opaque digest
+	// instead.
 	Contract string
 	// Rev is the revision of the repository at which the record was read.
 	Rev string
@@ -17,7 +18,7 @@ type ExecutorClaim struct {
 	Holder string
 	// Generation increases each time the claim is written.
 	Generation int64
-	// TakenOverAt is the time of the takeover, in RFC 3339 format. The executor sends
-	// heartbeats for all guests that were requested up to that time.
+	// TakenOverAt is when the executor took over the account, in RFC 3339 format. The executor
+	// sends heartbeats for all guests that were requested up to that time.
 	TakenOverAt string
 }

@@ -35,15 +35,16 @@ const (
 	classes
 )
 
-// maxSkips is how many writes of higher classes can pass a waiting class before it gets one turn.
+// maxSkips limits starvation. After this many writes of higher classes have overtaken a waiting
+// class, that class gets one turn.
 var maxSkips = [classes]int{Market: 3, Status: 7}
 
 // Request describes what a write needs.
 type Request struct {
 	// Account identifies the repository, and Record identifies the record in it.
 	Account, Record string
-	// Slots is the number of the account's slots to occupy. Zero requests only the record, and does not wait
-	// for writes of other records.
+	// Slots is how many of the account's slots the write occupies. If it is zero, the write
+	// reserves only the record, and does not wait for writes of other records.
 	Slots int
 }
 
@@ -77,8 +78,8 @@ type Ticket struct {
 	granted chan struct{}
 }
 
-// NewTicket returns a ticket for a write that runs under ctx. The write can wait for half of the time that
-// ctx has left, which leaves the other half for the write itself.
+// NewTicket returns a ticket for a write that runs under ctx. The write may wait in the queue for
+// half of the time until ctx's deadline. The other half is left for performing the write.
 func (q *Queue) NewTicket(ctx context.Context, class Class) *Ticket {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -107,8 +108,9 @@ func (q *Queue) Active(account string) bool {
 	return q.accounts[account] != nil
 }
 
-// Acquire exchanges whatever the ticket holds for r, and reports whether it had to wait. The ticket holds
-// nothing while it waits, or after an error. The error is ErrTimeout or the error of ctx.
+// Acquire releases the record and slots that the ticket holds, and then waits until the request r
+// is granted. It reports whether it had to wait. The ticket holds nothing during the wait or after
+// an error. The error is ErrTimeout or the error of ctx.
 func (t *Ticket) Acquire(ctx context.Context, r Request) (waited bool, err error) {
 	if t.enqueue(r) {
 		return false, nil
@@ -212,8 +214,8 @@ func (q *Queue) dispatch(name string) {
 	}
 }
 
-// next selects the ticket to grant, or returns nil if none can run. A request for only a record yields to
-// an older request for that record only if the older one gets its slots now.
+// next selects the ticket to grant, or returns nil if none can run. A request without slots may
+// overtake an older request for the same record, unless the older request can get its slots now.
 func (a *account) next() *Ticket {
 	var oldest [classes]*Ticket
 	var yielding *Ticket

@@ -6,8 +6,8 @@ func init() {
 	localSchemeBuilder.Register(addDefaultingFuncs)
 }
 
-// addDefaultingFuncs registers the defaults, all of which are +default markers
-// on the fields.
+// addDefaultingFuncs registers the defaults. Every default is declared by a +default marker on its
+// field.
 func addDefaultingFuncs(scheme *runtime.Scheme) error {
 	return RegisterDefaults(scheme)
 }

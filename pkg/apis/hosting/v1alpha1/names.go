@@ -12,38 +12,39 @@ const (
 )
 
 // FinalizerGuests blocks the deletion of a ManagedDeployment until its provider reports that all
-// guests are deleted, and of a ComputeOffer until it has no guests.
+// guests are deleted. It also blocks the deletion of a ComputeOffer until the offer has no guests.
 const FinalizerGuests = "hosting.socialweb.computer/guests"
 
-// AnnotationDeleteGeneration allows a protected ManagedDeployment to be deleted if the value equals
-// its metadata.generation.
+// AnnotationDeleteGeneration allows a protected ManagedDeployment to be deleted if the annotation's
+// value equals the object's metadata.generation.
 const AnnotationDeleteGeneration = "hosting.socialweb.computer/delete-generation"
 
 // EndpointSSH is the name of the endpoint that every guest has.
 const EndpointSSH = "ssh"
 
-// ConditionReady is True while a ManagedDeployment matches its spec, and while a ComputeOffer is
-// published.
+// ConditionReady is True on a ManagedDeployment that matches its spec, and on a ComputeOffer that
+// is published.
 const ConditionReady = "Ready"
 
-// AnnotationRebuild asks the hosting controller to replace the workloads and sshAuthorizedKeys of
-// a ManagedDeployment with those in the provider's ledger, and then to remove the annotation. No
-// guest is created or changed while it is set. Its value is "true" or RebuildAndResume.
+// AnnotationRebuild asks the hosting controller to replace the workloads and sshAuthorizedKeys of a
+// ManagedDeployment with those in the provider's ledger, and then to remove the annotation. No
+// guest is created or changed while the annotation is set. Its value is "true" or RebuildAndResume.
 const AnnotationRebuild = "hosting.socialweb.computer/rebuild"
 
 // RebuildAndResume is the value of AnnotationRebuild that also clears spec.paused.
 const RebuildAndResume = "resume"
 
-// AnnotationKeepSeconds replaces the spec.keepSeconds of a ManagedDeployment when it is deleted. Set it to "0"
-// to delete the disk at once.
+// AnnotationKeepSeconds overrides spec.keepSeconds when a ManagedDeployment is deleted. Set the
+// annotation to "0" to delete the disk at once.
 const AnnotationKeepSeconds = "hosting.socialweb.computer/keep-seconds"
 
-// AnnotationHost on a ManagedDeployment with spec.keptDisk names the host that has the disk. The controllers
-// of other hosts leave the deployment to that host.
+// AnnotationHost on a ManagedDeployment with spec.keptDisk names the machine that stores the disk.
+// The controllers on other machines ignore the deployment.
 const AnnotationHost = "hosting.socialweb.computer/host"
 
-// AnnotationDeleteKeptDisks on a ComputeOffer is a comma-separated list of names from status.keptDisks. The
-// hosting controller deletes these disks. A name is never reused, so you do not need to remove it.
+// AnnotationDeleteKeptDisks on a ComputeOffer is a comma-separated list of names from
+// status.keptDisks. The hosting controller deletes these disks. A name is never reused, so you do
+// not need to remove names from the list.
 const AnnotationDeleteKeptDisks = "hosting.socialweb.computer/delete-kept-disks"
 
 // LabelOffer names the ComputeOffer that a ManagedDeployment belongs to.
@@ -53,8 +54,8 @@ const LabelOffer = "hosting.socialweb.computer/offer"
 // the store. The bidder keeps the guests, and the message names the remedy.
 const ConditionRecoveryNeeded = "RecoveryNeeded"
 
-// ConditionBooted is False while a guest of a ManagedDeployment is slow or fails to boot for the first
-// time. The message contains the tail of its console. Otherwise the condition is absent.
+// ConditionBooted is False while the first boot of a ManagedDeployment's guest is slow or failing.
+// The message contains the end of the guest's console output. Otherwise the condition is absent.
 const ConditionBooted = "Booted"
 
 // ConditionIsolated is False while the provider of a ManagedDeployment or ComputeOffer lacks a means to
@@ -65,8 +66,8 @@ const ConditionIsolated = "Isolated"
 // absent if the offer has no pool.
 const ConditionWarmPoolReady = "WarmPoolReady"
 
-// ConditionProviderReady is False while the provider of a ComputeOffer cannot start any guest, and the offer
-// does not bid. Otherwise the condition is absent.
+// ConditionProviderReady is False while the provider of a ComputeOffer cannot start any guest. No
+// bids are made for the offer during that time. Otherwise the condition is absent.
 const ConditionProviderReady = "ProviderReady"
 
 // ConditionImagesReady is False while the provider of a ComputeOffer cannot load some of its images, but can

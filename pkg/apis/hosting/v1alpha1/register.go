@@ -23,8 +23,8 @@ var (
 )
 
 func init() {
-	// The generated registrations are added by their own init functions, so that
-	// the package compiles before they exist.
+	// The generated files register their functions in their own init functions, so that the package
+	// also compiles without those files.
 	localSchemeBuilder.Register(addKnownTypes, addFieldLabelConversions)
 }
 

@@ -13,12 +13,12 @@ type KeptDisksStatus struct {
 	Items []KeptDisk `json:"items,omitempty"`
 }
 
-// KeptDisk is the disk of an ended guest. It counts toward no capacity or quota.
+// KeptDisk is the disk of an ended guest. It does not count toward any capacity or quota.
 type KeptDisk struct {
-	// name is the identity of the ManagedDeployment that last had the disk.
+	// name is the spec.identity of the ManagedDeployment that last had the disk.
 	// +required
 	Name string `json:"name"`
-	// id is the identity of the ManagedDeployment that created the disk. It never changes.
+	// id is the spec.identity of the ManagedDeployment that created the disk. It never changes.
 	// +required
 	ID string `json:"id"`
 	// tenant is the account (DID) that can undelete the disk.
@@ -27,7 +27,8 @@ type KeptDisk struct {
 	// region is the provider's region in which the disk is stored.
 	// +optional
 	Region string `json:"region,omitempty"`
-	// host is the host that has the disk, if the provider stores its guests on one host.
+	// host is the machine that stores the disk. It is set only if the provider stores its guests on
+	// one machine.
 	// +optional
 	Host string `json:"host,omitempty"`
 	// size is the size of the disk's guest.

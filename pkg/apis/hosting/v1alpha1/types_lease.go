@@ -26,18 +26,18 @@ type ManagedDeploymentLeaseSpec struct {
 	// lease.
 	// +required
 	Holder string `json:"holder"`
-	// host is the host whose disks the holder can access, at most 253 bytes. It must match the
-	// deployment's status.host if that field is set.
+	// host is the name of the machine whose disks the holder can access, at most 253 bytes. It must
+	// match the deployment's status.host if that field is set.
 	// +optional
 	Host string `json:"host,omitempty"`
-	// ledgerToken is the highest token that the provider has seen. The lease gets a
-	// higher one.
+	// ledgerToken is the highest fencing token that the provider has seen. The new lease gets a
+	// higher token.
 	// +optional
 	LedgerToken int64 `json:"ledgerToken,omitempty"`
 	// fencingToken identifies the lease to renew or release. Omit it to acquire a new lease.
 	// +optional
 	FencingToken int64 `json:"fencingToken,omitempty"`
-	// release releases the lease if true.
+	// release requests the release of the lease if it is true.
 	// +optional
 	Release bool `json:"release,omitempty"`
 }

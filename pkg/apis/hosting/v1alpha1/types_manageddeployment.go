@@ -89,15 +89,16 @@ type ManagedDeploymentSpec struct {
 	// region. It is immutable.
 	// +optional
 	Region string `json:"region,omitempty"`
-	// identity identifies the guests to the provider and is the prefix of their names. It is a DNS-1123
-	// label of at most 40 characters. It is immutable and cannot be reused after its guests are deleted.
+	// identity identifies the guests to the provider and is the prefix of their names. It is a
+	// DNS-1123 label of at most 40 characters. It is immutable, and cannot be reused after the
+	// guests are deleted.
 	// +required
 	Identity string `json:"identity"`
 	// paused prevents guests from being created, changed or restarted. It does not prevent deletion.
 	// +optional
 	Paused bool `json:"paused,omitempty"`
 	// deleteProtection prevents the deletion of the deployment, unless the annotation
-	// hosting.socialweb.computer/delete-generation equals its metadata.generation.
+	// hosting.socialweb.computer/delete-generation equals the deployment's metadata.generation.
 	// +optional
 	DeleteProtection bool `json:"deleteProtection,omitempty"`
 	// sshAuthorizedKeys lists the public keys that can log in to the guests, in authorized_keys format. At
@@ -118,25 +119,27 @@ type ManagedDeploymentSpec struct {
 	// restartToken and onPowerOff from the award.
 	// +optional
 	PowerState PowerState `json:"powerState,omitempty"`
-	// restartToken restarts the guests whenever it changes to a value that is not empty, at most 64 bytes.
-	// This also starts guests that have powered themselves off.
+	// restartToken is a string of at most 64 bytes. Changing it to a value that is not empty
+	// restarts the guests. Such a change also starts guests that have powered themselves off.
 	// +optional
 	RestartToken string `json:"restartToken,omitempty"`
-	// onPowerOff controls the phase of a guest that powers itself off: Ended with Release (the default),
-	// or Stopped with Stop. A change from Stop to Release takes effect at the next start or restart.
+	// onPowerOff controls the phase of a guest that powers itself off. With Release (the default),
+	// the guest becomes Ended. With Stop, it becomes Stopped. A change from Stop to Release takes
+	// effect at the next start or restart.
 	// +optional
 	OnPowerOff PowerOffPolicy `json:"onPowerOff,omitempty"`
 	// suspension stops the guests regardless of powerState, and keeps their disks. A tenant cannot start
 	// a suspended guest. Remove this field to end the suspension.
 	// +optional
 	Suspension *Suspension `json:"suspension,omitempty"`
-	// keepSeconds is how long the guest's disk is kept after the deployment is deleted, in seconds, 0 to
-	// 2592000 (30 days). It requires exactly one guest, and a provider that can keep disks. If it was never set,
-	// the disk is deleted with the deployment.
+	// keepSeconds is how long the guest's disk is kept after the deployment is deleted, in seconds,
+	// 0 to 2592000 (30 days). This field requires exactly one guest, and a provider that can keep
+	// disks. If the field was never set, the disk is deleted with the deployment.
 	// +optional
 	KeepSeconds *int32 `json:"keepSeconds,omitempty"`
-	// keptDisk is the id of a kept disk of the same tenant, from which the guest starts instead of from a new
-	// disk. It requires exactly one guest, and is immutable.
+	// keptDisk is the id of a disk that was kept from an ended guest of the same tenant. The guest
+	// starts from that disk instead of a new one. This field requires exactly one guest, and is
+	// immutable.
 	// +optional
 	KeptDisk string `json:"keptDisk,omitempty"`
 }
@@ -209,12 +212,12 @@ type ManagedDeploymentStatus struct {
 	// phase of the deployment: Pending, Provisioning, Ready, Degraded, Stopped, Ended or Failed.
 	// +optional
 	Phase DeploymentPhase `json:"phase,omitempty"`
-	// fencingToken is the token of the most recent lease. A status update must include the current value.
-	// A provider rejects any token lower than the highest it has seen.
+	// fencingToken is the token of the most recent lease. A status update must include the current
+	// value. A provider rejects any token lower than the highest that it has seen.
 	// +optional
 	FencingToken int64 `json:"fencingToken,omitempty"`
-	// host is the host whose local disk stores the guests. Once it is set, only the controller of that
-	// host can acquire the lease.
+	// host is the machine whose local disk stores the guests. Once this field is set, only the
+	// controller on that machine can acquire the lease.
 	// +optional
 	Host string `json:"host,omitempty"`
 	// planFingerprint is the fingerprint of the plan most recently sent to the provider.
@@ -224,8 +227,8 @@ type ManagedDeploymentStatus struct {
 	// message appears only in the controller's log.
 	// +optional
 	DiagnosticCode string `json:"diagnosticCode,omitempty"`
-	// keptUntil is until when the provider keeps the disk. It is set only if the provider's ledger shows that
-	// the guest has been deleted.
+	// keptUntil is the time until which the provider keeps the disk. It is set only if the
+	// provider's ledger shows that the guest has been deleted.
 	// +optional
 	KeptUntil *metav1.Time `json:"keptUntil,omitempty"`
 	// guests lists the status of each guest by name.

@@ -9,8 +9,9 @@ import (
 // +genclient:nonNamespaced
 // +k8s:deepcopy-gen:interfaces=k8s.io/apimachinery/pkg/runtime.Object
 
-// TenantQuota limits the total resources of a tenant's ManagedDeployments. Its name is the tenant's
-// DID, as set in their spec.tenant. A tenant without a TenantQuota has no limits.
+// TenantQuota limits the total resources of a tenant's ManagedDeployments. The name of a
+// TenantQuota is the tenant's DID, as set in spec.tenant of the ManagedDeployments. A tenant
+// without a TenantQuota has no limits.
 type TenantQuota struct {
 	metav1.TypeMeta `json:",inline"`
 	// Standard object's metadata. The name is the DID of the tenant.
@@ -56,16 +57,16 @@ type TenantResources struct {
 	// guests is the number of guests. If omitted from spec.hard, it is unlimited.
 	// +optional
 	Guests *int32 `json:"guests,omitempty"`
-	// cpu is the number of CPU cores. If omitted from spec.hard, it is unlimited. If limited, every
-	// workload must specify it.
+	// cpu is the number of CPU cores. If omitted from spec.hard, it is unlimited. If it is limited,
+	// every workload must specify a value.
 	// +optional
 	CPU *resource.Quantity `json:"cpu,omitempty"`
-	// memory in bytes. If omitted from spec.hard, it is unlimited. If limited, every workload must specify
-	// it.
+	// memory in bytes. If omitted from spec.hard, it is unlimited. If it is limited, every workload
+	// must specify a value.
 	// +optional
 	Memory *resource.Quantity `json:"memory,omitempty"`
-	// storage in bytes. If omitted from spec.hard, it is unlimited. If limited, every workload must
-	// specify it.
+	// storage in bytes. If omitted from spec.hard, it is unlimited. If it is limited, every
+	// workload must specify a value.
 	// +optional
 	Storage *resource.Quantity `json:"storage,omitempty"`
 }

@@ -29,7 +29,7 @@ func ValidateComputeOfferCreate(o *hosting.ComputeOffer) field.ErrorList {
 }
 
 // ValidateComputeOfferUpdate checks an update of a ComputeOffer's metadata and spec. spec.repoRef
-// is immutable, because its account has committed to run the guests.
+// is immutable, because the account that it refers to has promised to run the guests.
 func ValidateComputeOfferUpdate(o, old *hosting.ComputeOffer) field.ErrorList {
 	errs := apivalidation.ValidateObjectMetaUpdate(&o.ObjectMeta, &old.ObjectMeta, field.NewPath("metadata"))
 	path := field.NewPath("spec")
@@ -45,8 +45,8 @@ func ValidateComputeOfferUpdate(o, old *hosting.ComputeOffer) field.ErrorList {
 // drainGracePeriod is how far in the past a drain time may be and still count as "now".
 const drainGracePeriod = 5 * time.Minute
 
-// validateDrainUpdate rejects a drain time that is well in the past. It would end the guests
-// immediately, and is usually a mistake.
+// validateDrainUpdate rejects a drain time that is well in the past. Such a time would end the
+// guests immediately, and is usually a mistake.
 func validateDrainUpdate(d, old *hosting.Drain, path *field.Path) field.ErrorList {
 	if d == nil || d.At.IsZero() || old != nil && d.At.Equal(&old.At) || time.Since(d.At.Time) < drainGracePeriod {
 		return nil

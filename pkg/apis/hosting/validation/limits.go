@@ -2,8 +2,8 @@ package validation
 
 // These limits keep a ManagedDeployment and its status below etcd's request limit of 1.5 MB.
 const (
-	// MaxIdentity is the maximum length of spec.identity. A guest's name appends a workload name
-	// and a number, and must be a DNS label.
+	// MaxIdentity is the maximum length of spec.identity. A guest's name consists of the identity,
+	// a workload name and a number, and must fit in a DNS label.
 	MaxIdentity = 40
 	// MaxWorkloadName is the maximum length of a workload's name.
 	MaxWorkloadName = 16

@@ -19,9 +19,9 @@ var (
 )
 
 // ValidateManagedDeploymentStatusUpdate checks a write of a ManagedDeployment's status. The write
-// must contain the current fencing token, which rejects a controller that has lost its lease. The
-// storage validates every attempt again, so a former holder cannot write after a new lease is
-// granted.
+// must contain the current fencing token, so a controller that has lost its lease cannot write. The
+// storage repeats this validation on every retry, so the check also holds if a new lease is granted
+// during the write.
 func ValidateManagedDeploymentStatusUpdate(d, old *hosting.ManagedDeployment) field.ErrorList {
 	errs := apivalidation.ValidateObjectMetaUpdate(&d.ObjectMeta, &old.ObjectMeta, field.NewPath("metadata"))
 	path, now, was := field.NewPath("status"), &d.Status, &old.Status

@@ -8,19 +8,22 @@ import (
 	"strings"
 )
 
-// NeedsNewGuest reports whether the edit from old to c requires a different guest from the one that
-// runs on host, which is a bidder's DID. With the replace policy OnChange, the guest is then
-// replaced.
+// NeedsNewGuest reports whether changing the old contract to c requires a different guest. The host
+// argument is the DID of the bidder that runs the current guest. If the result is true and the
+// replace policy is OnChange, the guest is replaced.
 //
 // Any change to a field that describes the guest requires a new guest. A change to bidderDids or
-// denyBidderDids requires one only if it excludes host. Binding another Secret in the deployment's
-// spec.secrets also requires a new guest, unless the guest was adopted, but a Contract does not
-// contain that field.
+// denyBidderDids requires one only if it excludes the current host.
+//
+// Binding another Secret in the deployment's spec.secrets also requires a new guest, unless the
+// guest was adopted. This method cannot detect that change, because a Contract does not contain
+// spec.secrets.
 func (c *Contract) NeedsNewGuest(old *Contract, host string) bool {
 	return c.GuestSpec().NeedsNewGuest(old.GuestSpec().Baseline(), host)
 }
 
-// GuestSpec returns a spec with the contract's fields that Baseline reads.
+// GuestSpec returns a ComputeContractSpec that contains the fields of the contract that are needed
+// to compute a Baseline.
 func (c *Contract) GuestSpec() *ComputeContractSpec {
 	return &ComputeContractSpec{
 		VMName: c.VMName, BidderDIDs: c.BidderDIDs, DenyBidderDIDs: c.DenyBidderDIDs, SSHAuthorizedKeys: c.SSHAuthorizedKeys,
@@ -28,9 +31,10 @@ func (c *Contract) GuestSpec() *ComputeContractSpec {
 	}
 }
 
-// Baseline returns the value with which NeedsNewGuest compares a later spec. It consists of three
-// hashes: of the fields that describe the guest, of bidderDids, and of denyBidderDids. It is stored in
-// AnnotationBaseline, so the result for an existing spec must never change.
+// Baseline returns a fingerprint of the spec, which NeedsNewGuest compares with a later spec. The
+// fingerprint consists of three hashes: one of the fields that describe the guest, one of
+// bidderDids, and one of denyBidderDids. It is stored in AnnotationBaseline, so the result for an
+// existing spec must never change.
 func (s *ComputeContractSpec) Baseline() string {
 	var cpu, memory, storage int64
 	if r := s.Resources; r != nil {
@@ -51,8 +55,9 @@ func (s *ComputeContractSpec) Baseline() string {
 	return shortHash(guest) + "." + shortHash(list(s.BidderDIDs)) + "." + shortHash(list(s.DenyBidderDIDs))
 }
 
-// NeedsNewGuest is like Contract.NeedsNewGuest, for a guest whose earlier spec had the given Baseline.
-// If the baseline is malformed, or if host is empty and only the bidders differ, it returns false.
+// NeedsNewGuest is like Contract.NeedsNewGuest, but takes the Baseline of the guest's earlier spec.
+// It returns false if the baseline is malformed. It also returns false if host is empty and only
+// the lists of bidders differ.
 func (s *ComputeContractSpec) NeedsNewGuest(baseline, host string) bool {
 	was, is := strings.Split(baseline, "."), strings.Split(s.Baseline(), ".")
 	if len(was) != len(is) {

@@ -1,26 +1,29 @@
 package v1alpha1
 
-// These condition types belong to a ComputeContract. While one is False, the contract's deployment
-// shows it too.
+// These condition types belong to a ComputeContract. While one of them is False, the deployment
+// that owns the ComputeContract has the same condition.
 const (
 	// ConditionGuestReachable is False while the guest's SSH server does not answer the
 	// requester's probes. It is absent until the guest first becomes unreachable.
 	ConditionGuestReachable = "GuestReachable"
-	// ConditionGuestBooted is False while the guest is in emergency or rescue mode. The guest then
-	// accepts logins, so it is not replaced as unreachable. It is absent until that first happens.
+	// ConditionGuestBooted is False while the guest is in emergency or rescue mode. A guest in
+	// these modes accepts logins, so it is not replaced as unreachable. The condition is absent
+	// until the guest first enters such a mode.
 	ConditionGuestBooted = "GuestBooted"
 	// ConditionRecordsWritable is False while the requester cannot write the contract's market
-	// records, so that it can neither request nor release the guest. It is absent until the
-	// first failure. Timeouts restart when it becomes True.
+	// records. During that time, the guest can be neither requested nor released. The condition is
+	// absent until the first failure. Timeouts restart when the condition becomes True.
 	ConditionRecordsWritable = "RecordsWritable"
 	// ConditionPeersCurrent is False while the requester cannot update the guest's list of peers. It is
 	// absent otherwise.
 	ConditionPeersCurrent = "PeersCurrent"
 )
 
-// ConditionFailureConfirmed on a ComputeContract precedes the replacement of an unreachable guest. The
-// deployment controller sets it to Unknown when spec.replaceUnreachableAfterSeconds has passed. The requester
-// sets it to True when the next probe fails too, and removes it if it has not observed the whole period.
+// ConditionFailureConfirmed on a ComputeContract confirms that a guest is unreachable before the
+// guest is replaced. The deployment controller sets the condition to Unknown when
+// spec.replaceUnreachableAfterSeconds has passed. The requester sets it to True when the next probe
+// fails too. If the requester has not observed the guest for that whole period, the requester
+// removes the condition instead.
 const ConditionFailureConfirmed = "FailureConfirmed"
 
 // Reasons for the conditions that describe a guest and its records.

@@ -1,7 +1,7 @@
 package v1alpha1
 
-// ConditionSessionExpiring is present on an AtprotoRepo whose credentials are an OAuth session. It is True from
-// five days before the session is expected to end.
+// ConditionSessionExpiring is present on an AtprotoRepo whose credentials are an OAuth session. It
+// becomes True five days before the session is expected to end.
 const ConditionSessionExpiring = "SessionExpiring"
 
 // Reasons for SessionExpiring.

@@ -19,8 +19,9 @@ const (
 )
 
 const (
-	// FinalizerRelease blocks the deletion of a deployment until its contracts are released, and of a
-	// ComputeContract until it is Released or Failed and its deployment has recorded the result.
+	// FinalizerRelease blocks the deletion of a deployment until its contracts are released. It
+	// also blocks the deletion of a ComputeContract until the ComputeContract is Released or Failed
+	// and its deployment has recorded the result.
 	FinalizerRelease = "infra.socialweb.computer/release"
 	// FinalizerInUse blocks the deletion of an AtprotoRepo while objects are bound to it.
 	FinalizerInUse = "infra.socialweb.computer/in-use"
@@ -37,8 +38,9 @@ const (
 	// AnnotationRequested on a deployment's ComputeContract is a fingerprint of the contract's declaration
 	// at the time of the request.
 	AnnotationRequested = "infra.socialweb.computer/requested"
-	// AnnotationBaseline on a deployment's ComputeContract is the Baseline of the contract's declaration. It
-	// is set only if the ComputeContract's spec may differ from that declaration, as it does for an adopted guest.
+	// AnnotationBaseline on a deployment's ComputeContract contains the result of the Baseline
+	// method for the contract as the deployment declares it. The annotation is set only if the
+	// ComputeContract's spec may differ from that declaration, for example for an adopted guest.
 	AnnotationBaseline = "infra.socialweb.computer/baseline"
 	// AnnotationReleasing marks the AtprotoRepos of a workspace that is being released, so that an
 	// interrupted release can be detected.

@@ -1,16 +1,16 @@
 package v1alpha1
 
-// Power returns the contract's power request.
+// Power returns the contract's powerState, restartToken and onPowerOff.
 func (c *Contract) Power() AwardPower {
 	return AwardPower{c.PowerState, c.RestartToken, c.OnPowerOff}.withoutDefaults()
 }
 
-// Power returns the spec's power request.
+// Power returns the spec's powerState, restartToken and onPowerOff.
 func (s *ComputeContractSpec) Power() AwardPower {
 	return AwardPower{s.PowerState, s.RestartToken, s.OnPowerOff}.withoutDefaults()
 }
 
-// SetPower replaces the spec's power request.
+// SetPower sets the spec's powerState, restartToken and onPowerOff.
 func (s *ComputeContractSpec) SetPower(p AwardPower) {
 	s.PowerState, s.RestartToken, s.OnPowerOff = p.PowerState, p.RestartToken, p.OnPowerOff
 }

@@ -6,11 +6,12 @@ const (
 	// repository. Nothing is requested or replaced. The message names the command that ends
 	// the hold.
 	ConditionOnHold = "OnHold"
-	// ConditionDiverged is True on a ComputeContract that ended because the repository
-	// contains awards that it does not know. Their guests were not released.
+	// ConditionDiverged is True on a ComputeContract that ended because the repository contains
+	// awards that the ComputeContract has no record of. The guests of those awards were not
+	// released.
 	ConditionDiverged = "Diverged"
-	// ConditionExecutor is True on the AtprotoRepo that holds the account's executor claim,
-	// False on any other, and absent if the account has no executor.
+	// ConditionExecutor is True on the AtprotoRepo that holds the account's executor claim, and
+	// False on the account's other AtprotoRepos. It is absent if the account has no executor.
 	ConditionExecutor = "Executor"
 	// ConditionOrphans is True on an AtprotoRepo whose account pays for guests that have no
 	// ComputeContract.
@@ -21,10 +22,10 @@ const (
 const (
 	// ReasonRepositoryRolledBack means that the PDS was restored to an earlier state.
 	ReasonRepositoryRolledBack = "RepositoryRolledBack"
-	// ReasonChangedWhileObserveOnly means that another client changed or deleted the record of a
-	// deployment with guests while its execution was ObserveOnly.
+	// ReasonChangedWhileObserveOnly means that another client changed or deleted a deployment's
+	// record while the deployment had guests and execution was ObserveOnly.
 	ReasonChangedWhileObserveOnly = "ChangedWhileObserveOnly"
-	// ReasonUnknownGuest means that the repository shows a guest that the store does not know.
+	// ReasonUnknownGuest means that the repository shows a guest that is missing from the store.
 	ReasonUnknownGuest = "UnknownGuest"
 	// ReasonOtherExecutor means that another installation is the account's executor.
 	ReasonOtherExecutor = "OtherExecutor"
@@ -40,7 +41,7 @@ const (
 	AnnotationRecord = "infra.socialweb.computer/record"
 	// AnnotationRecordRev on a ComputeContract is the revision at which that record was read.
 	AnnotationRecordRev = "infra.socialweb.computer/record-rev"
-	// AnnotationResume ends the hold on a deployment whose repository was rolled back. Its
-	// value is "republish" or "accept". The server removes the annotation when it acts on it.
+	// AnnotationResume ends the hold on a deployment whose repository was rolled back. Its value is
+	// "republish" or "accept". The server removes the annotation when it applies the value.
 	AnnotationResume = "infra.socialweb.computer/resume"
 )

@@ -21,7 +21,8 @@ const (
 type EventSourceType string
 
 const (
-	// EventSourceAuto uses the firehose while the PDS is quiet, and otherwise polls, with a Jetstream if one is available.
+	// EventSourceAuto uses the firehose while the PDS has little traffic. Otherwise it polls, and
+	// also uses a Jetstream if one is available.
 	EventSourceAuto EventSourceType = "Auto"
 	// EventSourceFirehose subscribes to the PDS (com.atproto.sync.subscribeRepos).
 	EventSourceFirehose EventSourceType = "Firehose"
@@ -90,8 +91,9 @@ type AtprotoRepoSpec struct {
 	// It is immutable once it is set.
 	// +optional
 	DID string `json:"did,omitempty"`
-	// handle of the account, for example alice.example.com. It is resolved once, and the result is stored
-	// in status.did. It is immutable while did is empty, and is not resolved if did is set.
+	// handle of the account, for example alice.example.com. If spec.did is empty, the handle is
+	// immutable and is resolved once, and the result is stored in status.did. If spec.did is set,
+	// the handle is not resolved.
 	// +optional
 	Handle string `json:"handle,omitempty"`
 	// pds is the base URL of the account's PDS. Defaults to the PDS in the account's DID document.
@@ -164,8 +166,8 @@ type AtprotoRepoStatus struct {
 	// the PDS ignores swapRecord.
 	// +optional
 	Access RepoAccess `json:"access,omitempty"`
-	// executeGranted is true if a user with the execute verb set spec.execution to Follow. Only the server
-	// writes it.
+	// executeGranted is true if spec.execution was set to Follow by a user who has the RBAC verb
+	// execute. Only the server writes this field.
 	// +optional
 	ExecuteGranted bool `json:"executeGranted,omitempty"`
 	// conditions of the repository, including Ready, Reachable, Authorized, Streaming and SwapSupported.

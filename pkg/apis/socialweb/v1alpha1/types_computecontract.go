@@ -30,8 +30,9 @@ const (
 // +k8s:deepcopy-gen:interfaces=k8s.io/apimachinery/pkg/runtime.Object
 
 // ComputeContract is a request for one guest. A fulfiller (a controller such as the built-in
-// requester) claims it by changing its phase from Pending to Requesting, using the resourceVersion
-// that it read. The fulfiller then finds a bidder and reports the result in the status.
+// requester) claims the contract by changing the phase from Pending to Requesting, in an update
+// that is conditional on the resourceVersion. The fulfiller then finds a bidder and reports the
+// result in the status.
 type ComputeContract struct {
 	metav1.TypeMeta `json:",inline"`
 	// Standard object's metadata.
@@ -111,7 +112,8 @@ type ComputeContractSpec struct {
 	// +listType=map
 	// +listMapKey=name
 	Ports []ContractPort `json:"ports,omitempty"`
-	// release releases the contract and its guest if true. It cannot be changed back to false.
+	// release requests the release of the contract and its guest if it is true. It cannot be
+	// changed back to false.
 	// +optional
 	Release bool `json:"release,omitempty"`
 	// ttlSecondsAfterFinished is how long the object is kept after it becomes Released or Failed, in
@@ -122,8 +124,9 @@ type ComputeContractSpec struct {
 	// disk and its addresses, and stays rented. Changing this field never replaces the guest.
 	// +optional
 	PowerState PowerState `json:"powerState,omitempty"`
-	// restartToken restarts the guest whenever it changes to a value that is not empty, at most 64 bytes.
-	// This also starts a guest that has powered itself off, if onPowerOff is Stop.
+	// restartToken is a string of at most 64 bytes. Changing it to a value that is not empty
+	// restarts the guest. Such a change also starts a guest that has powered itself off, if
+	// onPowerOff is Stop.
 	// +optional
 	RestartToken string `json:"restartToken,omitempty"`
 	// onPowerOff controls what happens when the guest powers itself off. Release (the default) ends the
@@ -131,8 +134,9 @@ type ComputeContractSpec struct {
 	// guest's next start or restart.
 	// +optional
 	OnPowerOff PowerOffPolicy `json:"onPowerOff,omitempty"`
-	// keepSeconds limits how long the host keeps the disk after the guest ends, in seconds, 0 to 2592000 (30
-	// days). With 0, the host deletes the disk at once. If omitted, the host's period applies.
+	// keepSeconds limits how long the host keeps the disk after the guest ends, in seconds, 0 to
+	// 2592000 (30 days). With 0, the host deletes the disk at once. If omitted, the host's own
+	// retention period applies.
 	// +optional
 	KeepSeconds *int32 `json:"keepSeconds,omitempty"`
 }
@@ -205,9 +209,9 @@ type ComputeContractStatus struct {
 	// +listType=map
 	// +listMapKey=type
 	Conditions []metav1.Condition `json:"conditions,omitempty" patchStrategy:"merge" patchMergeKey:"type"`
-	// authorityID is set if the guest was adopted. It is the UID of the ComputeContract that
-	// requested the guest, from which the guest's SSH authority is derived. Only the server
-	// writes this field, and it is immutable.
+	// authorityID is set if this ComputeContract adopted an existing guest. It is the UID of the
+	// ComputeContract that originally requested the guest. The guest's SSH certificate authority is
+	// derived from that UID. Only the server writes this field, and it is immutable.
 	// +optional
 	AuthorityID string `json:"authorityID,omitempty"`
 	// keepSeconds is how long the host has promised to keep the disk after the guest ends, in seconds. It is 0

@@ -105,9 +105,10 @@ type Contract struct {
 	// +optional
 	Image string `json:"image,omitempty"`
 	// replace controls when the guest is replaced. The new guest starts with a new disk. Never (the
-	// default) disables replacement. OnFailure replaces the guest after a failure, such as a drained host,
-	// at most once every 10 minutes. OnChange also replaces it when the contract describes another guest
-	// or excludes its host, and keeps the old guest until the new one is ready.
+	// default) disables replacement. OnFailure replaces the guest after a failure, such as a
+	// drained host, at most once every 10 minutes. OnChange also replaces the guest when an edit of
+	// the contract describes a different guest or excludes the current host. The old guest is kept
+	// until the new one is ready.
 	// +optional
 	Replace ReplacePolicy `json:"replace,omitempty"`
 	// ports lists the TCP ports that the guest exposes in addition to SSH, at most 32, with unique names.
@@ -124,8 +125,9 @@ type Contract struct {
 	// disk and its addresses, and stays rented. Changing this field never replaces the guest.
 	// +optional
 	PowerState PowerState `json:"powerState,omitempty"`
-	// restartToken restarts the guest whenever it changes to a value that is not empty, at most 64 bytes.
-	// This also starts a guest that has powered itself off, if onPowerOff is Stop.
+	// restartToken is a string of at most 64 bytes. Changing it to a value that is not empty
+	// restarts the guest. Such a change also starts a guest that has powered itself off, if
+	// onPowerOff is Stop.
 	// +optional
 	RestartToken string `json:"restartToken,omitempty"`
 	// onPowerOff controls what happens when the guest powers itself off. Release (the default) ends the
@@ -133,10 +135,11 @@ type Contract struct {
 	// guest's next start or restart.
 	// +optional
 	OnPowerOff PowerOffPolicy `json:"onPowerOff,omitempty"`
-	// keepSeconds limits how long the host keeps the disk after the guest ends, in seconds, 0 to 2592000 (30
-	// days). Until then, `kubectl infra undelete` brings the guest back. With 0, the host deletes the disk at
-	// once. The default is the host's period for an Infra, and 0 for an EphemeralInfra. A change applies to the
-	// next guest, and never replaces the current one.
+	// keepSeconds limits how long the host keeps the disk after the guest ends, in seconds, 0 to
+	// 2592000 (30 days). While the disk is kept, `kubectl infra undelete` brings the guest back.
+	// With 0, the host deletes the disk at once. For an Infra, the default is the host's own
+	// retention period. For an EphemeralInfra, it is 0. A change applies to the next guest, and
+	// never replaces the current one.
 	// +optional
 	KeepSeconds *int32 `json:"keepSeconds,omitempty"`
 }
@@ -181,10 +184,10 @@ type ContractSecret struct {
 	// secretRef is the Secret whose data is delivered to the guest.
 	// +required
 	SecretRef SecretReference `json:"secretRef"`
-	// recipient is a fingerprint of the approved recipient of the Secret: the contract's bidders, keys,
-	// user data, policy and image. The server sets it when an API write attaches the Secret or changes
-	// those fields. If an external edit of the record changes them, the fingerprint no longer matches and
-	// the contract is blocked.
+	// recipient is a fingerprint of the approved recipient of the Secret: the contract's bidders,
+	// keys, user data, policy and image. The server sets the fingerprint when an API write attaches
+	// the Secret or changes those fields. If an external edit of the record changes the fields, the
+	// fingerprint no longer matches and the contract is blocked.
 	// +optional
 	Recipient string `json:"recipient,omitempty"`
 }

@@ -43,8 +43,8 @@ type ContractAttempt struct {
 	// startedAt is when the attempt began.
 	// +required
 	StartedAt metav1.Time `json:"startedAt"`
-	// readyWithinSeconds is how long the requester waits for bids, and then how long it waits for the
-	// guest.
+	// readyWithinSeconds is how long the requester waits for bids. After accepting a bid, the
+	// requester waits equally long for the guest.
 	// +required
 	ReadyWithinSeconds int32 `json:"readyWithinSeconds"`
 	// authorizedKey is the authorized_keys line that grants access to the guest. It is unique to this
@@ -83,7 +83,8 @@ type ContractAttempt struct {
 	// ComputeContract.
 	// +optional
 	Subject *AwardSubject `json:"subject,omitempty"`
-	// power is the power request in the award. It is absent if all values are the defaults.
+	// power contains the power settings that are published in the award. It is absent if all values
+	// are the defaults.
 	// +optional
 	Power *AwardPower `json:"power,omitempty"`
 	// stopDeferred is true if a stop was requested before the guest was configured. The guest is stopped
@@ -117,8 +118,8 @@ type AttemptUndelete struct {
 	// receipt is the final receipt of the guest that had the disk.
 	// +required
 	Receipt RecordReference `json:"receipt"`
-	// sshHostKeys are the host keys of that guest, which the new receipt must repeat. The list is empty if the
-	// guest was already running when it was adopted.
+	// sshHostKeys are the host keys of the guest that had the disk. The new receipt must contain
+	// the same keys. The list is empty if the guest was already running when it was adopted.
 	// +optional
 	// +listType=atomic
 	SSHHostKeys []string `json:"sshHostKeys,omitempty"`

@@ -10,7 +10,7 @@ type ContractGuest struct {
 	// +listType=atomic
 	Endpoints []ContractEndpoint `json:"endpoints,omitempty"`
 	// stopReason is why the guest is not running: Stopped (on request), PoweredOff (by itself) or
-	// Suspended (by its host). It is empty otherwise.
+	// Suspended (by its host). It is empty if none of these applies.
 	// +optional
 	StopReason string `json:"stopReason,omitempty"`
 	// award is the record key of the guest's award, which `kubectl infra undelete --award` accepts.

@@ -29,9 +29,9 @@ const (
 // +genclient:nonNamespaced
 // +k8s:deepcopy-gen:interfaces=k8s.io/apimachinery/pkg/runtime.Object
 
-// EphemeralInfra is a deployment that ends automatically. When it ends, its contracts are released and
-// it is deleted. Its declaration is a record of the collection computer.socialweb.ephemeralInfra,
-// which you can edit through this API or at the PDS.
+// EphemeralInfra is a deployment that ends automatically. When it ends, its contracts are released
+// and the object is deleted. Its declaration is a record of the collection
+// computer.socialweb.ephemeralInfra, which you can edit through this API or at the PDS.
 type EphemeralInfra struct {
 	metav1.TypeMeta `json:",inline"`
 	// Standard object's metadata.
@@ -66,14 +66,14 @@ type EphemeralInfraSpec struct {
 	// +optional
 	// +default=3600
 	TTLSeconds *int32 `json:"ttlSeconds,omitempty"`
-	// ttlSecondsAfterFinished is how long the object is kept after it ends, so that you can read the logs
-	// of its guests: 0 to 315360000 seconds. If omitted, the object is deleted immediately. Published in
-	// the record.
+	// ttlSecondsAfterFinished is how long the object is kept after the deployment ends, 0 to
+	// 315360000 seconds. You can read the logs of its guests during that time. If omitted, the
+	// object is deleted immediately. Published in the record.
 	// +optional
 	TTLSecondsAfterFinished *int32 `json:"ttlSecondsAfterFinished,omitempty"`
-	// endWhen controls when the deployment ends. Complete (the default) ends it when every requested
-	// contract is Released or Failed, or at the deadline if that is earlier. Deadline ends it only at the
-	// deadline. Published in the record.
+	// endWhen controls when the deployment ends. With Complete (the default), it ends when every
+	// requested contract is Released or Failed, or at the deadline if that is earlier. With
+	// Deadline, it ends only at the deadline. Published in the record.
 	// +optional
 	// +default="Complete"
 	EndWhen EndWhen `json:"endWhen,omitempty"`

@@ -70,14 +70,14 @@ type InfraCollectionSpec struct {
 	// repoRef names the AtprotoRepo whose records are served. It is immutable.
 	// +required
 	RepoRef RepoReference `json:"repoRef"`
-	// execution controls whether the contracts of the records run: Follow or ObserveOnly. Defaults to
-	// Follow if the repository is writable, and to ObserveOnly otherwise. Follow on a read-only repository
-	// requires the RBAC verb execute on the collection, because you pay for the guests that another
-	// account's records request.
+	// execution controls whether the contracts of the records run: Follow or ObserveOnly. Defaults
+	// to Follow if the repository is writable, and to ObserveOnly otherwise. Setting Follow for a
+	// read-only repository requires the RBAC verb execute on the collection, because you pay for
+	// the guests that another account's records request.
 	// +optional
 	Execution ExecutionPolicy `json:"execution,omitempty"`
-	// maxItems limits how many records are served, 1 to 10000, 1000 by default. The Truncated condition is
-	// True if there are more.
+	// maxItems limits how many records are served, 1 to 10000. The default is 1000. The Truncated
+	// condition is True if there are more records.
 	// +optional
 	// +default=1000
 	MaxItems *int32 `json:"maxItems,omitempty"`
@@ -88,8 +88,8 @@ type InfraCollectionStatus struct {
 	// observedGeneration is the metadata.generation that was most recently reconciled.
 	// +optional
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
-	// executeGranted is true if a user with the execute verb set spec.execution to Follow. Only the server
-	// writes it.
+	// executeGranted is true if spec.execution was set to Follow by a user who has the RBAC verb
+	// execute. Only the server writes this field.
 	// +optional
 	ExecuteGranted bool `json:"executeGranted,omitempty"`
 	// items is the number of the repository's records that are served in this workspace, including records
@@ -121,11 +121,12 @@ type CollectionChild struct {
 	// cid is the content identifier of the record that the object reflects.
 	// +optional
 	CID string `json:"cid,omitempty"`
-	// boundBy is the object that is bound to the record independently of the collection.
+	// boundBy names the object that is bound to the record, if that object does not belong to the
+	// collection.
 	// +optional
 	BoundBy string `json:"boundBy,omitempty"`
-	// conflict is the reason why the record is not served. NameConflict means that another object already
-	// uses its name.
+	// conflict is the reason why the record is not served. NameConflict means that another object
+	// already uses the record's name.
 	// +optional
 	Conflict ChildConflict `json:"conflict,omitempty"`
 }

@@ -22,7 +22,8 @@ const (
 	PowerOffStop PowerOffPolicy = "Stop"
 )
 
-// AwardPower is the power request that the requester publishes in an award. Default values are omitted.
+// AwardPower contains the power settings that the requester publishes in an award. Default values
+// are omitted.
 type AwardPower struct {
 	// powerState is the requested power state.
 	// +optional
@@ -30,7 +31,7 @@ type AwardPower struct {
 	// restartToken is the token of the most recent restart.
 	// +optional
 	RestartToken string `json:"restartToken,omitempty"`
-	// onPowerOff is the requested policy for the guest's own power-off.
+	// onPowerOff is the policy that applies when the guest powers itself off.
 	// +optional
 	OnPowerOff PowerOffPolicy `json:"onPowerOff,omitempty"`
 }

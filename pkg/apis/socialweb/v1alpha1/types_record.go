@@ -36,8 +36,9 @@ type RecordBinding struct {
 	// bound.
 	// +required
 	RepoRef RepoReference `json:"repoRef"`
-	// uri is the at-uri of an existing record to follow, with a DID as its authority. If empty, the object
-	// has its own record, whose key is the object's name. It is immutable once it is set.
+	// uri is the at-uri of an existing record to follow, with a DID as its authority. If empty, the
+	// object has its own record, whose key is the object's name. This field is immutable once it is
+	// set.
 	// +optional
 	URI string `json:"uri,omitempty"`
 	// deletionPolicy controls what happens to the record when the object is deleted: Delete (the default)

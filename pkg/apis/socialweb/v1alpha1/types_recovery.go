@@ -5,7 +5,8 @@ type AwardSubject struct {
 	// record is the at-uri of the deployment's record. It is empty for a private deployment.
 	// +optional
 	Record string `json:"record,omitempty"`
-	// contract is the name of the contract, or an opaque digest for a private deployment.
+	// contract is the name of the contract. For a private deployment, it is an opaque digest
+	// instead.
 	// +required
 	Contract string `json:"contract"`
 	// rev is the revision of the repository at which the record was read.
@@ -22,8 +23,8 @@ type ExecutorClaim struct {
 	// generation increases each time the claim is written.
 	// +optional
 	Generation int64 `json:"generation,omitempty"`
-	// takenOverAt is the time of the takeover, in RFC 3339 format. The executor sends
-	// heartbeats for all guests that were requested up to that time.
+	// takenOverAt is when the executor took over the account, in RFC 3339 format. The executor
+	// sends heartbeats for all guests that were requested up to that time.
 	// +optional
 	TakenOverAt string `json:"takenOverAt,omitempty"`
 }

@@ -49,7 +49,8 @@ func ValidateAtprotoRepoStatusUpdate(repo, old *socialweb.AtprotoRepo) field.Err
 	if s.DID != "" {
 		errs = append(errs, validateDID(s.DID, path.Child("did"))...)
 	}
-	// Check only the length of the observed handle, because it can be handle.invalid.
+	// Check only the length of the observed handle, because its value can be the placeholder
+	// "handle.invalid".
 	errs = append(errs, validateLength(s.Handle, MaxVMName, path.Child("handle"))...)
 	errs = append(errs, validateLength(s.PDS, MaxURL, path.Child("pds"))...)
 	errs = append(errs, validateRev(s.Rev, path.Child("rev"))...)
@@ -87,8 +88,9 @@ func validateAtprotoRepoSpec(spec *socialweb.AtprotoRepoSpec, path *field.Path) 
 	return errs
 }
 
-// ValidateEventSource requires spec.jetstreamURL for the event source Jetstream if the server has
-// no default Jetstream. old is nil for a create. An update that changes neither field is accepted.
+// ValidateEventSource requires spec.jetstreamURL if spec.eventSource is Jetstream and the server
+// has no default Jetstream. The old object is nil for a create. An update that changes neither of
+// the two fields is accepted.
 func ValidateEventSource(repo, old *socialweb.AtprotoRepo, serverHasJetstream bool) field.ErrorList {
 	spec := &repo.Spec
 	if serverHasJetstream || spec.EventSource != socialweb.EventSourceJetstream || spec.JetstreamURL != "" {
@@ -149,8 +151,9 @@ func validateAccountUpdate(repo, old *socialweb.AtprotoRepo, path *field.Path) f
 	return errs
 }
 
-// validateURL checks that a base URL has one of the schemes and a host, and no credentials, path,
-// query or fragment. Errors omit any part of the value that may contain a password.
+// validateURL checks that a base URL has a host and one of the given schemes. The URL must have no
+// credentials, path, query or fragment. Errors omit any part of the value that may contain a
+// password.
 func validateURL(value string, path *field.Path, schemes ...string) field.ErrorList {
 	if len(value) > MaxURL {
 		return field.ErrorList{field.TooLong(path, value, MaxURL)}

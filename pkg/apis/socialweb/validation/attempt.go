@@ -8,8 +8,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// validateAttempt checks status.attempt, which is the requester's state. Its decisions are
-// immutable, because they are already published in records.
+// validateAttempt checks status.attempt, which is the requester's state. The decisions in an
+// attempt are immutable, because they are already published in records.
 func validateAttempt(a, old *socialweb.ContractAttempt, path *field.Path) field.ErrorList {
 	if a == nil {
 		if old != nil {

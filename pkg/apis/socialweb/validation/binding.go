@@ -41,9 +41,10 @@ func validatePrivate(spec, old *socialweb.InfraSpec, path *field.Path) field.Err
 	return nil
 }
 
-// validateBindingUpdate prevents a bound object from switching to another record. A user must
-// unbind the object first, and then bind it again. An empty uri may be set only to the object's
-// current record, which status, the old object's status.record, identifies.
+// validateBindingUpdate prevents a bound object from switching to another record. To switch, a user
+// must unbind the object and then bind it again. If uri is empty, an update may set it only to the
+// URI of the object's current record. The status argument is the old object's status.record, which
+// contains that URI.
 func validateBindingUpdate(now, old *socialweb.RecordBinding, status *socialweb.RecordStatus, path *field.Path) field.ErrorList {
 	if now == nil || old == nil {
 		return nil
@@ -65,9 +66,9 @@ func validateBindingUpdate(now, old *socialweb.RecordBinding, status *socialweb.
 	return errs
 }
 
-// validateSecrets checks spec.secrets against the contracts. old is the spec before an update, and
-// nil for a create. If an edit of the record removed a contract, its existing entry in spec.secrets
-// remains valid.
+// validateSecrets checks spec.secrets against the contracts. The old argument is the spec before an
+// update, and is nil for a create. If an edit of the record removed a contract, that contract's
+// existing entry in spec.secrets remains valid.
 func validateSecrets(spec, old *socialweb.InfraSpec, path *field.Path) field.ErrorList {
 	if len(spec.Secrets) > MaxContractStatuses {
 		return field.ErrorList{field.TooMany(path, len(spec.Secrets), MaxContractStatuses)}

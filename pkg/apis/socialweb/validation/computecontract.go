@@ -46,7 +46,8 @@ func (f specField) shown() any {
 	return shorten(displayValue(f.now))
 }
 
-// computeContractFields returns the immutable fields, which are all except release and the power request.
+// computeContractFields returns the immutable fields of the spec. These are all fields except
+// release, powerState, restartToken and onPowerOff.
 func computeContractFields(now, was *socialweb.ComputeContractSpec) []specField {
 	return []specField{
 		{name: "vmName", now: now.VMName, was: was.VMName},

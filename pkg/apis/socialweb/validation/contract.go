@@ -49,7 +49,8 @@ func validateRequest(c *socialweb.Contract, path *field.Path) field.ErrorList {
 	return append(errs, validatePorts(c.Ports, path.Child("ports"))...)
 }
 
-// validateDIDs checks that the DIDs are valid and unique, and that none of them is also in other.
+// validateDIDs checks that the DIDs in the first list are valid and unique, and that none of them
+// is also in the second list.
 func validateDIDs(dids, other []string, path *field.Path) field.ErrorList {
 	if len(dids) > MaxDIDs {
 		return field.ErrorList{field.TooMany(path, len(dids), MaxDIDs)}
@@ -88,8 +89,8 @@ func validateSSHKeys(keys []string, path *field.Path) field.ErrorList {
 	return errs
 }
 
-// validatePolicyArgs checks the number and length of the arguments. They are allowed without a
-// policy, and then apply to the fulfiller's default policy.
+// validatePolicyArgs checks the number and length of the arguments. Arguments are allowed even if
+// no policy is set. In that case, they apply to the fulfiller's default policy.
 func validatePolicyArgs(args []string, path *field.Path) field.ErrorList {
 	if len(args) > MaxPolicyArgs {
 		return field.ErrorList{field.TooMany(path, len(args), MaxPolicyArgs)}

@@ -43,7 +43,7 @@ func TestValidateEphemeralInfraCreate(t *testing.T) {
 			infra := newEphemeral(t)
 			tc.change(infra)
 			want(t, ValidateEphemeralInfraCreate(infra), tc.kind, tc.path)
-			// An update to the same value fails with the same error.
+			// An update that sets the same value must have the same result as the create.
 			if tc.path != "metadata.name" {
 				want(t, ValidateEphemeralInfraUpdate(infra, newEphemeral(t)), tc.kind, tc.path)
 			}

@@ -124,8 +124,8 @@ func TestValidateInfraCreate(t *testing.T) {
 	}
 }
 
-// TestValidateInfraUpdateChecksChangedFields checks that an update applies the rules for a create
-// to the parts of the spec that it changes.
+// TestValidateInfraUpdateChecksChangedFields checks that the parts of the spec that an update
+// changes are validated by the same rules as on creation.
 func TestValidateInfraUpdateChecksChangedFields(t *testing.T) {
 	for _, tc := range infraCases {
 		if !strings.HasPrefix(tc.path, "spec.contracts") && !strings.HasPrefix(tc.path, "spec.secrets") && tc.path != "spec.description" {

@@ -8,15 +8,17 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// These limits are lower in the lexicons that the owner of the socialweb.computer domain publishes.
+// The owner of the socialweb.computer domain publishes its own lexicons. These limits in the
+// owner's lexicons are lower than this project's limits.
 const (
-	// OwnerMaxDescription limits description, in bytes.
+	// OwnerMaxDescription is the maximum length of spec.description, in bytes.
 	OwnerMaxDescription = 1024
-	// OwnerMaxContracts limits contracts.
+	// OwnerMaxContracts is the maximum number of entries in spec.contracts.
 	OwnerMaxContracts = 64
 )
 
-// ValidateOwnerLimits checks that a valid declaration also fits the domain owner's lexicons.
+// ValidateOwnerLimits checks that a valid declaration is also within OwnerMaxDescription and
+// OwnerMaxContracts.
 func ValidateOwnerLimits(spec *socialweb.InfraSpec) field.ErrorList {
 	const format = "has %d %s, but other socialweb.computer clients accept at most %d: %s"
 	var errs field.ErrorList

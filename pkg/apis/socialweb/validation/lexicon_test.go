@@ -101,7 +101,7 @@ func TestEnumsMatchTheLexicons(t *testing.T) {
 	checkEnum(t, "state", contractStates, infra["contract"].Properties["state"].KnownValues)
 	checkEnum(t, "replace", replacePolicies, infra["contract"].Properties["replace"].KnownValues)
 	checkEnum(t, "contract phase", contractPhases, infra["contractStatus"].Properties["phase"].KnownValues)
-	// Both kinds share the phases in their lexicons; an Infra never reports Ending.
+	// The lexicons of both kinds list the same phases, although an Infra never reports Ending.
 	checkEnum(t, "phase", ephemeralPhases, infra["status"].Properties["phase"].KnownValues)
 	checkEnum(t, "ephemeral phase", ephemeralPhases, ephemeral["status"].Properties["phase"].KnownValues)
 	checkEnum(t, "endWhen", endWhens, ephemeral["main"].Record.Properties["endWhen"].KnownValues)

@@ -17,7 +17,7 @@ const (
 	MaxSSHKeys = 64
 	// MaxSSHKey is the maximum length of one key. A 16384-bit RSA key needs 2800 bytes.
 	MaxSSHKey = 8192
-	// MaxUserData is the limit of userData in earlier releases.
+	// MaxUserData is the limit of userData in earlier versions.
 	//
 	// Deprecated: Use MaxUserDataBytes.
 	MaxUserData = 16384
@@ -66,7 +66,8 @@ const (
 
 // These limits apply to the total size. A PDS rejects a request body over 1,000,000 bytes. etcd
 // rejects a request over 1.5 MB, and one request can contain the object twice, as the view and the
-// intent. Together, the two limits leave 300,000 bytes of a record for other clients' fields.
+// intent. MaxDeclarationBytes and MaxStatusBytes together leave 300,000 bytes of a record for other
+// clients' fields.
 const (
 	// MaxDeclarationBytes is the maximum combined size of description and contracts, encoded as
 	// JSON.

@@ -9,8 +9,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// wireContract is a contract with the record's field names, so that its JSON has the size that is
-// sent to the PDS.
+// wireContract is a contract with the JSON field names of the record. Encoding it gives the size
+// that the contract has when it is sent to the PDS.
 type wireContract struct {
 	Name              string   `json:"name"`
 	State             string   `json:"state"`
@@ -90,8 +90,8 @@ func validateStatusSize(contracts []socialweb.ContractStatus, path *field.Path) 
 	return validateSize(path, MaxStatusBytes, "the status", "shorten the messages", wire)
 }
 
-// validateChildrenSize limits the total size of status.children, because maxItems entries could
-// exceed etcd's request limit.
+// validateChildrenSize limits the total size of status.children, because a list with as many
+// entries as spec.maxItems allows could exceed etcd's request limit.
 func validateChildrenSize(children []socialweb.CollectionChild, path *field.Path) field.ErrorList {
 	wire := make([]wireChild, len(children))
 	for i, c := range children {
@@ -100,8 +100,8 @@ func validateChildrenSize(children []socialweb.CollectionChild, path *field.Path
 	return validateSize(path, MaxChildrenBytes, "the list", "list fewer children; status.items reports the total", wire)
 }
 
-// validateSize adds up the JSON of the parts, in the longest form that Go writes
-// (with <, > and & escaped), and compares it with the limit.
+// validateSize checks that the total size of the parts, encoded as JSON, is within the limit. It
+// measures the longest encoding that Go writes, in which <, > and & are escaped.
 func validateSize(path *field.Path, limit int, what, remedy string, parts ...any) field.ErrorList {
 	size := 0
 	for _, part := range parts {

@@ -12,9 +12,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
-// validateSSHKey checks one line of an authorized_keys file, which consists of optional options,
-// the algorithm, the key in base64 and an optional comment. Errors never include the value, because
-// a user may have pasted a private key.
+// validateSSHKey checks one line of an authorized_keys file. A line consists of options, the
+// algorithm, the key in base64 and a comment. The options and the comment may be omitted. Errors
+// never include the value, because a user may have pasted a private key.
 func validateSSHKey(value string, path *field.Path) field.ErrorList {
 	const hidden = "(not shown)"
 	switch {
@@ -39,8 +39,8 @@ func hasKey(line string) bool {
 	return anyKey(line, func(string, string) bool { return true })
 }
 
-// anyKey reports whether the line contains an algorithm name followed by a key for which is returns
-// true.
+// anyKey reports whether the line contains an algorithm name followed by a key, such that the given
+// predicate accepts the pair.
 func anyKey(line string, is func(algorithm, key string) bool) bool {
 	words := strings.Fields(line)
 	for i := 0; i+1 < len(words); i++ {
@@ -53,9 +53,9 @@ func anyKey(line string, is func(algorithm, key string) bool) bool {
 	return false
 }
 
-// SSHKeyWarnings returns a warning for each authorized_keys line that cannot be used to log in,
-// because its key is truncated or corrupted or it has an option that guests do not support. The
-// warnings never include the key.
+// SSHKeyWarnings returns a warning for each authorized_keys line that cannot be used to log in.
+// That is the case if the key is truncated or corrupted, or if the line has an option that guests
+// do not support. The warnings never include the key.
 func SSHKeyWarnings(keys []string, path *field.Path) []string {
 	var warnings []string
 	for i, line := range keys {

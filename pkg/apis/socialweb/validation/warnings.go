@@ -29,7 +29,8 @@ func InfraWarnings(spec *socialweb.InfraSpec) []string {
 		}
 		warnings = append(warnings, SSHKeyWarnings(c.SSHAuthorizedKeys, field.NewPath("spec", "contracts").Index(i).Child("sshAuthorizedKeys"))...)
 		for n, p := range c.Ports {
-			// This is not an error, because existing objects and records must stay valid.
+			// A duplicate port number is a warning instead of an error, because existing objects
+			// and records must stay valid.
 			if first := slices.IndexFunc(c.Ports, func(o socialweb.ContractPort) bool { return o.Port == p.Port }); first < n {
 				warnings = append(warnings, fmt.Sprintf("spec.contracts[%d].ports[%d].port: %d is also the number of port %q, so no bidder can host the contract: remove one of them", i, n, p.Port, c.Ports[first].Name))
 			}
