@@ -12,8 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// warnAboutGuests adds an API warning to an update that takes write access away from an
-// AtprotoRepo that has guests. contracts is nil if another server serves ComputeContracts.
+// warnAboutGuests adds an API warning if an update removes write access from an AtprotoRepo that
+// has guests. The contracts argument is nil if another server serves ComputeContracts.
 func warnAboutGuests(ctx context.Context, contracts rest.Lister, obj, old runtime.Object) {
 	repo := obj.(*socialweb.AtprotoRepo)
 	before, _ := old.(*socialweb.AtprotoRepo)

@@ -17,9 +17,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/deployment"
 )
 
-// readBodies inspects the body of a write before it is decoded. It checks the quantities in the
-// body, and passes the raw body to the deployment registry, which needs details that decoding
-// drops.
+// readBodies inspects the body of a write request before the body is decoded. It checks the
+// quantities in the body. It also passes the raw body to the deployment registry, because decoding
+// loses details that the registry needs.
 func readBodies(next http.Handler, maxBytes int64, codecs runtime.NegotiatedSerializer) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		info, ok := request.RequestInfoFrom(r.Context())

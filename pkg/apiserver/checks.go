@@ -55,7 +55,8 @@ func (o *Options) check() []error {
 	return append(errs, o.checkHostCluster()...)
 }
 
-// checkHostCluster requires a host cluster if authentication or authorization is delegated to one.
+// checkHostCluster returns an error if authentication or authorization is delegated to a host
+// cluster, but no host cluster is configured.
 func (o *Options) checkHostCluster() []error {
 	r := o.Recommended
 	delegates := r.Authentication != nil && r.Authentication.RemoteKubeConfigFile == "" && !r.Authentication.RemoteKubeConfigFileOptional ||

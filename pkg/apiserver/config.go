@@ -33,10 +33,11 @@ type Config struct {
 type ExtraConfig struct {
 	// Storage persists the objects.
 	Storage Storage
-	// Workspaces serves /clusters/<workspace>/… to users who have the verb "access" on that path.
+	// Workspaces enables the paths /clusters/<workspace>/…. A user needs the verb "access" on such
+	// a path.
 	Workspaces bool
-	// HasJetstream is true if the server has a default Jetstream URL. AtprotoRepos with the event
-	// source Jetstream may then omit the address.
+	// HasJetstream is true if the server has a default Jetstream URL. In that case, an AtprotoRepo
+	// whose event source is Jetstream may omit the address.
 	HasJetstream bool
 	// ComputeContracts enables the ComputeContract kind. If it is false, the kind is served
 	// elsewhere.
@@ -76,8 +77,8 @@ func (s *Server) Run(ctx context.Context) error {
 	return err
 }
 
-// waitIfStarted waits for the storage's background work to finish, if that work has started. It
-// never starts if the server fails to listen.
+// waitIfStarted waits for the storage's background work to finish, if that work has started. The
+// work never starts if the server fails to listen.
 func waitIfStarted(begun, done <-chan struct{}) {
 	select {
 	case <-begun:
@@ -102,8 +103,9 @@ func (c *Config) Complete() CompletedConfig {
 		return filters.New(c.ExtraConfig.limits.Handler(build(bufferWarnings(readBodies(h, cfg.MaxRequestBodyBytes, cfg.Serializer)), cfg), cfg.RequestInfoResolver, cfg.Serializer), cfg.Serializer, c.ExtraConfig.kcp)
 	}
 	generic := c.GenericConfig.Complete()
-	// Wrap all authenticators, including the loopback authenticator that Complete has just added,
-	// so that the inner handlers do not log a rejected request a second time.
+	// Wrap the authenticator so that the inner handlers do not log a rejected request a second
+	// time. Do it here, so that the wrapper includes the loopback authenticator that Complete has
+	// just added.
 	if inner := generic.Authentication.Authenticator; inner != nil {
 		generic.Authentication.Authenticator = filters.Authenticator{Request: inner}
 	}
@@ -123,7 +125,7 @@ func (c completedConfig) New() (*Server, error) {
 	}
 	begun, done := make(chan struct{}), make(chan struct{})
 	// Register this function before InstallAPIGroups registers the resources' destroy functions.
-	// The storage's final work, such as a put, still needs the resources.
+	// The storage still needs the resources for its last operations, such as a put.
 	s.RegisterDestroyFunc(func() { waitIfStarted(begun, done) })
 	hosted, count, err := c.hostingResources()
 	if err != nil {

@@ -27,8 +27,9 @@ func sharedEtcd(t *testing.T) etcdOptions {
 	return etcdOptions{testetcd.Client(t), testetcd.Endpoint(t), fmt.Sprint("/test-", prefixes.Add(1))}
 }
 
-// A status update that started under an old token is rejected if a new lease is granted before it
-// commits. The store detects the conflict and validates the update again.
+// A status update starts with the current fencing token, and a new lease is granted before the
+// update commits. The update must be rejected: the store detects the conflict and validates the
+// update again.
 func TestFaultLateStatusIsRefused(t *testing.T) {
 	w := newLeaseFixture(t, sharedEtcd(t))
 	w.create("web")
@@ -68,8 +69,9 @@ func TestFaultLateStatusIsRefused(t *testing.T) {
 	}
 }
 
-// The store checks that a lease is still held at the moment when it assigns the token. A delayed
-// holder whose lease has expired gets no token, and does not affect the next holder.
+// A lease expires before its holder has received a fencing token. That holder must get no token,
+// and must not affect the next holder. The store ensures this by checking the lease when it assigns
+// the token.
 func TestFaultExpiredLeaseGetsNoToken(t *testing.T) {
 	o := sharedEtcd(t)
 	leases := etcdstore.Leases{Keys: etcdstore.Keys{Etcd: o.etcd, Prefix: o.prefix}}

@@ -7,7 +7,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry"
 )
 
-// handleTimeout is how long a table waits for handles that are not cached. It then shows their DIDs.
+// handleTimeout limits how long table output waits for account handles that are not cached. After
+// the timeout, the table shows those accounts by DID.
 const handleTimeout = 500 * time.Millisecond
 
 // withHandles makes a kind's table show accounts by their handles.

@@ -45,7 +45,7 @@ func (o *Options) hostCluster() (*restclient.Config, error) {
 	return c, nil
 }
 
-// preflight returns the checks that these options require in the host cluster. It omits features
+// preflight returns the checks that the host cluster must pass for these options. It omits features
 // that use a separate kubeconfig, because that kubeconfig has its own permissions and may point to
 // another cluster.
 func (o *Options) preflight(host *restclient.Config) preflight.Config {
@@ -68,7 +68,7 @@ func (o *Options) preflight(host *restclient.Config) preflight.Config {
 }
 
 // Preflight checks that the host cluster meets the server's prerequisites. If user is not empty,
-// Preflight checks the permissions of that user and groups.
+// Preflight checks the permissions of that user as a member of the given groups.
 func (o *Options) Preflight(ctx context.Context, user string, groups []string) (*preflight.Report, error) {
 	o.Complete()
 	host, err := o.hostCluster()
@@ -112,8 +112,8 @@ func (o *Options) probeHostCluster(ctx context.Context, host *restclient.Config)
 	return nil
 }
 
-// warn logs the warnings that the previous check did not report. The check repeats while the server
-// waits to start.
+// warn logs the warnings that are new since the previous check of the host cluster. That check runs
+// repeatedly while the server waits to start.
 func (o *Options) warn(ctx context.Context, warnings []preflight.Finding) {
 	for _, f := range warnings {
 		if !slices.Contains(o.warned, f) {
@@ -123,8 +123,9 @@ func (o *Options) warn(ctx context.Context, warnings []preflight.Finding) {
 	o.warned = warnings
 }
 
-// clientCATimeout limits the wait for the client CAs that were seen before startup, because they
-// may have been replaced since then.
+// clientCATimeout limits how long readiness waits for the server to load the client CAs that the
+// host cluster had before startup. A limit is needed because the cluster may have replaced those
+// CAs.
 const clientCATimeout = 30 * time.Second
 
 // clientCAsLoaded returns a readiness check that fails until the server has loaded the cluster's

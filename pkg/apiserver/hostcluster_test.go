@@ -31,8 +31,8 @@ func TestUnsupportedFeaturesAreDisabled(t *testing.T) {
 	}
 }
 
-// Preflight does not require the --kubeconfig identity to have permissions for a feature that uses
-// a separate kubeconfig.
+// If a feature uses a separate kubeconfig, Preflight does not require the user in --kubeconfig to
+// have that feature's permissions.
 func TestPreflightSkipsSeparateKubeconfigs(t *testing.T) {
 	for _, c := range []struct {
 		core, authentication, authorization string

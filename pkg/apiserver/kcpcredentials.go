@@ -17,8 +17,8 @@ import (
 // KCPCredentials configures how the server reads the Secrets of kcp workspaces and detects whether
 // the workspaces still exist. The zero value disables both.
 type KCPCredentials struct {
-	// Namespace is the namespace in each workspace that contains the credential Secrets that
-	// AtprotoRepos refer to. If it is empty, workspaces have no credentials of their own.
+	// Namespace is the namespace that contains the credential Secrets of AtprotoRepos. It is the
+	// same in every workspace. If it is empty, workspaces have no credentials of their own.
 	Namespace string
 	// Kubeconfig is the path of a kubeconfig for the kcp workspace that contains the APIExport.
 	Kubeconfig string
@@ -89,8 +89,8 @@ func (o *KCPCredentials) client() (*export.Client, error) {
 	return client, nil
 }
 
-// provider returns the credentials provider for all workspaces. It uses own for the default
-// workspace.
+// provider returns the credentials provider for all workspaces. The default workspace uses the
+// provider that is passed as own.
 func (o *KCPCredentials) provider(own credentials.Provider, kcp *export.Client) credentials.Provider {
 	if kcp == nil || o.Namespace == "" {
 		return own

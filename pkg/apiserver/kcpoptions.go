@@ -26,8 +26,9 @@ type KCPOptions struct {
 	// PathPrefix precedes /clusters/<workspace>/… in the URL that kcp uses for this server. It may
 	// be empty.
 	PathPrefix string
-	// ExecuteDIDs lists the accounts whose records a workspace may execute. An entry "did:…"
-	// applies to all workspaces, and "<workspace>/did:…" applies to one.
+	// ExecuteDIDs lists the accounts whose contracts a workspace may run. An entry of the form
+	// "did:…" applies to all workspaces. An entry of the form "<workspace>/did:…" applies only to
+	// that workspace.
 	ExecuteDIDs []string
 }
 

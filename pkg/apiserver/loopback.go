@@ -19,9 +19,10 @@ import (
 // checks fail so that the server is restarted.
 const loopbackCertLifetime = 3 * 365 * 24 * time.Hour
 
-// serveLoopback sets up the loopback client and its serving certificate. It replaces
-// SecureServing.ApplyToConfig, which generates an RSA key and would account for most of the startup
-// time. Call it after the other options are applied, so that the loopback client is not traced.
+// serveLoopback sets up the loopback client and its serving certificate. It is used instead of
+// SecureServing.ApplyToConfig, because that method generates an RSA key, which would take most of
+// the startup time. Call serveLoopback after the other options are applied, so that the loopback
+// client is not traced.
 func serveLoopback(c *genericapiserver.Config) error {
 	end := time.Now().Add(loopbackCertLifetime)
 	pair, err := certpair.Sign(nil, time.Now().Add(-time.Hour), end, x509.Certificate{

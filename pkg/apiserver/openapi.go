@@ -28,13 +28,15 @@ func configureOpenAPI(c *genericapiserver.RecommendedConfig) {
 	c.OpenAPIV3Config.Info.Title, c.OpenAPIV3Config.Info.Version = "infra-apiserver", componentVersion
 }
 
-// withOwnKindsOnly names definitions, but assigns no kinds to the types that all API servers share,
-// such as Status and DeleteOptions. If the cluster defines such a type differently, kube-apiserver
-// adds a renamed copy for each APIService to its merged document. client-go rejects the whole
-// document if two definitions have the same kind.
+// withOwnKindsOnly returns a function that names OpenAPI definitions. The function gives an empty
+// list of kinds to the types that all API servers share, such as Status and DeleteOptions.
 //
-// The list is empty instead of absent, because kube-apiserver adds the kinds of another server's
-// identical type to the copy, and panics if the copy has no extensions.
+// If the cluster defines a shared type differently, kube-apiserver adds one renamed copy of the
+// type per APIService to its merged document. These copies must have no kinds, because client-go
+// rejects the whole document if two definitions have the same kind.
+//
+// The list must be empty and not absent. If another server has an identical type, kube-apiserver
+// adds that type's kinds to the copy, and it panics if the copy has no extensions.
 func withOwnKindsOnly(namer *openapi.DefinitionNamer) func(string) (string, spec.Extensions) {
 	return func(name string) (string, spec.Extensions) {
 		name, extensions := namer.GetDefinitionName(name)

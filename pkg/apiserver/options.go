@@ -40,7 +40,8 @@ type Options struct {
 	Database string
 	// Repos configures access to atproto repositories.
 	Repos *RepoOptions
-	// Workspaces serves /clusters/<workspace>/… to users who have the verb "access" on that path.
+	// Workspaces enables the paths /clusters/<workspace>/…. A user needs the verb "access" on such
+	// a path.
 	Workspaces bool
 	// KCP configures the server to run behind kcp. If it is nil, kcp support is disabled.
 	KCP *KCPOptions
@@ -53,8 +54,8 @@ type Options struct {
 	Serving *ServingOptions
 	// Shutdown configures graceful shutdown. With the zero value, the server stops immediately.
 	Shutdown ShutdownOptions
-	// AlternateDNS lists DNS names, in addition to localhost, for the self-signed certificate that
-	// is generated if no certificate is configured.
+	// AlternateDNS lists DNS names that the self-signed certificate gets in addition to localhost.
+	// The server generates that certificate if none is configured.
 	AlternateDNS []string
 	// Modify, if it is not nil, changes the generic config after the options are applied. The dev
 	// command uses it to install its own authentication.
@@ -84,8 +85,8 @@ func NewOptions() *Options {
 	return o
 }
 
-// AddFlags binds the options to flags. The names are those of every Kubernetes
-// API server.
+// AddFlags binds the options to flags. The standard flags have the same names as in other
+// Kubernetes API servers.
 func (o *Options) AddFlags(fs *pflag.FlagSet) {
 	o.Recommended.AddFlags(fs)
 	fs.StringVar(&o.Database, "database", o.Database,
@@ -244,7 +245,8 @@ func (o *Options) NewServer() (_ *Server, err error) {
 	if informers == nil {
 		return s, nil
 	}
-	// Admission, and API Priority and Fairness, use these informers to watch the host cluster.
+	// The admission plugins and the API Priority and Fairness filter use these informers to watch
+	// the host cluster.
 	if err := s.GenericAPIServer.AddPostStartHook("host-informers", func(hook genericapiserver.PostStartHookContext) error {
 		informers.Start(hook.Done())
 		return nil

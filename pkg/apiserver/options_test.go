@@ -10,7 +10,7 @@ import (
 )
 
 // The server accepts the standard flags that operators pass to aggregated API servers, including
-// behind kcp.
+// those for a server that runs behind kcp.
 func TestStandardFlagsAreAccepted(t *testing.T) {
 	o := NewOptions()
 	fs := pflag.NewFlagSet("serve", pflag.ContinueOnError)

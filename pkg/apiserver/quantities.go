@@ -26,11 +26,13 @@ func mayHaveQuantities(body []byte) bool {
 // quantities.
 var quantityParents = regexp.MustCompile(`\.(resources|capacity|largestGuest|workloads\[\d+\])$`)
 
-// canonicalQuantities rewrites the quantities in a body in the form that the server stores.
-// Otherwise, applying `cpu: 1000m` would conflict with a field manager that owns the equal stored
-// value 1. If a quantity is invalid, the error names its field, which the decoder's error does not.
+// canonicalQuantities converts the quantities in a request body to the canonical form that the
+// server stores. Otherwise, applying `cpu: 1000m` would conflict with a field manager that owns
+// `cpu: 1`, although the values are equal. If a quantity is invalid, the error names the field. The
+// decoder's error would not name it.
 func canonicalQuantities(body []byte) ([]byte, error) {
-	// Applies and strategic merge patches reach the typed object without a serializer.
+	// Check here, because server-side applies and strategic merge patches do not pass through
+	// checkedSerializer.
 	if err := checkQuantities(body); err != nil {
 		return nil, err
 	}

@@ -31,8 +31,8 @@ func (s checkedSerializer) Decode(data []byte, defaults *schema.GroupVersionKind
 	return s.Serializer.Decode(data, defaults, into)
 }
 
-// storageCodec clamps excessive quantities that are already stored. An error would fail every
-// list and leave the object impossible to correct or delete.
+// storageCodec clamps excessive quantities when it decodes a stored object. Returning an error
+// instead would make every list fail, and nobody could correct or delete the object.
 type storageCodec struct{ runtime.Codec }
 
 // Decode implements runtime.Decoder.

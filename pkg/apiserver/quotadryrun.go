@@ -15,7 +15,7 @@ var (
 )
 
 // Rehearse implements registry.Rehearser. It returns the error that the real write would get. It
-// reserves no quota, and records neither a write nor a rejection in the metrics.
+// reserves no quota and changes no metric.
 func (s *quotaStorage) Rehearse(ctx context.Context, key string, obj, old runtime.Object) error {
 	if err := s.checkDryRunSize(ctx, key, obj, old); err != nil {
 		return err

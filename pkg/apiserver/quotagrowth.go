@@ -14,8 +14,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// growth returns a function that computes how many bytes an update adds to old. Only updates of the
-// spec or metadata count. It measures old immediately, before the update function can modify it.
+// growth returns a function that computes how many bytes an update adds to the old object. Only
+// updates of the spec or metadata count. The old object is measured immediately, because the update
+// function may modify it.
 func (s *quotaStorage) growth(ctx context.Context, old runtime.Object) (func(obj runtime.Object) (int, error), error) {
 	nothing := func(runtime.Object) (int, error) { return 0, nil }
 	info, ok := genericapirequest.RequestInfoFrom(ctx)
@@ -47,18 +48,19 @@ func (s *quotaStorage) growth(ctx context.Context, old runtime.Object) (func(obj
 	}, nil
 }
 
-// finalizerAllowance is how many bytes a terminating object may grow by in an update that removes a
-// finalizer. The update adds a field manager entry, and the quota must not block it.
+// finalizerAllowance is the number of bytes that an update may add to a terminating object if the
+// update removes a finalizer. Such an update adds a field manager entry, and the quota must not
+// block the update.
 const finalizerAllowance = 1 << 10
 
 // freeManagerBytes is how many bytes of an object's managed fields are exempt from the quota,
 // because even a write that removes data can add a field manager.
 const freeManagerBytes = 16 << 10
 
-// chargedSize returns the size that is compared before and after an update. It measures the object
-// as if it were shut down, so that shutting it down never counts as growth. Managed fields beyond
-// freeManagerBytes count, because each new manager enlarges the object even if it applies existing
-// values.
+// chargedSize returns the size of obj that the quota compares before and after an update. It
+// measures the result of asShutDown, so that stopping the object's contracts never counts as
+// growth. Managed fields count once they exceed freeManagerBytes, because each new manager enlarges
+// the object even if the manager changes no value.
 func (s *quotaStorage) chargedSize(obj runtime.Object) (int, error) {
 	obj, err := asShutDown(obj)
 	if err != nil {
@@ -77,11 +79,13 @@ func (s *quotaStorage) chargedSize(obj runtime.Object) (int, error) {
 	return without + max(0, all-without-freeManagerBytes), err
 }
 
-// asShutDown returns a copy of obj with every change applied that stops something or keeps it from
-// running: contracts are released, the record is retained, and repository access is turned off. The
-// copy also omits one occurrence of the release finalizer, the annotations of "infra-apiserver kcp
-// release", the resourceVersion and the generation. A workspace that is at its quota can therefore
-// still make these changes, each of which adds only a few bytes.
+// asShutDown returns a copy of obj in which everything is stopped: the contracts are released, the
+// record is retained, and repository access is turned off. The copy also omits one occurrence of
+// the release finalizer, the annotations of "infra-apiserver kcp release", the resourceVersion and
+// the generation.
+//
+// The quota measures this copy, so a workspace that has used up its quota can still make these
+// changes. Each of them adds only a few bytes.
 func asShutDown(obj runtime.Object) (runtime.Object, error) {
 	obj = obj.DeepCopyObject()
 	m, err := meta.Accessor(obj)

@@ -23,9 +23,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// withinQuota wraps a storage so that it rejects writes that exceed the workspace's quota. It is
-// the outermost layer, so it sees the write of every request, including an update that creates an
-// object. Dry runs call Rehearse instead, and the storage's own writes bypass this layer.
+// withinQuota wraps a storage so that it rejects writes that exceed the workspace's quota. The
+// wrapper is the outermost layer, so every write from an API request passes through it, including
+// an update that creates an object. Dry runs call Rehearse instead. Writes that the inner storage
+// makes by itself bypass the wrapper.
 func withinQuota(inner generic.StorageDecorator, u *quota.Tracker) generic.StorageDecorator {
 	return func(
 		config *storagebackend.ConfigForResource, resourcePrefix string,
@@ -47,8 +48,8 @@ type quotaStorage struct {
 	resource schema.GroupResource
 }
 
-// errUnfinished is the result of a write until the write returns. It remains the result if the
-// write panics.
+// errUnfinished is the initial value of a write's result. It is replaced when the write returns,
+// and so remains only if the write panics.
 var errUnfinished = errors.New("the write has not finished")
 
 // Create implements storage.Interface.
@@ -165,7 +166,7 @@ func (s *quotaStorage) revision(obj runtime.Object) int64 {
 	return int64(version)
 }
 
-// refused records a quota rejection in the metrics and converts err to an API error.
+// refused counts a quota rejection in the metrics and converts err to an API error.
 func (s *quotaStorage) refused(name string, err error) error {
 	var exceeded *quota.ExceededError
 	if errors.As(err, &exceeded) {
@@ -198,7 +199,7 @@ func nameIn(obj runtime.Object) string {
 	return m.GetName()
 }
 
-// countWrite records a request's successful write in the metrics.
+// countWrite counts a request's write in the metrics if the write succeeded.
 func countWrite(ctx context.Context, err error) {
 	if ws, ok := workspaces.From(ctx); ok && err == nil {
 		metrics.WorkspaceWrite(ws)

@@ -22,7 +22,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// fakeStorage records creates and deletes, which always succeed.
+// fakeStorage is a storage that logs its Create and Delete calls. These calls always succeed.
 type fakeStorage struct {
 	storage.Interface
 	made    int

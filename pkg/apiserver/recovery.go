@@ -30,8 +30,8 @@ func (c completedConfig) installRecovery(resources map[string]rest.Storage) {
 }
 
 // validateContract applies the cluster's validating policies and webhooks to a ComputeContract that
-// the server creates for a user. Mutating admission does not apply, because the spec describes a
-// guest or a disk that already exists.
+// the server creates for a user. Mutating admission is skipped, because the spec describes a guest
+// or a disk that already exists.
 func (c completedConfig) validateContract(ctx context.Context, options *metav1.CreateOptions) rest.ValidateObjectFunc {
 	user, _ := request.UserFrom(ctx)
 	version := v1alpha1.SchemeGroupVersion

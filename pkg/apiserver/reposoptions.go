@@ -19,32 +19,35 @@ import (
 
 // RepoOptions configures access to atproto repositories.
 type RepoOptions struct {
-	// CredentialsDir holds credentials as <workspace>/<name>/identifier and
-	// …/password.
+	// CredentialsDir is a directory that holds credentials in the files
+	// <workspace>/<name>/identifier and <workspace>/<name>/password.
 	CredentialsDir string
-	// CredentialsNamespace holds credentials as Secrets <workspace>.<name> of the
-	// host cluster.
+	// CredentialsNamespace is a namespace of the host cluster that holds credentials in Secrets
+	// named <workspace>.<name>.
 	CredentialsNamespace string
-	// KCPCredentials configures credentials for kcp workspaces. The two fields above then apply to
-	// the server's own workspace.
+	// KCPCredentials configures credentials for kcp workspaces. If it is configured, CredentialsDir
+	// and CredentialsNamespace apply only to the default workspace.
 	KCPCredentials KCPCredentials
 	// AllowPrivate allows connections to PDSes and DID directories at private and loopback
-	// addresses. It is off by default, because workspaces belong to untrusted tenants.
+	// addresses. It is off by default, because the users of workspaces are not trusted.
 	AllowPrivate bool
 	// PLCURL is the URL of the did:plc directory. If it is empty, the public directory is used.
 	PLCURL string
-	// Jetstream is the URL of the Jetstream server for the event source Auto. It is also the
-	// default for the event source Jetstream.
+	// Jetstream is the URL of the Jetstream server that AtprotoRepos use if their event source is
+	// "Auto". It is also the default URL if their event source is "Jetstream".
 	Jetstream string
-	// DisablePublicJetstream keeps the event source Auto from using Bluesky's Jetstream if Jetstream is empty.
+	// DisablePublicJetstream prevents the event source "Auto" from falling back to Bluesky's public
+	// Jetstream server when the Jetstream field is empty.
 	DisablePublicJetstream bool
-	// PollInterval is the interval of the event source Poll. Zero selects the default.
+	// PollInterval is the time between polls of a repository whose event source is "Poll". Zero
+	// selects the default.
 	PollInterval time.Duration
 	// RequestRate is the maximum number of requests per second from this process to each PDS host.
 	// If it is zero, only the PDS's own limit applies.
 	RequestRate float64
-	// LookRate is how many times per second, for each PDS host, one replica polls the head of a
-	// repository that has no recent events. Zero disables this polling.
+	// LookRate limits how often a replica polls the latest commit of repositories that have had no
+	// recent events. It is the number of polls per second for each PDS host. Zero disables this
+	// polling.
 	LookRate float64
 
 	// Identities and Keys replace the did:plc directory. They have no flags. The dev command sets
@@ -110,8 +113,8 @@ func (o *RepoOptions) Validate() []error {
 	return errs
 }
 
-// checkRate checks that a rate per second is finite and not negative. zero describes the meaning of
-// 0.
+// checkRate checks that a rate per second is finite and not negative. The zero argument explains,
+// for the error message, what a rate of 0 means.
 func checkRate(flag string, rate float64, zero string) []error {
 	if rate >= 0 && !math.IsInf(rate, 0) {
 		return nil

@@ -156,7 +156,8 @@ func (s *repoStorage) Close() error {
 }
 
 // manager creates the manager that mounts the repositories of AtprotoRepos. It also returns the
-// watcher that reports deleted workspaces to the manager, which is nil without kcp.
+// watcher that reports deleted workspaces to the manager. The watcher is nil if kcp is not
+// configured.
 func (s *repoStorage) manager(loopback *restclient.Config) (m *repomanager.Manager, watcher *bindings.Watcher, err error) {
 	forWorkspace := func(ws string) (versioned.Interface, error) {
 		return versioned.NewForConfig(inWorkspace(loopback, ws))

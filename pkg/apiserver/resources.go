@@ -80,8 +80,8 @@ func (c completedConfig) installContracts(out map[string]rest.Storage) {
 	}
 }
 
-// kinds returns every kind except AtprotoRepo. repos reads AtprotoRepos. The caller later adds each
-// kind's storage to made.
+// kinds returns every kind except AtprotoRepo. The repos argument reads AtprotoRepos. The caller
+// must later add each kind's storage to the given map.
 func (c completedConfig) kinds(repos rest.Getter, made map[string]rest.Storage) []registry.Kind {
 	reader := secrets.Reader{Authorizer: c.generic.Authorization.Authorizer, Elsewhere: func(ctx context.Context) bool {
 		ws, _ := workspaces.From(ctx)
@@ -116,7 +116,7 @@ func (c completedConfig) admit(g execution.Gate) func(ctx context.Context, obj, 
 	return c.complete(g).Admit
 }
 
-// complete gives a gate the server's authorizer and policy.
+// complete returns the gate with the server's authorizer and execute policy filled in.
 func (c completedConfig) complete(g execution.Gate) execution.Gate {
 	g.Authorizer, g.Policy = filters.ExecuteAuthorizer{Authorizer: c.generic.Authorization.Authorizer}, c.extra.execute.Ask
 	return g

@@ -85,8 +85,8 @@ func (o *Options) newRotator(host *restclient.Config) (*servingcert.Rotator, err
 	return r, nil
 }
 
-// start returns a server that is ready to run, or nil if ctx is canceled first. While it waits, it
-// responds to health probes.
+// start returns a server that is ready to run, or nil if ctx is canceled before that. It responds
+// to health probes while it waits for the server's dependencies.
 func (o *Options) start(ctx context.Context, host *restclient.Config, keepCertificate func()) (*Server, error) {
 	serving := o.Recommended.SecureServing
 	if err := o.selfSign(); err != nil {

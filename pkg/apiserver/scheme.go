@@ -26,8 +26,8 @@ func init() {
 	hosting.Install(Scheme)
 	deployment.DeferStateDefault(Scheme)
 
-	// The generic API server decodes the options of requests, and encodes Status
-	// and discovery, in these versions.
+	// The generic API server uses the version "v1" to decode request options, and to encode Status
+	// and discovery responses.
 	metav1.AddToGroupVersion(Scheme, schema.GroupVersion{Version: "v1"})
 	Scheme.AddUnversionedTypes(schema.GroupVersion{Version: "v1"},
 		&metav1.Status{},

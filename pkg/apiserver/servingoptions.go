@@ -14,14 +14,15 @@ import (
 // ServingOptions configures where the server stores its serving certificate if the certificate is
 // not provided as files.
 type ServingOptions struct {
-	// Secret is the <namespace>/<name> of the Secret that all replicas share. In a pod, it defaults
-	// to a Secret in the pod's namespace. Elsewhere, an empty value means that no Secret is used.
+	// Secret is the <namespace>/<name> of the Secret that all replicas share. If it is empty and
+	// the server runs in a pod, a default Secret in the pod's namespace is used. If it is empty
+	// outside a pod, no Secret is used.
 	Secret string
 	// Service is the name of the Service, in the Secret's namespace, that the
 	// certificate is for.
 	Service string
-	// APIService is a comma-separated list of the APIServices, one per API group, whose caBundle
-	// the server maintains. If it is empty, the server updates no APIService.
+	// APIService is a comma-separated list of APIService names, one per API group. The server keeps
+	// their caBundle up to date. If the list is empty, the server updates no APIService.
 	APIService string
 	// ClusterDomain is the suffix of the Service's fully qualified DNS name.
 	ClusterDomain string

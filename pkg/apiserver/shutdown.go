@@ -64,10 +64,13 @@ func (o *ShutdownOptions) applyTo(c *genericapiserver.Config) {
 	}
 }
 
-// closeConnectionsOnShutdown asks clients to reconnect once shutdown has been in progress for the
-// given duration. By then, new connections go to other replicas. An aggregator sends all requests
-// over one connection, and would otherwise use this replica until it exits. Requests and watches on
-// the old connection continue, because HTTP/2 turns the header into a GOAWAY frame.
+// closeConnectionsOnShutdown adds the header "Connection: close" to responses once shutdown has
+// been in progress for the given duration. Clients then reconnect, and by that time new connections
+// go to other replicas. Without the header, an aggregator would use this replica until the process
+// exits, because it sends all requests over one connection.
+//
+// Requests and watches on the old connection continue, because HTTP/2 turns the header into a
+// GOAWAY frame.
 func closeConnectionsOnShutdown(next http.Handler, ending <-chan struct{}, after time.Duration, clk clock.PassiveClock) http.Handler {
 	noted := sync.OnceValue(clk.Now)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -30,8 +30,8 @@ type Storage interface {
 	Healthz() error
 	// Ready returns an error until the storage can serve its objects.
 	Ready() error
-	// Close releases what the storage holds, after Run has returned and the
-	// resources were destroyed.
+	// Close frees the storage's connections and other resources. It is called after Run has
+	// returned and the REST storages have been destroyed.
 	Close() error
 }
 
@@ -47,15 +47,16 @@ func (g optionsGetter) GetRESTOptions(resource schema.GroupResource, example run
 	if err != nil {
 		return o, err
 	}
-	// The group is in the server's etcd prefix already.
+	// Omit the API group, because the server's etcd prefix already contains it.
 	o.ResourcePrefix = resource.Resource
 	o.Decorator = byWorkspace(g.storage.Decorator(resource))
 	return o, nil
 }
 
 // byWorkspace makes the watch cache include the workspace in its keys. The cache has no request
-// context, so it reads the workspace from the object. Package repostore builds its own keys, but
-// another Storage implementation may use the upstream decorator.
+// context, so it reads the workspace from the object. Package repostore does not need this wrapper,
+// because it builds its own keys. Another Storage implementation needs it if it uses the upstream
+// decorator.
 func byWorkspace(inner generic.StorageDecorator) generic.StorageDecorator {
 	return func(
 		config *storagebackend.ConfigForResource,

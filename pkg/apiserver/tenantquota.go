@@ -18,9 +18,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry/hosting/tenantquota"
 )
 
-// withQuotas makes a storage write each ManagedDeployment atomically with the TenantQuota that it
-// depends on. It sends writes to a second upstream etcd3 store, whose transactions also compare and
-// write the quota's key.
+// withQuotas wraps a storage so that each write of a ManagedDeployment is atomic with a write of
+// the tenant's TenantQuota. The wrapper sends writes to a second upstream etcd3 store, whose
+// transactions also compare and write the quota's key.
 func withQuotas(inner generic.StorageDecorator, etcd *clientv3.Client) generic.StorageDecorator {
 	return func(
 		config *storagebackend.ConfigForResource, resourcePrefix string,
@@ -48,7 +48,8 @@ func withQuotas(inner generic.StorageDecorator, etcd *clientv3.Client) generic.S
 	}
 }
 
-// quotaWrites routes creates and updates, which may depend on a quota, to a separate storage.
+// quotaWrites is a storage that sends creates and updates to a separate storage, because they may
+// depend on a quota.
 type quotaWrites struct {
 	storage.Interface
 	writes storage.Interface

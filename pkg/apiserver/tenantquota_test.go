@@ -40,7 +40,8 @@ func (o etcdOptions) storageOf(t *testing.T, resource string, newFunc, newListFu
 	return s
 }
 
-// barrier is a storage that pauses before its first create, which is after the quota check.
+// barrier is a storage that pauses its first Create call. At that point, the call has already
+// passed the quota check.
 type barrier struct {
 	storage.Interface
 	once sync.Once
@@ -96,8 +97,8 @@ func (r *quotaRace) compete(ctx context.Context) error {
 	return nil
 }
 
-// Two replicas each admit a deployment while the quota allows only one more, and then write
-// concurrently. Exactly one write must succeed.
+// The quota has room for one more deployment. Two replicas each pass the quota check for a new
+// deployment, and then write concurrently. Exactly one write must succeed.
 func TestFaultConcurrentCreatesRespectTheQuota(t *testing.T) {
 	const runs = 200
 	o := sharedEtcd(t)

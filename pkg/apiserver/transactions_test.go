@@ -18,7 +18,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting"
 )
 
-// interceptedKV passes each transaction to commit, which decides whether to run it.
+// interceptedKV passes each transaction to its commit function, which decides whether to run the
+// transaction.
 type interceptedKV struct {
 	clientv3.KV
 	commit func(do func() (*clientv3.TxnResponse, error)) (*clientv3.TxnResponse, error)
@@ -45,7 +46,8 @@ func (t interceptedTxn) Else(o ...clientv3.Op) clientv3.Txn {
 
 func (t interceptedTxn) Commit() (*clientv3.TxnResponse, error) { return t.kv.commit(t.Txn.Commit) }
 
-// withCommitHook returns options for the same etcd, whose transactions go through commit.
+// withCommitHook returns options for the same etcd that pass every transaction to the given
+// function.
 func (o etcdOptions) withCommitHook(commit func(do func() (*clientv3.TxnResponse, error)) (*clientv3.TxnResponse, error)) etcdOptions {
 	c := clientv3.NewCtxClient(context.Background())
 	c.KV, c.Lease, c.Watcher, c.Cluster, c.Maintenance = interceptedKV{o.etcd.KV, commit}, o.etcd.Lease, o.etcd.Watcher, o.etcd.Cluster, o.etcd.Maintenance
@@ -53,9 +55,10 @@ func (o etcdOptions) withCommitHook(commit func(do func() (*clientv3.TxnResponse
 	return o
 }
 
-// The connection to the store fails after a commit, so the server does not learn the outcome. A
-// retried lease request must get a higher token than any stored one, so that the lost token is
-// never used. A retried status update must fail until the client reads the object again.
+// The connection to the store fails after a commit, so the server does not learn the outcome. If
+// the lost commit was part of a lease request, the next request must get a higher token than the
+// stored one, so that the lost token is never used. If it was a status update, a retry must fail
+// until the client reads the object again.
 func TestFaultLostCommitResponseReusesNoToken(t *testing.T) {
 	const never = -1
 	left := never // the number of transactions before the response is lost
@@ -99,8 +102,8 @@ func TestFaultLostCommitResponseReusesNoToken(t *testing.T) {
 	}
 }
 
-// If all replicas create a server secret concurrently on first use, one write succeeds and the
-// other replicas use its value.
+// All replicas use a server secret for the first time at once, so each tries to create it. One
+// write must succeed, and the other replicas must use the value of that write.
 func TestFaultConcurrentReplicasCreateOneSecret(t *testing.T) {
 	const replicas = 8
 	var asked sync.WaitGroup
@@ -136,8 +139,8 @@ func TestFaultConcurrentReplicasCreateOneSecret(t *testing.T) {
 	}
 }
 
-// An object that a newer server stored in an unknown API version cannot be read or written, and is
-// left unchanged.
+// If a newer server has stored an object in an API version that this server does not know, reads
+// and writes of the object fail and leave it unchanged.
 func TestFaultNewerFormatIsRefused(t *testing.T) {
 	w := newLeaseFixture(t, sharedEtcd(t))
 	w.create("web")

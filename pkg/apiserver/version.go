@@ -22,8 +22,8 @@ const (
 )
 
 // registerComponents adds this server and the Kubernetes libraries to the registry of versions and
-// feature gates. The Kubernetes gates always use the libraries' own version, because this server
-// defines no mapping to an older one.
+// feature gates. The Kubernetes feature gates always use the version of the libraries, because this
+// server does not map its own versions to older Kubernetes versions.
 func registerComponents() basecompatibility.ComponentGlobalsRegistry {
 	r := compatibility.DefaultComponentGlobalsRegistry
 	_, _ = r.ComponentGlobalsOrRegister(component,

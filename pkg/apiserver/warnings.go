@@ -9,10 +9,12 @@ import (
 	"k8s.io/apiserver/pkg/warning"
 )
 
-// bufferWarnings holds a request's warnings until its response begins, and drops later ones.
+// bufferWarnings collects a request's warnings and adds them to the response when the response
+// begins. It drops any warnings that arrive later.
 //
-// The generic handlers run a write in its own goroutine, and respond without waiting for it if the request
-// is canceled. The generic recorder would then modify the response's header map from both goroutines.
+// The generic handlers run a write in a separate goroutine. If the request is canceled, they
+// respond without waiting for that goroutine. Without this buffer, both goroutines could modify the
+// response's header map.
 func bufferWarnings(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		b := &warningBuffer{ResponseWriter: w}

@@ -12,7 +12,8 @@ type AgentState struct {
 	HostKey string
 	// PoweredOff is true if the guest has powered itself off.
 	PoweredOff bool
-	// ExitCode is the exit code of the user data of a guest that has powered itself off, or nil.
+	// ExitCode is the exit code of the user data. It is nil if the guest has not powered itself off
+	// or has reported no exit code.
 	ExitCode *int32
 }
 

@@ -3,10 +3,11 @@ package provider
 import "errors"
 
 var (
-	// ErrStaleToken means that the ledger has a higher fencing token, so the caller has lost its lease.
+	// ErrStaleToken means that the ledger has a higher fencing token than the call, so the caller
+	// has lost its lease.
 	ErrStaleToken = errors.New("a higher fencing token was seen")
-	// ErrStorageUnavailable means that the storage that contains the ledgers is missing. The
-	// guests and their disks may still exist.
+	// ErrStorageUnavailable means that the provider cannot find the storage in which it keeps its
+	// ledgers. The guests and their disks may still exist.
 	ErrStorageUnavailable = errors.New("the provider's ledger is missing: check that the guests' volume is mounted")
 	// ErrPoolUnsupported means that the provider cannot boot guests before they are requested.
 	ErrPoolUnsupported = errors.New("the provider does not support a warm pool")
@@ -31,7 +32,8 @@ const (
 	CodeLedgerAhead = "LedgerAhead"
 	// CodeLedgerMissing means that a ledger is expected and the provider does not find it.
 	CodeLedgerMissing = "LedgerMissing"
-	// CodeProviderUnknown means that no hosting controller with the provider has responded.
+	// CodeProviderUnknown means that no running hosting controller has responded for the
+	// deployment's provider.
 	CodeProviderUnknown = "ProviderUnknown"
 	// CodeHostLost means that the controller on the guests' host does not respond.
 	CodeHostLost = "HostLost"
@@ -57,7 +59,8 @@ const (
 	CodeTenantRefused = "TenantRefused"
 	// CodeNoRoom means that the provider does not have enough capacity.
 	CodeNoRoom = "NoRoom"
-	// CodePortTaken means that guests share the host's network and that a declared port is in use.
+	// CodePortTaken means that a port that the guest declares is already taken on the host. It
+	// applies to guests that share the host's network.
 	CodePortTaken = "PortTaken"
 	// CodeStopsAtOnce means that a guest keeps stopping soon after it starts.
 	CodeStopsAtOnce = "StopsAtOnce"
@@ -87,7 +90,8 @@ func (r *RefusedError) Unwrap() error { return r.Err }
 // Refuse returns a RefusedError.
 func Refuse(code string, err error) error { return &RefusedError{code, err} }
 
-// CodeOf returns the diagnostic code of an error, and whether it is a RefusedError. The code of nil is empty.
+// CodeOf returns the diagnostic code of err, and reports whether err is a RefusedError. If err is
+// nil, the code is empty.
 func CodeOf(err error) (code string, refused bool) {
 	var r *RefusedError
 	var pending *PendingError

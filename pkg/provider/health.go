@@ -5,17 +5,17 @@ import "context"
 // HealthChecker is a Provider that can detect in advance that it cannot start new guests.
 // Implementing it is optional.
 type HealthChecker interface {
-	// Health returns the problems that prevent new guests from starting. images lists the sources
-	// that are offered, and an empty source means the provider's default image. Problems of the
-	// whole host come first.
+	// Health returns the problems that prevent new guests from starting. The images argument lists
+	// the source of each offered image, and an empty source means the provider's default image.
+	// Problems that affect the whole host come first in the result.
 	//
-	// The caller polls it every few seconds, so it must not wait for the network. A problem disappears by itself
-	// after its cause is removed.
+	// Health is polled every few seconds, so it must not wait for the network. It stops returning a
+	// problem once the cause is removed.
 	Health(ctx context.Context, images []string) []Problem
 }
 
-// Problem is a fault of the host that prevents guests from starting. Apply and SetPool can return it as an error,
-// and are then retried.
+// Problem is a fault of the host that prevents guests from starting. Apply and SetPool can return a
+// Problem as an error, in which case the controller retries the call.
 type Problem struct { //nolint:errname // Health returns it as a value, not as an error
 	// Code is the diagnostic code.
 	Code string

@@ -5,13 +5,14 @@ import (
 	"time"
 )
 
-// Keeper is a Provider that can keep the disk of an ended guest, and start a guest from it again.
-// Implementing it is optional. It applies only to deployments with one guest.
+// Keeper is a Provider that can keep the disk of an ended guest, and later start a guest from that
+// disk. Implementing this interface is optional. Disks are kept only for deployments with one
+// guest.
 //
 // Each kept disk has a [KeptDisk] entry, which is stored separately from the ledgers. At any time,
 // even after a crash, the disk belongs either to that entry or to exactly one deployment. When
-// space is low, a Keeper may delete kept disks early, starting with the oldest disk of the tenant
-// that has the most kept bytes.
+// space is low, a Keeper may delete kept disks early. It starts with the tenant that has the most
+// kept bytes, and deletes that tenant's oldest disk.
 type Keeper interface {
 	// Keep ends a deployment as Delete does, but keeps the guest's disk until the given time, or until the
 	// ledger's KeptUntil if that is later. The guest is stopped, and its ports are closed. If the deployment has
@@ -22,18 +23,21 @@ type Keeper interface {
 	// belongs to the deployment.
 	Keep(ctx context.Context, r Ref, token int64, until time.Time) error
 
-	// Undelete assigns the kept disk d.Spec.KeptDisk to a deployment that has no guest, and gives its ledger
-	// the disk's plan. It does not start the guest. The next Apply call starts it with its old host keys, even
-	// if it had powered itself off. That call also assigns its endpoints if the plan keeps it stopped.
-	// The ledger has a plan only after Undelete has completed, and a repeated call
-	// then changes nothing. Keep and Delete also find the disk of an interrupted call.
+	// Undelete assigns the kept disk d.Spec.KeptDisk to a deployment that has no guest, and copies
+	// the disk's plan to the deployment's ledger. It does not start the guest. The next Apply call
+	// starts the guest with its old host keys, even if the guest had powered itself off. If the
+	// plan keeps the guest stopped, that Apply call still assigns the guest's endpoints.
 	//
-	// It checks the token as Apply does. It fails with [CodeDiskNotKept] unless the disk is kept for the same
-	// workspace, tenant and region. Apply fails with the same code if d.Spec.KeptDisk is set and Undelete has
-	// not completed, so that it never creates a disk or takes one from a pool.
+	// The ledger has a plan only after Undelete has completed. Calling Undelete again after that
+	// changes nothing. If Undelete is interrupted, Keep and Delete must still find the disk.
+	//
+	// Undelete checks the token as Apply does. It fails with [CodeDiskNotKept] unless the disk is
+	// kept for the same workspace, tenant and region. Apply fails with the same code if
+	// d.Spec.KeptDisk is set and Undelete has not completed. Apply therefore never creates a disk
+	// for such a deployment, or takes one from a pool.
 	Undelete(ctx context.Context, d *Deployment, token int64) error
 
-	// Kept lists the kept disks of all workspaces, including those whose time has passed.
+	// Kept lists the kept disks of all workspaces, including those that have expired.
 	Kept(ctx context.Context) ([]KeptDisk, error)
 
 	// DeleteKept deletes a disk that Kept has returned. It does nothing if the disk has since been deleted or

@@ -9,9 +9,9 @@ import (
 
 // This file contains the changes that a Keeper makes to a ledger. Call them after [Ledger.Admit].
 
-// BeginApply checks that an Apply call may record its plan, and stores the spec's KeepSeconds. For
-// an undeleted guest, the plan must contain exactly that guest, because any other plan would delete
-// its disk.
+// BeginApply checks that an Apply call may store its plan, and copies the spec's KeepSeconds to the
+// ledger. If the deployment has an undeleted guest, the plan must contain only that guest, because
+// any other plan would delete the guest's disk.
 func (l *Ledger) BeginApply(d *Deployment, plan *Plan) error {
 	switch {
 	case l.Deleting:
@@ -34,11 +34,12 @@ func errIdentityUsed() error {
 	return Refuse(CodeIdentityUsed, errors.New("the guests of this identity were deleted"))
 }
 
-// BeginDelete records a Delete call. It changes nothing if a deletion has already begun.
+// BeginDelete notes in the ledger that a Delete call has begun. It changes nothing if a deletion
+// has already begun.
 func (l *Ledger) BeginDelete() { l.BeginKeep(time.Time{}, false) }
 
-// BeginKeep records a Keep call. hasDisk reports whether the disk of [Ledger.OnlyGuest] exists. It changes
-// nothing if a deletion has already begun.
+// BeginKeep notes in the ledger that a Keep call has begun. hasDisk is true if the guest that
+// [Ledger.OnlyGuest] returns has a disk. BeginKeep changes nothing if a deletion has already begun.
 func (l *Ledger) BeginKeep(until time.Time, hasDisk bool) {
 	switch {
 	case l.Deleting:
@@ -58,7 +59,8 @@ func (l *Ledger) OnlyGuest() *PlannedGuest {
 	return &l.Plan.Guests[0]
 }
 
-// Entry returns the entry for the disk that the deletion in progress must keep, or nil if it keeps none.
+// Entry returns the KeptDisk entry to store for the deletion that is in progress. It returns nil if
+// the deletion keeps no disk.
 func (l *Ledger) Entry(now time.Time) *KeptDisk {
 	if !l.Deleting || l.KeptUntil.IsZero() || l.OnlyGuest() == nil {
 		return nil
@@ -70,8 +72,8 @@ func (l *Ledger) Entry(now time.Time) *KeptDisk {
 }
 
 // BeginUndelete checks that an Undelete call may proceed, and reports whether an earlier call has
-// completed it. Persist the ledger before you assign the disk, so that the next call can find the
-// disk after a crash.
+// already completed the undelete. Persist the ledger before you assign the disk, so that the next
+// call can find the disk after a crash.
 func (l *Ledger) BeginUndelete(d *Deployment) (done bool, err error) {
 	switch id := d.Spec.KeptDisk; {
 	case l.Deleting:
@@ -88,7 +90,8 @@ func (l *Ledger) BeginUndelete(d *Deployment) (done bool, err error) {
 // Undeleting reports whether an Undelete call has begun and has not completed.
 func (l *Ledger) Undeleting() bool { return l.KeptDisk != "" && l.Plan == nil && !l.Deleting }
 
-// CheckKept returns an error with [CodeDiskNotKept] unless the deployment may have the disk, which can be nil.
+// CheckKept returns an error with [CodeDiskNotKept] if disk is nil or may not be assigned to the
+// ledger's deployment.
 func (l *Ledger) CheckKept(disk *KeptDisk) error {
 	if disk == nil || disk.ID != l.KeptDisk || disk.Workspace != l.Workspace || disk.Tenant != l.Tenant || disk.Region != l.Region ||
 		disk.Plan == nil || len(disk.Plan.Guests) != 1 {
@@ -98,8 +101,9 @@ func (l *Ledger) CheckKept(disk *KeptDisk) error {
 }
 
 // Inherit completes an undelete after the disk was assigned to the deployment. It copies the disk's
-// plan, retention period and suspension to the ledger, and begins a new boot. The rest of the power
-// request comes from d, which is nil if a Keep call completes the undelete.
+// plan and retention period to the ledger, and begins a new boot. The power request comes from d,
+// except that a suspension in the disk's plan stays in effect. d is nil if a Keep call completes
+// the undelete.
 func (l *Ledger) Inherit(disk *KeptDisk, d *Deployment) error {
 	if err := l.CheckKept(disk); err != nil {
 		return err
@@ -117,8 +121,9 @@ func (l *Ledger) Inherit(disk *KeptDisk, d *Deployment) error {
 	return nil
 }
 
-// NextToEvict returns the index of the disk to delete when space is short, or -1 if there are no disks. It
-// is the oldest disk of the tenant with the most kept bytes. An account is a separate tenant in each workspace.
+// NextToEvict returns the index of the disk to delete when space is short, or -1 if there are no
+// disks. It selects the oldest disk of the tenant with the most kept bytes. An account that has
+// disks in several workspaces counts as a separate tenant in each.
 func NextToEvict(disks []KeptDisk) int {
 	type tenant struct{ workspace, account string }
 	bytes := map[tenant]int64{}

@@ -22,8 +22,8 @@ type Plan struct {
 
 // PlannedGuest is one guest of a plan.
 type PlannedGuest struct {
-	// Name is derived from the identity, so it is known before the guest is created. An undeleted guest
-	// keeps its first name.
+	// Name is derived from the deployment's identity, so it is known before the guest is created.
+	// An undeleted guest keeps its original name.
 	Name     string `json:"name"`
 	Workload string `json:"workload"`
 	Replica  int32  `json:"replica"`
@@ -62,7 +62,8 @@ func NewPlan(d *Deployment) *Plan {
 	return p
 }
 
-// Workloads returns the workloads from which NewPlan produces this plan.
+// Workloads is the inverse of NewPlan for workloads: it returns the workloads of a spec that would
+// produce this plan.
 func (p *Plan) Workloads() []v1alpha1.Workload {
 	var out []v1alpha1.Workload
 	for i := range p.Guests {

@@ -4,10 +4,11 @@ import "context"
 
 // Pooler is a Provider that can boot guests before they are requested. Implementing it is optional.
 //
-// A pooled guest has its own host key and accepts no login. When Apply creates a guest, it takes a ready
-// guest of the same workspace, image and size from a pool if there is one. This hand-over happens after the
-// fencing token was admitted, and must be atomic: after a crash, the guest belongs either to the pool or to
-// that deployment. It then behaves like any other guest, and never returns to a pool.
+// A pooled guest has its own host key and accepts no login. When Apply needs a new guest, it uses a
+// ready pooled guest with the same workspace, image and size, if there is one. This is called a
+// hand-over. It happens after the fencing token was checked, and must be atomic: after a crash, the
+// guest belongs either to the pool or to the deployment. A guest that was handed over behaves like
+// any other guest, and never returns to a pool.
 type Pooler interface {
 	// SetPool starts and deletes pooled guests to bring the pool to its desired state. It deletes
 	// surplus guests at once, but may start missing guests over several calls. It never changes a
@@ -16,7 +17,8 @@ type Pooler interface {
 	// It returns [ErrPoolUnsupported] if the provider's configuration does not allow a pool, and otherwise
 	// the same kinds of errors as Apply. The status is valid even if there is an error.
 	SetPool(ctx context.Context, p *Pool) (PoolStatus, error)
-	// Pools lists the existing pools, which lets the controller delete those that have no offer.
+	// Pools lists the existing pools. The controller uses the list to delete pools whose
+	// ComputeOffer no longer exists.
 	Pools(ctx context.Context) ([]PoolRef, error)
 }
 
@@ -43,7 +45,7 @@ type PooledGuest struct {
 	Storage int64  `json:"storage,omitempty"`
 }
 
-// PooledGuestFor returns the pooled guest that can be handed over as g.
+// PooledGuestFor describes the pooled guest that Apply can use for the planned guest g.
 func PooledGuestFor(g *PlannedGuest) PooledGuest {
 	return PooledGuest{Image: g.Image, CPU: g.CPU, Memory: g.Memory, Storage: g.Storage}
 }
@@ -52,6 +54,7 @@ func PooledGuestFor(g *PlannedGuest) PooledGuest {
 type PoolStatus struct {
 	// Ready is the number of guests that can be handed over.
 	Ready int
-	// BootProblem is evidence of why a guest has not become ready, as in [Guest]. It may be empty.
+	// BootProblem describes a symptom of a guest that has not become ready, like the field of the
+	// same name in [Guest]. It may be empty.
 	BootProblem string
 }

@@ -4,7 +4,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// These are the reasons of a Stopped guest. ReasonPoweredOff is also the reason of an Ended guest.
+// These reasons explain why a guest is in the phase Stopped. ReasonPoweredOff is also used in the
+// phase Ended.
 const (
 	ReasonStopped    = "Stopped"
 	ReasonSuspended  = "Suspended"
@@ -21,7 +22,8 @@ type Power struct {
 	Suspension string `json:"suspension,omitempty"`
 	// RestartToken restarts the guests when it changes. [Ledger.SetPlan] detects the change.
 	RestartToken string `json:"restartToken,omitempty"`
-	// StopOnPowerOff is true if a guest that powers itself off is Stopped instead of Ended.
+	// StopOnPowerOff selects the phase of a guest that powers itself off: Stopped if it is true,
+	// and Ended otherwise.
 	StopOnPowerOff bool `json:"stopOnPowerOff,omitempty"`
 }
 
@@ -33,7 +35,8 @@ func powerOf(spec *v1alpha1.ManagedDeploymentSpec) Power {
 	return p
 }
 
-// CopyTo sets the fields of a spec from which NewPlan produces this request.
+// CopyTo writes this power request to a spec, so that NewPlan derives the same request from that
+// spec.
 func (p Power) CopyTo(spec *v1alpha1.ManagedDeploymentSpec) {
 	spec.PowerState, spec.RestartToken, spec.OnPowerOff, spec.Suspension = "", p.RestartToken, "", nil
 	if p.Stopped {
@@ -50,7 +53,7 @@ func (p Power) CopyTo(spec *v1alpha1.ManagedDeploymentSpec) {
 // Off reports whether the guests must not run.
 func (p Power) Off() bool { return p.Stopped || p.Suspension != "" }
 
-// Reason returns the reason of a guest that is Stopped because Off is true.
+// Reason returns the reason to report for a guest that is stopped because p.Off() is true.
 func (p Power) Reason() string {
 	if p.Suspension != "" {
 		return ReasonSuspended
@@ -58,33 +61,35 @@ func (p Power) Reason() string {
 	return ReasonStopped
 }
 
-// boots reports whether p begins a new boot when it follows last.
+// boots reports whether changing the power request from last to p begins a new boot.
 func (p Power) boots(last Power) bool { return !p.Off() && (last.Off() || p.restarts(last)) }
 
 func (p Power) restarts(last Power) bool {
 	return p.RestartToken != "" && p.RestartToken != last.RestartToken
 }
 
-// DropsPrecaution reports whether a plan clears the StopOnPowerOff setting that was applied to an
-// undeleted guest as a precaution. If it does, and the guest has not powered itself off, clear
-// l.StopOnPowerOff before you call [Ledger.SetPlan], so that the change takes effect at once.
+// DropsPrecaution reports whether a plan turns off the StopOnPowerOff setting that an undeleted
+// guest received as a precaution. If the result is true and the guest has not powered itself off,
+// clear l.StopOnPowerOff before you call [Ledger.SetPlan]. The change then takes effect at once.
 func (l *Ledger) DropsPrecaution(plan *Plan) bool {
 	next := plan.Power
 	return l.StopIsPrecaution && l.Plan != nil && !next.StopOnPowerOff && !next.Off() && !next.boots(l.Plan.Power)
 }
 
-// SetPlan records the plan of an Apply call, and begins a new boot if the plan starts or restarts the
-// guests. Persist the ledger before you signal any guest. Otherwise a crash could make the resulting
-// shutdown look like the guest's own power-off, which deletes its disk.
+// SetPlan stores the plan of an Apply call in the ledger, and begins a new boot if the plan starts
+// or restarts the guests. Persist the ledger before you signal any guest to shut down. Otherwise,
+// after a crash, that shutdown could be mistaken for the guest powering itself off, and the guest's
+// disk would be deleted.
 func (l *Ledger) SetPlan(generation int64, plan *Plan) error {
 	fingerprint, err := Fingerprint(plan)
 	if err != nil {
 		return err
 	}
 	if l.Plan != nil && plan.Power.boots(l.Plan.Power) {
-		// StopOnPowerOff is cleared only if an earlier plan has already dropped it, because a
-		// restored backup can drop it and start the guests in a single plan. The end of a
-		// suspension does not count as a start, because the tenant did not request it.
+		// Clear StopOnPowerOff only if the previous plan had already turned it off. A restored
+		// backup can turn it off and start the guests in a single plan, which must not clear it.
+		// The end of a suspension does not count as a start, because the tenant did not request
+		// that.
 		if last := l.Plan.Power; !last.StopOnPowerOff && (last.Stopped || plan.Power.restarts(last)) {
 			l.StopOnPowerOff = false
 		}

@@ -8,19 +8,22 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// Provider runs guests. Several controllers can call its methods concurrently, and can repeat a call
-// after any failure, so each method must take over what already exists.
+// Provider runs guests. Several controllers can call its methods concurrently, and can repeat a
+// call after any failure. Each method must therefore reuse whatever an earlier call has already
+// created.
 //
-// Error messages appear only in the controller's log. Use [Refuse] for an error that a retry cannot fix.
+// Error messages appear only in the controller's log. Use [Refuse] for an error that a retry cannot
+// fix.
 type Provider interface {
 	// OwnDisk reports whether the guests are stored on the controller's host. If so, only the
 	// controller of that host manages them.
 	OwnDisk() bool
 	// Plan derives the plan from a spec, usually with [NewPlan]. It must be deterministic and do no I/O.
 	Plan(d *Deployment) (*Plan, error)
-	// Apply creates the plan's missing guests, deletes the others, and brings each guest to the plan's
-	// power state with its disk. It does not start a guest that has powered itself off during the
-	// current boot. It can return before the guests are running.
+	// Apply creates the planned guests that are missing, and deletes the guests that are not in the
+	// plan. It starts or stops each guest as the plan requests, and preserves the guest's disk when
+	// it does so. It does not start a guest that has powered itself off during the current boot. It
+	// can return before the guests are running.
 	//
 	// It returns [ErrStaleToken] and changes nothing if the ledger has a higher token.
 	Apply(ctx context.Context, d *Deployment, p *Plan, token int64) error
@@ -30,9 +33,10 @@ type Provider interface {
 	// Observe returns the ledger and the state of the guests without changing anything. A missing
 	// ledger is not an error.
 	Observe(ctx context.Context, r Ref) (*Observed, error)
-	// Notify calls changed whenever the state of a deployment's guests changes, until stop is called. It
-	// first calls changed for each ledger that is not Deleted, which lets the controller find orphans.
-	// changed does not block.
+	// Notify registers a callback, which the provider calls whenever the state of a deployment's
+	// guests changes. Initially, the provider also calls it for each ledger that is not marked
+	// Deleted, so that the controller can find guests without a ManagedDeployment. The callback
+	// does not block. Call stop to unregister it.
 	Notify(changed func(Ref)) (stop func())
 }
 
@@ -40,7 +44,8 @@ type Provider interface {
 type Ref struct {
 	// Workspace is the workspace of the ManagedDeployment.
 	Workspace string `json:"workspace"`
-	// Name is the name of the ManagedDeployment. No other deployment may use its guests.
+	// Name is the name of the ManagedDeployment. No deployment with another name may use the
+	// guests.
 	Name string `json:"name"`
 	// Tenant, Region and Identity are copied from the spec.
 	Tenant   string `json:"tenant"`
@@ -78,20 +83,23 @@ type Ledger struct {
 	Plan        *Plan  `json:"plan,omitempty"`
 	// Applied is true if an Apply call has completed for this plan.
 	Applied bool `json:"applied,omitempty"`
-	// Boot counts the explicit starts and restarts. Store it with each run of a guest: a run from an
-	// earlier boot must be replaced, and its power-off must be ignored.
+	// Boot counts how often the guests were explicitly started or restarted. Store the current
+	// value whenever you start a guest. If a guest was started with a lower value, restart it, and
+	// ignore any power-off from that earlier run.
 	Boot int64 `json:"boot,omitempty"`
-	// StopOnPowerOff is true once a plan has requested it. It remains true until one plan has dropped the
-	// request and a later plan starts or restarts the guests. No single plan can therefore end a guest.
+	// StopOnPowerOff becomes true when a plan sets Power.StopOnPowerOff. Clearing it takes two
+	// plans: one that turns the setting off, and a later one that starts or restarts the guests. No
+	// single plan can therefore end a guest.
 	StopOnPowerOff bool `json:"stopOnPowerOff,omitempty"`
 	// KeepSeconds is the most recent spec.keepSeconds that was set. Only a [Keeper] stores it.
 	KeepSeconds *int32 `json:"keepSeconds,omitempty"`
 	// KeptDisk is the ID of the kept disk that was assigned to the deployment, or empty.
 	KeptDisk string `json:"keptDisk,omitempty"`
-	// KeptUntil is when the kept disk expires, if Deleting is true. Before that, it is the expiry
-	// time that the disk had when it was undeleted. It is zero if the disk is not kept.
+	// KeptUntil is when the kept disk expires, if Deleting is true. If Deleting is false, it is the
+	// expiry time that the disk had when it was undeleted. It is zero if the disk is not kept.
 	KeptUntil time.Time `json:"keptUntil,omitzero"`
-	// StopIsPrecaution is true during the first boot of an undeleted guest, until a plan drops StopOnPowerOff.
+	// StopIsPrecaution is true if StopOnPowerOff was set as a precaution for the first boot of an
+	// undeleted guest. It becomes false on the next boot, or when a plan turns StopOnPowerOff off.
 	// See [Ledger.DropsPrecaution].
 	StopIsPrecaution bool `json:"stopIsPrecaution,omitempty"`
 	// Deleting is true once a Delete call has begun.
@@ -100,8 +108,8 @@ type Ledger struct {
 	Deleted bool `json:"deleted,omitempty"`
 }
 
-// Admit checks that a call may change the deployment, and records its token. Call it under the lock or
-// precondition that protects the ledger.
+// Admit checks that a call may change the deployment, and stores the call's token in the ledger.
+// Call it under the lock or precondition that protects the ledger.
 func (l *Ledger) Admit(r Ref, token int64) error {
 	switch {
 	case l.Ref != r:
@@ -118,11 +126,13 @@ type Guest struct {
 	v1alpha1.GuestStatus
 	// Down is true if the guest should run but does not. The controller then calls Apply.
 	Down bool
-	// NotBefore delays that call for a guest that keeps crashing. Zero means no delay.
+	// NotBefore is the earliest time at which the controller calls Apply for a guest that is down.
+	// It is set if the guest keeps crashing. Zero means no delay.
 	NotBefore time.Time
 	// DiskLost is true if the guest's disk no longer exists. Apply must not create a new one.
 	DiskLost bool
-	// BootProblem is evidence of why a guest has never responded, such as "its console is empty". The
-	// bidder publishes it, so it must be empty once a tenant could have logged in.
+	// BootProblem describes a symptom of a guest that has never responded, such as "its console is
+	// empty". The bidder publishes the text, so it must be empty once a tenant could have logged
+	// in.
 	BootProblem string
 }

@@ -14,8 +14,9 @@ const (
 	maxBackoff = 5 * time.Minute
 )
 
-// NotBefore returns when a guest may be restarted. short is the number of consecutive runs that were
-// shorter than Steady. The zero time means immediately.
+// NotBefore returns the earliest time at which a guest may be restarted, or the zero time if there
+// is no delay. The short argument is the number of consecutive runs that were shorter than
+// [Steady].
 func NotBefore(started time.Time, short int) time.Time {
 	if short == 0 {
 		return time.Time{}

@@ -9,15 +9,16 @@ import (
 	"k8s.io/apiserver/pkg/warning"
 )
 
-// admissionResult carries the result of Kind.Admit from the strategy to validation. The strategy
-// can modify the object but cannot reject it, and validation can reject the object but only gets a
-// copy. If a request is retried after a conflict, Admit runs again.
+// admissionResult carries the result of Kind.Admit from the strategy to the validation function.
+// Both steps are needed: the strategy can modify the object but cannot reject it, and validation
+// can reject the object but only gets a copy. If a request is retried after a conflict, Admit runs
+// again.
 type admissionResult struct{ err error }
 
 type admissionResultKey struct{}
 
-// withAdmission returns a context that stores the result of Admit. The result is nil if the kind
-// has no Admit function.
+// withAdmission returns a context that carries a new admissionResult, and that admissionResult. The
+// admissionResult is nil if the kind has no Admit function.
 func (k Kind) withAdmission(ctx context.Context) (context.Context, *admissionResult) {
 	if k.Admit == nil {
 		return ctx, nil
@@ -26,7 +27,7 @@ func (k Kind) withAdmission(ctx context.Context) (context.Context, *admissionRes
 	return context.WithValue(ctx, admissionResultKey{}, v), v
 }
 
-// admit calls Kind.Admit if the context came from withAdmission, as it does for every create and
+// admit calls Kind.Admit if ctx came from withAdmission. That is the case for every create and
 // update of the main resource.
 func (k Kind) admit(ctx context.Context, obj, old runtime.Object) {
 	if v, ok := ctx.Value(admissionResultKey{}).(*admissionResult); ok && k.Admit != nil {
@@ -34,8 +35,8 @@ func (k Kind) admit(ctx context.Context, obj, old runtime.Object) {
 	}
 }
 
-// beforeCreate returns a validation function that fails with the error from Admit before it calls
-// next.
+// beforeCreate returns a validation function that returns the error from Admit if there was one,
+// and otherwise calls next.
 func (v *admissionResult) beforeCreate(next rest.ValidateObjectFunc) rest.ValidateObjectFunc {
 	if v == nil {
 		return next

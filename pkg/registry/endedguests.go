@@ -30,7 +30,8 @@ type Change struct {
 // exceed 4096 characters, the generic API server truncates each of them, which would break commands.
 const maxGuestWarningBytes = 3000
 
-// addGuestWarnings adds as many complete warnings as fit, and counts the rest.
+// addGuestWarnings adds warnings to the response until they reach maxGuestWarningBytes. It never
+// truncates a warning, and reports only the number of those that do not fit.
 func addGuestWarnings(ctx context.Context, warnings []string) {
 	size := 0
 	for _, text := range warnings {
@@ -46,8 +47,9 @@ func addGuestWarnings(ctx context.Context, warnings []string) {
 // tookEffect reports whether a write that returned err may have been applied.
 func tookEffect(err error) bool { return err == nil || apierrors.IsTimeout(err) }
 
-// updateAndWarn runs an update, and warns about the guests that it ends. It examines the result, because
-// the storage can replace the declaration with that of a record.
+// updateAndWarn runs an update, and warns about the guests that the update ends. It examines the
+// updated object and not the request, because the storage can replace the requested declaration
+// with the one in a record.
 func (r *REST) updateAndWarn(ctx context.Context, name string, info rest.UpdatedObjectInfo, create rest.ValidateObjectFunc, update rest.ValidateObjectUpdateFunc, forceCreate bool, o *metav1.UpdateOptions) (runtime.Object, bool, error) {
 	if r.kind.EndedGuests == nil {
 		return r.Store.Update(ctx, name, info, create, update, forceCreate, o)
@@ -90,8 +92,8 @@ func (r *REST) completeDryRunUpdate(ctx context.Context, name string, obj runtim
 	return s.Foresee(ctx, key, obj)
 }
 
-// Delete implements rest.GracefulDeleter. Like DeleteCollection, it has a value receiver, because the
-// method that it overrides is in the method set of REST values.
+// Delete implements rest.GracefulDeleter. Delete and DeleteCollection have value receivers, so that
+// they override the embedded store's methods for REST values as well as for pointers.
 func (r REST) Delete(ctx context.Context, name string, validate rest.ValidateObjectFunc, o *metav1.DeleteOptions) (runtime.Object, bool, error) {
 	d := deletion{kind: &r.kind, options: o, next: validate}
 	out, immediate, err := r.Store.Delete(ctx, name, d.validate, o)
@@ -108,8 +110,8 @@ func (r REST) DeleteCollection(ctx context.Context, validate rest.ValidateObject
 	return r.Store.DeleteCollection(ctx, d.validate, o, list)
 }
 
-// deletion collects the warnings of a request while it validates each object. Afterwards would be too
-// late, because the object's dependents may already be terminating.
+// deletion collects the warnings of a delete request. It computes them while each object is
+// validated, because the object's dependents may already be terminating once the object is deleted.
 type deletion struct {
 	kind    *Kind
 	options *metav1.DeleteOptions

@@ -10,16 +10,17 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/health"
 )
 
-// markUnobserved sets the conditions that indicate that no controller has observed the object's
-// spec.
+// markUnobserved sets the health conditions to show that no controller has observed the object's
+// spec yet.
 func (k Kind) markUnobserved(obj runtime.Object) {
 	if k.Conditions != nil {
 		health.Set(k.Conditions(obj), health.Unobserved(), obj.(metav1.Object).GetGeneration(), time.Now())
 	}
 }
 
-// specChanged withdraws a Stalled condition, which describes the previous spec. An outdated
-// status.observedGeneration would hide the condition too, but that field can be absent.
+// specChanged resets the Stalled condition after a change of the spec, because the condition
+// describes the previous spec. Clients also ignore the condition if status.observedGeneration is
+// outdated, but that field can be absent.
 func (k Kind) specChanged(obj runtime.Object) {
 	if k.ObserveSpec != nil && k.ObserveSpec(obj) {
 		return

@@ -10,8 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 )
 
-// FuzzObjectKeys checks that two objects share a key only if they have the same workspace and name,
-// and that a key is below the root of its own workspace only.
+// FuzzObjectKeys checks that two objects share a key only if they have the same workspace and name.
+// It also checks that a key never has the prefix of another workspace.
 func FuzzObjectKeys(f *testing.F) {
 	for _, s := range [][4]string{
 		{"w1", "a", "w2", "a"}, {"w1", "a", "w1", "b"}, {"w1", "a", "w1", "a"}, {"w", "1", "w1", ""}, {"w1", "..", "w2", "."}, {"w1", "../w2/a", "w2", "a"}, {"w1", "a/b", "w1", "a%2Fb"},

@@ -16,7 +16,7 @@ type Kind struct {
 	Resource, Singular schema.GroupResource
 	// ShortNames are the abbreviations that kubectl accepts.
 	ShortNames []string
-	// Categories that the kind belongs to.
+	// Categories lists the kubectl categories that the kind belongs to.
 	Categories []string
 	// Version is the served API version, in which managed fields are tracked.
 	Version schema.GroupVersion
@@ -37,11 +37,11 @@ type Kind struct {
 	// CompleteStatus fills in derived fields that a status update omits. It may be nil.
 	CompleteStatus func(obj, old runtime.Object)
 
-	// Conditions returns the object's conditions, in place. It is nil for a kind that no controller
-	// reconciles. Objects of the other kinds are created with the condition Reconciling.
+	// Conditions returns a pointer to the object's conditions. The function is nil if no controller
+	// reconciles the kind. If it is not nil, new objects get the condition Reconciling.
 	Conditions func(obj runtime.Object) *[]metav1.Condition
-	// ObserveSpec marks a changed spec as observed if no controller will, and reports whether it did.
-	// It may be nil.
+	// ObserveSpec is called when the spec changes. If no controller will observe the new spec, it
+	// marks the spec as observed and returns true. ObserveSpec may be nil.
 	ObserveSpec func(obj runtime.Object) bool
 	// Complete fills in fields that a create or update omits. old is nil for a create. Complete may
 	// be nil.
@@ -50,10 +50,10 @@ type Kind struct {
 	// Validate checks a new object. ValidateUpdate and ValidateStatusUpdate check an update.
 	Validate                             func(obj runtime.Object) field.ErrorList
 	ValidateUpdate, ValidateStatusUpdate func(obj, old runtime.Object) field.ErrorList
-	// Admit authorizes the contents of a create or update for the requesting user, and may record
-	// the decision in the object's status. To reject the request, it returns an API status error.
-	// It is not called for status updates, and old is nil for a create. If Admit is nil, all
-	// requests are admitted.
+	// Admit checks that the requesting user may make a create or update, and may store the decision
+	// in the object's status. To reject the request, it returns an API status error. It is not
+	// called for status updates. The old object is nil for a create. If Admit is nil, all requests
+	// are admitted.
 	Admit func(ctx context.Context, obj, old runtime.Object) error
 	// Warnings returns the API warnings for a create or update. old is nil for a create. Warnings
 	// may be nil.

@@ -9,8 +9,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// keepManagedFields restores the managed fields of old if an update changes nothing except their
-// timestamps, so that reapplying the same values is a no-op. The generic handlers do this too, but
+// keepManagedFields restores the old object's managed fields if an update changes only their
+// timestamps. Reapplying the same values is then a no-op. The generic handlers do this too, but
 // only if the new timestamps do not reorder the managers.
 func keepManagedFields(obj, old runtime.Object) {
 	m, o := mustMeta(obj), mustMeta(old)
@@ -27,8 +27,8 @@ func keepManagedFields(obj, old runtime.Object) {
 	}
 }
 
-// withoutTimes returns a copy of the managed fields without timestamps, sorted independently of
-// them.
+// withoutTimes returns a copy of the managed fields without timestamps. The order of the copy does
+// not depend on the timestamps.
 func withoutTimes(fields []metav1.ManagedFieldsEntry) []metav1.ManagedFieldsEntry {
 	out := slices.Clone(fields)
 	for i := range out {

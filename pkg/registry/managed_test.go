@@ -9,8 +9,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// An apply that changes nothing keeps the old managed fields, even if its new timestamp reorders
-// them. An apply that changes a value or its ownership does not.
+// An apply that changes nothing keeps the old managed fields, even if its new timestamp would
+// reorder them. An apply that changes a value, or the owner of a value, updates the managed fields.
 func TestManagedFieldsOfAnApplyThatChangesNothing(t *testing.T) {
 	entry := func(manager string, at int, fields string) metav1.ManagedFieldsEntry {
 		then := metav1.NewTime(time.Unix(int64(at), 0))

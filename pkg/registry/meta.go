@@ -30,17 +30,18 @@ func prepareMetaForCreate(ctx context.Context, obj runtime.Object, finalizers []
 	}
 }
 
-// IsManifest reports whether an update contains a handwritten manifest, as `kubectl replace` sends
-// it. A manifest has no UID, unlike an object that was read from the server. Its author does not
-// know the fields that the server and controllers have added, and so does not intend to remove
-// them.
+// IsManifest reports whether an update contains a handwritten manifest, such as `kubectl replace`
+// sends. A manifest has no UID, unlike an object that was read from the server. A manifest's author
+// does not know which fields the server and controllers have added, and so does not intend to
+// remove those fields.
 func IsManifest(obj runtime.Object) bool { return mustMeta(obj).GetUID() == "" }
 
 // systemDomain appears in every finalizer, owner reference, label and annotation that the server
 // and its controllers set.
 const systemDomain = "socialweb.computer/"
 
-// keepSystemMeta copies the metadata in systemDomain from old to m, unless m already contains it.
+// keepSystemMeta copies the finalizers, owner references, labels and annotations that contain
+// systemDomain from old to m, if m lacks them.
 func keepSystemMeta(m, old metav1.Object) {
 	for _, f := range old.GetFinalizers() {
 		if strings.Contains(f, systemDomain) && !slices.Contains(m.GetFinalizers(), f) {
@@ -69,8 +70,8 @@ func withSystemKeys(is, old map[string]string) map[string]string {
 	return out
 }
 
-// prepareMetaForUpdate restores the system metadata that a manifest omits, and the workspace
-// annotation if the client removed it. It increments the generation if the spec changed.
+// prepareMetaForUpdate restores the system metadata that a manifest omits. It also restores the
+// workspace annotation if the client removed it, and increments the generation if the spec changed.
 func prepareMetaForUpdate(obj, old runtime.Object, specChanged bool) {
 	m, o := mustMeta(obj), mustMeta(old)
 	if IsManifest(obj) {
@@ -116,9 +117,9 @@ func mustMeta(obj runtime.Object) metav1.Object {
 	return m
 }
 
-// keepMeta copies the metadata of old to obj for a status update. It skips the resourceVersion,
-// which is the update's precondition, and the managed fields, which record the writer of the
-// status.
+// keepMeta copies the metadata of old to obj for a status update. It does not copy the
+// resourceVersion, because that is the update's precondition. It does not copy the managed fields
+// either, because they must show who wrote the status.
 func keepMeta(obj, old runtime.Object) {
 	m, o := mustMeta(obj), mustMeta(old.DeepCopyObject())
 	m.SetGenerateName(o.GetGenerateName())

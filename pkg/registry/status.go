@@ -72,8 +72,7 @@ func (r *StatusREST) Get(ctx context.Context, name string, o *metav1.GetOptions)
 	return r.store.Get(ctx, name, o)
 }
 
-// Update implements rest.Updater. A status is never created, not even by
-// server-side apply.
+// Update implements rest.Updater. It never creates an object, not even for a server-side apply.
 func (r *StatusREST) Update(ctx context.Context, name string, obj rest.UpdatedObjectInfo, create rest.ValidateObjectFunc, update rest.ValidateObjectUpdateFunc, _ bool, o *metav1.UpdateOptions) (runtime.Object, bool, error) {
 	return r.store.Update(ctx, name, obj, create, update, false, o)
 }

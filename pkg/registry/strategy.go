@@ -46,8 +46,8 @@ func (s strategy) GetResetFields() map[fieldpath.APIVersion]*fieldpath.Set {
 	return resetFields(s.kind.Version, "status")
 }
 
-// PrepareForCreate clears the status, which clients cannot set, and adds the kind's finalizers. A
-// controller would add them too late for an object that is deleted immediately.
+// PrepareForCreate clears the status, which clients cannot set, and adds the kind's finalizers. If
+// a controller added the finalizers instead, the object could be deleted before it has them.
 func (s strategy) PrepareForCreate(ctx context.Context, obj runtime.Object) {
 	prepareMetaForCreate(ctx, obj, s.kind.Finalizers)
 	s.kind.SetStatus(obj, nil)

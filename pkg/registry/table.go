@@ -31,7 +31,8 @@ type Column struct {
 	Name, Description string
 	// Cell returns the column's text for one object.
 	Cell func(runtime.Object) string
-	// Account is true if the cell can be a DID that is to be shown as a handle.
+	// Account is true if the cell can contain a DID. The table shows the account's handle instead
+	// of that DID.
 	Account bool
 }
 
@@ -67,10 +68,11 @@ func (c Columns) ConvertToTable(ctx context.Context, obj, opts runtime.Object) (
 	return t, nil
 }
 
-// cellOf returns the text of a cell. kubectl prints it to a terminal, and it can come from another account's record.
+// cellOf returns the text of a cell in a form that is safe to print. The text can come from another
+// account's record, and kubectl prints it to a terminal.
 func cellOf(col Column, obj runtime.Object) string { return printable.Line(col.Cell(obj)) }
 
-// showHandles replaces the DIDs in the account columns.
+// showHandles replaces the DIDs in the account columns with handles.
 func (c Columns) showHandles(ctx context.Context, rows []metav1.TableRow) {
 	for i, column := range slices.Concat([]Column{{Name: "Name"}}, c.Narrow, []Column{{Name: "Age"}}, c.Wide) {
 		if !column.Account || c.Handles == nil {

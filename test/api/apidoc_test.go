@@ -26,8 +26,8 @@ var goTypes = map[string]reflect.Type{
 	"atprotorepos": reflect.TypeFor[v1alpha1.AtprotoRepo](), "computecontracts": reflect.TypeFor[v1alpha1.ComputeContract](),
 }
 
-// collectFields adds the JSON names of all fields below t to into. It skips types from other
-// packages.
+// collectFields adds the JSON names of the fields of t, including nested fields, to the given set.
+// It skips types from other packages.
 func collectFields(t reflect.Type, into map[string]bool) {
 	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
 		t = t.Elem()

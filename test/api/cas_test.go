@@ -91,9 +91,10 @@ func (r *race) swap(ctx context.Context, name string) (bool, error) {
 	return ok, err
 }
 
-// outcome records the result of an API write and reports whether it was acknowledged. The only
-// permitted rejection is 409. A writer gets 504 if many other writes follow its putRecord before it
-// finishes, and its edit may or may not have been applied.
+// outcome stores the result of an API write and reports whether the write was acknowledged. The
+// only permitted rejection is 409. A 504 means that the edit may or may not have been applied. The
+// server returns 504 if many other writes reach the record between its putRecord call and the end
+// of the request.
 func (r *race) outcome(name, token string, a response) (bool, error) {
 	switch {
 	case a.err != nil:
@@ -193,9 +194,9 @@ func (r *race) check(name string, edits int) {
 	}
 }
 
-// A write gets 409 if an external edit has replaced the version that it is based on, whether or not
-// the server has seen that edit. If the server had not seen it, the SyncConflict condition is set
-// until the next write of the declaration.
+// A write gets 409 if it is based on a version that an external edit has replaced, whether or not
+// the server has seen that edit. If the server had not seen the edit, it also sets the SyncConflict
+// condition until the next write of the declaration.
 func TestStaleWriteIsRefused(t *testing.T) {
 	t.Parallel()
 	for _, seen := range []bool{true, false} {

@@ -18,7 +18,7 @@ import (
 
 const collections = "/apis/socialweb.computer/v1alpha1/infracollections"
 
-// collect makes an InfraCollection of the env's AtprotoRepo.
+// collect creates an InfraCollection that follows the env's AtprotoRepo.
 func (e *env) collect(t *testing.T, name string, most int32) *v1alpha1.InfraCollection {
 	t.Helper()
 	c := &v1alpha1.InfraCollection{ObjectMeta: metav1.ObjectMeta{Name: name}}
@@ -30,9 +30,9 @@ func (e *env) collect(t *testing.T, name string, most int32) *v1alpha1.InfraColl
 	return c
 }
 
-// awaitChildren waits until a collection is Ready and lists the given children. Each child is an
-// object name. The suffix "!" marks a record that another object binds (boundBy), and the suffix
-// "?" marks a record key whose name is already in use.
+// awaitChildren waits until a collection is Ready and lists the given children. Each child is given
+// by its object name. The suffix "!" means that another object is bound to the record (boundBy).
+// The suffix "?" means that another object already has the name that the record would get.
 func (e *env) awaitChildren(t *testing.T, name string, truncated bool, children ...string) *v1alpha1.InfraCollection {
 	t.Helper()
 	var c *v1alpha1.InfraCollection
@@ -60,7 +60,8 @@ func (e *env) awaitChildren(t *testing.T, name string, truncated bool, children 
 	return c
 }
 
-// checkOwner checks that an Infra is a child of the collection, or of no collection if of is nil.
+// checkOwner checks that an Infra is a child of the given collection. If the collection is nil, the
+// Infra must not be a child of any collection.
 func (e *env) checkOwner(t *testing.T, name string, of *v1alpha1.InfraCollection) *v1alpha1.Infra {
 	t.Helper()
 	obj := e.infra(t, name)
@@ -120,8 +121,8 @@ func TestCollectionEnumerates(t *testing.T) {
 	}
 }
 
-// Deleting a collection deletes its children and their records. Orphaned children remain and keep
-// following their records. This works without a garbage collector.
+// Deleting a collection deletes its children and their records. With the propagation policy Orphan,
+// the children remain and stay in sync with their records. This works without a garbage collector.
 func TestCollectionDeleted(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t), notDefault)
@@ -152,9 +153,10 @@ func TestCollectionDeleted(t *testing.T) {
 	}
 }
 
-// The children of a read-only repository accept only private writes, and other writes are refused
-// with the reason. Deleting the collection deletes the children but not their records. A record
-// that had expired before it was first seen gets the ExpiredAtFirstSight condition.
+// If a collection follows a read-only repository, its children accept only changes to fields that
+// are not in the record. Other writes are refused with the reason. Deleting the collection deletes
+// the children but not their records. If a record had expired before the server first saw it, its
+// object gets the ExpiredAtFirstSight condition.
 func TestCollectionOfForeignRecords(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t), notDefault, func(r *v1alpha1.AtprotoRepo) { r.Spec.Access, r.Spec.CredentialsRef = v1alpha1.AccessRead, nil })

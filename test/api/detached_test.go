@@ -19,8 +19,9 @@ func (e *env) checkNames(t *testing.T, when string, names ...string) {
 	}
 }
 
-// An unbound object becomes private. Its record remains in the repository and gets no object, even
-// after a restart, until an object binds to its URI.
+// An object that is unbound from its record becomes private. The record remains in the repository,
+// and the server creates no object for it, even after a restart. A user can later bind an object to
+// the record's URI.
 func TestUnboundRecordDoesNotReappear(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {
@@ -73,8 +74,9 @@ func TestUnboundRecordDoesNotReappear(t *testing.T) {
 	})
 }
 
-// If an object with deletionPolicy Retain is deleted, its record remains and gets no object. If
-// that record is then deleted and recreated externally, it appears as a new object.
+// If an object with deletionPolicy Retain is deleted, its record remains, and the server creates no
+// new object for the record. If that record is then deleted and recreated externally, it appears as
+// a new object.
 func TestRetainedRecordDoesNotReappear(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
@@ -96,8 +98,8 @@ func TestRetainedRecordDoesNotReappear(t *testing.T) {
 	}
 }
 
-// A creation gets 422 if it binds to a record that does not exist, that another object is bound to,
-// or that is in another repository or collection.
+// Creating an object that is bound to a record fails with 422 if the record does not exist, is
+// already bound to another object, or is in another repository or collection.
 func TestInvalidBindingsAreRefused(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))

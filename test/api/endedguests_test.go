@@ -47,7 +47,8 @@ func patchOf(path, body string) request {
 
 func deletionOf(path string) request { return request{method: http.MethodDelete, path: path} }
 
-// keptWarning is the warning for the guest of withGuest.
+// keptWarning returns the warning that is expected when a write ends the guest that withGuest
+// created.
 func keptWarning(deployment string) string {
 	return fmt.Sprintf(`contract "vm" of %s: the guest ends, and its host keeps the disk for 24h; to bring the guest back, run: `+
 		`kubectl infra undelete %[1]s vm --award %s-vm-1`, deployment, strings.TrimPrefix(deployment, "einf/"))
@@ -78,7 +79,7 @@ func TestWritesToDeploymentsWarnAboutEndedGuests(t *testing.T) {
 			continue
 		}
 		e.requireWarnings(t, c.write, keptWarning(name))
-		// The guest is already ending, so a deletion does not end it.
+		// The previous write has already begun to end the guest, so the deletion gets no warning.
 		e.requireWarnings(t, deletionOf(infras+"/"+name))
 	}
 	e.requireWarnings(t, deletionOf(e.withGuest(t, "Infra", "retained", `"record":{"repoRef":{"name":"main"},"deletionPolicy":"Retain"},`+heldSpec)), keptWarning("retained"))

@@ -18,7 +18,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// env is a server whose default repository is an account behind a fault proxy.
+// env is a test server whose default AtprotoRepo reaches the account's PDS through a proxy that can
+// inject faults.
 type env struct {
 	*server
 	account *account
@@ -29,8 +30,8 @@ type env struct {
 // repoName is the name of an env's AtprotoRepo.
 const repoName = "main"
 
-// newEnv starts a server with account a as its default repository, and waits until the repository
-// is ready. The change functions edit the AtprotoRepo before it is created.
+// newEnv starts a server whose default repository belongs to the given account, and waits until the
+// repository is ready. The change functions edit the AtprotoRepo before it is created.
 func newEnv(t *testing.T, a *account, change ...func(*v1alpha1.AtprotoRepo)) *env {
 	t.Helper()
 	e := &env{server: newServer(t, a.pds.PLCURL), account: a, proxy: newProxy(t, a)}
@@ -38,7 +39,7 @@ func newEnv(t *testing.T, a *account, change ...func(*v1alpha1.AtprotoRepo)) *en
 	return e
 }
 
-// newProxy starts a proxy in front of a's PDS.
+// newProxy starts a proxy in front of the account's PDS.
 func newProxy(t *testing.T, a *account) *testproxy.Proxy {
 	t.Helper()
 	p, err := testproxy.New(a.pds.URL)
@@ -55,14 +56,15 @@ func newProxy(t *testing.T, a *account) *testproxy.Proxy {
 }
 
 // withoutEvents gives an AtprotoRepo an event source that never connects. Once the repository is
-// ready, the server reads it only when a request requires that. A stalled stream would not work as
-// well, because a stream that connects triggers full resyncs for several seconds.
+// ready, the server reads from it only to serve a request. A stream that connects and then stalls
+// would not achieve this, because connecting triggers full resyncs for several seconds.
 func withoutEvents(r *v1alpha1.AtprotoRepo) {
 	r.Spec.EventSource, r.Spec.JetstreamURL = v1alpha1.EventSourceJetstream, "ws://127.0.0.1:1"
 }
 
-// credential stores a password like server.credential, and also allows the server to send it to the
-// proxy. That is necessary because the DID document names the PDS behind the proxy.
+// credential stores a password as server.credential does, and also allows the server to send the
+// password to the proxy. That permission is necessary because the DID document contains the address
+// of the real PDS, and not of the proxy.
 func (e *env) credential(t *testing.T, workspace, name, identifier, password string) {
 	t.Helper()
 	e.server.credential(t, workspace, name, identifier, password)
@@ -142,7 +144,7 @@ func (s *server) createAndSync(t testing.TB, infra *v1alpha1.Infra) *v1alpha1.In
 	return s.infra(t, infra.Name)
 }
 
-// infra reads an Infra, consistently.
+// infra reads an Infra with a consistent read.
 func (s *server) infra(t testing.TB, name string) *v1alpha1.Infra {
 	t.Helper()
 	out, err := s.client.Infras().Get(t.Context(), name, metav1.GetOptions{})
@@ -152,7 +154,8 @@ func (s *server) infra(t testing.TB, name string) *v1alpha1.Infra {
 	return out
 }
 
-// change applies edit to the latest version of an Infra, and retries on conflicts.
+// change calls edit on the latest version of an Infra and stores the result. It retries on
+// conflicts.
 func (s *server) change(t testing.TB, name string, edit func(*v1alpha1.Infra)) *v1alpha1.Infra {
 	t.Helper()
 	return testinfra.Change(t, s.client.Infras(), name, edit)

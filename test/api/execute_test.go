@@ -19,7 +19,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
 
-// userHeader names the user of a request to a server with users.
+// userHeader is the HTTP header that names a request's user. Only servers from newServerWithUsers
+// read it.
 const userHeader = "X-Test-User"
 
 // allButExecute allows every request, except that only the user "owner" has the verb execute.
@@ -82,8 +83,8 @@ func (c caller) send(t *testing.T, method, path, kind, body string) (code int, t
 	return a.Status, string(a.Body)
 }
 
-// followed contains the kinds that have spec.execution. Each has the other spec fields for a
-// read-only repository and for a writable one.
+// followed lists the kinds that have spec.execution. For each kind, it holds the remaining spec
+// fields in two variants: for a read-only repository and for a writable one.
 var followed = map[string]struct{ readonly, writable string }{
 	"AtprotoRepo": {
 		`"did":"did:plc:aaaaaaaaaaaaaaaaaaaaaaaa","access":"None"`,

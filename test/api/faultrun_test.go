@@ -114,7 +114,7 @@ func (f *faultRun) succeeds(t *testing.T, name string, statuses ...int) {
 	})
 }
 
-// shown contains the fields of an Infra that are compared between the API and the PDS.
+// shown contains the fields of an Infra that the tests compare with the Infra's record.
 type shown struct{ description, cid string }
 
 // objects returns the Infras from a consistent list.
@@ -161,7 +161,8 @@ func (a *account) records(t testing.TB) map[string]shown {
 }
 
 // compareWithRecords returns an error if the objects differ from the records. The server may
-// publish a status between the two reads, so callers must retry unless they can rule that out.
+// publish a status after one of them is read and before the other is. Callers must retry unless
+// they know that no status is waiting to be published.
 func (e *env) compareWithRecords(t testing.TB) error {
 	t.Helper()
 	a := e.do(t, request{path: infras})

@@ -56,8 +56,8 @@ type faultOp struct {
 
 func reads(c faultCase) []int { return c.reads }
 
-// missing returns the codes for a GET of a missing object. They include 404 if the PDS can still
-// answer reads.
+// missing returns the allowed status codes for a GET of a missing object. They include 404 if the
+// PDS can still answer reads.
 func missing(c faultCase) []int {
 	if slices.Contains(c.reads, succeeded) {
 		return append(slices.Clone(c.reads), http.StatusNotFound)
@@ -72,7 +72,8 @@ func writes(c faultCase) []int {
 	return c.writes
 }
 
-// both returns the codes for an operation that both reads from and writes to the PDS.
+// both returns the allowed status codes for an operation that reads from the PDS and also writes to
+// it.
 func both(c faultCase) []int { return append(slices.Clone(c.reads), writes(c)...) }
 
 func alwaysSucceeds(faultCase) []int { return []int{succeeded} }
@@ -106,9 +107,9 @@ func manifest(name, description string) record {
 	}
 }
 
-// During any PDS fault, a request that requires the PDS gets 503, 504 or 429 with Retry-After and
-// the repository's DID, and never an empty result. Other requests keep working. After the fault,
-// all requests succeed and the objects match the records.
+// During any PDS fault, a request that requires the PDS gets 503, 504 or 429, and never an empty
+// result. The response has a Retry-After header and names the repository's DID. Other requests keep
+// working. After the fault, all requests succeed and the objects match the records.
 func TestPDSFaults(t *testing.T) {
 	t.Parallel()
 	// Several cases wait for a write's 15-second deadline. Start them all now, because t.Parallel

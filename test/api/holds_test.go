@@ -24,8 +24,9 @@ func (s *server) merge(t *testing.T, path, body string) response {
 	return s.must(t, request{method: http.MethodPatch, kind: mergePatch, path: path, body: body})
 }
 
-// withGuest creates a deployment, and does what the controllers do when its contract vm gets a guest.
-// The ComputeContract is NAME-vm, and the award NAME-vm-1. It returns the deployment's path.
+// withGuest creates a deployment, and simulates the controllers' writes for giving a guest to its
+// contract named "vm". The ComputeContract is named NAME-vm, and the award is named NAME-vm-1.
+// withGuest returns the deployment's API path.
 func (e *env) withGuest(t *testing.T, kind, name, spec string) string {
 	t.Helper()
 	list := groupPath + "/" + strings.ToLower(kind) + "s"
@@ -122,8 +123,9 @@ func TestCollectionsExecutionDecidesAboutHolds(t *testing.T) {
 	require.NotNil(t, e.infra(t, "followed").DeletionTimestamp)
 }
 
-// A record that disappears while the server is down may have been rolled back. Only an award that is
-// newer than the record shows that it was not.
+// A record disappears while the server is down. Either the user deleted it, or the repository was
+// restored from an older backup. The server treats this as a deletion only if the repository still
+// has an award that is newer than the record. Otherwise it puts the deployment on hold.
 func TestAwardThatPredatesRecordProvesNothing(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
@@ -157,7 +159,8 @@ func TestPrivateIsRefusedWhileGuestsRunElsewhere(t *testing.T) {
 	}
 	e.withGuest(t, "Infra", "ours", heldSpec)
 	hide("ours", http.StatusOK)
-	// After a takeover, the previous executor still manages its guests.
+	// Simulate a deployment that this installation took over from another executor, which still
+	// manages the guest. The deployment cannot be made private.
 	e.merge(t, e.withGuest(t, "Infra", "inherited", heldSpec)+"/status", `{"status":{"requests":null}}`)
 	hide("inherited", http.StatusConflict)
 

@@ -51,8 +51,8 @@ func TestExternalWritesAreVisibleImmediately(t *testing.T) {
 	}
 }
 
-// setStreams sets the proxy's mode for event streams, and waits for the Streaming condition that
-// belongs to that mode.
+// setStreams sets how the proxy handles event streams, and waits until the AtprotoRepo's Streaming
+// condition reflects that mode.
 func (e *env) setStreams(t *testing.T, source v1alpha1.EventSourceType, m testproxy.StreamMode) {
 	t.Helper()
 	switch {

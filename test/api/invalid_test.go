@@ -95,9 +95,9 @@ func (c *invalidCase) repair(t *testing.T, e *env) {
 	waitFor(t, c.Name+": publishing", func() error { return contains(c.now(t, e.account), "degraded", "written") })
 }
 
-// checkInvalid checks an object whose record is invalid. The object keeps its declaration, and the
-// RecordValid condition gives the reason. Writes of the declaration are refused with a remedy, and
-// private writes succeed.
+// checkInvalid checks an object whose record is invalid. The object must keep its declaration, and
+// the RecordValid condition must give the reason. Writes of the declaration must be refused with a
+// remedy, and writes of fields that are not in the record must succeed.
 func (c *invalidCase) checkInvalid(t *testing.T, e *env, description string) {
 	t.Helper()
 	got := decode[v1alpha1.Infra](t, e.must(t, request{path: c.path}).body)
@@ -164,7 +164,8 @@ func TestRecordsThatBecomeInvalid(t *testing.T) {
 }
 
 // A record that is invalid when the server first sees it appears as an object with an empty
-// declaration. The object follows the record after a repair, and can be deleted.
+// declaration. After the record is repaired, the object shows the record's declaration. The object
+// can also be deleted.
 func TestRecordsThatAreInvalidWhenFirstSeen(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))

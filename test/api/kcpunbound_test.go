@@ -15,8 +15,8 @@ import (
 )
 
 // boundCondition returns the status and reason of the WorkspaceBound condition, or "" if the
-// condition is absent. It returns an error unless the workspace's AtprotoRepo and both collections
-// agree.
+// condition is absent. It returns an error unless the condition is the same on the workspace's
+// AtprotoRepo and on both collections.
 func (e *env) boundCondition(t *testing.T) (string, error) {
 	t.Helper()
 	repos, err := e.client.AtprotoRepos().List(t.Context(), metav1.ListOptions{ResourceVersion: "0"})
@@ -51,8 +51,9 @@ func (e *env) boundCondition(t *testing.T) (string, error) {
 	return "", nil
 }
 
-// The AtprotoRepos and collections of a workspace report when it stops binding the APIExport, and
-// when it binds it again. Objects in other workspaces get no such condition.
+// When a workspace stops binding the APIExport, its AtprotoRepos and collections report that in the
+// WorkspaceBound condition. They also report when the workspace binds the APIExport again. Objects
+// in other workspaces get no such condition.
 func TestWorkspaceGone(t *testing.T) {
 	t.Parallel()
 	accounts := embedded(t, "alice", "bob")

@@ -13,7 +13,7 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 )
 
-// kubectl runs kubectl, which make builds into bin/.
+// kubectl runs the kubectl binary that the Makefile builds in bin/.
 func (s *server) kubectl(t *testing.T, args ...string) string {
 	t.Helper()
 	bin, err := filepath.Abs(filepath.Join("..", "..", "bin", "kubectl"))

@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// rounds returns the number of repetitions for a leak test. It returns many if INFRA_SOAK is set,
-// as it is by `make soak`.
+// rounds returns the number of repetitions for a leak test. It returns the larger number if
+// INFRA_SOAK is set, which `make soak` does.
 func rounds(few, many int) int {
 	if os.Getenv("INFRA_SOAK") != "" {
 		return many

@@ -36,7 +36,7 @@ func TestManagersDontLockAnObject(t *testing.T) {
 			t.Fatalf("manager %d: %d %.500s %v", n, a.status, a.body, a.err)
 		}
 	}
-	// This patch adds more data than another manager would.
+	// This patch adds more bytes than another manager's entry would, but it must still succeed.
 	var contracts []any
 	for i := range 20 {
 		contracts = append(contracts, record{"name": fmt.Sprintf("c%d", i), "userData": strings.Repeat("u", 16_000)})

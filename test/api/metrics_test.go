@@ -27,9 +27,9 @@ import (
 
 var updateMetrics = flag.Bool("update-metrics", false, "write artifacts/monitoring/metrics.txt again")
 
-// metricsFile lists the metrics that the dashboard and the alert rules may use. The test keeps this
-// project's metrics in the file complete, and checks the generic API server metrics that are
-// already listed.
+// metricsFile lists the metrics that the dashboard and the alert rules may use. TestMetrics checks
+// that the file lists all of this project's metrics. Of the generic API server's metrics, it checks
+// only those that the file lists.
 const metricsFile = "../../artifacts/monitoring/metrics.txt"
 
 // newExercisedEnv starts a server and triggers every kind of event that has a metric.
@@ -99,15 +99,17 @@ func (e *env) mountExpiringSession(t *testing.T, pds, did string) {
 	testinfra.AwaitRepo(t, e.client.AtprotoRepos(), "session", v1alpha1.ConditionSessionExpiring, metav1.ConditionTrue)
 }
 
-// expectedMetric is a metric that must have increased or, for a gauge, must not be zero.
+// expectedMetric identifies a metric whose value must have increased during the test. For a gauge,
+// the value only has to be nonzero.
 type expectedMetric struct {
 	name   string
 	labels map[string]string
 }
 
 // awaitMetrics scrapes until all expected metrics and the object count are present, and returns
-// that scrape. The object count is updated periodically, and disappears when another server stops
-// because all servers share one registry. The metrics for workspace usage and for events also lag.
+// that scrape. Retries are needed because the object count is updated only periodically. It also
+// disappears when another server stops, because all servers share one registry. The metrics for
+// workspace usage and for events can be late too.
 func (e *env) awaitMetrics(t *testing.T, before map[string]family, all []expectedMetric) (shown map[string]family) {
 	t.Helper()
 	waitFor(t, "the expected metrics", func() error {
@@ -172,7 +174,7 @@ func TestMetrics(t *testing.T) {
 	checkMetricsFile(t, after)
 }
 
-// line describes a family in metricsFile.
+// line formats a metric family as a line of metricsFile.
 func (f family) line(name string) string {
 	labels := slices.DeleteFunc(slices.Clone(f.labels), func(l string) bool { return l == "le" })
 	return strings.TrimSpace(fmt.Sprintf("%s %s %s", name, f.kind, strings.Join(labels, ",")))

@@ -23,8 +23,9 @@ const kindsExtension = "x-kubernetes-group-version-kind"
 // sharedKinds are the kinds that every API server publishes.
 var sharedKinds = []string{"Status", "DeleteOptions", "WatchEvent", "APIGroup", "APIResourceList"}
 
-// wantMergeable merges the server's OpenAPI v2 document into that of a cluster which defines every
-// shared type differently, as kube-apiserver does. client-go must still be able to use the result.
+// wantMergeable merges the server's OpenAPI v2 document into a cluster's document, as
+// kube-apiserver does. The cluster defines every shared type differently from the server. client-go
+// must still be able to use the result.
 func wantMergeable(t *testing.T, document []byte) {
 	t.Helper()
 	ourGroups := []string{"/apis/socialweb.computer/v1alpha1", "/apis/hosting.socialweb.computer/v1alpha1"}
@@ -37,8 +38,8 @@ func wantMergeable(t *testing.T, document []byte) {
 		require.NoError(t, aggregator.MergeSpecsIgnorePathConflictRenamingDefinitionsAndParameters(merged, ours))
 	}
 	require.Contains(t, merged.Definitions, "io.k8s.apimachinery.pkg.apis.meta.v1.Status_v2", "the merge must have a conflict")
-	// A third server uses the same library versions as this one, so the merge adds its kinds to the
-	// renamed definitions.
+	// Merge the document of a third server that uses the same library versions as this server. Its
+	// shared types are identical, so the merge adds their kinds to the renamed definitions.
 	require.NoError(t, aggregator.MergeSpecsIgnorePathConflictRenamingDefinitionsAndParameters(merged, otherServer(t, document, "metrics.example", "")))
 
 	mux := http.NewServeMux()
@@ -61,8 +62,9 @@ func wantMergeable(t *testing.T, document []byte) {
 	}
 }
 
-// otherServer returns the document of a server that has only the shared types of document. Their
-// kinds are in group, and their descriptions end with suffix.
+// otherServer returns the OpenAPI document of a simulated server. It contains only the shared types
+// from the given document. Their kinds are in the given group, and their descriptions end with the
+// given suffix.
 func otherServer(t *testing.T, document []byte, group, suffix string) *spec.Swagger {
 	t.Helper()
 	s := &spec.Swagger{}

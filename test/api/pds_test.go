@@ -93,7 +93,7 @@ func (a *account) login(t testing.TB) {
 	registerSecret(a.token, r.text("refreshJwt"))
 }
 
-// put writes an infra's record and returns its CID.
+// put writes an Infra's record and returns its CID.
 func (a *account) put(t testing.TB, rkey string, value record) string {
 	t.Helper()
 	return a.putIn(t, infraCollection, rkey, value)
@@ -105,7 +105,8 @@ func (a *account) putIn(t testing.TB, collection, rkey string, value record) str
 		record{"repo": a.DID, "collection": collection, "rkey": rkey, "record": value, "validate": false}).text("cid")
 }
 
-// swap writes an Infra's record if its current CID is cid, and reports whether it was.
+// swap writes an Infra's record if the record's current CID is cid. It reports whether it wrote the
+// record.
 func (a *account) swap(ctx context.Context, rkey, cid string, value record) (bool, error) {
 	r, err := a.call(ctx, "com.atproto.repo.putRecord", nil,
 		record{"repo": a.DID, "collection": infraCollection, "rkey": rkey, "record": value, "swapRecord": cid})
@@ -120,7 +121,7 @@ func (a *account) swap(ctx context.Context, rkey, cid string, value record) (boo
 	return false, fmt.Errorf("putRecord: %d %s", r.status, r.raw)
 }
 
-// remove deletes an infra's record.
+// remove deletes an Infra's record.
 func (a *account) remove(t testing.TB, rkey string) {
 	t.Helper()
 	a.must(t, "com.atproto.repo.deleteRecord", nil, record{"repo": a.DID, "collection": infraCollection, "rkey": rkey})

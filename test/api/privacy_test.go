@@ -14,8 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// private returns an Infra with a unique string in each private field, and the strings that must
-// never be published.
+// private returns an Infra with a unique string in each private field. It also returns the strings
+// that must never be published.
 func private(name string) (*v1alpha1.Infra, []string) {
 	i := newInfra(name, "public")
 	i.Labels = map[string]string{"label-key": "label-value"}
@@ -68,8 +68,8 @@ func TestPrivatePartsStayPrivate(t *testing.T) {
 	})
 }
 
-// foreign returns a record with unknown fields, as another client or a newer lexicon would write,
-// at every level where the server could lose them.
+// foreign returns a record with unknown fields, such as another client or a newer lexicon would
+// add. There are such fields at every nesting level where the server could lose them.
 func foreign(description string) record {
 	return record{
 		"$type": infraCollection, "description": description, "createdAt": "2025-05-05T05:05:05.123Z",

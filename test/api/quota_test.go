@@ -185,8 +185,9 @@ func TestWriteRateLimit(t *testing.T) {
 	}
 }
 
-// Records beyond the object quota get no object and do not affect existing objects. The AtprotoRepo
-// reports them, and they get objects once quota is available.
+// If a repository has more records than the object quota allows, the server creates no objects for
+// the extra records, and existing objects are not affected. The AtprotoRepo reports the extra
+// records. Their objects are created once the quota has room.
 func TestObjectQuotaLimitsIngest(t *testing.T) {
 	t.Parallel()
 	envs := newLimitedEnvs(t, apiserver.QuotaOptions{MaxObjects: 3}, "full", "wide")

@@ -17,8 +17,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
 
-// runController runs the deployment controller for all workspaces of s. It is an ordinary user, so
-// quotas apply to it.
+// runController runs the deployment controller for all workspaces of s. The controller connects as
+// an ordinary user, so quotas apply to it.
 func (s *server) runController(t *testing.T) {
 	t.Helper()
 	c, err := infra.New(infra.Config{Server: rest.AnonymousClientConfig(s.config), Workspaces: true})
@@ -36,8 +36,8 @@ func (s *server) runController(t *testing.T) {
 	})
 }
 
-// asUser returns a client for one workspace that is an ordinary user instead of the server's
-// loopback user.
+// asUser returns a client for one workspace. The client authenticates as an ordinary user instead
+// of the server's loopback user.
 func (s *server) asUser(t *testing.T, workspace string) *server {
 	t.Helper()
 	out := *s
@@ -51,8 +51,9 @@ func (s *server) asUser(t *testing.T, workspace string) *server {
 	return &out
 }
 
-// awaitPhase waits until the only contract of an Infra is in the given phase, and the reason of the
-// ContractsAdmitted condition is refused. If refused is empty, the condition must be absent.
+// awaitPhase waits until the only contract of an Infra is in the given phase, and the Infra's
+// ContractsAdmitted condition has the given reason. If the reason is empty, the condition must be
+// absent.
 func (e *env) awaitPhase(t *testing.T, name string, phase v1alpha1.ContractPhase, refused string) (out *v1alpha1.Infra) {
 	t.Helper()
 	waitFor(t, fmt.Sprintf("%s %s %s", name, phase, refused), func() error {

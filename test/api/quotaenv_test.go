@@ -15,8 +15,9 @@ import (
 )
 
 // newLimitedEnvs starts a server that has workspace quotas and accepts kcp's shards, and mounts a
-// repository in each workspace. The clients act as a shard, because external writes are counted
-// immediately, but the server's own writes only after their etcd event.
+// repository in each workspace. The clients connect as a shard and not as the loopback user, so
+// that their writes count toward the quota immediately. The loopback user's writes count only after
+// their etcd event arrives.
 func newLimitedEnvs(t *testing.T, q apiserver.QuotaOptions, workspaces ...string) []*env {
 	t.Helper()
 	accounts := embedded(t, "alice", "bob")
@@ -118,8 +119,9 @@ func checkRefusedWithDryRun(t *testing.T, e *env, what string, r request, limit 
 	}
 }
 
-// awaitQuotaRefusal waits until a dry run of r exceeds the quota. Status writes and the server's
-// own writes are counted only after their etcd event.
+// awaitQuotaRefusal waits until the quota refuses a dry run of r. Waiting is necessary because
+// status writes and the server's own writes count toward the quota only after their etcd event
+// arrives.
 func (s *server) awaitQuotaRefusal(t *testing.T, what string, r request) {
 	t.Helper()
 	waitFor(t, what+" to be counted", func() error {

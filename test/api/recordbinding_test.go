@@ -13,15 +13,15 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// infraJSON returns a handwritten manifest of an Infra. more contains additional fields of the
-// spec.
+// infraJSON returns a handwritten manifest of an Infra. The second argument contains additional
+// fields of the spec.
 func infraJSON(name, more string) string {
 	return `{"apiVersion":"socialweb.computer/v1alpha1","kind":"Infra","metadata":{"name":"` + name + `"},
 		"spec":{` + more + `"contracts":[{"name":"web","userData":"#!/bin/sh\necho mine\n"}]}}`
 }
 
-// An object that is declared private gets no record, regardless of the spelling and the verb. It is
-// still private if it is exported and recreated.
+// An object that is declared private gets no record, regardless of which field declares that and
+// which verb writes the object. It is still private if it is exported and recreated.
 func TestDeclaredPrivate(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {
@@ -103,8 +103,8 @@ func TestUnbindingWarnsAboutRemainingRecord(t *testing.T) {
 	})
 }
 
-// The server warns if a creation publishes user data by default. A dry run has the same warning,
-// and shows the record binding that the object would get.
+// The server warns if a new object's user data is published only because publishing is the default.
+// A dry run gets the same warning, and shows the record binding that the object would get.
 func TestPublishedByDefault(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))

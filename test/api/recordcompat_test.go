@@ -48,7 +48,8 @@ func TestIndexIsNotADeployment(t *testing.T) {
 	e.restart(t)
 	check("after a restart")
 
-	// A deployment that may have guests survives when the index replaces its record.
+	// If an index record overwrites the record of a deployment that may have guests, the deployment
+	// stays unchanged.
 	e.account.remove(t, "self")
 	self := newInfra("self", "mine")
 	self.Finalizers = []string{v1alpha1.FinalizerRelease}
@@ -80,7 +81,8 @@ func TestEndedRecordKeepsItsStatus(t *testing.T) {
 	}
 }
 
-// rewriteStored changes the stored values that contain marker, to imitate an earlier release.
+// rewriteStored edits the values in the store that contain marker, so that they look as if an
+// earlier version of the server had written them.
 func (s *server) rewriteStored(t *testing.T, marker string, change func([]byte) []byte) {
 	t.Helper()
 	all, err := etcd(t).Get(t.Context(), s.prefix+"/", clientv3.WithPrefix())

@@ -108,8 +108,9 @@ func TestRepoInUseStays(t *testing.T) {
 	}
 }
 
-// If access is not ReadWrite, writes of a declaration are refused with the reason and change
-// nothing, but private writes succeed. Everything works again when access is restored.
+// If an AtprotoRepo's access is not ReadWrite, writes of a declaration are refused with the reason
+// and change nothing. Writes of fields that are not in the record still succeed. Everything works
+// again when access is restored.
 func TestWithdrawnAccess(t *testing.T) {
 	t.Parallel()
 	for _, access := range []v1alpha1.RepoAccess{v1alpha1.AccessRead, v1alpha1.AccessNone} {

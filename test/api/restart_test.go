@@ -89,8 +89,9 @@ func TestRestartChangesNothing(t *testing.T) {
 	}
 }
 
-// If all views are deleted from etcd, the next start rebuilds each object from its record, with its
-// old UID and its published status. An unbound record still gets no object.
+// If all views (the complete objects) are deleted from etcd, the next start rebuilds each object
+// from its record, with its old UID and its published status. The server still creates no object
+// for a record that was unbound from its object.
 func TestWipedViewsAreRebuilt(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {

@@ -65,8 +65,8 @@ func (s *server) startReplica(t *testing.T) *server {
 	return r
 }
 
-// restart stops s and starts it with the same data. It calls the between functions while the server
-// is stopped.
+// restart stops s and starts it again with the same data. It calls the given functions while the
+// server is stopped.
 func (s *server) restart(t *testing.T, between ...func()) {
 	t.Helper()
 	s.stop()
@@ -140,8 +140,8 @@ func (s *server) start(t *testing.T) {
 	})
 }
 
-// withOpenAPI makes a server serve its OpenAPI documents. Building them is a large part of a
-// server's start, so only the tests that read them enable them.
+// withOpenAPI makes a server serve its OpenAPI documents. Building the documents takes much of a
+// server's startup time, so only tests that read them use this option.
 func withOpenAPI(o *apiserver.Options) {
 	inner := o.Modify
 	o.Modify = func(c *genericapiserver.RecommendedConfig) error {

@@ -13,7 +13,8 @@ import (
 
 const jsonPatch = "application/json-patch+json"
 
-// Every kind of update that leaves a state unset keeps the stored state, and a new contract is staged.
+// Every kind of update that omits a contract's state keeps the stored state. A new contract without
+// a state becomes Staged.
 func TestAbsentStateChangesNothing(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))

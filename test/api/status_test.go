@@ -30,8 +30,8 @@ func published(t *testing.T, a *account, name string) string {
 	return phase
 }
 
-// Status writes succeed during a PDS outage. Afterwards, the server publishes only the last status,
-// with one write.
+// Status writes succeed during a PDS outage. After the outage, the server publishes only the last
+// status, with one write.
 func TestStatusDuringAnOutage(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {
@@ -94,8 +94,8 @@ func TestUnchangedStatusIsNotPublished(t *testing.T) {
 	}
 }
 
-// An external edit that drops the published status takes effect, and the server publishes the
-// status again.
+// Another client edits a record and removes the published status. The edit takes effect, and the
+// server publishes the status again.
 func TestStatusIsWrittenBack(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {
@@ -115,8 +115,8 @@ func TestStatusIsWrittenBack(t *testing.T) {
 }
 
 // Two independent installations serve one account and have different statuses for an object.
-// Neither loses an edit. They stop overwriting each other's published status, and one reports
-// StatusContested.
+// Neither loses an edit. They must eventually stop overwriting each other's published status, and
+// one of them must report StatusContested.
 func TestTwoInstallationsShareOneAccount(t *testing.T) {
 	t.Parallel()
 	a := onEmbedded(t)
@@ -155,7 +155,8 @@ func TestTwoInstallationsShareOneAccount(t *testing.T) {
 	}
 }
 
-// Without the condition, kstatus would report these objects as current before a controller has seen them.
+// A new object has the Reconciling condition from the start. Without it, tools that use kstatus
+// would report the object as ready before a controller has seen it.
 func TestFirstVersionIsReconciling(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))

@@ -72,7 +72,7 @@ func TestMarketSubresource(t *testing.T) {
 	}
 }
 
-// createRequesting creates a ComputeContract and gives it an attempt, as the requester does.
+// createRequesting creates a ComputeContract and sets its status.attempt, as the requester does.
 func (e *env) createRequesting(t *testing.T, name string) *v1alpha1.ComputeContract {
 	t.Helper()
 	c, err := e.client.ComputeContracts().Create(t.Context(), &v1alpha1.ComputeContract{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{})

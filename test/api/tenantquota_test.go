@@ -74,8 +74,8 @@ func (t tenants) awaitUsage(guests int32, cpu string) {
 	})
 }
 
-// refused checks that err is a 403 with the given code in its message and its causes, and that the
-// message contains words.
+// refused checks that err is a 403 error. The given code must appear in both the message and the
+// causes, and the message must also contain the given words.
 func (t tenants) refused(err error, code, words string) {
 	t.Helper()
 	if !apierrors.IsForbidden(err) || !strings.Contains(err.Error(), code+": ") || !strings.Contains(err.Error(), words) || !apierrors.HasStatusCause(err, metav1.CauseType(code)) {
@@ -90,8 +90,8 @@ func (t tenants) noError(err error) {
 	}
 }
 
-// A TenantQuota counts existing guests, including those created before it. It refuses requests for
-// more than is left, but lowering it removes no guests.
+// A TenantQuota counts existing guests, including those that were created before the quota.
+// Requests that exceed the remaining quota are refused, but lowering the quota removes no guests.
 func TestTenantQuota(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, "")

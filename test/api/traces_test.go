@@ -94,8 +94,8 @@ func TestTraceOfAPatch(t *testing.T) {
 		t.Errorf("trace\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 
-	// If the server has missed an edit, the write's first swap fails. If it has missed a new
-	// record, the write causes a full resync.
+	// If the server has missed an edit of the record, its first conditional write to the PDS fails.
+	// If the server has missed a new record, the write causes a full resync.
 	a.put(t, "a", infraRecord("edited elsewhere"))
 	got = testotlp.Tree(e.patchTraced(t, c, "a", `{"spec":{"description":"raced"}}`), comparedSpans...)
 	want = append(want,

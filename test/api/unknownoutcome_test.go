@@ -10,8 +10,8 @@ import (
 )
 
 // The response to a putRecord is lost and the PDS becomes unavailable, so the write's outcome is
-// unknown. Status and label writes still succeed and are kept. The written declaration appears once
-// the server can read the record.
+// unknown. Writes of the status and of labels must still succeed and be kept. The object shows the
+// new declaration once the server can read the record again.
 func TestStatusUnderAnUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {

@@ -19,8 +19,8 @@ var resources = map[string]string{
 }
 
 // Each change to the spec increments the generation by one, including changes to private fields and
-// external edits. Labels and statuses do not. An unchanged PUT creates no commit, event or
-// resourceVersion.
+// external edits. Changes to labels or the status do not increment it. A PUT that changes nothing
+// creates no commit, event or resourceVersion.
 func TestGenerationCountsSpecChanges(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {

@@ -61,14 +61,15 @@ func (s *keepSuite) keeper(p provider.Provider) provider.Keeper {
 	return k
 }
 
-// unique gives a deployment a new identity.
+// unique assigns a new identity to a deployment.
 func (s *keepSuite) unique(d *provider.Deployment) {
 	s.names++
 	d.Identity = fmt.Sprint("guest-", s.names)
 	d.Name = d.Identity
 }
 
-// created returns a new deployment that was applied with token 5. Its guest may never run.
+// created creates a deployment and applies it with token 5. It does not wait for the guest, which
+// may never run.
 func (s *keepSuite) created(change ...func(*provider.Deployment)) *provider.Deployment {
 	s.Helper()
 	d := s.deployment(append([]func(*provider.Deployment){s.unique, s.idle}, change...)...)
@@ -76,7 +77,7 @@ func (s *keepSuite) created(change ...func(*provider.Deployment)) *provider.Depl
 	return d
 }
 
-// keep keeps the disk of a deployment with token 50, and returns its entry.
+// keep calls Keep for a deployment with token 50, and returns the entry of the kept disk.
 func (s *keepSuite) keep(d *provider.Deployment, until time.Time) *provider.KeptDisk {
 	s.Helper()
 	s.must(s.k.Keep(s.Context(), d.Ref, 50, until))
@@ -87,7 +88,7 @@ func (s *keepSuite) keep(d *provider.Deployment, until time.Time) *provider.Kept
 	return disk
 }
 
-// entry returns the entry of the disk that a deployment last had, or nil.
+// entry returns the KeptDisk that last belonged to a deployment, or nil if there is none.
 func (s *keepSuite) entry(d *provider.Deployment) *provider.KeptDisk {
 	s.Helper()
 	disks, err := s.k.Kept(s.Context())
@@ -120,7 +121,8 @@ func (s *keepSuite) undelete(d *provider.Deployment) *provider.Ledger {
 	return l
 }
 
-// revive keeps the disk of a guest, undeletes it and waits until it runs.
+// revive ends a guest with Keep, undeletes its disk into a new deployment, and waits until the
+// guest runs again.
 func (s *keepSuite) revive(g *powered, power provider.Power) *powered {
 	s.Helper()
 	next := &powered{suite: s.suite, p: s.p, d: s.successor(s.keep(g.d, tomorrow).ID), key: g.key, token: 5}
@@ -299,7 +301,7 @@ func (s *keepSuite) otherTenants() {
 	} {
 		s.refused("Undelete for "+name, s.k.Undelete(s.Context(), successor, 5), provider.CodeDiskNotKept)
 	}
-	// An identity is unique only in its workspace.
+	// Another workspace may use the same identity.
 	twin := s.created(func(twin *provider.Deployment) { twin.Workspace, twin.Identity = "red", d.Identity })
 	s.must(s.k.DeleteKept(s.Context(), s.keep(twin, tomorrow)))
 	s.undelete(s.successor(disk.ID))

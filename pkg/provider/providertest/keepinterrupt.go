@@ -6,9 +6,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// atEachStep calls try once for each combination of a crash point and a following call. try must
-// pass the call to interrupt to its crash argument, and must delete all disks and guests before it
-// returns.
+// atEachStep runs try once for each combination of a crash point and a method name in following.
+// The try function must pass the provider call that should be interrupted to crash, and then call
+// the method that next names. It must delete all disks and guests before it returns.
 func (s *keepSuite) atEachStep(following []string, try func(crash func(func(provider.Keeper) error), next, when string)) {
 	if s.Interrupt == nil {
 		s.Skip("provider calls are atomic, so there is nothing to interrupt")
@@ -30,7 +30,8 @@ func (s *keepSuite) atEachStep(following []string, try func(crash func(func(prov
 	}
 }
 
-// tryUndelete reports whether a deployment gets its disk.
+// tryUndelete calls Undelete and reports whether it succeeded. The only error that it allows is
+// CodeDiskNotKept.
 func (s *keepSuite) tryUndelete(d *provider.Deployment, when string) bool {
 	s.Helper()
 	err := s.k.Undelete(s.Context(), d, 5)
@@ -40,7 +41,8 @@ func (s *keepSuite) tryUndelete(d *provider.Deployment, when string) bool {
 	return err == nil
 }
 
-// recovers checks that a deployment gets the disk with its host keys and can start it, and then deletes it.
+// recovers checks that a new deployment can undelete the disk, including the host keys, and start a
+// guest from it. It then deletes the deployment.
 func (s *keepSuite) recovers(successor *provider.Deployment, disks []string, when string) {
 	s.Helper()
 	s.undelete(successor)
@@ -124,7 +126,8 @@ func (s *keepSuite) interruptedDeleteKept() {
 		d := s.created()
 		disks, disk := s.Disks(), s.keep(d, tomorrow)
 		crash(func(k provider.Keeper) error { return k.DeleteKept(s.Context(), disk) })
-		// The controller finds only the disks that are listed. The provider must remove the remains of others.
+		// The controller can delete only the disks that Kept lists. If a partly deleted disk is no
+		// longer listed, the provider itself must remove what is left.
 		switch successor, listed := s.successor(disk.ID), s.entry(d) != nil; {
 		case next == "DeleteKept":
 			s.must(s.k.DeleteKept(s.Context(), disk))

@@ -18,9 +18,9 @@ import (
 // connectTimeout is the timeout for opening a connection within one machine.
 const connectTimeout = 3 * time.Second
 
-// RunNetwork checks that a guest can reach the addresses in internet and its tenant's other guests, and
-// that it can reach neither the addresses in closed nor another tenant's guests. A server must listen at
-// each address.
+// RunNetwork checks the network isolation of guests. A guest must reach the addresses in the
+// internet argument, and other guests of the same tenant. It must not reach the addresses in the
+// closed argument, or another tenant's guests. A server must listen at each address.
 func RunNetwork(t *testing.T, h Harness, internet, closed []string) {
 	t.Helper()
 	if len(internet) == 0 || len(closed) == 0 {

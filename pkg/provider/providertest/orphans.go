@@ -9,8 +9,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// orphans starts a controller that has no ManagedDeployments. Notify must report the existing
-// deployment, and the reported Ref must be enough to delete all of its resources.
+// orphans checks that a controller without any ManagedDeployments can clean up existing guests.
+// Notify must report their deployment, and the reported Ref must be enough to delete all of the
+// deployment's resources.
 func (s *suite) orphans() {
 	d := s.deployment(s.idle)
 	s.must(s.apply(s.Context(), s.Provider(), d, 7))
@@ -32,7 +33,8 @@ func (s *suite) orphans() {
 	s.nothingLeft("after Delete")
 }
 
-// idle selects the Idle workload, if there is one, for tests that do not wait for a guest to run.
+// idle makes a deployment use Harness.Idle as its workload, if that field is set. Use it in tests
+// that do not wait for a guest to run.
 func (s *suite) idle(d *provider.Deployment) {
 	if s.Idle != nil {
 		d.Spec.Workloads[0] = *s.Idle

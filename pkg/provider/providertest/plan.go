@@ -11,8 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// plans requests a plan for the maximum number of guests that the API allows. Every controller must derive the
-// same plan, the plan must contain exactly those guests, and planning must have no side effects.
+// plans checks the plan for a spec with the most guests that the API allows. Every controller must
+// derive the same plan, the plan must contain exactly those guests, and planning must have no side
+// effects.
 func (s *suite) plans() {
 	d := s.deployment(func(d *provider.Deployment) {
 		workload := d.Spec.Workloads[0]

@@ -13,9 +13,11 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// RunPool runs the suite for a provider that implements [provider.Pooler]. It calls harness once for each test.
+// RunPool runs the suite for a provider that implements [provider.Pooler]. It calls harness once
+// for each test.
 //
-// Harness.Inventory must include pooled guests, and a guest must keep its entry when it is handed over.
+// Harness.Inventory must include pooled guests. The string that it returns for a guest must not
+// change when the guest moves from the pool to a deployment.
 func RunPool(t *testing.T, harness func(t *testing.T) Harness) {
 	for _, c := range []struct {
 		name string
@@ -74,7 +76,7 @@ func (s *poolSuite) guests() []string {
 	return slices.Sorted(slices.Values(guests))
 }
 
-// contract returns a deployment with its own key. It is not applied yet.
+// contract returns a new deployment with its own SSH key. It does not apply the deployment.
 func (s *poolSuite) contract(name string) *powered {
 	return s.newPowered(func(d *provider.Deployment) { d.Name, d.Identity = name, name })
 }
@@ -163,8 +165,8 @@ func (s *poolSuite) otherCalls() {
 	s.cleanUp("after the pool was deleted", stale)
 }
 
-// atEachStep crashes a hand-over after each of its steps. It then calls check with the interrupted deployment
-// and the guest that was in the pool.
+// atEachStep simulates a crash at each step of moving a guest from the pool to a deployment. After
+// each crash, it calls check with that deployment and the guest that was in the pool.
 func (s *poolSuite) atEachStep(check func(c *powered, pooled []string, when string)) {
 	if s.Interrupt == nil {
 		s.Skip("provider calls are atomic, so there is nothing to interrupt")
@@ -181,7 +183,8 @@ func (s *poolSuite) atEachStep(check func(c *powered, pooled []string, when stri
 	}
 }
 
-// interruptedHandOver lets a second deployment compete for the guest before the first deployment resumes.
+// interruptedHandOver crashes the hand-over of a pooled guest. A second deployment then tries to
+// take the guest before the first deployment is applied again.
 func (s *poolSuite) interruptedHandOver() {
 	s.atEachStep(func(first *powered, pooled []string, when string) {
 		second := s.contract(first.d.Name + "-rival")

@@ -13,7 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// powered is a deployment with one guest whose power request a test changes.
+// powered is a deployment with one guest. Tests use it to stop, start and restart the guest.
 type powered struct {
 	*suite
 	p     provider.Provider
@@ -36,7 +36,8 @@ func (g *powered) set(power provider.Power) {
 	g.must(g.apply(g.Context(), g.p, g.d, g.token))
 }
 
-// expect waits for a phase and a reason. It fails at once if the guest is Ended instead.
+// expect waits until the guest has the given phase and reason. It fails at once if the guest is
+// unexpectedly Ended.
 func (g *powered) expect(phase v1alpha1.GuestPhase, reason string) (guest provider.Guest) {
 	g.Helper()
 	testwait.Until(g, fmt.Sprint("waiting for phase ", phase), func() error {
@@ -119,18 +120,20 @@ func (s *suite) powerOff() {
 	g.powerOffFromInside()
 	g.expect(v1alpha1.GuestStopped, provider.ReasonPoweredOff)
 
-	// A restored store may bring back an older policy, which must not end the guest.
+	// A restored store may bring back a spec without StopOnPowerOff. That must not end the stopped
+	// guest.
 	g.set(provider.Power{})
 	g.expect(v1alpha1.GuestStopped, provider.ReasonPoweredOff)
 
-	// The policy is dropped only by a start that follows the change.
+	// Turning StopOnPowerOff off takes effect only when the guest is next started.
 	g.set(provider.Power{RestartToken: "1"})
 	g.expect(v1alpha1.GuestRunning, "")
 	g.powerOffFromInside()
 	g.expect(v1alpha1.GuestEnded, provider.ReasonPoweredOff)
 }
 
-// interruptedStop crashes a controller at each step of a stop. The next one must complete it.
+// interruptedStop crashes a controller at each step of stopping a guest. The next controller must
+// finish stopping the guest.
 func (s *suite) interruptedStop() {
 	if s.Interrupt == nil {
 		s.Skip("provider calls are atomic, so there is nothing to interrupt")

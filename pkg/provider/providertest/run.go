@@ -20,8 +20,9 @@ import (
 type Harness struct {
 	// Workload is a workload that the provider can start. The suite sets its name and replicas.
 	Workload v1alpha1.Workload
-	// Provider returns a provider for the guests of this test. Each call simulates another controller,
-	// which must find the existing guests. Release its resources when the test ends.
+	// Provider returns a provider for the guests of this test. Each call simulates another
+	// controller, so the new provider must find the existing guests. The harness must free the
+	// provider's resources when the test ends.
 	Provider func() provider.Provider
 	// Stop kills a guest without the provider, as a crash of its host would.
 	Stop func(r provider.Ref, guest string)
@@ -31,11 +32,13 @@ type Harness struct {
 	// Interrupt makes a provider call that crashes after the given number of steps, and reports whether
 	// it crashed. See [CrashAfter]. Leave it nil if calls are atomic.
 	Interrupt func(steps int, call func(provider.Provider) error) bool
-	// Inventory lists the running guests and all other resources of all deployments, without using the
-	// provider. The entry of a guest must change when it restarts, as a process ID does.
+	// Inventory lists the running guests and all other resources of all deployments, without using
+	// the provider. The string that identifies a guest must change when the guest restarts, as a
+	// process ID does.
 	Inventory func() (guests, others []string)
-	// Disks lists all disks without using the provider, including the kept disks, which Inventory must omit.
-	// A disk has the same entry for its whole life, and no later disk has it. Only [RunKeep] uses it.
+	// Disks lists all disks without using the provider. The list includes kept disks, which
+	// Inventory must omit. The string that identifies a disk must never change, and must not be
+	// reused for another disk. Only [RunKeep] calls Disks.
 	Disks func() []string
 	// OpenEndpoints means that a guest reaches the endpoints of other tenants' guests, as clients on the
 	// internet do.

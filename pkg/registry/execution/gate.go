@@ -15,8 +15,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Verb is the RBAC verb that a user needs to set spec.execution to Follow for a repository that the
-// server cannot write.
+// Verb is the RBAC verb that lets a user set spec.execution to Follow. It is required only if the
+// server cannot write to the repository.
 const Verb = "execute"
 
 // Subject contains the fields of an object that a Gate uses.
@@ -25,8 +25,8 @@ type Subject struct {
 	Name string
 	// Execution is spec.execution.
 	Execution socialweb.ExecutionPolicy
-	// Source identifies the account or AtprotoRepo whose records would run. A grant applies to one
-	// source, so a write that changes the source is authorized again.
+	// Source identifies the account or AtprotoRepo whose contracts would run. A grant applies to
+	// one source, so a write that changes the source must be authorized again.
 	Source string
 	// Granted points to status.executeGranted, which the gate sets.
 	Granted *bool
@@ -40,20 +40,24 @@ type Gate struct {
 	Authorizer authorizer.Authorizer
 	// Subject extracts the relevant fields from an object.
 	Subject func(obj runtime.Object) Subject
-	// Policy can allow a user who lacks the verb. If it is nil, the verb is required.
+	// Policy can allow a user who lacks the execute verb. If Policy is nil, every user needs that
+	// verb.
 	Policy Policy
 	// Account returns the DID of the account whose records would run, or "" if the DID is not known
 	// yet.
 	Account func(ctx context.Context, obj runtime.Object) (did string, err error)
 	// Writable reports whether the object's spec refers to a writable repository. The records of
-	// such a repository belong to this installation, and run without the verb.
+	// such a repository belong to this installation, so running their contracts does not require
+	// the execute verb.
 	Writable func(ctx context.Context, obj runtime.Object) (bool, error)
 }
 
-// Admit implements registry.Kind's Admit. If a user sets spec.execution to Follow and has the verb,
-// or the policy allows it, Admit sets status.executeGranted. The grant lasts until spec.execution
-// or the source changes. Any other user gets 403, unless the repository is writable. In that case
-// the write succeeds without a grant, so nothing runs if the repository later becomes read-only.
+// Admit implements registry.Kind's Admit. It authorizes a write that sets spec.execution to Follow:
+//   - If the user has the execute verb or the policy allows the write, Admit sets
+//     status.executeGranted. This grant lasts until spec.execution or the source changes.
+//   - Otherwise, if the repository is writable, the write succeeds without a grant. Nothing runs if
+//     the repository later becomes read-only.
+//   - Otherwise, the user gets 403.
 func (g Gate) Admit(ctx context.Context, obj, old runtime.Object) error {
 	now := g.Subject(obj)
 	if now.Execution != socialweb.ExecutionFollow {
@@ -94,7 +98,8 @@ func (g Gate) Admit(ctx context.Context, obj, old runtime.Object) error {
 		Verb, g.Resource, now.Name, why))
 }
 
-// may checks whether the user has the verb. If not, why contains the authorizer's reason.
+// may reports whether the user has the execute verb. If not, it also returns the authorizer's
+// reason.
 func (g Gate) may(ctx context.Context, name string) (may bool, why string, err error) {
 	user, ok := request.UserFrom(ctx)
 	if !ok {

@@ -118,7 +118,7 @@ func TestAdmitRepos(t *testing.T) {
 	}
 }
 
-// The gate checks the verb execute on the specific object.
+// The gate asks the authorizer about the verb "execute" on the named object.
 func TestAttributes(t *testing.T) {
 	r, g := &fakeAuthorizer{}, ForRepos()
 	g.Authorizer = r

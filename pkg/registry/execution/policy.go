@@ -9,9 +9,10 @@ import (
 // PolicyFlag is the flag that configures the Policy.
 const PolicyFlag = "--kcp-execute-dids"
 
-// Policy is the server operator's allowlist. may reports whether the request's sender may run the
-// records of the account. asked is false if the policy does not apply to the request, because the
-// server can identify the user. The user then needs the verb.
+// Policy is the server operator's allowlist of accounts. Its first result reports whether the
+// request's sender may run the contracts in the account's records. Its second result reports
+// whether the policy applies to the request. The policy does not apply if the server can identify
+// the user, who must have the execute verb in that case.
 type Policy func(ctx context.Context, did string) (may, asked bool)
 
 // policyDecision is the result of a Policy for one account.
@@ -45,7 +46,8 @@ func (p Policy) decide(ctx context.Context, did string) policyDecision {
 	return policyDecision{may && asked && did != "", asked, did}
 }
 
-// remedy returns the part of an error message that states the requirement and the first remedy.
+// remedy returns the part of an error message that explains what the policy requires and what the
+// user should do first.
 func (a policyDecision) remedy() string {
 	if a.did == "" {
 		return "in a workspace this requires the server to list the account in " + PolicyFlag + "; the account is not known yet: first create an AtprotoRepo with spec.did"

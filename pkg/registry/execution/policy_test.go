@@ -13,7 +13,7 @@ import (
 )
 
 // allowOnly returns a policy that allows one account. The policy appends each DID that it checks to
-// asked.
+// the given slice.
 func allowOnly(named string, asked *[]string) Policy {
 	return func(_ context.Context, did string) (bool, bool) {
 		if did != "" {
@@ -23,8 +23,8 @@ func allowOnly(named string, asked *[]string) Policy {
 	}
 }
 
-// notApplicable is a policy that does not apply to the request, so the gate must ignore its
-// approval.
+// notApplicable is a policy that returns "allowed", but also reports that it does not apply to the
+// request. The gate must ignore the approval.
 func notApplicable(context.Context, string) (bool, bool) { return true, false }
 
 const didA, didB = "did:web:a.example.com", "did:web:b.example.com"
@@ -111,7 +111,8 @@ func TestPolicyOfCollections(t *testing.T) {
 	}
 }
 
-// A collection's grant passes to a recreated AtprotoRepo only if the policy allows its account.
+// A collection has an execute grant, and its AtprotoRepo is created again. The creation succeeds
+// only if the policy allows the new AtprotoRepo's account.
 func TestPolicyOfSuccessors(t *testing.T) {
 	for name, c := range map[string]struct {
 		repo *socialweb.AtprotoRepo

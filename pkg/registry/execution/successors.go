@@ -13,10 +13,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// Successors authorizes the creation of an AtprotoRepo whose name is used by a collection with an
-// execute grant. The grant refers to the AtprotoRepo only by name. A user could delete the
-// AtprotoRepo and recreate it for another account, whose records would then run. The creator must
-// therefore be allowed to give the grant.
+// Successors authorizes the creation of an AtprotoRepo if a collection with an execute grant
+// already refers to that name. Without this check, a user could delete the AtprotoRepo and recreate
+// it for another account, and the collection would run that account's contracts. The user who
+// creates the AtprotoRepo must therefore be allowed to grant execution.
 type Successors struct{ of []granters }
 
 type granters struct {
@@ -24,8 +24,8 @@ type granters struct {
 	list rest.Lister
 }
 
-// Add registers the collections of a gate, whose Authorizer must be set. list lists the collections
-// of the context's workspace.
+// Add registers one kind of collection. The Authorizer of the gate g must be set. The lister must
+// return the collections of the context's workspace.
 func (s *Successors) Add(g Gate, list rest.Lister) { s.of = append(s.of, granters{g, list}) }
 
 // Admit implements registry.Kind's Admit for AtprotoRepos.

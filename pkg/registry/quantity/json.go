@@ -39,7 +39,8 @@ func ClampJSON(data []byte) []byte {
 	return append(out, data[copied:]...)
 }
 
-// suspect is a quick test that rules out most documents. It does not decode JSON escapes.
+// suspect quickly checks whether a document may contain an excessive quantity. It returns false for
+// most documents. It does not decode JSON escapes.
 func suspect(data []byte) bool {
 	named := bytes.Contains(data, []byte(`"cpu"`)) || bytes.Contains(data, []byte(`"memory"`)) || bytes.Contains(data, []byte(`"storage"`))
 	return named && Excessive(data)
@@ -52,8 +53,9 @@ type occurrence struct {
 	start, end int64
 }
 
-// find reads tokens instead of building a map, because a decoder parses every value of a
-// repeated key and a map would keep only the last one.
+// find returns the excessive quantities in a document. It reads tokens instead of building a map.
+// If a key is repeated, a map would keep only the last value, but the API's decoder parses all of
+// the values.
 func find(data []byte) []occurrence {
 	if !json.Valid(data) { // Valid also limits the depth
 		return nil
@@ -70,8 +72,8 @@ type scanner struct {
 	found   []occurrence
 }
 
-// value consumes the value of the field name. Labels and annotations may have any key, so only
-// spec and status are checked.
+// value consumes the value of the named field. It checks only quantities below spec and status,
+// because labels and annotations may have any key.
 func (s *scanner) value(path *field.Path, name string, checked bool) {
 	start := s.decoder.InputOffset()
 	token, _ := s.decoder.Token()

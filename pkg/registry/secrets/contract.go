@@ -37,8 +37,8 @@ func AdmitContract(r Reader, owners map[string]Owner) func(ctx context.Context, 
 	}
 }
 
-// approvedByOwner reports whether the deployment that owns a ComputeContract has approved its
-// Secret for its recipient.
+// approvedByOwner reports whether the deployment that owns c has approved sending c's Secret to the
+// recipient that c's spec implies.
 func approvedByOwner(ctx context.Context, c *socialweb.ComputeContract, owners map[string]Owner) bool {
 	ref := v1alpha1.ControllerOf(c)
 	if ref == nil || ref.APIVersion != v1alpha1.SchemeGroupVersion.String() {

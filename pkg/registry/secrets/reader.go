@@ -14,12 +14,12 @@ type Reader struct {
 	// Authorizer is the authorizer of the cluster that stores the Secrets.
 	Authorizer authorizer.Authorizer
 	// Elsewhere reports whether a request belongs to a workspace that has its own Secrets. The
-	// server cannot identify the users of such a workspace, and skips the check. A reference cannot
-	// point outside that workspace.
+	// server cannot identify the users of such a workspace, so it skips the access check. A Secret
+	// reference cannot point outside that workspace.
 	Elsewhere func(ctx context.Context) bool
 }
 
-// may reports whether the requesting user can read a Secret. If not, why contains the reason.
+// may reports whether the requesting user can read a Secret. If not, it also returns the reason.
 func (r Reader) may(ctx context.Context, ref socialweb.SecretReference) (may bool, why string) {
 	if r.Elsewhere != nil && r.Elsewhere(ctx) {
 		return true, ""
@@ -28,8 +28,8 @@ func (r Reader) may(ctx context.Context, ref socialweb.SecretReference) (may boo
 	if !ok {
 		return false, ""
 	}
-	// An empty namespace means the fulfiller's namespace, which is unknown here, so the user needs
-	// access to all namespaces.
+	// An empty namespace means the namespace of the controller that fulfills the contract. The
+	// server does not know that namespace, so the user needs access to all namespaces.
 	decision, reason, err := r.Authorizer.Authorize(ctx, authorizer.AttributesRecord{
 		User: user, Verb: "get", APIVersion: "v1", Resource: "secrets", Namespace: ref.Namespace, Name: ref.Name, ResourceRequest: true,
 	})

@@ -42,8 +42,8 @@ func bound(secret, bidder, recipient string) *socialweb.Infra {
 
 const good, evil = "did:web:good.example.com", "did:web:evil.example.com"
 
-// A user who binds a Secret, or changes its recipient, must be able to read it. Other writes keep
-// the approved recipient, even after an external edit of the record.
+// A user must be able to read a Secret to attach it to a contract or to change its recipient. Other
+// writes keep the approved recipient, even after an external edit of the record.
 func TestSecretRecipientAuthorization(t *testing.T) {
 	agreed, other := recipientOf(&bound("tls", good, "").Spec, "front"), recipientOf(&bound("tls", evil, "").Spec, "front")
 	if agreed == other {
@@ -94,8 +94,9 @@ func (o owner) Get(context.Context, string, *metav1.GetOptions) (runtime.Object,
 	return o.Infra, nil
 }
 
-// Any user may create a ComputeContract with the Secret that its deployment approved for the same
-// recipient. For any other Secret or recipient, the user must be able to read the Secret.
+// Any user may create a ComputeContract with a Secret if the owning deployment has approved the
+// same Secret and recipient. For any other Secret or recipient, the user must be able to read the
+// Secret.
 func TestSecretOfAComputeContract(t *testing.T) {
 	d := bound("tls", good, "")
 	d.Spec.Secrets[0].Recipient = recipientOf(&d.Spec, "front")

@@ -15,7 +15,8 @@ import (
 func completeHealth(obj, _ runtime.Object) {
 	o := offer(obj)
 	v := health.FromReady(o.Status.Conditions, "AlreadyOffered", "NoProvider", "PrivatePDS", "Unheard")
-	// The bidder rebuilds a missing ManagedDeployment by itself.
+	// The reason DeploymentMissing does not make the offer Stalled, because the bidder recreates a
+	// missing ManagedDeployment automatically.
 	recovery := meta.FindStatusCondition(o.Status.Conditions, v1alpha1.ConditionRecoveryNeeded)
 	if recovery != nil && recovery.Status == metav1.ConditionTrue && recovery.Reason != "DeploymentMissing" {
 		v = health.Stalled(recovery.Reason, recovery.Message)

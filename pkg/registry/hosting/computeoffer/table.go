@@ -32,7 +32,8 @@ var columns = registry.Columns{
 	},
 }
 
-// images returns the names of the first few images, and the number of the others.
+// images returns the names of the offer's first few images, followed by the number of remaining
+// images.
 func images(o runtime.Object) string {
 	const shown = 3
 	var names []string

@@ -15,8 +15,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry"
 )
 
-// REST serves ManagedDeployments. It rejects the deletion of a protected deployment before the
-// deletion timestamp is set.
+// REST serves ManagedDeployments. It rejects a request to delete a protected deployment, so such a
+// deployment does not get a deletion timestamp.
 type REST struct{ *registry.REST }
 
 // Delete implements rest.GracefulDeleter.

@@ -46,7 +46,8 @@ func Kind() registry.Kind {
 		},
 		Complete: func(_ context.Context, o, old runtime.Object) {
 			if d := deployment(o); old == nil && origin.Restored(d) {
-				// The generations start again, so the annotation would approve a spec that nobody has reviewed.
+				// A restored object starts again at generation 1. An annotation from the backup
+				// could therefore approve the deletion of a spec that nobody has reviewed.
 				delete(d.Annotations, hosting.AnnotationDeleteGeneration)
 			}
 		},

@@ -43,7 +43,7 @@ type LeaseREST struct {
 
 var _ rest.NamedCreater = (*LeaseREST)(nil)
 
-// NewLeaseREST serves the leases of the objects of main.
+// NewLeaseREST creates the lease subresource for the given main resource.
 func NewLeaseREST(main *registry.REST, leases Leases) *LeaseREST { return &LeaseREST{main, leases} }
 
 // New implements rest.Storage.
@@ -95,8 +95,8 @@ func (r *LeaseREST) Create(ctx context.Context, name string, obj runtime.Object,
 
 // acquire takes the lease, increments the object's fencing token, and confirms the lease with that
 // token. If the server stalls between these steps and the lease expires, the confirmation fails and
-// the token belongs to nobody. The current holder then sees a newer token in the object, and
-// acquires a new lease.
+// the new token belongs to nobody. If another controller holds the lease by then, it sees the newer
+// token in the object and acquires a new lease.
 func (r *LeaseREST) acquire(ctx context.Context, key, name string, l *hosting.ManagedDeploymentLease) (int64, error) {
 	d, err := r.main.Get(ctx, name, &metav1.GetOptions{})
 	if err != nil {
@@ -120,8 +120,8 @@ func (r *LeaseREST) acquire(ctx context.Context, key, name string, l *hosting.Ma
 	return token, nil
 }
 
-// incrementToken writes a fencing token to the status that is higher than both the previous token
-// and the token in the provider's ledger.
+// incrementToken writes a new fencing token to the status. The new token is higher than both the
+// previous token and the token in the provider's ledger.
 func (r *LeaseREST) incrementToken(ctx context.Context, key string, l *hosting.ManagedDeploymentLease) (int64, error) {
 	out := &hosting.ManagedDeployment{}
 	err := r.main.Storage.GuaranteedUpdate(ctx, key, out, false, nil, storage.SimpleUpdate(func(o runtime.Object) (runtime.Object, error) {

@@ -28,9 +28,10 @@ func (r StatusREST) Update(ctx context.Context, name string, obj rest.UpdatedObj
 
 type fencedPatch struct{ rest.UpdatedObjectInfo }
 
-// UpdatedObject implements rest.UpdatedObjectInfo. The storage never sees the patch itself, so it
-// first applies the patch to a copy with an impossible token. A patch that names the token either
-// replaces that value or fails, as the test operation of a JSON patch does.
+// UpdatedObject implements rest.UpdatedObjectInfo. It cannot read the patch itself. To find out
+// whether the patch names the fencing token, it first applies the patch to a copy of the object
+// that has an impossible token. A patch that names the token either replaces that value or fails,
+// as the "test" operation of a JSON patch does.
 func (p fencedPatch) UpdatedObject(ctx context.Context, old runtime.Object) (runtime.Object, error) {
 	const impossible = -1
 	probe := deployment(old).DeepCopy()

@@ -16,10 +16,11 @@ import (
 // Bounded wraps the storage of ManagedDeployments and rejects writes that would exceed a
 // TenantQuota.
 //
-// A write that increases usage reads the tenant's quota and sums the usage of the tenant's
-// deployments. It then commits in a transaction that also rewrites the quota, provided that the
-// quota is unchanged. If two writes compete for quota, one commits and the other retries. Usage is
-// always computed from the deployments, so there is no reservation to release.
+// For a write that increases usage, Bounded reads the tenant's quota and sums the usage of the
+// tenant's deployments. It then commits the write in a transaction that also rewrites the quota,
+// and that fails if the quota has changed. If two writes compete for quota, one commits and the
+// other retries. Usage is always computed from the deployments, so there are no reservations to
+// clean up.
 type Bounded struct {
 	storage.Interface
 	quotas storage.Interface
@@ -82,8 +83,9 @@ func retryOnQuotaChange(ctx context.Context, write func(context.Context, *Seen) 
 	}
 }
 
-// admit rejects a deployment if its growth from the previous usage, was, exceeds the remaining
-// quota. It records the quota's key and revision in seen.
+// admit rejects a write of a deployment if the added usage exceeds the remaining quota. The
+// argument "was" is the deployment's usage before the write. admit stores the quota's key and
+// revision in the given Seen.
 func (b *Bounded) admit(ctx context.Context, seen *Seen, key string, d *hosting.ManagedDeployment, was resourceUsages) error {
 	*seen = Seen{}
 	now := usageOf(d)
@@ -114,9 +116,9 @@ func quotaKey(key string, d *hosting.ManagedDeployment) string {
 	return "/tenantquotas/" + path.Base(path.Dir(key)) + "/" + d.Spec.Tenant
 }
 
-// count sums the usage of a tenant's deployments below root, except for the deployment named
-// except. An empty version requests a consistent read, which is at least as new as the quota. The
-// version "0" reads from the cache.
+// count sums the usage of a tenant's deployments below the key root. It skips the deployment whose
+// name is passed as except. If version is empty, the read is consistent, and so at least as new as
+// the quota. If version is "0", count reads from the cache.
 func (b *Bounded) count(ctx context.Context, root, tenant, except, version string) (resourceUsages, error) {
 	var list hosting.ManagedDeploymentList
 	if err := b.GetList(ctx, root, storage.ListOptions{ResourceVersion: version, Recursive: true, Predicate: storage.Everything}, &list); err != nil {

@@ -12,9 +12,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting"
 )
 
-// checkQuota returns a Forbidden error if the deployment does not fit the quota. now and was are
-// the deployment's usage after and before the write, and others is the usage of the tenant's other
-// deployments.
+// checkQuota returns a Forbidden error if the deployment does not fit the quota. The argument "was"
+// is the deployment's usage before the write, "now" is its usage after the write, and "others" is
+// the usage of the tenant's other deployments.
 func checkQuota(d *hosting.ManagedDeployment, q *hosting.TenantQuota, now, was, others resourceUsages) error {
 	var causes []metav1.StatusCause
 	for _, name := range resources {

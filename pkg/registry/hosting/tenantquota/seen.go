@@ -8,8 +8,9 @@ import (
 // ErrMoved means that the quota was modified after the write read it.
 var ErrMoved = errors.New("the tenant's quota was modified concurrently")
 
-// Seen identifies the quota that a write of a ManagedDeployment depends on. The storage must
-// rewrite that quota in the same transaction, and fail with ErrMoved if its revision has changed.
+// Seen identifies the quota that was checked for a write of a ManagedDeployment. The storage must
+// rewrite that quota in the same transaction as the deployment, and must fail with ErrMoved if the
+// quota's revision has changed.
 type Seen struct {
 	// Key is the quota's storage key. It is empty if the write depends on no quota.
 	Key string

@@ -22,7 +22,8 @@ func amounts(r *hosting.TenantResources) map[string]*resource.Quantity {
 // resourceUsage is the amount of one resource that guests use.
 type resourceUsage struct {
 	amount resource.Quantity
-	// unstated is the number of guests that specify no amount. They add nothing to amount.
+	// unstated is the number of guests that do not specify an amount of the resource. They are not
+	// included in the amount field.
 	unstated int64
 }
 
@@ -63,7 +64,8 @@ func usageOf(d *hosting.ManagedDeployment) resourceUsages {
 	return s
 }
 
-// grows reports whether s uses more of the named resource than was does.
+// grows reports whether the usage of the named resource is higher in s than in the given earlier
+// usage.
 func (s resourceUsages) grows(was resourceUsages, name string) bool {
 	now, before := s[name], was[name]
 	return now.amount.Cmp(before.amount) > 0 || now.unstated > before.unstated

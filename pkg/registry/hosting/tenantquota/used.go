@@ -55,8 +55,8 @@ func (b *Bounded) Run(ctx context.Context) {
 	<-ctx.Done()
 }
 
-// watchQuotaKeys calls add with the quota key of every existing object in s, and of every object
-// that changes, until the watch ends.
+// watchQuotaKeys watches the storage s until the watch ends. For every existing object and every
+// object that changes, it passes the key of the affected quota to the add function.
 func watchQuotaKeys(ctx context.Context, s storage.Interface, root string, add func(key string)) {
 	w, err := s.Watch(ctx, root, storage.ListOptions{ResourceVersion: "0", Recursive: true, Predicate: storage.Everything})
 	if err != nil {

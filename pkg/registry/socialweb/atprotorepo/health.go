@@ -18,8 +18,8 @@ var causes = map[string]string{
 	"SwapNotSupported": socialweb.ConditionSwapSupported,
 }
 
-// permanentCauses are the reasons of those conditions that a retry does not fix. Refused credentials
-// are not among them, because their fix is in a Secret.
+// permanentCauses lists the condition reasons for problems that a retry does not fix. Rejected
+// credentials are not listed, because they are fixed by changing a Secret and not the AtprotoRepo.
 var permanentCauses = []string{"AccountInactive", "NotFound", "AddressRefused", "NoCredentials", "Ignored"}
 
 // completeHealth derives Reconciling and Stalled from the other conditions.

@@ -46,8 +46,8 @@ func (in *marketInput) key() atproto.Key {
 	return atproto.Key{Collection: in.Collection, RKey: in.RKey}
 }
 
-// swap returns the precondition of a write. An absent swapRecord allows any record, null requires
-// that no record exists, and a string is the required CID.
+// swap returns the precondition of a write. If swapRecord is absent, there is no precondition. If
+// it is null, the record must not exist. If it is a string, the record must have that CID.
 func (in *marketInput) swap() (atproto.Swap, error) {
 	switch word := string(in.SwapRecord); word {
 	case "":

@@ -91,8 +91,8 @@ func (r *REST) onlyDefault(next rest.ValidateObjectFunc) rest.ValidateObjectFunc
 	}
 }
 
-// checkOnlyDefault refuses obj if another AtprotoRepo of the workspace is the
-// default. The caller holds the workspace's lock.
+// checkOnlyDefault returns an error if an AtprotoRepo other than obj is the workspace's default.
+// The caller must hold the workspace's lock.
 func (r *REST) checkOnlyDefault(ctx context.Context, obj *socialweb.AtprotoRepo) error {
 	list, err := r.List(ctx, &internalversion.ListOptions{})
 	if err != nil {

@@ -19,7 +19,8 @@ const AuthoritySecret = "ssh-authority"
 
 var errNoKey = errors.New("the key ring lacks the key of this adopted guest: add it with `kubectl infra recovery-key import`")
 
-// keyRing is implemented by Secrets that also store the secrets of other installations.
+// keyRing is an optional extension of the Secrets interface. It also provides the secrets that were
+// imported from other installations.
 type keyRing interface {
 	Ring(ctx context.Context, name string) ([][]byte, error)
 }
@@ -34,8 +35,9 @@ func (r *SSHREST) CanLogIn(ctx context.Context, c *socialweb.ComputeContract) (b
 	return err == nil, err
 }
 
-// authority returns the certificate authority of one contract. An adopted guest trusts the
-// authority of the ComputeContract that requested it, which may derive from any key in the ring.
+// authority returns the SSH certificate authority of one contract. An adopted guest still trusts
+// the authority of the ComputeContract that originally requested the guest. That authority may be
+// derived from any secret in the key ring.
 func (r *SSHREST) authority(ctx context.Context, c *socialweb.ComputeContract) (ssh.Signer, error) {
 	if c.Status.AuthorityID == "" {
 		secret, err := r.secrets.Secret(ctx, AuthoritySecret)
@@ -61,7 +63,9 @@ func (r *SSHREST) authority(ctx context.Context, c *socialweb.ComputeContract) (
 	return nil, errNoKey
 }
 
-// deriveAuthority includes the workspace, so that no tenant can adopt another tenant's guest.
+// deriveAuthority derives an SSH certificate authority from a secret, an ID and the context's
+// workspace. Including the workspace prevents one workspace from adopting another workspace's
+// guest.
 func deriveAuthority(ctx context.Context, secret []byte, id string) (ssh.Signer, error) {
 	workspace, _ := workspaces.From(ctx)
 	seed, err := hkdf.Key(sha256.New, secret, nil, "ssh authority of "+workspace+"/"+id, ed25519.SeedSize)

@@ -16,9 +16,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry"
 )
 
-// REST serves ComputeContracts. If a contract that no deployment owns is deleted, REST starts its
-// release, so the deletion needs no controller. The controller does the same for compatibility with
-// older servers.
+// REST serves ComputeContracts. If a user deletes a contract that no deployment owns, REST itself
+// starts releasing the contract, so the deletion does not depend on a controller. The controller
+// also starts the release, because older servers do not.
 type REST struct {
 	*registry.REST
 	status *registry.StatusREST
@@ -45,9 +45,9 @@ func (r *REST) DeleteCollection(ctx context.Context, validate rest.ValidateObjec
 	return deleted, meta.EachListItem(deleted, func(one runtime.Object) error { return r.startRelease(ctx, one) })
 }
 
-// startRelease handles a contract that is being deleted. A pending contract becomes Released, and
-// an active contract gets spec.release. For a finished contract, a status update removes the
-// finalizer (see removeFinalizerIfFinished).
+// startRelease starts releasing a contract that is being deleted. It moves a pending contract to
+// the phase Released, and sets spec.release on an active contract. For a finished contract, it
+// writes the status, which removes the finalizer (see removeFinalizerIfFinished).
 func (r *REST) startRelease(ctx context.Context, deleted runtime.Object) error {
 	c := contract(deleted)
 	if owned(c) {
@@ -68,8 +68,8 @@ func (r *REST) startRelease(ctx context.Context, deleted runtime.Object) error {
 	return err
 }
 
-// updateLatest applies do to the current version of a contract. It returns nil if the contract no
-// longer exists.
+// updateLatest calls the given function to edit the current version of a contract, and stores the
+// result. It returns nil if the contract no longer exists.
 func updateLatest(ctx context.Context, store rest.Updater, c *socialweb.ComputeContract, do func(*socialweb.ComputeContract)) (*socialweb.ComputeContract, error) {
 	changed := rest.DefaultUpdatedObjectInfo(nil, func(_ context.Context, _, is runtime.Object) (runtime.Object, error) {
 		if contract(is).UID != c.UID {
@@ -89,8 +89,8 @@ func updateLatest(ctx context.Context, store rest.Updater, c *socialweb.ComputeC
 	return contract(is), nil
 }
 
-// owned reports whether a deployment owns the contract. The deployment's controller then records
-// how the contract ends.
+// owned reports whether a deployment owns the contract. If so, the deployment's controller is
+// responsible for recording how the contract ends.
 func owned(c *socialweb.ComputeContract) bool { return v1alpha1.ControllerOf(c) != nil }
 
 // pending reports whether the contract is still waiting for a fulfiller, which may claim it at any
@@ -99,8 +99,9 @@ func pending(c *socialweb.ComputeContract) bool {
 	return c.Status.Phase == socialweb.ComputePending || c.Status.Phase == ""
 }
 
-// removeFinalizerIfFinished removes the release finalizer from an unowned contract that is
-// terminating and has finished. A pending contract must first be stored as Released.
+// removeFinalizerIfFinished removes the release finalizer from a contract that has no owner, is
+// terminating and has finished. It keeps the finalizer if the stored contract is still pending, so
+// that the phase Released is stored before the contract disappears.
 func removeFinalizerIfFinished(now, was *socialweb.ComputeContract) {
 	if now.DeletionTimestamp != nil && now.Status.Phase.Finished() && !pending(was) && !owned(now) {
 		now.Finalizers = slices.DeleteFunc(now.Finalizers, func(f string) bool { return f == socialweb.FinalizerRelease })

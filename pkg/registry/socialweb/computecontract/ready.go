@@ -10,9 +10,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// completeReady derives the Ready condition, which Kubernetes tools wait for, from the phase that
-// any fulfiller wrote. Held and Released contracts are Ready. However, a Held contract is not Ready
-// while its guest is unreachable, has not booted, or is stopped although it should run.
+// completeReady derives the Ready condition from the contract's phase. Kubernetes tools wait for
+// that condition, and deriving it here works with any controller that fulfills contracts. A
+// contract is Ready in the phases Held and Released. However, a Held contract is not Ready while
+// its guest is unreachable, has not booted, or is stopped although it should run.
 func completeReady(c *socialweb.ComputeContract, clk clock.PassiveClock) {
 	if c.Status.Phase == "" {
 		return // Validation rejects an empty phase.

@@ -10,8 +10,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// failCopy ends a new contract that is a copy of an earlier one. The copy is never Pending, so no fulfiller can
-// take it, and a status that is restored afterwards cannot give it control of the earlier guest.
+// failCopy sets the phase of a new contract to Failed if it is a copy of an earlier contract, for
+// example from a backup. The copy is never Pending, so no controller can claim it. Restoring the
+// old status later cannot give the copy control of the earlier contract's guest either.
 func failCopy(c *socialweb.ComputeContract, clk clock.PassiveClock) {
 	why := origin.CopiedContract(c)
 	if why == "" || owned(c) {
@@ -26,8 +27,8 @@ func failCopy(c *socialweb.ComputeContract, clk clock.PassiveClock) {
 	completeReady(c, clk)
 }
 
-// recordOrigin adds the origin annotation to a contract without a deployment, in the same write
-// that starts its request.
+// recordOrigin adds the origin annotation to a contract that belongs to no deployment. It does so
+// in the write that first sets status.attempt.
 func recordOrigin(c *socialweb.ComputeContract) {
 	if c.Status.Attempt != nil && !origin.HasDeploymentLabels(c) {
 		origin.Record(c)

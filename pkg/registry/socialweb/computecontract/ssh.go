@@ -43,8 +43,8 @@ type Secrets interface {
 }
 
 // SSHREST signs SSH keys for logging in to the guest of a ComputeContract. Each contract has its
-// own certificate authority, derived from one server secret, so no other contract's guest accepts
-// its certificates.
+// own certificate authority, so a certificate is valid only for that contract's guest. All
+// authorities are derived from one server secret.
 type SSHREST struct {
 	main    rest.Getter
 	secrets Secrets
@@ -137,8 +137,10 @@ func (r *SSHREST) sign(ctx context.Context, out *socialweb.SSHCertificateRequest
 	return nil
 }
 
-// principal returns the principal that an attempt's guest accepts. An undeleted guest trusts the principal of an
-// earlier rfp, so the rfp's key applies only if another fulfiller wrote an authorizedKey without one.
+// principal returns the SSH principal that an attempt's guest accepts. It prefers the principal in
+// the attempt's authorizedKey, because an undeleted guest trusts the principal of an earlier rfp.
+// If another controller wrote an authorizedKey without a principal, it falls back to the record key
+// of the attempt's rfp.
 func principal(a *socialweb.ContractAttempt) string {
 	return cmp.Or(authorizedkey.Principal(a.AuthorizedKey), a.RFP.URI[strings.LastIndexByte(a.RFP.URI, '/')+1:])
 }

@@ -7,9 +7,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// completeTimes preserves the timestamps that an update omits, and sets the timestamp of a phase
-// that the update reaches. A contract that finishes without being claimed gets no requestedAt, and
-// a Releasing contract may have no heldAt.
+// completeTimes preserves the timestamps that an update omits. If the update moves the contract to
+// a new phase, it sets that phase's timestamp. A contract that finishes without being claimed gets
+// no requestedAt, and a Releasing contract may have no heldAt.
 func completeTimes(now, was *socialweb.ComputeContractStatus, clk clock.PassiveClock) {
 	rank := now.Phase.Rank()
 	taken := rank >= socialweb.ComputeRequesting.Rank() && !now.Phase.Finished()

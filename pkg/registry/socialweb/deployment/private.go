@@ -40,8 +40,8 @@ func complete(ctx context.Context, spec, old *socialweb.InfraSpec, manifest bool
 	}
 }
 
-// publishedWarnings warns if user data became public because the request set neither record nor
-// private.
+// publishedWarnings warns if user data became public because the request set neither spec.record
+// nor spec.private.
 func publishedWarnings(sent, is *socialweb.InfraSpec) []string {
 	if sent.Record != nil || is.Record == nil || !slices.ContainsFunc(is.Contracts, func(c socialweb.Contract) bool { return c.UserData != "" }) {
 		return nil

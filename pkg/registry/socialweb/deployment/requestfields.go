@@ -10,19 +10,19 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// requestFields records details of a request body that decoding loses. A decoded object does not
-// distinguish null from an absent field, or a default from an explicit value.
+// requestFields holds details of a request body that are lost in decoding. A decoded object does
+// not distinguish null from an absent field, or a default from an explicit value.
 type requestFields struct {
 	// noRecord is true if the body contains `record: null`.
 	noRecord bool
-	// policyOmitted is true if the binding has no deletionPolicy.
+	// policyOmitted is true if spec.record has no deletionPolicy.
 	policyOmitted bool
 }
 
 type requestFieldsKey struct{}
 
-// WithBody returns a context that carries the details of a request body that decoding loses. The
-// body must contain a whole deployment.
+// WithBody returns a context that carries the requestFields of a request body. The body must
+// contain a whole deployment.
 func WithBody(ctx context.Context, body []byte) context.Context {
 	read := yaml.Unmarshal
 	if bytes.HasPrefix(bytes.TrimSpace(body), []byte("{")) {

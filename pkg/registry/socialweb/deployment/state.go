@@ -9,10 +9,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Only an explicit state stages or releases a contract. The API server applies a scheme's defaults
-// to every request body and to the result of every patch, after which an absent state cannot be
-// distinguished from Staged. The strategy therefore sets this default, because it knows the stored
-// object.
+// An update that omits a contract's state must not stage or release the contract. The scheme
+// therefore must not default the state: the API server applies the scheme's defaults to every
+// request body and to the result of every patch, so an absent state would look like Staged. The
+// strategy sets the default instead, because it has access to the stored object.
 
 // DeferStateDefault changes a scheme's defaulting of deployments so that it leaves a contract's
 // state unset. Call it after the API group is installed, and only on the scheme of a server that
@@ -41,7 +41,8 @@ func defaultExceptState(spec *v1alpha1.InfraSpec, setDefaults func()) {
 	}
 }
 
-// completeStates gives each contract without a state its stored state, or Staged if it is new.
+// completeStates fills in the state of each contract that has none. An existing contract keeps its
+// stored state, and a new contract gets Staged.
 func completeStates(spec, old *socialweb.InfraSpec) {
 	stored := make(map[string]socialweb.ContractState, len(old.Contracts))
 	for i := range old.Contracts {

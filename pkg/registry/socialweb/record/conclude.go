@@ -11,8 +11,9 @@ import (
 
 var _ recordmap.Concluder = mapper{}
 
-// Conclude implements recordmap.Concluder. The phases Deleting and Ending describe the object, so the
-// record gets the phase that follows from its contracts.
+// Conclude implements recordmap.Concluder. It derives the record's final phase from the phases of
+// the contracts. It does not publish the phases Deleting and Ending, because they describe only the
+// API object.
 func (m mapper) Conclude(obj runtime.Object) bool {
 	p := m.parts(obj)
 	has := func(phases ...socialweb.ContractPhase) bool {

@@ -5,9 +5,10 @@ import (
 	"unicode"
 )
 
-// kubectl prints the fields of an object almost unchanged, so a record's author could send commands to the
-// terminal of whoever describes the object. The object therefore shows a question mark for each control
-// character, while the record keeps its text. User data is exempt, because a guest must receive it unchanged.
+// kubectl prints the fields of an object almost unchanged, so a record's author could send escape
+// sequences to the terminal of a user who runs kubectl describe. The object therefore shows a
+// question mark for each control character, while the record keeps its text. User data is exempt,
+// because a guest must receive it unchanged.
 
 // maskControls replaces the characters that control a terminal or reorder text, except for line breaks and tabs.
 // The result is never longer than s, so it stays within the field's limit.

@@ -14,7 +14,7 @@ import (
 // API enums are closed, so an unknown value makes the record invalid for this server.
 var (
 	states = lower(socialweb.ContractStaged, socialweb.ContractRequested, socialweb.ContractReleased)
-	// replaces includes the empty string, because the field is optional.
+	// The replaces map includes the empty string, because a contract's replace field is optional.
 	replaces = lower("", socialweb.ReplaceNever, socialweb.ReplaceOnFailure, socialweb.ReplaceOnChange)
 	endings  = lower(socialweb.EndComplete, socialweb.EndDeadline)
 	phases   = lower(socialweb.PhaseStaged, socialweb.PhaseDeploying, socialweb.PhaseDeployed, socialweb.PhaseReleasing,

@@ -17,7 +17,8 @@ import (
 const (
 	// maxFaults is the number of errors that are listed. Further errors are only counted.
 	maxFaults = 5
-	// maxFault is the maximum length of one error, and maxValue of one quoted value, in bytes.
+	// maxFault is the maximum length of one error, and maxValue is the maximum length of one quoted
+	// value. Both are in bytes.
 	maxFault, maxValue = 400, 80
 )
 

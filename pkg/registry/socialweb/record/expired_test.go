@@ -11,8 +11,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// TestExpiredAtFirstSight checks that the condition is set only if the record had already expired
-// when it was first seen, including after the view is rebuilt.
+// TestExpiredAtFirstSight checks that the ExpiredAtFirstSight condition is set only if the record
+// had already expired when the server first saw it. The same must hold after the view is rebuilt.
 func TestExpiredAtFirstSight(t *testing.T) {
 	created := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	before, after := created.Add(time.Hour-time.Second), created.Add(time.Hour)
@@ -54,8 +54,9 @@ func TestExpiredAtFirstSight(t *testing.T) {
 	}
 }
 
-// TestValidAgain checks that an existing deadline is kept when an invalid record is fixed. A record
-// that was never valid gets its deadline at that time.
+// TestValidAgain checks the deadline after an invalid record is fixed. An existing deadline is
+// kept. If the record was never valid before, the deadline is computed from the object's creation
+// time.
 func TestValidAgain(t *testing.T) {
 	created := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	fixed := metav1.NewTime(created.Add(time.Minute))

@@ -115,8 +115,9 @@ func (s *shape) guest(m map[string]any, path *field.Path) {
 
 var knownResources, knownPort = set("cpu", "memory", "storage"), set("name", "port")
 
-// collectUnknownGuestFields adds the unknown fields of a contract's resources and ports to extra.
-// Those of ports are keyed by port name. restoreUnknownFields reverses this.
+// collectUnknownGuestFields adds the unknown fields of a contract's resources and ports to the
+// extra map. The unknown fields of a port are stored under the port's name. restoreUnknownFields
+// reverses this.
 func collectUnknownGuestFields(contract, extra map[string]any) {
 	if m, _ := contract["resources"].(map[string]any); m != nil {
 		if more := unknownFields(m, knownResources); len(more) > 0 {

@@ -13,9 +13,10 @@ import (
 
 var _ recordmap.StatusFollower = mapper{}
 
-// FollowStatus implements recordmap.StatusFollower. An observer copies the whole status from the
-// record. An executor copies only the entries that show that a requested contract has run, or is
-// running, without the executor's knowledge.
+// FollowStatus implements recordmap.StatusFollower. If this installation only observes the
+// deployment, FollowStatus copies the whole status from the record. If it is the executor,
+// FollowStatus copies a contract's status only if the contract is requested and has run, or is
+// running, without this installation's knowledge.
 func (m mapper) FollowStatus(record map[string]any, obj runtime.Object, observer, unseen bool) bool {
 	p := m.parts(obj)
 	if endedStatus(record) != nil {
@@ -53,8 +54,9 @@ func (m mapper) FollowStatus(record map[string]any, obj runtime.Object, observer
 	return followed
 }
 
-// extendIfRecreated handles a record that was deleted and created again while the store was not
-// watching. That looks like an edit, but the old deadline must not end the new deployment.
+// extendIfRecreated extends the deadline if the record was deleted and created again while the
+// server was not watching. To the server, such a change looks like an edit, but the old deadline
+// must not end the new deployment.
 func extendIfRecreated(record map[string]any, p parts) {
 	created := timestamp(record, "createdAt")
 	if p.ephemeral == nil || p.ephemeral.TTLSeconds == nil || p.status.Record == nil ||
@@ -67,7 +69,8 @@ func extendIfRecreated(record map[string]any, p parts) {
 	}
 }
 
-// trackRequests updates status.requestedSince. It records rev for each newly requested contract.
+// trackRequests updates status.requestedSince. Each newly requested contract gets the given rev,
+// and contracts that are no longer requested are removed.
 func trackRequests(p parts, rev string) {
 	since := map[string]string{}
 	for i := range p.spec.Contracts {

@@ -7,8 +7,9 @@ import (
 
 var _ recordmap.Indexed = mapper{}
 
-// IsIndexKey implements recordmap.Indexed. The software of the socialweb.computer domain's owner
-// lists the deployments of both kinds in one record of the Infra collection.
+// IsIndexKey implements recordmap.Indexed. The owner of the socialweb.computer domain has its own
+// client, which keeps an index of all deployments of both kinds. That index is the record "self" in
+// the Infra collection.
 func (m mapper) IsIndexKey(rkey string) bool { return m.collection == schemas.Infra && rkey == "self" }
 
 // IsIndex implements recordmap.Indexed.

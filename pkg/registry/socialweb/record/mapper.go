@@ -80,7 +80,8 @@ func (m mapper) Declaration(obj runtime.Object) (map[string]any, error) {
 }
 
 // Encode implements recordmap.Mapper. It returns atproto.ErrInvalidRecord unless the record is
-// valid for this project's lexicon or the domain owner's lexicon.
+// valid for this project's lexicon, or for the lexicon that the owner of the socialweb.computer
+// domain publishes.
 func (m mapper) Encode(obj runtime.Object, rest map[string]any) (map[string]any, error) {
 	p, r := m.parts(obj), readRemainder(rest)
 	out := declaration(p, r.contracts)
@@ -139,9 +140,10 @@ func (m mapper) Decode(record map[string]any, obj runtime.Object) (map[string]an
 	return r.value(), nil
 }
 
-// FirstSight implements recordmap.Mapper. It sets the deadline once, from the status that this
-// server published earlier or else from the creation time. A record that has already expired when
-// it is first seen must come from another client, because the API never creates such a record.
+// FirstSight implements recordmap.Mapper. It sets the deadline once. If this server has published a
+// status in the record, the deadline comes from that status. Otherwise it is computed from the
+// creation time. A record that has already expired when it is first seen must come from another
+// client, because the API never creates such a record.
 func (m mapper) FirstSight(obj runtime.Object, s recordmap.Sight) {
 	p := m.parts(obj)
 	if p.spec.Record == nil && p.spec.Private == nil && s.Record == nil {
@@ -169,7 +171,7 @@ func (m mapper) FirstSight(obj runtime.Object, s recordmap.Sight) {
 	}
 }
 
-// fixExpiry sets status.expiresAt if it is not set yet.
+// fixExpiry computes and sets status.expiresAt if it is not set yet.
 func fixExpiry(p parts, now time.Time) {
 	if p.ephemeralStatus.ExpiresAt != nil || p.ephemeral.TTLSeconds == nil {
 		return

@@ -9,10 +9,11 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
 )
 
-// The owner of the socialweb.computer domain ("the owner") publishes different lexicons for the
-// same two collections. Decode first calls normalize to rewrite such a record to this project's
-// form. Encode calls restore to undo that for every value that the API did not change, so the
-// record stays valid for its author.
+// The owner of the socialweb.computer domain ("the owner") publishes lexicons for the same two
+// collections as this project, but with different fields and limits. Decode calls normalize to
+// convert a record from the owner's form to this project's form. Encode calls restore to convert
+// back every value that was not changed through the API, so the record stays valid for the client
+// that wrote it.
 
 // A dialect identifies the lexicons that a record follows. The empty dialect means that only this
 // project's lexicons allow the record.
@@ -60,8 +61,9 @@ func contractsOf(m map[string]any) []map[string]any {
 // normalize rewrites a record to this project's form in place, and returns the values that it
 // replaced. A nil value means that the field was absent.
 func normalize(record map[string]any) map[string]any {
-	// The owner's lexicons require createdAt. Without it, a value that breaks this project's rules
-	// is valid for neither lexicon, and is reported.
+	// The owner's lexicons require createdAt, so a record without that field cannot be valid for
+	// them. In such a record, a value that breaks this project's rules is reported and not
+	// converted.
 	lenient := record["createdAt"] != nil
 	original, contracts := map[string]any{}, map[string]any{}
 	if ttl, _ := record["ttlSeconds"].(int64); lenient && record["$type"] == schemas.EphemeralInfra && ttl > validation.MaxTTLSeconds {

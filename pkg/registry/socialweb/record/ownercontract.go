@@ -15,10 +15,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry/quantity"
 )
 
-// normalizeContract rewrites a contract from the form of the domain owner's lexicon to this
-// project's form. If lenient is set, it also maps values that only the owner's lexicon allows to
-// their nearest equivalent. A value without a safe equivalent is left for validation to report.
-// Nested values are replaced, never modified.
+// normalizeContract converts a contract from the domain owner's form (see owner.go) to this
+// project's form. If lenient is set, it also replaces each value that only the owner's lexicon
+// allows with the nearest valid value. If there is no safe replacement, it leaves the value for
+// validation to report. It never modifies a nested map or list in place.
 func normalizeContract(c map[string]any, lenient bool) {
 	if args, ok := c["policyArgs"].(string); ok {
 		replaceStrings(c, "policyArgs", splitPolicyArgs(args))
@@ -51,7 +51,8 @@ func normalizeContract(c map[string]any, lenient bool) {
 
 var notInHostname = regexp.MustCompile(`[^a-z0-9]+`)
 
-// normalizeBidders removes duplicates, and removes denied bidders from the allowed ones.
+// normalizeBidders removes duplicate bidders, and removes the denied bidders from the list of
+// allowed bidders.
 func normalizeBidders(c map[string]any) {
 	seen := map[string]bool{}
 	for _, key := range []string{"denyBidderDids", "bidderDids"} {
@@ -82,8 +83,9 @@ func normalizeKeys(c map[string]any) {
 	replaceStrings(c, key, keys)
 }
 
-// splitPolicyArgs reads the string form of policyArgs. A JSON array of strings is a list. Any
-// other string is one argument, which is split if it exceeds the limit for an argument.
+// splitPolicyArgs converts the string form of policyArgs to a list of arguments. If the string is a
+// JSON array of strings, its items are the arguments. Any other string is one argument, which is
+// split if it is longer than an argument may be.
 func splitPolicyArgs(s string) []string {
 	var list []string
 	tooLong := func(arg string) bool { return len(arg) > validation.MaxPolicyArg }
@@ -112,7 +114,8 @@ func hasOwnerSize(c map[string]any) bool { return len(readOwnerSize(c)) > 0 }
 // memorySize matches sizes such as 8G, 8gb, 512m and 8 GiB.
 var memorySize = regexp.MustCompile(`^([0-9.]+) *([KMGT])(I?)B?$`)
 
-// readOwnerSize converts cpus and mem to resources. Zero means unset.
+// readOwnerSize converts a contract's "cpus" and "mem" fields to the form of its "resources" field.
+// A value of zero counts as unset.
 func readOwnerSize(c map[string]any) map[string]any {
 	resources := map[string]any{}
 	cpus, _ := c["cpus"].(int64)
@@ -136,8 +139,9 @@ func readOwnerSize(c map[string]any) map[string]any {
 	return resources
 }
 
-// writeOwnerSize updates cpus and mem from resources. It keeps resources only if the two fields
-// cannot express it, because resources would hide later edits of them.
+// writeOwnerSize sets a contract's "cpus" and "mem" fields from its "resources" field. It removes
+// "resources" if the other two fields express the same size, because "resources" would override
+// later edits of "cpus" and "mem".
 func writeOwnerSize(c map[string]any) {
 	resources, _ := c["resources"].(map[string]any)
 	if readOwnerSize(c)["memory"] != resources["memory"] {
@@ -152,7 +156,7 @@ func writeOwnerSize(c map[string]any) {
 	}
 }
 
-// onlyStrings returns a list of strings, or nil if the value is anything else.
+// onlyStrings returns m[key] if that value is a list of strings, and nil otherwise.
 func onlyStrings(m map[string]any, key string) []string {
 	list, _ := m[key].([]any)
 	for _, e := range list {

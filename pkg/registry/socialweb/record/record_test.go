@@ -281,8 +281,8 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// checkRoundTrip checks that a record is either rejected with a typed error, or keeps its
-// declaration through a round trip.
+// checkRoundTrip checks that a record is either rejected with a typed error, or has the same
+// declaration after it is decoded and encoded again.
 func checkRoundTrip(t *testing.T, m recordmap.Mapper, record map[string]any) {
 	var obj runtime.Object = m.New()
 	rest, err := m.Decode(record, obj)

@@ -103,8 +103,8 @@ func readRemainder(value map[string]any) remainder {
 }
 
 // withoutNulls removes known fields whose value is null, because many clients write null for an
-// unset field. Unknown fields keep their nulls. So does contracts, because a malformed record must
-// not release every guest.
+// unset field. It keeps unknown fields that are null. It also keeps a null "contracts" field,
+// because treating that malformed record as empty would release every guest.
 func withoutNulls(record map[string]any) map[string]any {
 	out := maps.Clone(record)
 	drop := func(m map[string]any, known map[string]bool) {

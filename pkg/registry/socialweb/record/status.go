@@ -34,7 +34,8 @@ func decodeStatus(record map[string]any, p parts) {
 	}
 }
 
-// decodeContractStatuses returns a list that passes validation.
+// decodeContractStatuses reads the contract statuses from a record's status. The result always
+// passes validation.
 func decodeContractStatuses(status map[string]any) []socialweb.ContractStatus {
 	valid := func(list ...socialweb.ContractStatus) bool {
 		return len(validation.ValidateContractStatuses(list, nil)) == 0
@@ -61,7 +62,8 @@ func decodeContractStatuses(status map[string]any) []socialweb.ContractStatus {
 	return out
 }
 
-// timestamp returns nil for a value that is absent or that an object cannot store.
+// timestamp reads the time in m[key]. It returns nil if the value is absent or cannot be stored in
+// an API object.
 func timestamp(m map[string]any, key string) *metav1.Time {
 	t, err := time.Parse(time.RFC3339, text(m, key))
 	if err != nil || t.Unix() < 0 || t.UTC().Year() > 9999 {
@@ -79,8 +81,9 @@ func endedStatus(record map[string]any) map[string]any {
 	return status
 }
 
-// markEnded copies an ended record's status to its object and sets the RecordEnded condition.
-// Ending is final, so the condition is never removed.
+// markEnded does nothing unless the record's status marks the deployment as ended. In that case it
+// copies the status to the object and sets the RecordEnded condition. Ending is final, so the
+// condition is never removed.
 func markEnded(record map[string]any, p parts) {
 	status := endedStatus(record)
 	if status == nil {
