@@ -42,7 +42,8 @@ type PublicError string
 // Error implements error.
 func (t PublicError) Error() string { return string(t) }
 
-// WithCause returns an error that shows only t to clients, and includes the cause in the log.
+// WithCause returns an error that clients see as the PublicError alone. The log also shows the
+// cause.
 func (t PublicError) WithCause(cause error) error { return causedError{t, cause} }
 
 type causedError struct {

@@ -35,7 +35,7 @@ func codecs() serializer.CodecFactory {
 	return serializer.NewCodecFactory(scheme)
 }
 
-// waiting runs a gate with a fake clock.
+// waiting is a test fixture that runs a Gate with a fake clock.
 type waiting struct {
 	gate  *Gate
 	clock *testingclock.FakeClock

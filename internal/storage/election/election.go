@@ -23,8 +23,8 @@ type Elector struct {
 	Clock clock.Clock
 }
 
-// RunAsLeader runs f while this process is the task's leader. If f returns, it campaigns again,
-// until ctx is canceled.
+// RunAsLeader runs f while this process is the task's leader. Whenever f returns, the process
+// campaigns again. RunAsLeader returns when ctx is canceled.
 func (v Elector) RunAsLeader(ctx context.Context, task string, f func(context.Context) error) {
 	lastLogged := "" // A repeated error is logged only once.
 	for ctx.Err() == nil {
@@ -46,9 +46,9 @@ func (v Elector) RunAsLeader(ctx context.Context, task string, f func(context.Co
 // releaseTimeout limits how long a stopping process tries to resign from an election.
 const releaseTimeout = 2 * time.Second
 
-// campaigner returns an etcd client whose own context is canceled releaseTimeout after ctx. An
-// interrupted campaign resigns using the client's context, so without that limit an etcd outage
-// would block shutdown forever.
+// campaigner returns an etcd client that has its own context. That context is canceled when ctx has
+// been done for releaseTimeout. An interrupted campaign resigns using the client's context, so
+// without that limit an etcd outage would block shutdown forever.
 func campaigner(ctx context.Context, etcd *clientv3.Client) (client *clientv3.Client, release func()) {
 	last, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() { time.AfterFunc(releaseTimeout, cancel) })

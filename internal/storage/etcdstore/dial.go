@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// connectTimeout limits each connection attempt. The address of a deleted pod never responds,
-	// and its host name may already resolve to a new pod.
+	// connectTimeout limits each connection attempt. If an etcd pod was deleted, its IP address
+	// never responds, but the next attempt may resolve the host name to a new pod.
 	connectTimeout = 2 * time.Second
 	// dialPause is the delay between attempts. gRPC's own backoff grows to two minutes, which would
 	// keep the API unavailable long after etcd has recovered.

@@ -13,7 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 )
 
-// dropTimeout limits the deletion of a log, which has no request context.
+// dropTimeout is the timeout for deleting a log. The deletion has no request context that would
+// limit it.
 const dropTimeout = 5 * time.Second
 
 // Logs stores the guest log of each ComputeContract.

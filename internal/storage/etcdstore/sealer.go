@@ -17,8 +17,8 @@ type Sealer struct{ as value.Transformer } // If it is nil, nothing is encrypted
 // errSealed means that a value is encrypted, but no encryption key is configured.
 var errSealed = errors.New("the value is encrypted: add its key to --encryption-provider-config")
 
-// NewSealer returns a Sealer that uses the transformer for ComputeContracts. If all is nil, it does
-// not encrypt.
+// NewSealer returns a Sealer that uses the transformer for ComputeContracts. If the argument is
+// nil, the Sealer does not encrypt.
 func NewSealer(all value.ResourceTransformers) Sealer {
 	if all == nil {
 		return Sealer{}

@@ -10,8 +10,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// maxSessions limits the saved sessions of a workspace. A session that is in use is rewritten at every refresh,
-// so the abandoned ones are deleted first.
+// maxSessions limits the number of saved OAuth sessions per workspace. An active session is
+// rewritten at every token refresh, so abandoned sessions are the oldest and are deleted first.
 const maxSessions = 1000
 
 // Sessions implements oauth.Store for one workspace.

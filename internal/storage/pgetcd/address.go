@@ -21,19 +21,21 @@ const (
 	example    = "use a value such as postgres://infra@db.example.com/infra"
 )
 
-// errMalformed quotes nothing, because any part of a malformed address can be part of a password.
+// errMalformed does not quote the address, because any part of a malformed address can be part of a
+// password.
 var errMalformed = errors.New("it is not well-formed: " + example + ", with each of /@%& in a password as %2F, %40, %25 and %26; " +
 	"or like host=db.example.com user=infra password='a b', with single quotes around each value that is empty or contains spaces")
 
 var (
 	urlScheme   = regexp.MustCompile(`^((?:jdbc:)?[A-Za-z][A-Za-z0-9+]*)://`)
 	commentLine = regexp.MustCompile(`(?m)^[ \t]*#.*$`)
-	// credentials matches a value that has swallowed a password, as in "user= password=secret".
+	// credentials matches an option's value that includes a password by mistake. For example, in
+	// "user= password=secret", the value of user is "password=secret".
 	credentials = regexp.MustCompile(`(?i)(password|pwd)\s*=|://`)
 	optionName  = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_.]*$`)
 	// atSignOption matches the query parameters whose values can legitimately contain an @.
 	atSignOption = regexp.MustCompile(`[?&](user|password|dbname|passfile|options|(fallback_)?application_name|ssl[a-z]+)=[^&]*`)
-	// namedOption finds the option that an error of pgx is about.
+	// namedOption finds the name of the offending option in a pgx error message.
 	namedOption = regexp.MustCompile(`\b(port|service|connect_timeout|ssl(mode|certmode|cert|key|password)|target_session_attrs|channel_binding|require_auth|m(in|ax)_protocol_version)\b`)
 )
 

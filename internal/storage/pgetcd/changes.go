@@ -31,7 +31,7 @@ func (m *memory) begin() *changes {
 	return &changes{view: v, base: v.revision, name: 1 + rand.Int64N(1<<62)}
 }
 
-// reading returns a batch for read-only transactions on a view.
+// reading returns a batch that runs read-only transactions on the given view.
 func reading(v view) *changes { return &changes{view: v, base: v.revision} }
 
 // Read implements mvcc.KV.

@@ -20,9 +20,9 @@ func (s *Server) Client() *clientv3.Client {
 	return c
 }
 
-// watcher hides a context's values from the etcd client, which formats the context as a key for its
-// streams. Formatting would race with changes to those values. etcd's own in-process client does
-// the same.
+// watcher hides a context's values from the etcd client. The client formats the context as a string
+// to identify its watch streams, and that would race with changes to the values. etcd's own
+// in-process client also hides them.
 type watcher struct{ clientv3.Watcher }
 
 type valuelessContext struct{ context.Context }

@@ -17,11 +17,12 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// ignoredOptions make no difference here: only one host is writable, requests have their own
-// timeouts, and neither GSSAPI nor TLS compression is used.
+// ignoredOptions lists the libpq options that make no difference here: only one host is writable,
+// requests have their own timeouts, and neither GSSAPI nor TLS compression is used.
 var ignoredOptions = []string{"load_balance_hosts", "tcp_user_timeout", "gsslib", "gssdelegation", "sslcompression", "sslkeylogfile"}
 
-// unsupportedOptions ask for protection that pgx cannot give, so ignoring them would be unsafe.
+// unsupportedOptions lists the libpq options that require security features that pgx lacks.
+// Ignoring these options would be unsafe.
 var unsupportedOptions = []struct {
 	name     string
 	harmless []string // values that request no protection

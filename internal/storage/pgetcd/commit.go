@@ -36,8 +36,8 @@ WHERE (SELECT coalesce(max(revision), 1) FROM log) = $10 AND (SELECT format = $1
 type write struct {
 	apply  func(c *changes) error // may run several times; only the last run takes effect
 	leases []int64                // leases that the transaction refers to
-	// revokes is the ID of a lease to revoke, or 0. If expired is true, the lease is revoked only
-	// if it has expired.
+	// revokes is the ID of a lease to revoke, or 0. If the expired field is true, the lease is
+	// revoked only if it has expired.
 	revokes int64
 	expired bool
 
@@ -154,7 +154,7 @@ func finish(batch []*write, err error) {
 }
 
 // retryable returns the writes that have not timed out, and fails the others. As with a timeout in
-// etcd, the outcome of a failed write is unknown.
+// etcd, a write that fails this way may or may not have been committed.
 func retryable(batch []*write, err error) (left []*write) {
 	if isPermanent(err) {
 		finish(batch, err)
@@ -170,18 +170,19 @@ func retryable(batch []*write, err error) (left []*write) {
 	return left
 }
 
-// try makes one attempt to commit a batch. If exclusive is false, it commits optimistically, which
-// succeeds only if the log has no revisions that the memory lacks. Otherwise it calls tryExclusive,
-// which takes the log's lock before it updates the memory.
+// try makes one attempt to commit a batch. If exclusive is false, the commit is optimistic: it
+// succeeds only if the in-memory state already has every revision of the log. If exclusive is true,
+// try calls tryExclusive, which locks the log before it updates the in-memory state.
 //
-// If done is false and err is nil, another server wrote first. unknown holds the changes that may
-// or may not have been committed when an error occurred.
+// If done is false and err is nil, another server wrote first. After an error, the result named
+// unknown holds the changes that may or may not have been committed.
 func (s *Server) try(ctx context.Context, batch []*write, exclusive bool, sent *changes) (done bool, unknown *changes, err error) {
 	conn, err := s.pool.Acquire(ctx)
 	if err != nil {
 		return false, sent, err
 	}
-	// Abandoned commits do not pile up: one holds the log's lock, and the others reach lock_timeout.
+	// Abandoned commits do not accumulate in PostgreSQL: one of them holds the log's lock, and the
+	// others fail after lock_timeout.
 	state := commitStateOf(conn.Conn())
 	state.keepWaiting.Store(true)
 	defer func() {
@@ -256,8 +257,8 @@ func (s *Server) tryExclusive(ctx context.Context, conn *pgx.Conn, batch []*writ
 	return true, nil, nil
 }
 
-// queueLeases queues statements that look up the leases that a batch refers to, and delete revoked
-// and expired leases. The IDs of all leases found are added to existing.
+// queueLeases queues statements that look up the batch's leases, and statements that delete revoked
+// and expired leases. The ID of each lease that is found is added to the given map.
 func queueLeases(b *pgx.Batch, batch []*write, existing map[int64]bool) {
 	var named, revoked, expired []int64
 	for _, w := range batch {

@@ -9,15 +9,16 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 )
 
-// compactRows is the number of rows of history that one transaction compacts, unless that times out.
+// compactRows is the number of log rows that one transaction compacts. The number is reduced if a
+// transaction times out.
 const compactRows = 1000
 
 // batchEndSQL finds the revision that is $3 rows after revision $1, but not after revision $2.
 const batchEndSQL = "SELECT least($2::bigint, (SELECT revision FROM log WHERE revision > $1 ORDER BY revision OFFSET $3 LIMIT 1))"
 
-// compactSQL deletes the rows that no read or watch at revision $2 or later needs: superseded
-// versions and deletion markers. It examines only the rows since the previous compaction, $1. It
-// never deletes the last row of the log.
+// compactSQL deletes superseded versions and deletion markers, unless a read or watch at revision
+// $2 or later needs them. It examines only the rows since revision $1, where the previous
+// compaction ended. It never deletes the last row of the log.
 const compactSQL = `WITH since AS (SELECT revision, key, version, replaced FROM log WHERE revision >= $1 AND revision <= $2),
   gone AS (SELECT replaced AS revision, key FROM since WHERE replaced > 0 UNION SELECT revision, key FROM since WHERE version = 0 AND revision < $2)
 DELETE FROM log USING gone WHERE log.revision = gone.revision AND log.key = gone.key`

@@ -84,8 +84,8 @@ func (c *Config) pool(ctx context.Context) (*pgxpool.Pool, error) {
 	return pgxpool.NewWithConfig(ctx, config)
 }
 
-// withConn runs f on a connection of the pool, with a timeout. It fails if f commits something that
-// is not replicated.
+// withConn runs f on a connection of the pool, with a timeout. It returns an error if f commits a
+// transaction that the synchronous standbys do not confirm.
 func (s *Server) withConn(ctx context.Context, f func(context.Context, *pgx.Conn) error) error {
 	attempt, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
@@ -106,8 +106,8 @@ func (s *Server) queryRow(ctx context.Context, sql string, args []any, into ...a
 	return err
 }
 
-// checkConnection rejects a PostgreSQL version that is too old, and a pooler that shares one
-// session between connections.
+// checkConnection returns an error if PostgreSQL is too old, or if the address belongs to a
+// connection pooler that shares one session between connections.
 func (c *Config) checkConnection(ctx context.Context) error {
 	first, err := c.connect(ctx)
 	if err != nil {

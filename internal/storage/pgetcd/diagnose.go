@@ -12,9 +12,10 @@ import (
 // diagnoseTimeout is short because the database may be unreachable.
 const diagnoseTimeout = time.Second
 
-// diagnoseSQL reports whether commits wait for a standby. It also terminates this program's sessions
-// that hold a lock of the store and whose client went silent in the middle of a request. PostgreSQL
-// considers them active, so idle_in_transaction_session_timeout does not end them.
+// diagnoseSQL reports whether commits are waiting for a standby. It also terminates any session of
+// this program that holds one of the store's locks while its client has stopped responding in the
+// middle of a request. PostgreSQL considers such sessions active, so
+// idle_in_transaction_session_timeout does not end them.
 const diagnoseSQL = `SELECT
   current_setting('synchronous_standby_names') <> '' AND NOT EXISTS (SELECT FROM pg_stat_replication)
     OR EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND state_change < now() - interval '1 second'),
@@ -29,8 +30,8 @@ func isTimeout(err error) bool {
 	return errors.Is(err, context.DeadlineExceeded) || sqlState(err) == lockNotAvailable
 }
 
-// diagnose adds the cause to a timeout, and frees the locks of silent connections so that the next
-// attempt can succeed. It returns other errors unchanged.
+// diagnose adds the cause to a timeout error. It also frees the locks of unresponsive connections,
+// so that the next attempt can succeed. It returns other errors unchanged.
 func (c *Config) diagnose(ctx context.Context, q rowQuerier, err error) error {
 	if !isTimeout(err) || errors.Is(err, ErrUnreplicated) {
 		return err

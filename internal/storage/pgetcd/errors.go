@@ -44,7 +44,8 @@ const (
 	queryCanceled    = "57014"
 )
 
-// causes explains SQLSTATE codes. Every API client can read these texts, so they quote nothing.
+// causes maps SQLSTATE codes to explanations. Every API client can read these texts, so they
+// include no details from the database.
 var causes = map[string]error{
 	"25006":          errReadOnly,
 	"28000":          errLogin,
@@ -94,7 +95,8 @@ func withCause(err error) error {
 	return err
 }
 
-// outage returns what a client receives when its request has finally failed with err.
+// outage returns the error that a client receives when the last attempt at its request has failed
+// with err.
 func outage(err error) error {
 	if cause := Cause(err); cause != nil {
 		return outageError{cause}
@@ -108,13 +110,14 @@ type outageError struct{ cause error }
 func (e outageError) Error() string { return e.cause.Error() }
 func (e outageError) Unwrap() error { return e.cause }
 
-// Is marks the wait for a standby as a timeout, which the API reports as 504.
+// Is classifies an error from waiting for a standby as a timeout, which the API reports as 504.
 func (e outageError) Is(target error) bool {
 	return target == context.DeadlineExceeded && errors.Is(e.cause, ErrUnreplicated)
 }
 
-// GRPCStatus avoids the code Unavailable. etcd's client would retry a read until its deadline, and
-// then report only the deadline.
+// GRPCStatus returns the code Internal rather than Unavailable. With Unavailable, etcd's client
+// would retry a read until the deadline, and would report the expired deadline instead of the
+// cause.
 func (e outageError) GRPCStatus() *status.Status { return status.New(codes.Internal, e.Error()) }
 
 // errUnavailable is returned to clients while PostgreSQL is not responding. The etcd client retries

@@ -10,7 +10,8 @@ import (
 // IsListening reports whether the listener has connected, which it does in the background.
 func (s *Server) IsListening() bool { return s.since.Load() != nil }
 
-// ConnectedFor backdates the listener's connection. A listener that connects later overwrites the time.
+// ConnectedFor pretends that the listener has been connected for the duration d. If the listener
+// connects after this call, it overwrites the simulated time.
 func (s *Server) ConnectedFor(d time.Duration) {
 	began := time.Now().Add(-d)
 	s.since.Store(&began)

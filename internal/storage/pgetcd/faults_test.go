@@ -83,7 +83,7 @@ func onLog(event, statement string) string {
 
 const removeFault = "DROP FUNCTION infra.fault CASCADE"
 
-// A failed write names its cause, and writes succeed again once the cause is gone.
+// When a write fails, the error states the cause. Writes succeed again once the cause is gone.
 func TestNamedCauses(t *testing.T) {
 	t.Parallel()
 	const reconnect = "; COMMIT; SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE usename = 'server'"
@@ -114,7 +114,8 @@ func TestNamedCauses(t *testing.T) {
 	})
 }
 
-// A canceled compaction names the cause and keeps its progress, and the next one finishes the work.
+// When a compaction is canceled, the error states the cause and the progress is kept. The next
+// compaction finishes the work.
 func TestCompactionInBatches(t *testing.T) {
 	db := testpostgres.New(t)
 	store := pgetcd.Config{Database: db.DSN()}

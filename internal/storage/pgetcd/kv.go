@@ -135,7 +135,7 @@ func (s *Server) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, er
 	return resp, nil
 }
 
-// leasesOf appends the leases of all puts in a transaction to all.
+// leasesOf appends the lease IDs of a transaction's put operations to the given slice.
 func leasesOf(r *pb.TxnRequest, all []int64) []int64 {
 	for _, ops := range [][]*pb.RequestOp{r.Success, r.Failure} {
 		for _, op := range ops {

@@ -18,8 +18,8 @@ import (
 const hour = 3600
 
 // TestLeasesUseDatabaseClock checks that a lease expires by PostgreSQL's clock, but only after the
-// server has been connected for the lease's TTL. Until then, the holder may have been unable to
-// renew it.
+// server has been connected to PostgreSQL for the lease's TTL. While the server was disconnected,
+// the holder may have been unable to renew the lease.
 func TestLeasesUseDatabaseClock(t *testing.T) {
 	store := newStore(t)
 	s := start(t, store)

@@ -40,8 +40,8 @@ func (s *Server) listen(ctx context.Context) {
 	}
 }
 
-// listenOnce follows the log on one connection until it fails. It calls onConnected once it is
-// listening.
+// listenOnce follows the log on one connection until the connection fails. It calls onConnected
+// once LISTEN has succeeded.
 func (s *Server) listenOnce(ctx context.Context, onConnected func()) error {
 	conn, err := s.config.connect(ctx)
 	if err != nil {

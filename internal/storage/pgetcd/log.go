@@ -10,7 +10,7 @@ import (
 )
 
 // logUpdateSQL reads the log entries after revision $1. In the same snapshot, it reads the store's
-// metadata and checks that the log still contains revision $1 from commit $2.
+// metadata, and checks that the log still contains revision $1 with the commit ID $2.
 const logUpdateSQL = `SELECT s.format, s.compacted, coalesce(s.missing, 0), EXISTS (SELECT FROM log WHERE revision = $1 AND batch = $2),
   (SELECT current_setting('synchronous_standby_names') <> ''), l.revision, l.key, l.value, l.created, l.version, l.lease, l.batch
 FROM store s LEFT JOIN log l ON l.revision > $1 ORDER BY l.revision, l.part`
@@ -96,8 +96,8 @@ func (s *Server) readAll(ctx context.Context, q querier, known int64) error {
 	return s.applyLog(ctx, from, rows)
 }
 
-// applyLog checks the rows of logUpdateSQL and applies them to the memory. known is the view on
-// which the query was based.
+// applyLog checks the rows that logUpdateSQL returned, and applies them to the in-memory state. The
+// argument named known is the view on which the query was based.
 func (s *Server) applyLog(ctx context.Context, known view, rows pgx.Rows) error {
 	n, err := readLogUpdate(rows)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 )
 
 // maxHistory is the approximate number of bytes of history that a server keeps in memory. A watch
-// or read at an older revision fails as compacted.
+// or read at a revision before that history fails with etcd's compaction error.
 const maxHistory = 64 << 20
 
 // item is one immutable version of a key, created by a put or a deletion.
@@ -59,7 +59,8 @@ type view struct {
 	leased *tree // items that have a lease, ordered by lease
 	events []event
 	size   int // size of events, in bytes
-	// batch is the ID of the commit that created revision, or 0 if there is none.
+	// batch is the ID of the commit that created the view's revision, or 0 if there is no such
+	// commit.
 	batch int64
 }
 
@@ -108,8 +109,8 @@ func after(events []event, revision int64) int {
 	return sort.Search(len(events), func(i int) bool { return events[i].item.revision > revision })
 }
 
-// span is a range of keys. A nil end selects only key, and an empty end means that there is no
-// upper bound.
+// span is a range of keys. If end is nil, the span contains only its first key. If end is empty but
+// not nil, the span has no upper bound.
 type span struct{ key, end []byte }
 
 func (s span) has(key []byte) bool {

@@ -14,8 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// Eight migrations wait for one that is killed halfway. The tables are created once, and no lock
-// remains.
+// Eight migrations wait for another migration, which is killed halfway. The tables must be created
+// exactly once, and no lock may remain.
 func TestConcurrentMigrationsRunOnce(t *testing.T) {
 	store := newStore(t)
 	killed := must[*pgx.Conn](t)(pgx.Connect(t.Context(), store.Database))

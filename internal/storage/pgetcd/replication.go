@@ -24,7 +24,8 @@ import (
 // commit waits for the standbys. It finds nothing if a failover has lost the row in the meantime.
 const confirmSQL = "SELECT FROM log WHERE revision = $1 AND batch = $2 LIMIT 1 FOR KEY SHARE"
 
-// confirm returns nil once the synchronous standbys, if there are any, have all rows of n.
+// confirm returns nil once the synchronous standbys have received all rows of the update. It also
+// returns nil if there are no such standbys.
 func (s *Server) confirm(ctx context.Context, n logUpdate) error {
 	known, _ := s.memory.now()
 	if !n.synchronous || len(n.items) == 0 || n.last() == known.revision && n.batch == known.batch {
@@ -41,7 +42,8 @@ func (s *Server) confirm(ctx context.Context, n logUpdate) error {
 
 // commitState tracks the waits for replication on one connection.
 type commitState struct {
-	// interrupted is set when PostgreSQL warns that it stopped waiting. It still reports success.
+	// interrupted is set when PostgreSQL warns that it stopped waiting for the standbys. PostgreSQL
+	// still reports such a commit as successful.
 	interrupted atomic.Bool
 	// keepWaiting suppresses the cancel request that pgx sends when it abandons the connection. The
 	// commit then stays invisible until it is replicated, and reads continue in the meantime.
@@ -75,7 +77,8 @@ func commitStateOf(conn *pgx.Conn) *commitState {
 	return conn.PgConn().CustomData()[commitStateKey].(*commitState)
 }
 
-// replicated returns the real result of a commit on conn that returned err.
+// replicated returns the real result of a commit on conn. err is the result that PostgreSQL
+// reported.
 func replicated(conn *pgx.Conn, err error) error {
 	if commitStateOf(conn).interrupted.Swap(false) {
 		return ErrUnreplicated

@@ -39,9 +39,9 @@ func awaitSQL(t *testing.T, db *testpostgres.Server, condition string) {
 
 const waitingForStandby = " FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
 
-// A write that has not reached the standby is not acknowledged, and no replica exposes or depends
-// on it, however PostgreSQL's wait ends. The key represents a fencing token, which would be issued
-// twice if its value were lost.
+// A write that has not reached the standby must not be acknowledged, and no server may expose it or
+// depend on it. This holds no matter how PostgreSQL's wait for the standby ends. The key represents
+// a fencing token, which would be issued twice if the write were lost.
 func TestUnreplicatedWrite(t *testing.T) {
 	t.Parallel()
 	type scenario struct {

@@ -97,8 +97,9 @@ type writeSet struct {
 	deletes []span
 }
 
-// put records a put, and rejects a key that is put twice or both put and deleted. Keys in branch
-// may be put again, because they belong to the transaction's other branch and only one branch runs.
+// put adds a key to the set. It rejects a key that is put twice, or both put and deleted. The
+// branch argument lists the keys that the transaction's other branch puts. Those keys may be put
+// again, because only one branch runs.
 func (t *writeSet) put(key string, branch map[string]bool) error {
 	if t.puts[key] && !branch[key] {
 		return rpctypes.ErrGRPCDuplicateKey

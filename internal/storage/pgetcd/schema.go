@@ -97,8 +97,8 @@ func migrate(ctx context.Context, c Config) error {
 	return err
 }
 
-// makeSchema creates the schema unless it exists. An administrator may have created it for a role
-// that cannot.
+// makeSchema creates the schema unless it exists. An administrator may have created the schema in
+// advance, because the server's role is not allowed to.
 func makeSchema(ctx context.Context, tx pgx.Tx, name string) error {
 	var exists bool
 	if err := tx.QueryRow(ctx, "SELECT EXISTS (SELECT FROM pg_namespace WHERE nspname = $1)", name).Scan(&exists); err != nil || exists {

@@ -19,8 +19,8 @@ import (
 	"google.golang.org/grpc/keepalive"
 )
 
-// revisionGap is the number of revisions that each start skips. It exceeds the number of revisions
-// that a database can lose from its last few seconds.
+// revisionGap is the number of revisions that a server skips when it starts. It is larger than the
+// number of revisions that are lost if the database loses its last few seconds of commits.
 const revisionGap = 1_000_000
 
 // Config configures a Server.

@@ -111,8 +111,9 @@ func TestCompaction(t *testing.T) {
 	}
 }
 
-// TestCutOffOverACompaction disconnects a server while the history is compacted. Afterward, the
-// server must have the current state, and its watches must fail as compacted.
+// TestCutOffOverACompaction disconnects a server while the history is compacted. After it
+// reconnects, the server must have the current state, and its watches must fail with the compaction
+// error.
 func TestCutOffOverACompaction(t *testing.T) {
 	store, db := newStore(t), database(t)
 	one := client(t, start(t, store))

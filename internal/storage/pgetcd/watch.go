@@ -28,8 +28,9 @@ type watches struct {
 	nextID int64
 }
 
-// inbox queues a stream's requests without a limit. An in-process client may wait for its request
-// to be received before it reads any responses, so blocking could deadlock.
+// inbox is an unbounded queue of a stream's requests. An in-process client may wait until the
+// server receives a request before it reads any responses, so a bounded queue could cause a
+// deadlock.
 type inbox struct {
 	mu       sync.Mutex
 	requests []*pb.WatchRequest
@@ -62,9 +63,9 @@ func (i *inbox) take() []*pb.WatchRequest {
 	return all
 }
 
-// Watch implements pb.WatchServer. One goroutine serves all watches of a stream. It sends each
-// watch its events up to a revision before it reports progress to that revision, so progress never
-// overtakes events.
+// Watch implements pb.WatchServer. One goroutine serves all watches of a stream. A progress
+// notification for a revision is sent only after all events up to that revision, so it never
+// overtakes an event.
 func (s *Server) Watch(stream pb.Watch_WatchServer) error {
 	in := &inbox{some: make(chan struct{}, 1), ended: make(chan error, 1)}
 	go in.receive(stream) // The goroutine exits when this call returns and the stream ends.
@@ -142,7 +143,7 @@ func (w *watches) cancel(id int64, v view) error {
 	return nil
 }
 
-// tick sends a progress notification to each idle watch that requested them.
+// tick sends a progress notification to each idle watch that has requested such notifications.
 func (w *watches) tick(v view) error {
 	for _, one := range w.all {
 		if one.progress && one.quiet {
@@ -184,8 +185,8 @@ func (w *watches) deliver(v view) error {
 	return nil
 }
 
-// events filters and converts events for the watch. As in etcd, events at the oldest revision have
-// no previous value.
+// events filters and converts events for the watch. As in etcd, an event at the oldest available
+// revision (first) has no previous value.
 func (w *watch) events(all []event, first int64) (out []*mvccpb.Event) {
 	for _, e := range all {
 		kind := mvccpb.Event_PUT

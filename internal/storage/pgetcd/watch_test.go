@@ -83,8 +83,8 @@ func TestWatchesComeAndGo(t *testing.T) {
 	calling.Wait()
 }
 
-// TestLongHistory checks that the history in memory is bounded. Older revisions fail as compacted,
-// and the current state is complete.
+// TestLongHistory checks that the history in memory is bounded. Requests for older revisions fail
+// with the compaction error, and the current state is complete.
 func TestLongHistory(t *testing.T) {
 	s := start(t, newStore(t))
 	c, big := client(t, s), strings.Repeat("x", 1<<20)

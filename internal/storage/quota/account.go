@@ -10,15 +10,15 @@ type account struct {
 	// sizes holds the size in bytes of each object's value in etcd.
 	sizes map[id]int
 	bytes int64
-	// intents holds the size in bytes of each open intent, by object. A create with an unknown
-	// outcome has an intent but no object until its PDS responds. The map is nil if it is empty.
+	// intents holds the size in bytes of each open intent, by object. If the outcome of a create is
+	// unknown, only its intent exists until the PDS responds. An empty map is stored as nil.
 	intents map[id]int
-	// remains holds the sizes of the tombstones of dropped intents, and remainsBytes is their sum.
-	// The map is nil if it is empty.
+	// remains holds the size of each tombstone that a dropped intent left behind, and remainsBytes
+	// is the sum of those sizes. An empty map is stored as nil.
 	remains      map[id]int
 	remainsBytes int64
-	// pending holds this process's writes that the tracker may not have observed yet. It is nil if
-	// it is empty, as it is in most workspaces.
+	// pending holds this process's writes that the tracker may not have observed yet. Most
+	// workspaces have none, so an empty map is stored as nil.
 	pending map[*Reservation]bool
 	// freed holds the revision of this process's last deletion under each prefix. A later create
 	// must not be rejected just because the tracker has not observed that deletion yet.
@@ -36,7 +36,8 @@ func newAccount() *account {
 	return &account{sizes: map[id]int{}}
 }
 
-// set records the size of an entry under p. A negative size removes the entry.
+// set stores the size of an object, intent or tombstone under the prefix p. A negative size removes
+// the stored size.
 func (a *account) set(p *trackedPrefix, i id, size int) {
 	switch p.holds {
 	case holdsObjects:
@@ -49,7 +50,7 @@ func (a *account) set(p *trackedPrefix, i id, size int) {
 	}
 }
 
-// at returns the map that holds the entries of p's kind.
+// at returns the map of sizes for the data under the prefix p: objects, intents or tombstones.
 func (a *account) at(p *trackedPrefix) map[id]int {
 	switch p.holds {
 	case holdsIntents:
@@ -61,7 +62,8 @@ func (a *account) at(p *trackedPrefix) map[id]int {
 	}
 }
 
-// put sets a size in m, or removes it if it is negative. It returns nil if the map becomes empty.
+// put stores a size in m. A negative size deletes the map entry instead. put returns nil if the map
+// becomes empty.
 func put(m map[id]int, i id, size int) map[id]int {
 	if size >= 0 {
 		if m == nil {
@@ -116,8 +118,9 @@ func (a *account) idle() bool {
 	return len(a.sizes) == 0 && len(a.pending) == 0 && a.intents == nil && a.remains == nil
 }
 
-// used returns the workspace's usage, including pending writes and intents. If an object has
-// several of those, only the largest counts, and only by the amount that it adds.
+// used returns the workspace's usage, including pending writes and intents. If one object has
+// several pending writes or intents, only the largest counts, and only by the amount that it adds
+// to the object's current size.
 func (a *account) used(now time.Time) (objects int, bytes int64) {
 	objects, bytes = len(a.sizes), a.bytes+a.remainsBytes
 	coming := maps.Clone(a.intents)

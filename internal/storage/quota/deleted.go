@@ -2,9 +2,10 @@ package quota
 
 import "time"
 
-// Views and intents are followed by separate watches. If the watch of intents is behind, the intents of an object
-// that has been deleted look like a create in progress, and would keep its quota in use. A view is deleted together
-// with its intent, so the deletion of the view shows that all earlier intents of the object are gone.
+// Views and intents are followed by separate watches. If the intent watch is behind, the intents of
+// a deleted object look like a create in progress, and would still count against the quota. A view
+// is deleted together with its intent. The deletion of the view therefore proves that all earlier
+// intents of the object are gone.
 
 // objectKey identifies an object among all workspaces.
 type objectKey struct {
@@ -30,7 +31,8 @@ func (t *Tracker) viewDeletedLocked(a *account, key objectKey, revision int64) {
 	t.deletions = append(t.deletions, deletedView{key, revision, t.clock.Now().Add(unknownTerm)})
 }
 
-// forgetDeletionsLocked drops the deletions that have expired, or that the watch of intents has reached.
+// forgetDeletionsLocked discards each recorded deletion that has expired, or whose revision the
+// intent watch has reached.
 func (t *Tracker) forgetDeletionsLocked() {
 	for now := t.clock.Now(); len(t.deletions) > 0; t.deletions = t.deletions[1:] {
 		d := t.deletions[0]

@@ -5,8 +5,9 @@ import (
 	"testing"
 )
 
-// An open intent counts as the object that it may become, and not in addition to that object or to
-// the write's reservation. The tombstone of a dropped intent counts as bytes until it is deleted.
+// An open intent counts against the quota as one object. It is not counted twice if the object or
+// the write's reservation also exists. The tombstone of a dropped intent counts against the byte
+// quota until the tombstone is deleted.
 func TestIntents(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Limits{Objects: 4, Bytes: 1000}, nil)

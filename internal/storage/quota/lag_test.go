@@ -41,8 +41,8 @@ func TestGrowthOfUnobservedObject(t *testing.T) {
 	}
 }
 
-// TestShrunkMeanwhile checks that the tracker observes this process's earlier shrinking of an
-// object before it rejects growth.
+// TestShrunkMeanwhile shrinks an object while the tracker lags. Before the tracker rejects a later
+// write that needs more bytes, it must catch up and see the freed space.
 func TestShrunkMeanwhile(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Limits{Bytes: 1500}, nil)
@@ -58,8 +58,8 @@ func TestShrunkMeanwhile(t *testing.T) {
 	}
 }
 
-// TestExpiredReservationsReleaseAccount checks that a workspace's account is discarded once its
-// writes with unknown outcomes expire.
+// TestExpiredReservationsReleaseAccount checks that the tracker discards a workspace's usage entry
+// once the reservations of writes with unknown outcomes have expired.
 func TestExpiredReservationsReleaseAccount(t *testing.T) {
 	t.Parallel()
 	clock := testclock.NewFakeClock(time.Now())

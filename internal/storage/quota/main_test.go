@@ -42,8 +42,9 @@ type longTimerClock struct{ clock.RealClock }
 // NewTimer implements clock.Clock.
 func (c longTimerClock) NewTimer(time.Duration) clock.Timer { return c.RealClock.NewTimer(testTimeout) }
 
-// newWorld creates a tracker for infras, which have views, and atprotorepos, which do not. It does
-// not start the tracker. The clock defaults to a longTimerClock.
+// newWorld creates a tracker for two resources: infras, which are stored as views, and
+// atprotorepos, which are not. It does not start the tracker. The clock defaults to a
+// longTimerClock.
 func newWorld(t testing.TB, l Limits, c clock.WithTicker) *world {
 	t.Helper()
 	w := &world{TB: t, prefix: fmt.Sprintf("/test-%d", worlds.Add(1))}
@@ -84,7 +85,8 @@ func (w *world) start() (stop func()) {
 // testTimeout is long enough for a heavily loaded machine.
 const testTimeout = time.Minute
 
-// until waits until ok returns true. It calls ok with the lock held.
+// until waits for the condition to become true. It evaluates the condition with the tracker's lock
+// held.
 func (w *world) until(what string, ok func() bool) {
 	w.Helper()
 	ctx, cancel := contextOf(w.TB)

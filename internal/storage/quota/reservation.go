@@ -81,8 +81,9 @@ func (t *Tracker) write(ctx context.Context, key string, p plan) (*Reservation, 
 	return tryWithCatchUp(ctx, t, workspace, func() (*Reservation, error) { return t.reserve(workspace, i, p) })
 }
 
-// tryWithCatchUp calls try after the initial count. If try fails, it waits for the tracker to
-// observe this process's changes in the workspace, and calls try once more.
+// tryWithCatchUp waits for the initial count, and then calls the given function. If the function
+// fails, tryWithCatchUp waits for the tracker to observe this process's changes in the workspace,
+// and calls the function once more.
 func tryWithCatchUp[T any](ctx context.Context, t *Tracker, workspace string, try func() (T, error)) (none T, err error) {
 	if err := t.awaitReady(ctx, readyWait); err != nil {
 		return none, err
@@ -172,7 +173,8 @@ func (t *Tracker) releaseLocked(r *Reservation) {
 	}
 }
 
-// Freed records that this process deleted the object with the given key at revision.
+// Freed notifies the tracker that this process deleted the object with the given key, at the given
+// revision.
 func (t *Tracker) Freed(key string, revision int64) {
 	workspace, i, ok := t.parse(key)
 	if !ok || !t.Limits(workspace) {
@@ -225,8 +227,8 @@ func (t *Tracker) awaitSeen(ctx context.Context, workspace string) error {
 	return err
 }
 
-// latest returns the revision of this process's last change in the workspace, for each prefix where
-// the tracker has not observed that change yet.
+// latest returns, for each prefix, the revision of this process's last change in the workspace. It
+// omits a prefix if the tracker has already observed that change.
 func (t *Tracker) latest(workspace string) map[*trackedPrefix]int64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()

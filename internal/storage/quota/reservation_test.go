@@ -93,8 +93,10 @@ func TestDeletedIsFree(t *testing.T) {
 	w.has("one", 1, 1)
 }
 
-// TestReservationOutcomes checks that a failed write releases its quota, that a write with an
-// unknown outcome holds it for a while, and that several writes of one object count once.
+// TestReservationOutcomes checks three rules:
+//   - A failed write frees its reserved quota.
+//   - A write with an unknown outcome keeps its quota for a while.
+//   - Several writes of one object count once.
 func TestReservationOutcomes(t *testing.T) {
 	t.Parallel()
 	clock := testclock.NewFakeClock(time.Now())

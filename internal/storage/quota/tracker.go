@@ -47,7 +47,8 @@ type Tracker struct {
 	moved    chan struct{}       // closed and replaced whenever the tracker advances
 
 	intents *trackedPrefix // nil if no resource has views
-	// deletions are the recent deletions of views in their order, and deletedAt has the last revision for each object.
+	// deletions lists the recent deletions of views in order. deletedAt maps each object to the
+	// revision of its last deletion.
 	deletions []deletedView
 	deletedAt map[objectKey]int64
 }
@@ -61,8 +62,8 @@ const (
 	holdsRemains             // tombstones of dropped intents, possibly several for each object
 )
 
-// trackedPrefix is an etcd prefix that the tracker watches. Removing cut from one of its keys
-// leaves <resource>/<workspace>/<name>….
+// trackedPrefix is an etcd prefix that the tracker watches. Each of its keys consists of the string
+// in the cut field, followed by <resource>/<workspace>/<name>….
 type trackedPrefix struct {
 	prefix, cut string
 	holds       contentKind
@@ -128,8 +129,8 @@ func (t *Tracker) Run(ctx context.Context) error {
 // followPause is the delay before a prefix is listed again after a failure.
 const followPause = time.Second
 
-// follow lists and watches one prefix, and lists it again if the watch fails. The previous counts
-// remain in use until then.
+// follow lists and watches one prefix. If the watch fails, follow lists the prefix again. The
+// previous counts apply until the new list is complete.
 func (t *Tracker) follow(ctx context.Context, p *trackedPrefix) {
 	logged := false
 	for ctx.Err() == nil {
@@ -244,8 +245,8 @@ func (t *Tracker) apply(p *trackedPrefix, events []*clientv3.Event, names map[st
 	t.reachedLocked(p, last)
 }
 
-// reachedLocked records that p has been counted up to revision, and releases the reservations that
-// are no longer needed.
+// reachedLocked notes that all changes under p have been counted up to the given revision. It drops
+// the reservations that are no longer needed.
 func (t *Tracker) reachedLocked(p *trackedPrefix, revision int64) {
 	p.revision = max(p.revision, revision)
 	var still []*Reservation
@@ -300,8 +301,8 @@ func (t *Tracker) dropIdleLocked(workspace string) {
 	}
 }
 
-// parse splits an etcd key. It copies the parts so that they do not retain the key, and interns the
-// resource name in names.
+// parse splits an etcd key. It copies the parts so that they do not keep the whole key in memory,
+// and uses the given map to intern the resource name.
 func (p *trackedPrefix) parse(key string, names map[string]string) (workspace string, i id, ok bool) {
 	parts := strings.SplitN(strings.TrimPrefix(key, p.cut), "/", 3)
 	if len(parts) != 3 || p.holds != holdsRemains && strings.Contains(parts[2], "/") {

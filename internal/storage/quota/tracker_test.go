@@ -50,8 +50,9 @@ func TestCounts(t *testing.T) {
 	}
 }
 
-// TestCompacted checks that the tracker lists again after its watch fails as compacted. It does not
-// run in parallel, because it compacts the history of all tests.
+// TestCompacted checks that the tracker lists again after its watch fails with the compaction
+// error. The test does not run in parallel, because it compacts the etcd history that all tests
+// share.
 func TestCompacted(t *testing.T) {
 	w := newWorld(t, Limits{}, nil)
 	p := w.places[0]

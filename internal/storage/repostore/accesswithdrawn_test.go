@@ -7,8 +7,9 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// After access is withdrawn, the PDS is not contacted, even to settle an open intent. The intent is
-// dropped when it expires. When access returns, the view follows the record.
+// After access to a repository is withdrawn, the PDS is not contacted, even to finish an open
+// intent. The intent is dropped when it expires. When access is granted again, the view is updated
+// from the record.
 func TestWithdrawnAccessUnderAnOpenIntent(t *testing.T) {
 	for name, f := range map[string]memFault{"the put was committed": {lost: true}, "the put arrives late": {late: true}} {
 		t.Run(name, func(t *testing.T) {

@@ -19,9 +19,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// barrier waits until the views of the request's workspace are at least as new as its repositories
-// are now (I7). It does nothing for the wildcard workspace, or for internal callers, which have no
-// workspace.
+// barrier waits until the views in the request's workspace include every commit that the
+// workspace's repositories had at the time of the call (invariant I7 in doc.go). It does nothing
+// for the wildcard workspace, or for internal callers, which have no workspace.
 func (h *Hub) barrier(ctx context.Context) (err error) {
 	ws, ok := workspaces.From(ctx)
 	if !ok || ws == workspaces.All {
@@ -67,8 +67,8 @@ func (h *Hub) staleOr(ctx context.Context, m *mount, err error) error {
 	return fmt.Errorf("AtprotoRepo %q (%s at %s): %w; to read without it, set its spec.staleReads to Allow or spec.access to None", m.Name, m.Repo.DID(), m.Repo.Host(), err)
 }
 
-// unused reports whether no object in the workspace is bound to this repository, and no record of
-// it would get an object automatically.
+// unused reports whether no object in the workspace is bound to this repository, and none of the
+// repository's records would get an object automatically.
 func (m *mount) unused(ctx context.Context) (bool, error) {
 	if m.Default || m.collects() {
 		return false, nil
@@ -77,7 +77,7 @@ func (m *mount) unused(ctx context.Context) (bool, error) {
 	return !found, err
 }
 
-// barrier waits until this repository's views have reached its head.
+// barrier waits until the views have reached the repository's latest commit.
 func (m *mount) barrier(ctx context.Context) error {
 	if m.Access == AccessNone {
 		return nil
@@ -110,16 +110,17 @@ type catchUpSource interface {
 	CatchUp(ctx context.Context, did, rev string) error
 }
 
-// polling reports whether the event source currently polls. Waiting for such a source is slow, but
-// it can find the changed records on demand with a few requests.
+// polling reports whether the event source currently polls. Waiting for the next poll is slow, but
+// such a source can find the changed records on demand with a few requests.
 func (m *mount) polling() bool {
 	p, ok := m.Source.(interface{ Polling() bool })
 	return ok && p.Polling()
 }
 
-// reach returns when every change up to rev is in the views. It first waits up to eventWait for
-// events, because an idle PDS announces commits late. It then fetches the missing commits if the
-// source supports that. If this fails, or takes longer than a resync would, it runs a resync.
+// reach returns when every change up to rev is in the views. It tries these steps in order:
+//  1. Wait for events, but only for eventWait, because an idle PDS announces commits late.
+//  2. Fetch the missing commits, if the event source supports that.
+//  3. Run a resync, if the fetch fails or takes longer than a resync would.
 func (m *mount) reach(ctx context.Context, rev string, eventWait time.Duration) (err error) {
 	by := metrics.CatchUpCurrent
 	defer func() {
@@ -208,9 +209,9 @@ func (m *mount) latestHead(ctx context.Context) (atproto.Commit, error) {
 }
 
 // flight lets concurrent callers share one run of a function. Unlike singleflight, it never adds a
-// caller to a run that started before the call, because that run may have missed a change that the
-// caller already knows about (I7). The caller joins the next run instead, so it waits for at most
-// two runs.
+// caller to a run that started before the call. Such a run may have missed a change that the caller
+// has already seen (invariant I7 in doc.go). The caller joins the next run instead, so it waits for
+// at most two runs.
 type flight struct {
 	owner     *Hub   // owns the goroutines of the runs
 	workspace string // the workspace in the context of each run
@@ -270,8 +271,8 @@ func (f *flight) loop(fn func(context.Context) error) {
 		r.err = fn(bounded)
 		cancel()
 		close(r.done)
-		// Starting the next run and exiting are decided under one lock, so a caller never queues a
-		// run for a loop that is about to exit.
+		// The loop decides under one lock whether to start another run or to exit. A caller
+		// therefore never queues a run for a loop that is about to exit.
 		f.mu.Lock()
 		f.running, f.next = f.next, nil
 		r = f.running

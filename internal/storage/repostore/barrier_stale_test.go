@@ -14,8 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// warnings records a request's warnings. Like the API server's recorder, it drops duplicates, which
-// occur when a list falls back from the cache to the storage and runs the barrier again.
+// warnings collects a request's warnings. Like the API server's recorder, it drops duplicates. A
+// duplicate occurs when a list falls back from the cache to the storage and runs the barrier again.
 type warnings struct {
 	mu  sync.Mutex
 	all []string
@@ -29,8 +29,8 @@ func (w *warnings) AddWarning(_, text string) {
 	}
 }
 
-// If an AtprotoRepo allows stale reads, they succeed during an outage with a warning that names the
-// repository and the rev.
+// If an AtprotoRepo allows stale reads, reads succeed during a PDS outage. They return a warning
+// that contains the repository and the rev.
 func TestStaleReads(t *testing.T) {
 	w := newWorld(t)
 	r := w.prepareLive("A")

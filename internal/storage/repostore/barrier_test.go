@@ -207,8 +207,8 @@ func TestUnavailableRepository(t *testing.T) {
 	}
 }
 
-// checkUnaffectedByOutage checks that private writes, reads with a resourceVersion, watches and
-// other workspaces work during an outage.
+// checkUnaffectedByOutage checks that the following work during a PDS outage: writes of an object's
+// private part, reads with a resourceVersion, watches, and requests to other workspaces.
 func checkUnaffectedByOutage(t *testing.T, r *replica, since int64) {
 	t.Helper()
 	opts := storage.ListOptions{ResourceVersion: fmt.Sprint(since), Recursive: true, Predicate: storage.Everything}
@@ -248,8 +248,8 @@ func checkUnaffectedByOutage(t *testing.T, r *replica, since int64) {
 	}
 }
 
-// eventObject returns the object of a watch event. It removes the wrapper with which the Cacher
-// encodes an object only once for all watchers.
+// eventObject returns the object of a watch event. The Cacher wraps each object so that it is
+// encoded only once for all watchers, and eventObject removes that wrapper.
 func eventObject(e watch.Event) runtime.Object {
 	if c, ok := e.Object.(runtime.CacheableObject); ok {
 		return c.GetObject()

@@ -17,8 +17,8 @@ func following(name, repo, uri string) *widget {
 	return w
 }
 
-// An object follows the existing record in spec.record.uri. A binding that cannot be satisfied
-// returns 422.
+// If spec.record.uri refers to an existing record, the object follows that record. If the object
+// cannot be bound to the record, the request fails with 422.
 func TestFollow(t *testing.T) {
 	r := newReplicaWithObject(t)
 	r.hub.SetRepo(MountedRepo{Workspace: r.ws, Name: "side", Repo: newMemRepo("did:plc:carolcarolcarolcarolcarol"), Access: AccessReadWrite})
@@ -102,7 +102,8 @@ func TestBindPrivateObject(t *testing.T) {
 	}
 }
 
-// With access Read, records are served but not written. With access None, the PDS is not contacted.
+// If an AtprotoRepo's access is Read, records are served but not written. If its access is None,
+// the PDS is not contacted.
 func TestAccess(t *testing.T) {
 	r := newReplicaWithObject(t)
 	r.mount(AccessRead)

@@ -13,7 +13,8 @@ import (
 // of concurrent ingests.
 const bulk = 8 * parallel
 
-// manyRecords creates bulk records and their views. The PDS then takes 2 ms to prove a record.
+// manyRecords creates many records (see the constant bulk) and their views. It then makes the PDS
+// take 2 ms to return the proof of a record.
 func manyRecords(t *testing.T) *replica {
 	t.Helper()
 	r := newWorld(t).replica("A")
@@ -34,8 +35,9 @@ func manyRecords(t *testing.T) *replica {
 	return r
 }
 
-// When many records are deleted externally, one deletion must not restart the ingest of another.
-// With hundreds of records, some ingest would always lose, and every consistent read would fail.
+// When many records are deleted externally, one deletion must not restart the ingest of another
+// record. Otherwise, with hundreds of records, some ingest would always be restarted, and every
+// consistent read would fail.
 func TestManyDeletedElsewhere(t *testing.T) {
 	r := manyRecords(t)
 	for i := range bulk {

@@ -145,7 +145,7 @@ func (r *casRun) keepGoing() bool {
 	return since < 3*time.Second || since < time.Minute && len(r.history)-r.unknown < 50
 }
 
-// note records an operation that started at begun and has just ended.
+// note adds an operation that has just ended to the history. begun is the operation's start time.
 func (r *casRun) note(client int, begun time.Time, in casIn, out casOut) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

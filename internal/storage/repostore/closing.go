@@ -13,14 +13,14 @@ import (
 
 // No replica binds a new object to an AtprotoRepo that is being deleted. See objectdb/db.go.
 
-// CloseRepo stops all replicas from binding objects to an AtprotoRepo. A binding that began earlier
-// is either complete or reported by Writing. CloseRepo is idempotent.
+// CloseRepo stops all replicas from binding objects to an AtprotoRepo. A binding that began before
+// the call is either complete, or is reported by Hub.Writing. CloseRepo is idempotent.
 func (h *Hub) CloseRepo(ctx context.Context, workspace, name string, uid types.UID) error {
 	return h.db.MarkClosing(ctx, workspace, name, uid)
 }
 
-// binding runs a transaction that binds an object to m, on condition that m is not closing. ok
-// reports whether the transaction's comparisons succeeded.
+// binding runs a transaction that binds an object to m, on condition that m's AtprotoRepo is not
+// being deleted. ok reports whether the transaction's comparisons succeeded.
 func (h *Hub) binding(ctx context.Context, m *mount, txn func(notClosing clientv3.Cmp) (ok bool, err error)) (ok bool, err error) {
 	if err := h.accepts(m); err != nil {
 		return false, err

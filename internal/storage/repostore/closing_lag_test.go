@@ -13,8 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// A replica that has not yet observed the deletion of an AtprotoRepo must not bind objects to it in
-// any way. A new AtprotoRepo with the same name is not affected.
+// A replica must not bind any object to an AtprotoRepo that is being deleted, even if the replica
+// has not observed the deletion yet. A new AtprotoRepo with the same name is not affected.
 func TestClosingRepoThatThisReplicaHasNotSeen(t *testing.T) {
 	w := newWorld(t)
 	leader, r := w.replica("A"), w.replica("B")
@@ -85,7 +85,8 @@ func TestClosingRepoThatThisReplicaHasNotSeen(t *testing.T) {
 	}
 }
 
-// The closing key of an AtprotoRepo has a lease, which is renewed only when it is close to expiry.
+// The etcd key that marks an AtprotoRepo as closing has a lease. The lease is renewed only when it
+// is close to expiry.
 func TestClosingKeyHasALease(t *testing.T) {
 	r := newWorld(t).replica("A")
 	lease := func() clientv3.LeaseID {

@@ -49,8 +49,8 @@ func TestClosingRepo(t *testing.T) {
 	}
 }
 
-// A create that started before the deletion of its AtprotoRepo is either refused, or reported by
-// Writing until its object exists.
+// A create starts before its AtprotoRepo is deleted. Either the create is refused, or Hub.Writing
+// reports it until the new object exists.
 func TestCreationWhileTheRepoCloses(t *testing.T) {
 	r := newReplicaWithObject(t)
 	writing := func() bool {

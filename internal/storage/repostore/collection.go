@@ -19,8 +19,8 @@ type Collection struct {
 	Owner metav1.OwnerReference
 	// Label and Value are the key and value of the label that is set on each child.
 	Label, Value string
-	// MaxItems limits the number of the repository's records of this kind that have an object,
-	// including objects that users bound. At the limit, no more children are created. The limit
+	// MaxItems limits how many of the repository's records of this kind can have an object. Objects
+	// that users bound explicitly also count. At the limit, no more children are created. The limit
 	// does not apply to the default repository.
 	MaxItems int
 }
@@ -37,8 +37,9 @@ func (c *Collection) adopt(obj metav1.Object) {
 	}
 }
 
-// adopts reports whether a record's new object becomes a child of the collection. It does if the
-// record was never seen before, or if its object was a child before the views were lost.
+// adopts reports whether a record's new object becomes a child of the collection. That is the case
+// if the record has never been seen, or if the record's object was a child until the views were
+// lost.
 func (c *Collection) adopts(id *objectdb.Identity) bool {
 	return c != nil && (id == nil || id.Owner == c.Owner.UID)
 }
@@ -146,8 +147,8 @@ func (m *mount) collects() bool {
 	return len(m.collected) > 0 && !m.Closing
 }
 
-// A collection that is being deleted gets no new children. A child that was created after the
-// deletion listed the children would reference an owner that no longer exists. The mechanism is the
+// A collection that is being deleted gets no new children. The deletion lists the children, and
+// a child created after that would reference an owner that no longer exists. The mechanism is the
 // same as for an AtprotoRepo; see closing.go.
 
 // CloseCollection stops all replicas from creating children of the collection. The caller repeats
@@ -156,8 +157,8 @@ func (h *Hub) CloseCollection(ctx context.Context, workspace, name string, uid t
 	return h.db.MarkClosing(ctx, workspace, name, uid)
 }
 
-// closedCollection removes a collection from this replica if any replica has marked it as closing.
-// It reports whether the collection is closing.
+// closedCollection removes a collection from this replica if any replica has marked the collection
+// as closing. It reports whether the collection is closing.
 func (h *Hub) closedCollection(ctx context.Context, m *mount, nsid string, c *Collection) (bool, error) {
 	closing, err := h.db.Closing(ctx, m.Workspace, c.Owner.Name, c.Owner.UID)
 	if err != nil || !closing {
@@ -182,8 +183,9 @@ func (h *Hub) closedCollection(ctx context.Context, m *mount, nsid string, c *Co
 type child struct {
 	of *Collection
 	in *mount
-	// countedAt is the etcd revision at which the collection was below its limit. If it is not
-	// zero, the transaction requires that no other record of the kind has got an object since.
+	// countedAt is the etcd revision at which the collection was found to be below its limit. If
+	// countedAt is not zero, the transaction fails if another record of the kind has received an
+	// object since that revision.
 	countedAt int64
 }
 

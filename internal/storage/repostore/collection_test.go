@@ -24,14 +24,15 @@ func aCollection(name string, most int) *Collection {
 	}
 }
 
-// collector is a replica with a second, non-default repository named side.
+// collector is a replica with a second, non-default repository named "side".
 type collector struct {
 	*replica
 	side *memRepo
 	src2 *memSource
 }
 
-// collecting returns a new replica that also mounts side. Several replicas can share side.
+// collecting returns a new replica that also mounts the given repository as "side". Several
+// replicas can share that repository.
 func collecting(w *world, name string, side *memRepo, a Access) *collector {
 	c := &collector{replica: w.replica(name), side: side, src2: newMemSource(side)}
 	c.src2.stall()
@@ -50,7 +51,7 @@ func (c *collector) mountSide(a Access, change ...func(*MountedRepo)) {
 
 func (c *collector) s() *mount { return c.hub.mountNamed(c.ws, "side") }
 
-// deliverSide delivers and ingests the pending events of side.
+// deliverSide delivers and ingests the pending events of the "side" repository.
 func (c *collector) deliverSide() {
 	c.t.Helper()
 	for c.src2.waiting() > 0 {
@@ -65,7 +66,7 @@ func (c *collector) collect(col *Collection) {
 	c.hub.SetCollection(c.ws, "side", widgetCollection, col)
 }
 
-// names returns the names of side's objects from a consistent list.
+// names returns the names of the objects of the "side" repository, using a consistent list.
 func (c *collector) names() []string {
 	c.t.Helper()
 	all, err := c.list(c.ctx())
@@ -114,9 +115,9 @@ func (c *collector) isChild(name string, of *Collection) {
 
 func uri(rkey string) string { return objectdb.URIOf(sideDID, recordKey(rkey)).String() }
 
-// A collection creates children for existing and new records. It skips records that are
-// bound or detached, and names that are in use. Deleting a record deletes its child, and a
-// recreated record gets a new child.
+// A collection creates children for existing and new records. It skips a record that is already
+// bound or was detached, or whose name belongs to another object. Deleting a record deletes its
+// child, and a recreated record gets a new child.
 func TestCollection(t *testing.T) {
 	c := collecting(newWorld(t), "A", newMemRepo(sideDID), AccessReadWrite)
 	for _, name := range []string{"one", "bound", "taken", "Not_A_Name", "detached"} {
@@ -237,7 +238,8 @@ func TestCollectionBound(t *testing.T) {
 		t.Fatal(err)
 	}
 	full("bound by name", 0, "b", "c", "e", "f", "mine")
-	// A record that waits for its name does not also wait for capacity, even after a resync.
+	// If another object has a record's name, the record is not also listed as waiting for capacity,
+	// even after a resync.
 	if _, err := c.create(c.ctx(), aWidget("z", "mine")); err != nil {
 		t.Fatal(err)
 	}
@@ -291,8 +293,9 @@ func TestCollectionBoundOfTwoReplicas(t *testing.T) {
 	}
 }
 
-// The children of a large repository are built from an export until the limit is near, and then
-// ingested one at a time. Records over the limit cost no requests.
+// The children of a large repository are built from one export of the repository. When the limit is
+// near, the remaining records are ingested one at a time. Records over the limit cause no PDS
+// requests.
 func TestCollectionOfABigRepository(t *testing.T) {
 	w := newWorld(t)
 	side := newMemRepo(sideDID)
@@ -313,8 +316,9 @@ func TestCollectionOfABigRepository(t *testing.T) {
 	}
 }
 
-// After the views are lost, children are rebuilt as children with their old UIDs, even if the limit
-// was lowered. An explicitly bound object does not become a child.
+// After the views are lost, each former child is rebuilt with its old UID and belongs to the
+// collection again, even if the limit was lowered. An explicitly bound object does not become a
+// child.
 func TestWipedChildrenAreRebuilt(t *testing.T) {
 	for _, n := range []int{3, 60} { // 3 records are ingested, and 60 are built from an export.
 		w := newWorld(t)

@@ -9,8 +9,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// An update's put is committed, but so many writes follow that the update cannot find its nonce. It
-// then loses every attempt to reapply its private part. It must return 504, never 409.
+// The PDS commits an update's put, but so many writes follow that the update cannot find its nonce
+// in the view. Every attempt to reapply the update's private part then conflicts with another
+// write. The update must return 504, never 409.
 func TestContendedUpdateWithACommittedPutGets504(t *testing.T) {
 	t.Parallel()
 	a, b, _ := newReplicaPair(t)

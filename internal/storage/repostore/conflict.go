@@ -15,9 +15,9 @@ import (
 
 // This file handles public writes (publicwrite.go) that race with another writer.
 
-// cancel drops an intent whose put wrote nothing. held is false if another caller settled the intent first.
-// If another writer put identical bytes, the write's private part may then be persisted; done and err
-// report the result.
+// giveUp drops an intent whose put wrote nothing. held is false if another caller had already
+// settled the intent. That caller may have persisted this write's private part, if another writer
+// put identical bytes. done and err report the result.
 func (s *Store) giveUp(ctx context.Context, w publicWrite, it *objectdb.Intent, out runtime.Object) (done outcome, held bool, err error) {
 	held, err = s.db.DropIntent(ctx, w.ref, it)
 	if err != nil || held {
@@ -46,8 +46,8 @@ func (s *Store) lostSwap(ctx context.Context, w publicWrite, it *objectdb.Intent
 	return done, err
 }
 
-// afterLostSwap continues a write after its intent was removed: by this write if held is true, otherwise by
-// another caller.
+// afterLostSwap continues a write after its intent was removed. held is true if this write removed
+// the intent, and false if another caller did.
 func (s *Store) afterLostSwap(ctx context.Context, w publicWrite, it *objectdb.Intent, held bool, out runtime.Object) (outcome, error) {
 	o := ingestOptions{wait: true}
 	if w.op == objectdb.OpUpdate && held {
@@ -62,23 +62,24 @@ func (s *Store) afterLostSwap(ctx context.Context, w publicWrite, it *objectdb.I
 			return finished, err
 		}
 	}
-	// A create that was rolled forward despite the failed swap adopted another writer's record, so it is not
-	// acknowledged.
+	// The swap failed, so a create that was rolled forward anyway has adopted another writer's
+	// record. Such a create must not be reported as successful.
 	if held || w.op != objectdb.OpCreate {
 		if ok, err := s.ownsView(ctx, w.ref, it, out); ok || err != nil {
 			return finished, err
 		}
 	}
 	if !held {
-		// The intent was either dropped, or rolled forward on identical bytes and then overwritten. Do not report a
-		// conflict, because the private part may be persisted.
+		// Either the intent was dropped, or it was rolled forward because another writer put
+		// identical bytes, and the view was overwritten later. Do not report a conflict, because
+		// this write's private part may have been persisted.
 		return finished, fmt.Errorf("%s %q: %w", s.db.Resource.Resource, w.ref.Name, ErrOvertaken)
 	}
 	return again, nil
 }
 
-// ownsView reports whether this write produced the view or a predecessor, based on the nonce (I3).
-// If so, it decodes the view into out.
+// ownsView uses the write's nonce to report whether this write produced the current view or an
+// earlier version of it (invariant I3 in doc.go). If so, it decodes the view into out.
 func (s *Store) ownsView(ctx context.Context, ref objectdb.Ref, it *objectdb.Intent, out runtime.Object) (bool, error) {
 	sn, err := s.db.Read(ctx, ref)
 	if err != nil || !sn.Exists() || !sn.Stamp.HasNonce(it.Nonce) {
@@ -87,8 +88,8 @@ func (s *Store) ownsView(ctx context.Context, ref objectdb.Ref, it *objectdb.Int
 	return true, s.db.DecodeInto(sn.Data, sn.Revision, out)
 }
 
-// overtaken handles a committed put whose intent no longer exists, because another caller rolled it forward
-// or dropped it after it expired.
+// overtaken handles a committed put whose intent no longer exists. Another caller has either rolled
+// the intent forward, or dropped it as expired.
 func (s *Store) overtaken(ctx context.Context, w publicWrite, it *objectdb.Intent, out runtime.Object) (outcome, error) {
 	sn, err := s.db.Read(ctx, w.ref)
 	switch {
@@ -103,14 +104,15 @@ func (s *Store) overtaken(ctx context.Context, w publicWrite, it *objectdb.Inten
 	}
 }
 
-// A committed put is written to the view at the rev of its commit. If the record has since been reverted to
-// match the view, another replica's full resync may have declared the view up to date, because a resync
-// ignores intents. The watermark is then past the put, whose state must no longer be exposed (I7). Every
-// transaction that finishes a put therefore compares the watermark. If the watermark is past the put, the
-// record is reread, and the write succeeds only if the record still matches.
+// A committed put is written to the view at the rev of its commit. By then, the record may have
+// been reverted to match the old view. Another replica's full resync may then have declared the
+// view up to date, because a resync ignores intents. In that case the watermark is newer than the
+// put, and the put's state must no longer be exposed (invariant I7 in doc.go). Every transaction
+// that finishes a put therefore compares the watermark. If the watermark is newer than the put, the
+// record is read again, and the write succeeds only if the record still matches the put.
 //
-// The fence need not be compared: while the intent is open, no other writer creates or deletes this view,
-// and no other object can bind the record (I2).
+// The fence need not be compared: while the intent is open, no other writer creates or deletes this
+// view, and no other object can bind the record (invariant I2).
 
 // putState is the state of a record after a put that is known to be committed.
 type putState struct {
@@ -119,8 +121,8 @@ type putState struct {
 	watermarkRevision int64
 }
 
-// putStateOf returns the current state of the record that the intent's put committed at rev. It returns nil if
-// another caller removed the intent or the view was lost.
+// putStateOf returns the current state of a record, after the intent's put was committed at rev. It
+// returns nil if another caller removed the intent or the view was lost.
 func (s *Store) putStateOf(ctx context.Context, m *mount, ref objectdb.Ref, uri objectdb.URI, it *objectdb.Intent, rev string) (*putState, error) {
 	_, sn, err := s.db.ReadByRecord(ctx, ref.Workspace, uri, &ref)
 	if err != nil {
@@ -141,16 +143,19 @@ func (s *Store) putStateOf(ctx context.Context, m *mount, ref objectdb.Ref, uri 
 	return &putState{cid: cidIn(rec), rev: commit.Rev, watermarkRevision: sn.WatermarkRevision}, nil
 }
 
-// lostWrite is a write that lost to an external edit. The ingest of that edit reports it in the
-// SyncConflict condition.
+// lostWrite is a write that was rejected because an external edit changed the record first. The
+// ingest of that edit reports the write in the SyncConflict condition.
 type lostWrite struct {
 	// base is the resourceVersion that the write was based on.
 	base string
 }
 
-// reportConflict sets the SyncConflict condition if another ingest, unaware of the write, applied the edit after
-// the intent was dropped and before the write's own ingest. It does nothing if an API write has changed the
-// record since, which would have cleared the condition, or if the edit did not change the declaration.
+// reportConflict sets the SyncConflict condition for a write that lost to an external edit.
+// Normally the write's own ingest sets the condition. But once the intent is dropped, another
+// ingest can apply the edit first, and that ingest has no information about the write.
+//
+// reportConflict does nothing if the edit did not change the declaration. It also does nothing if
+// an API write has changed the record since, because that write would have cleared the condition.
 func (s *Store) reportConflict(ctx context.Context, w publicWrite, lost *lostWrite) error {
 	before, err := s.translate.Declaration(w.base.Obj)
 	if err != nil {

@@ -10,7 +10,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// contend makes a private write of "o" lose a race, and stops its second attempt before it writes the view.
+// contend makes a private write of the object "o" conflict with another write. It then pauses the
+// private write's second attempt, just before that attempt writes the view.
 func contend(r *replica) (write <-chan result, second *gate) {
 	r.t.Helper()
 	first := r.gates.stop("update.private.before-view")
@@ -25,7 +26,8 @@ func contend(r *replica) (write <-chan result, second *gate) {
 	return write, second
 }
 
-// enqueueUpdate starts an update of "o", and returns when it waits for the earlier updates.
+// enqueueUpdate starts an update of the object "o". It returns once the update is queued behind the
+// earlier updates.
 func enqueueUpdate(r *replica, change func(*widget) error) <-chan result {
 	r.t.Helper()
 	before := r.hub.updates.Waiting()

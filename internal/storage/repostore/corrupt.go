@@ -13,9 +13,11 @@ import (
 
 // deleteCorrupt deletes a view that cannot be decoded. It also deletes the record, because the next
 // ingest would otherwise recreate the view. Like any deletion, it uses an intent and a
-// compare-and-swap, so that an ingest that read the record earlier cannot recreate the view either.
-// As in the upstream store, preconditions and validation get a nil object, and a view that can be
-// decoded is refused.
+// compare-and-swap. They prevent an ingest that has already read the record from recreating the
+// view.
+//
+// As in the upstream store, the preconditions and the validation receive a nil object, and the call
+// fails if the view can be decoded.
 func (s *Store) deleteCorrupt(ctx context.Context, ref objectdb.Ref, pre *storage.Preconditions, validate storage.ValidateObjectFunc) error {
 	for i := range attempts {
 		done, err := s.deleteCorruptOnce(ctx, ref, pre, validate)
@@ -87,8 +89,9 @@ func (s *Store) finishCorrupt(ctx context.Context, ref objectdb.Ref, sn objectdb
 	return retryOr(err)
 }
 
-// resyncAll resyncs every repository of a workspace after a view without a stamp was deleted. That
-// view's record is unknown, and it needs a new view. The ingest loop retries a failed resync.
+// resyncAll resyncs every repository of a workspace. It is called after a view without a stamp was
+// deleted. Without the stamp, it is unknown which record needs a new view. The ingest loop retries
+// a failed resync.
 func (s *Store) resyncAll(ctx context.Context, ws string) {
 	for _, m := range s.hub.mountsIn(ws) {
 		if m.Access == AccessNone {

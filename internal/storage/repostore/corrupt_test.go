@@ -12,7 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// corruptible is a test environment with one Pod that has a record and can be deleted unsafely.
+// corruptible is a test environment that allows the unsafe deletion of corrupt objects. It has one
+// Pod, which is bound to a record.
 type corruptible struct {
 	*suiteEnv
 	t     *testing.T
@@ -116,7 +117,8 @@ func TestUnsafeDeletionDeletesTheRecord(t *testing.T) {
 	c.create()
 }
 
-// An unsafe deletion deletes the record even if it was edited after the view became corrupt.
+// An unsafe deletion deletes the record, even if the record was edited after the view became
+// corrupt.
 func TestUnsafeDeletionOfAnEditedRecord(t *testing.T) {
 	t.Parallel()
 	c := newCorruptible(t)

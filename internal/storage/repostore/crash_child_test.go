@@ -27,8 +27,8 @@ type crashCase struct {
 	PDS, PLC, Account, Password string
 	// Scenario is a key of crashScenarios, and Name is the object that it operates on.
 	Scenario, Name string
-	// The process is killed when it reaches Point for the Nth time. If Point is empty, it runs to
-	// the end and prints its steps.
+	// The process is killed when it reaches Point for the Nth time. If Point is empty, the process
+	// runs to the end and prints its steps.
 	Point string
 	Nth   int
 }
@@ -104,11 +104,14 @@ func (c crashCase) open(ctx context.Context, clk clock.WithTicker, name string) 
 
 // crashScenario is an operation during which a process is killed.
 type crashScenario struct {
-	// before prepares the state in the parent process. act is the operation that the child runs.
+	// The parent process calls the first function to prepare the state. The child process runs the
+	// second function, which is the operation under test.
 	before, act func(ctx context.Context, r *replica, name string) error
-	// late is true if act runs after any intent that before left open has expired.
+	// late is true if the child's operation runs only after any intent that the preparation left
+	// open has expired.
 	late bool
-	// applied reports whether act took effect completely, and notApplied whether it had no effect.
+	// applied reports whether the operation took effect completely. notApplied reports whether it
+	// had no effect.
 	applied, notApplied func(obj *widget, record map[string]any) bool
 }
 
@@ -132,8 +135,8 @@ func foreignDelete(ctx context.Context, r *replica, name string) error {
 	return err
 }
 
-// interruptedAt returns a step that aborts act at a failpoint without any cleanup, as a crash
-// would.
+// interruptedAt returns a step that runs the given operation and aborts it at a failpoint without
+// any cleanup, as a crash would.
 func interruptedAt(point string, act func(ctx context.Context, r *replica, name string) error) func(ctx context.Context, r *replica, name string) error {
 	return func(ctx context.Context, r *replica, name string) error {
 		defer func(was func(string) bool) {

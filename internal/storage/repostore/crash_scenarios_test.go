@@ -2,8 +2,8 @@ package repostore
 
 import "context"
 
-// is returns a check that the object and the record both have the text, and that the object has the
-// labels.
+// is returns a function that checks that the object and the record both have the given text, and
+// that the object has the given labels.
 func is(text string, labels ...string) func(*widget, map[string]any) bool {
 	return func(obj *widget, record map[string]any) bool {
 		return obj != nil && record != nil && obj.Spec.Text == text && record["text"] == text && hasLabels(obj, labels...)
@@ -123,8 +123,8 @@ var crashScenarios = map[string]crashScenario{
 	"settling of a delete that did not land": {
 		before: inOrder(crashCreate, interruptedAt("delete.before-delete", erase)), act: sweepOnce, late: true, applied: is("created", "created"),
 	},
-	// A private write bypasses the intent of a crashed process, whether or not its put was
-	// committed.
+	// A private write proceeds despite the open intent of a crashed process, whether or not that
+	// process's put was committed.
 	"private update under an update that landed": {
 		before: inOrder(crashCreate, interruptedAt("update.before-view", change(public("updated", "updated")))), late: true,
 		act:     change(func(w *widget) error { setLabel(w, "private"); return nil }),

@@ -19,8 +19,10 @@ import (
 )
 
 // TestCrashMatrix kills a process at every step of every operation, while etcd and the PDS keep
-// running. The next process must find every acknowledged write intact, the interrupted operation
-// applied either completely or not at all, and no expired intents.
+// running. After the next process has started:
+//   - Every acknowledged write must be intact.
+//   - The interrupted operation must be applied either completely or not at all.
+//   - No expired intent may remain.
 func TestCrashMatrix(t *testing.T) {
 	t.Parallel()
 	pds := testpds.StartDev(t, testpds.Options{})
@@ -85,7 +87,7 @@ func (c crashCase) runChild(t *testing.T, step string) (steps []string) {
 			steps = append(steps, name)
 		}
 	}
-	// Start the next process after the intent's term has passed.
+	// Start the next process after the intent has expired.
 	next, done2, err := c.open(t.Context(), clk, "next")
 	if err != nil {
 		t.Fatal(err)

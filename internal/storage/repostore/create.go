@@ -18,7 +18,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/writequeue"
 )
 
-// Create creates an object, and its record if the object is bound to a repository.
+// Create creates an object. If the object is bound to a repository, Create also creates its record.
 func (s *Store) Create(ctx context.Context, key string, obj, out runtime.Object, ttl uint64) error {
 	ref, err := s.ref(key)
 	if err != nil {
@@ -61,8 +61,8 @@ func (s *Store) create(ctx context.Context, ref objectdb.Ref, obj, out runtime.O
 	if err != nil {
 		return err
 	}
-	// An object that retains its record can be recreated whether or not the record exists. An existing record
-	// is adopted, and a missing one is created.
+	// An object with the Retain policy can be recreated whether or not its record still exists. An
+	// existing record is adopted, and a missing record is created.
 	retains, takes, sent := s.mapper.Binding(obj).Retain, false, obj
 	obj = s.initialized(sent, follow)
 	for i := range attempts {
@@ -221,8 +221,8 @@ func notMounted(uri objectdb.URI) error {
 	return fmt.Errorf("%w: no AtprotoRepo in this workspace currently serves %s", ErrNotMounted, uri.DID)
 }
 
-// follow binds obj to an existing record, whose declaration replaces obj's. v is the view to overwrite:
-// either absent or a private object.
+// follow binds obj to an existing record, and replaces obj's declaration with the record's. v is
+// the view to overwrite. It is either absent or holds a private object.
 func (s *Store) follow(ctx context.Context, ref objectdb.Ref, v objectdb.View, m *mount, uri objectdb.URI, obj, out runtime.Object) (outcome, error) {
 	sn, rec, rev, err := s.followable(ctx, ref, m, uri)
 	if err != nil {
@@ -249,8 +249,8 @@ func (s *Store) follow(ctx context.Context, ref objectdb.Ref, v objectdb.View, m
 	return finished, unanswered(err)
 }
 
-// bindView is PutView for an object being bound to a record in m. It fails if another object is bound to
-// that record.
+// bindView calls PutView for an object that is being bound to a record in m's repository. It fails
+// if another object is bound to that record.
 func (s *Store) bindView(ctx context.Context, m *mount, ref objectdb.Ref, v objectdb.View, uri objectdb.URI, obj runtime.Object, st objectdb.Stamp, g objectdb.Guard, out runtime.Object) error {
 	ok, err := s.hub.binding(ctx, m, func(notClosing clientv3.Cmp) (bool, error) {
 		g.Also = append(append(g.Also, notClosing), s.db.Unbound(ref.Workspace, uri)...)
@@ -267,8 +267,8 @@ func (s *Store) bindView(ctx context.Context, m *mount, ref objectdb.Ref, v obje
 }
 
 // takeOver creates an object that adopts the detached record with the same name. The client did not
-// reference the record, so the object's declaration replaces the record's. Otherwise guests that are no
-// longer wanted could start.
+// reference the record, so the object's declaration replaces the record's. Keeping the old
+// declaration could start guests that the user no longer wants.
 func (s *Store) takeOver(ctx context.Context, ref objectdb.Ref, m *mount, uri objectdb.URI, obj, out runtime.Object) (outcome, error) {
 	_, rec, rev, err := s.followable(ctx, ref, m, uri)
 	if err != nil {

@@ -121,7 +121,7 @@ func behindCache(store storage.Interface, c cacher.Config) (d *cacher.CacheDeleg
 }
 
 // workspaceKeyFunc returns a function that computes an object's storage key. The cache has no
-// request context, so the workspace comes from the object's annotation.
+// request context, so the function reads the workspace from the object's annotation.
 func workspaceKeyFunc(resourcePrefix string) func(runtime.Object) (string, error) {
 	return func(obj runtime.Object) (string, error) {
 		accessor, err := meta.Accessor(obj)

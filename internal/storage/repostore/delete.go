@@ -16,7 +16,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/writequeue"
 )
 
-// Delete removes an object, and its record unless it is retained or gone.
+// Delete removes an object. It also removes the object's record, unless the record is retained or
+// no longer exists.
 func (s *Store) Delete(ctx context.Context, key string, out runtime.Object, pre *storage.Preconditions, validate storage.ValidateObjectFunc, _ runtime.Object, opts storage.DeleteOptions) error {
 	ref, err := s.ref(key)
 	if err != nil {
@@ -89,8 +90,9 @@ func retryOr(err error) (outcome, error) {
 	return again, nil
 }
 
-// deletePrivate removes only the view. If the object was orphaned, this frees its URI, and a record that
-// has been recreated there is immediately served as a new object.
+// deletePrivate removes only the view. If the object's record was deleted earlier, removing the
+// view frees the record's URI. A record that has been recreated at that URI is immediately served
+// as a new object.
 func (s *Store) deletePrivate(ctx context.Context, ref objectdb.Ref, sn objectdb.Snapshot, out runtime.Object, extra ...clientv3.Op) (outcome, error) {
 	s.hub.step("delete.private.before-view")
 	err := s.db.DeleteView(ctx, ref, sn.View, sn.Stamp.Rev, objectdb.Guard{}, out, extra...)
@@ -113,8 +115,8 @@ func (s *Store) deletePrivate(ctx context.Context, ref objectdb.Ref, sn objectdb
 	return finished, nil
 }
 
-// deleteRecord deletes the record with a compare-and-swap, then deletes the view. out is nil if the view
-// cannot be decoded, in which case nothing can be ingested into it.
+// deleteRecord deletes the record with a compare-and-swap, and then deletes the view. out is nil if
+// the view cannot be decoded. No record can be ingested into such a view.
 func (s *Store) deleteRecord(ctx context.Context, ref objectdb.Ref, sn objectdb.Snapshot, pre *storage.Preconditions, out runtime.Object) (outcome, error) {
 	m, uri, err := s.mountFor(ref.Workspace, sn.Stamp.URI)
 	if err == nil {
@@ -205,8 +207,9 @@ func (s *Store) finishDeletion(ctx context.Context, ref objectdb.Ref, m *mount, 
 	}
 }
 
-// deletedByOthers handles a deleted record whose intent another caller finished or dropped. The result has
-// a resourceVersion from after that point.
+// deletedByOthers handles a deletion whose intent was finished or dropped by another caller, after
+// the record was deleted. The returned object has a resourceVersion from after the intent was
+// removed.
 func (s *Store) deletedByOthers(ctx context.Context, ref objectdb.Ref, m *mount, uri objectdb.URI, sn objectdb.Snapshot, pre *storage.Preconditions, out runtime.Object) (outcome, error) {
 	if err := s.ingest(ctx, m, uri.Key, ingestOptions{wait: true}); err != nil {
 		return finished, err
@@ -223,12 +226,14 @@ func (s *Store) deletedByOthers(ctx context.Context, ref objectdb.Ref, m *mount,
 	return finished, s.db.DecodeInto(sn.Data, now.Head, out)
 }
 
-// A record in a read-only repository cannot be deleted. If a default repository or a collection serves it,
-// its object cannot be deleted either, because it would reappear. Otherwise only the object is deleted. The
-// record is not marked as detached, because it can only reappear when a user asks for that.
+// A record in a read-only repository cannot be deleted. If the record is served through a default
+// repository or a collection, its object cannot be deleted either, because the object would
+// reappear. Otherwise only the object is deleted. The record is not marked as detached, because it
+// gets a new object only when a user asks for one.
 //
-// An ingest that read the record before the view was deleted recreates the view only if the record's
-// identity still exists, or if a collection that is not closing serves the record (newobject.go, rebuild.go).
+// An ingest may have read the record before the view was deleted. That ingest recreates the view
+// only if the record's identity still exists, or if the record is served by a collection that is
+// not closing (see newobject.go and rebuild.go).
 
 // deletesOnlyView reports whether the object is deleted without its record. It returns an error if
 // the object cannot be deleted at all.
@@ -267,8 +272,8 @@ func (s *Store) deletesOnlyView(ctx context.Context, ref objectdb.Ref, recordAt 
 	return true, nil
 }
 
-// mayTerminate rejects a deletion that could not complete, before finalizers release the object's
-// resources.
+// mayTerminate rejects a deletion that would be unable to complete. It runs before finalizers can
+// free the object's resources.
 func (u *update) mayTerminate(ctx context.Context, sn objectdb.Snapshot, obj runtime.Object) error {
 	was, err := meta.Accessor(sn.Obj)
 	if err != nil {

@@ -12,8 +12,8 @@ func unbind(w *widget) error {
 	return nil
 }
 
-// checkStaysDetached calls check after each event that could wrongly give a detached record an
-// object: an external edit, a resync and a restart.
+// checkStaysDetached performs an external edit, a resync and a restart, and calls the given
+// function after each. None of them may create an object for a detached record.
 func checkStaysDetached(t *testing.T, r *replica, name string, check func(what string, r *replica)) {
 	t.Helper()
 	check("immediately", r)
@@ -87,8 +87,9 @@ func TestDeletionOfAnUnboundObject(t *testing.T) {
 	})
 }
 
-// A retained record remains after its object is deleted. It gets no new object automatically, and a
-// create with its name fails. A new object can follow it.
+// A retained record remains after its object is deleted. The record gets no new object
+// automatically, and creating an object with the record's name fails. A new object can follow the
+// record explicitly.
 func TestRetainedRecord(t *testing.T) {
 	r := newReplicaWithObject(t)
 	if _, err := r.update(r.ctx(), "o", "", func(w *widget) error { w.Spec.Record.Retain = true; return nil }); err != nil {
@@ -198,8 +199,8 @@ func TestDetachedListForgetsDeletedRecords(t *testing.T) {
 	}
 }
 
-// A record whose name is used by a private object gets no object until the private object is
-// deleted.
+// If a private object has the same name as a record, the record gets no object until the private
+// object is deleted.
 func TestRecordWhoseNameIsTaken(t *testing.T) {
 	r := newReplicaWithObject(t)
 	if _, err := r.update(r.ctx(), "o", "", unbind); err != nil {

@@ -32,8 +32,9 @@ func (noopDryRunner) Rehearse(context.Context, string, runtime.Object, runtime.O
 // Foresee sets no fields.
 func (noopDryRunner) Foresee(context.Context, string, runtime.Object) error { return nil }
 
-// Foresee binds a new object to the workspace's default repository, as a create would. If an update
-// would follow a record or accept a held record, Foresee copies that record's state to the object.
+// Foresee binds a new object to the workspace's default repository, as a create would. An update
+// may start following a record, or may end a hold by accepting the record. In both cases, Foresee
+// copies the record's state to the object.
 func (s *Store) Foresee(ctx context.Context, key string, obj runtime.Object) error {
 	ref, err := s.ref(key)
 	if err != nil {

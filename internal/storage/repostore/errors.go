@@ -25,8 +25,8 @@ import (
 // Sentinel errors. This package also returns errors from package atproto and storage errors from
 // k8s.io/apiserver.
 var (
-	// ErrContended means that a write failed its compare-and-swap or lost the lock too many times, or did
-	// not get its turn in time. Nothing was written.
+	// ErrContended means that a write lost too many races for the record or its lock, or timed out
+	// while it was queued behind other writes. Nothing was written.
 	ErrContended = errors.New("too many concurrent writes")
 	// ErrOvertaken means that the put was or may have been committed, but the write could not finish: another
 	// caller settled or changed the object first, or etcd failed. The caller must reread the object.
@@ -35,8 +35,9 @@ var (
 	ErrBusy = errors.New("a write of this record is in flight")
 	// ErrNotMounted means that this process does not currently serve the object's repository.
 	ErrNotMounted = errors.New("repository not mounted")
-	// ErrRolledBack means that the PDS returned an older state than was already read, because it was restored
-	// from a backup or serves a stale copy. The repository's next commit has a higher rev and clears the error.
+	// ErrRolledBack means that the PDS returned a state that is older than one it returned earlier.
+	// The PDS was restored from a backup, or is serving a stale copy. The repository's next commit
+	// has a higher rev and clears the error.
 	ErrRolledBack = errors.New("the repository was rolled back to an earlier revision; reading resumes with its next commit")
 	// ErrAccess means that the repository's access level does not allow the operation.
 	ErrAccess = errors.New("insufficient repository access")
@@ -52,7 +53,8 @@ var (
 	ErrNoSuchRepo = errors.New("no such AtprotoRepo in this workspace")
 	// ErrNoSuchRecord means that spec.record.uri references a record that does not exist.
 	ErrNoSuchRecord = errors.New("no such record")
-	// ErrDetachedExists means that the record exists without an object, because it was unbound or retained.
+	// ErrDetachedExists means that the record exists without an object. Either its object was
+	// unbound, or the record was retained when its object was deleted.
 	ErrDetachedExists = errors.New("the record already exists and is detached")
 	// ErrBinding means that the binding in spec.record cannot be satisfied.
 	ErrBinding = errors.New("the record can't be bound")
@@ -180,8 +182,8 @@ func isNonIdempotent(ctx context.Context, obj runtime.Object) bool {
 }
 
 // unanswered marks err as an unknown outcome if etcd may have committed the transaction. Use it for
-// transactions that make up a whole write. Taking an intent does not need it, because an intent has no
-// effect without its put.
+// a transaction that performs a complete write. The transaction that creates an intent does not
+// need it, because an intent has no effect without its put.
 func unanswered(err error) error {
 	if !maybeCommitted(err) {
 		return err
@@ -215,9 +217,10 @@ func maybeCommitted(err error) bool {
 	}
 }
 
-// overLimitError is the API error for ErrOverLimit. It is a 413 that the patch and update handlers also
-// recognize as etcd's size error (isTooLargeError in k8s.io/apiserver/pkg/endpoints/handlers). They then
-// retry without managedFields, as for any other kind, so that field ownership data cannot block an update.
+// overLimitError is the API error for ErrOverLimit, with status 413. The patch and update handlers
+// also recognize it as etcd's size error (isTooLargeError in
+// k8s.io/apiserver/pkg/endpoints/handlers). As for any other kind, the handlers respond by retrying
+// without managedFields, so that field ownership data cannot block an update.
 type overLimitError struct{ *apierrors.StatusError }
 
 // GRPCStatus returns the status that the etcd client uses for an oversized message.

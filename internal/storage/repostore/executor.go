@@ -19,8 +19,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// An account has one executor. Every other installation is an observer: it shows the status that
-// it finds in a record, publishes none, and preserves that status when it edits the declaration.
+// An account has one executor. Every other installation is an observer. An observer shows the
+// status that it finds in a record, and publishes no status of its own. When it edits the
+// declaration, it preserves the record's status.
 
 // Claim names the executor of an account. Its fields are those of v1alpha1.ExecutorClaim.
 type Claim struct {
@@ -35,7 +36,8 @@ type ExecutorState struct {
 	Claim Claim
 	// Observer is true if another installation holds the claim.
 	Observer bool
-	// Epoch changes each time the claim is read: after it changes, and after a gap in the events.
+	// Epoch changes each time the claim is read. The claim is read after each change to it, and
+	// after a gap in the events.
 	Epoch int64
 }
 
@@ -78,9 +80,10 @@ func (m *mount) prepareSafeguards(ctx context.Context, gap backlog.Gap) error {
 	return m.refreshClaim(ctx)
 }
 
-// absentAt returns the rev of the last deletion, which separates a new object from earlier objects
-// with the same record key. Deletions that the first resync finds are ignored, because a store that
-// was restored from a backup does not know what happened before and after them.
+// absentAt returns the rev of the last deletion. That rev separates a new object from earlier
+// objects with the same record key. Deletions found by the first resync are ignored, because a
+// store that was restored from a backup has no information about what happened around those
+// deletions.
 func (m *mount) absentAt(lastDeletion string) string {
 	if m.progress.KnownRev() == "" {
 		return ptr.Deref(m.fenceAtStart.Load(), "")
@@ -119,8 +122,9 @@ func (m *mount) observes(claim Claim) bool {
 	return claim.Holder != "" && !slices.Contains(ours, claim.Holder)
 }
 
-// mayHide returns an error if another installation may run guests for an object's record. That
-// installation cannot distinguish an object that became private from one that was deleted.
+// mayHide returns an error if an object must not become private, because another installation may
+// run guests for its record. That installation cannot distinguish an object that became private
+// from a deleted object.
 func (s *Store) mayHide(ctx context.Context, m *mount, obj runtime.Object) error {
 	guards := s.hub.safeguards
 	if guards == nil {
@@ -159,8 +163,9 @@ func (h *Hub) Holders(workspace, name string) (holder string, all []string) {
 	return string(m.UID), all
 }
 
-// followStatus copies a status that another writer published in the record to the object, and keeps
-// the original JSON in the stamp. previous is the stamp from before the record was pulled.
+// followStatus copies the status from a record to its object, if another writer published that
+// status. It keeps the status's original JSON in the stamp. previous is the stamp from before the
+// record was applied to the object.
 func (s *Store) followStatus(m *mount, obj runtime.Object, previous objectdb.Stamp, st *objectdb.Stamp, rec *atproto.Record) (err error) {
 	follower, ok := s.mapper.(mapping.StatusFollower)
 	if !ok || m == nil || !m.tracksClaim() || st.Invalid != "" || st.Status == previous.Status {
@@ -179,8 +184,8 @@ func (s *Store) followStatus(m *mount, obj runtime.Object, previous objectdb.Sta
 	return err
 }
 
-// preserveStatus puts another writer's status back into a record that is about to be written. An
-// executor does so only while its object still shows that status.
+// preserveStatus copies the status that another writer published into a record that is about to be
+// written. The executor does this only while its own object still shows that status.
 func preserveStatus(w publicWrite, record map[string]any, st *objectdb.Stamp) error {
 	base, observer := w.base.Stamp, w.mount.executor().Observer
 	if base.Foreign == nil {

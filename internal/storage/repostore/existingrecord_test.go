@@ -57,7 +57,8 @@ func TestBindOverARecordThatIsNotServed(t *testing.T) {
 	}
 }
 
-// A record whose name is in use waits without causing PDS requests.
+// If another object has a record's name, the record waits for the name without causing PDS
+// requests.
 func TestWaitingRecordsCostNoRequests(t *testing.T) {
 	r := newReplicaWithObject(t)
 	r.hub.RemoveRepo(r.ws, testRepo)

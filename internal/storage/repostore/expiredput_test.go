@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// An intent that expires before its put is sent must be dropped without effect. This holds even if
-// the record matched the intent's target earlier, in a previous state of the object or as a
-// previous object.
+// If an intent expires before its put is sent, the intent must be dropped without effect. This
+// holds even if the record once had the content that the intent would write, whether for the same
+// object or for an earlier object.
 func TestExpiredPutThatWasNeverSent(t *testing.T) {
 	t.Run("an earlier state", func(t *testing.T) {
 		w := newWorld(t)

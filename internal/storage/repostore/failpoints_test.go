@@ -15,7 +15,7 @@ type gates struct {
 	last   chan struct{} // closed and replaced at each step
 }
 
-// gate stops the next goroutine that reaches its point.
+// gate pauses the next goroutine that reaches a given failpoint.
 type gate struct {
 	point   string
 	arrived chan struct{}
@@ -70,8 +70,8 @@ func (g *gate) reached(t testing.TB) {
 
 func (g *gate) release() { close(g.open) }
 
-// passed waits until goroutines have passed a failpoint n more times. At "pause", this shows that a
-// retry loop has run without making progress.
+// passed waits until goroutines have passed a failpoint n more times. For the failpoint "pause",
+// this shows that a retry loop has run without making progress.
 func (g *gates) passed(t testing.TB, point string, n int) {
 	t.Helper()
 	g.mu.Lock()

@@ -26,8 +26,8 @@ func TestFenceNeverGoesBack(t *testing.T) {
 	}
 }
 
-// An ingest must not create an object if a view was deleted after the ingest's etcd read, unless
-// the deletion's rev shows that the record exists anyway.
+// If a view is deleted after an ingest has read etcd, that ingest must not create an object. The
+// exception is a deletion whose rev shows that the record exists anyway.
 func TestCreationComparesTheFence(t *testing.T) {
 	const first, early, proved, late = "3k22222222222", "3k33333333333", "3k44444444444", "3k55555555555"
 	detach := func(r *replica, uri objectdb.URI) clientv3.Op { return r.store.db.DetachOp(r.ws, uri) }

@@ -71,8 +71,8 @@ func TestDeletedElsewhereWithFinalizers(t *testing.T) {
 	}
 }
 
-// A record that is recreated while its old object is terminating is kept, and gets a new object
-// afterwards. This also works if the process crashes in between.
+// If a record is recreated while its old object is terminating, the record is kept. It gets a new
+// object once the old object is gone, even if the process crashes in between.
 func TestRecreatedWhileTerminating(t *testing.T) {
 	for _, crash := range []bool{false, true} {
 		r := newReplicaWithFinalizer(t)

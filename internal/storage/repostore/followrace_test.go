@@ -2,8 +2,9 @@ package repostore
 
 import "testing"
 
-// A record must never have two objects. If an object tries to follow a record that a create has put
-// but not yet given a view, the record goes to the create.
+// A record must never have two objects. In this test, a create has put its record but has not
+// written the view yet, and another object tries to follow that record. The record must be bound to
+// the created object.
 func TestFollowOfARecordThatIsBeingCreated(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.replica("A"), w.replica("B")

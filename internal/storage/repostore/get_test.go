@@ -11,8 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// A GET fetches the record that the object had at its last read. If the view no longer has a
-// record, the fetch is canceled, so a hanging PDS does not block the GET.
+// A GET starts to fetch the record that the object was bound to when it was last read. If the view
+// turns out to have no record any more, the fetch is canceled, so an unresponsive PDS does not
+// block the GET.
 func TestGetCancelsAnUnneededFetch(t *testing.T) {
 	r := newReplicaWithFinalizer(t)
 	if _, err := r.get(r.ctx(), "o"); err != nil { // This caches the record's URI.
@@ -41,8 +42,9 @@ func TestGetCancelsAnUnneededFetch(t *testing.T) {
 	}
 }
 
-// A GET compares the record with a view that it read in the same request. It therefore returns
-// another replica's changes, and never returns a view that is older than the record (I7).
+// A GET compares the record with a view that was read in the same request. The GET therefore
+// returns another replica's changes, and never returns a view that is older than the record
+// (invariant I7 in doc.go).
 func TestGetOfAViewThatOthersChange(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.replica("A"), w.replica("B")

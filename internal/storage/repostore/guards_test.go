@@ -12,8 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// Each test in this file covers one transaction condition or check. In its schedule, nothing else
-// prevents the error.
+// Each test in this file covers one transaction condition or check. The test orders its steps so
+// that only this condition or check prevents an incorrect result.
 
 // watermarkRevision returns the watermark's mod revision.
 func (r *replica) watermarkRevision(t *testing.T) int64 {
@@ -34,8 +34,8 @@ func ingestCounting(t *testing.T, r *replica) int {
 	return r.repo.count("prove")
 }
 
-// The event for a replica's own create or update causes no PDS request. No event for its own write
-// changes the watermark.
+// When a replica receives the event for its own create or update, it sends no PDS request. The
+// events for a replica's own writes never change the watermark.
 func TestEventsForOwnWritesAreCheap(t *testing.T) {
 	r := newReplicaWithObject(t)
 	watermark := r.watermarkRevision(t)
@@ -60,8 +60,8 @@ func TestEventsForOwnWritesAreCheap(t *testing.T) {
 	}
 }
 
-// If a record is created and deleted, every replica sees the events, but only the first raises the
-// watermark.
+// If a record is created and deleted, every replica sees the events, but only the first replica to
+// ingest them raises the watermark.
 func TestShortLivedRecordRaisesTheWatermarkOnce(t *testing.T) {
 	a, b, _ := newReplicaPair(t)
 	a.repo.editExternally(recordKey("p"), widgetRecord("p"))
@@ -74,7 +74,7 @@ func TestShortLivedRecordRaisesTheWatermarkOnce(t *testing.T) {
 	}
 }
 
-// An event that is older than the view does not change the view (I6).
+// An event that is older than the view does not change the view (invariant I6 in doc.go).
 func TestEventBehindTheView(t *testing.T) {
 	r := newReplicaWithObject(t)
 	r.repo.editExternally(recordKey("o"), widgetRecord("edited"))
@@ -94,8 +94,8 @@ func TestEventBehindTheView(t *testing.T) {
 	}
 }
 
-// Without a full resync, the fence still keeps a late ingest from making a
-// deleted object again.
+// An ingest that is delayed must not recreate a deleted object. The fence prevents this even if no
+// full resync has run.
 func TestFenceStopsALateIngestWithoutAResync(t *testing.T) {
 	a, b, _ := newReplicaPair(t)
 	a.repo.editExternally(recordKey("p"), widgetRecord("p"))
@@ -153,8 +153,8 @@ func TestRaiseWatermarkForView(t *testing.T) {
 	}
 }
 
-// An ingest creates no object for a new record if a user binds that record under another name
-// first.
+// If a user binds a new record under another name while the record is being ingested, the ingest
+// creates no object.
 func TestNewRecordIsBoundDuringItsIngest(t *testing.T) {
 	a, b, _ := newReplicaPair(t)
 	a.repo.editExternally(recordKey("p"), widgetRecord("p"))
@@ -175,8 +175,8 @@ func TestNewRecordIsBoundDuringItsIngest(t *testing.T) {
 	}
 }
 
-// A replica that knows that its AtprotoRepo is being deleted creates no objects for new records,
-// even without a closing key in etcd.
+// Once a replica has seen that its AtprotoRepo is being deleted, it creates no objects for new
+// records, even if etcd has no closing key.
 func TestNothingAppearsWhileClosing(t *testing.T) {
 	r := newReplicaWithObject(t)
 	r.mount(AccessReadWrite, func(m *MountedRepo) { m.Closing = true })
@@ -188,8 +188,8 @@ func TestNothingAppearsWhileClosing(t *testing.T) {
 	}
 }
 
-// The transaction's conditions enforce I2: a private write fails and retries if the view has
-// changed, or an intent was taken, since it read them.
+// A private write fails and retries if, since its read, the view has changed or an intent was
+// created. The transaction's conditions enforce this (invariant I2 in doc.go).
 func TestPrivateWriteComparesViewAndIntent(t *testing.T) {
 	t.Run("another private write", func(t *testing.T) {
 		a, b, _ := newReplicaPair(t)

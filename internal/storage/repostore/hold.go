@@ -16,12 +16,13 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// A PDS that was restored from a backup looks as if a client had deleted or edited its newest
-// records. Ingesting those changes would release guests, so the object is put on hold instead: its
-// stamp follows the record, but it keeps its declaration until a user resumes it. The same applies
-// to a record that changes while its execution is ObserveOnly, because its writer is not trusted.
+// When a PDS is restored from a backup, its newest records appear to have been deleted or edited by
+// a client. Ingesting those changes would release guests, so the object is put on hold instead. The
+// object's stamp follows the record, but the object keeps its declaration until a user resumes it.
+// An object is also put on hold if its record changes while its execution is ObserveOnly, because
+// the record's writer is not trusted.
 
-// Safeguards gives the storage what it must know about guests.
+// Safeguards provides the information about guests that the storage needs in order to protect them.
 type Safeguards interface {
 	// AffectsClaim reports whether a change to a record can change the account's executor.
 	AffectsClaim(key atproto.Key) bool
@@ -39,14 +40,15 @@ type Safeguards interface {
 	CheckAwards(ctx context.Context, mount MountedRepo, obj runtime.Object) (AwardEvidence, error)
 }
 
-// AwardEvidence is what the awards of an object's guests show about a rollback.
+// AwardEvidence describes whether the awards of an object's guests indicate that the repository was
+// rolled back.
 type AwardEvidence int
 
 const (
 	// AwardsIntact means that the awards give no reason to suspect a rollback.
 	AwardsIntact AwardEvidence = iota
-	// AwardsInconclusive means that the awards are older than the object's record, so a rollback can
-	// remove the record and leave them in place.
+	// AwardsInconclusive means that the awards are older than the object's record. A rollback could
+	// therefore have removed the record without removing the awards.
 	AwardsInconclusive
 	// AwardLost means that the repository lacks the award of a running guest.
 	AwardLost
@@ -59,8 +61,8 @@ const (
 	resumeAccept     = "accept"
 )
 
-// noteRollback records that the repository's revision went back from rev. Every change is suspect
-// until a resync has passed that revision.
+// noteRollback is called when the repository has returned to a revision before rev. Until a resync
+// has passed rev, any change to a record may be a result of the rollback.
 func (m *mount) noteRollback(ctx context.Context, rev string) {
 	if m.hub.safeguards == nil || !m.rolledBackFrom.CompareAndSwap(nil, &rev) {
 		return
@@ -70,7 +72,8 @@ func (m *mount) noteRollback(ctx context.Context, rev string) {
 	m.progress.RequestResync("the repository was rolled back")
 }
 
-// endRollback is called after a resync that began during the given rollback has reached head.
+// endRollback is called when a resync has reached the revision head. The resync must have begun
+// during the given rollback.
 func (m *mount) endRollback(from *string, head string) {
 	if from != nil && head >= *from && m.rolledBackFrom.CompareAndSwap(from, nil) {
 		m.heldAt = ""
@@ -78,8 +81,9 @@ func (m *mount) endRollback(from *string, head string) {
 	}
 }
 
-// holdAll resyncs a repository whose revision went back, once for each head. This persists the
-// holds before the next commit hides the rollback. The caller holds m.syncing.
+// holdAll resyncs a repository that was rolled back. It does so once for each head revision. The
+// resync stores which objects are on hold, before the next commit hides the rollback. The caller
+// must have locked m.syncing.
 func (m *mount) holdAll(ctx context.Context, head string) error {
 	if m.hub.safeguards == nil || m.heldAt == head {
 		return nil
@@ -109,7 +113,8 @@ func (m *mount) holdAll(ctx context.Context, head string) error {
 	return nil
 }
 
-// Sync returns when every change to a repository has been ingested or has led to a hold.
+// Sync returns when every change to a repository has either been ingested or put its object on
+// hold.
 func (h *Hub) Sync(ctx context.Context, workspace, name string) error {
 	m := h.mountNamed(workspace, name)
 	if m == nil {
@@ -187,12 +192,13 @@ func (s *Store) holdReason(ctx context.Context, m *mount, sn objectdb.Snapshot, 
 	return mapping.ReasonRolledBack, nil
 }
 
-// revives reports whether a rollback brought back a record that would rent a guest here.
+// revives reports whether a rollback restored a record for which this installation would rent a
+// guest.
 func (m *mount) revives(rec *atproto.Record) bool {
 	return m.rolledBackFrom.Load() != nil && rec != nil && !m.executor().Observer && m.hub.safeguards.RequestsGuests(rec.Value)
 }
 
-// hold puts an object on hold. Its view keeps the highest revision that it has seen (I6).
+// hold puts an object on hold. The object's view keeps its highest rev (invariant I6 in doc.go).
 func (s *Store) hold(ctx context.Context, ref objectdb.Ref, sn objectdb.Snapshot, rec *atproto.Record, rev, reason string, g objectdb.Guard) error {
 	st := sn.Stamp.Next("")
 	st.Held, st.HoldReason, st.CID, st.Rev = true, reason, cidIn(rec), max(st.Rev, rev)
@@ -202,7 +208,8 @@ func (s *Store) hold(ctx context.Context, ref objectdb.Ref, sn objectdb.Snapshot
 	return s.db.PutView(ctx, ref, sn.View, sn.Obj, st, g, nil)
 }
 
-// takeResume removes the annotation that ends a hold from an object and returns its value.
+// takeResume removes the resume annotation from an object, and returns the annotation's value. That
+// annotation ends a hold.
 func takeResume(object metav1.Object) (string, error) {
 	choice, ok := object.GetAnnotations()[annotationResume]
 	if ok && choice != resumeRepublish && choice != resumeAccept {

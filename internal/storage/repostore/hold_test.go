@@ -31,8 +31,8 @@ func (g *allGuests) CheckAwards(context.Context, MountedRepo, runtime.Object) (A
 	return g.awards, nil
 }
 
-// rolledBack returns a replica whose repository was restored to before one object was edited, one
-// deleted and one created. undo brings the newer repository back.
+// rolledBack returns a replica whose repository was restored from a backup. The backup lacks three
+// changes: one edit, one deletion and one create. undo restores the newer state of the repository.
 func rolledBack(t *testing.T, guards *allGuests) (r *replica, undo func()) {
 	t.Helper()
 	r = newWorld(t).replica("A", func(c *HubConfig) { c.Safeguards = guards })
@@ -51,7 +51,7 @@ func rolledBack(t *testing.T, guards *allGuests) (r *replica, undo func()) {
 	return r, undo
 }
 
-// commitLater moves the repository past every revision that was lost.
+// commitLater makes a commit whose revision is higher than every revision that the rollback lost.
 func (r *replica) commitLater() {
 	r.repo.rev += 1_000_000
 	r.repo.editExternally(recordKey("later"), widgetRecord("new"))
@@ -107,7 +107,9 @@ func TestLostAwardRevealsUnobservedRollback(t *testing.T) {
 	}
 }
 
-// A read can overtake the event that shows a change to be an edit and not a rollback.
+// An ingest can find a changed record before the event for the change arrives. If the awards are
+// inconclusive, only that event distinguishes an edit from a rollback, so the ingest must fail with
+// errUnannounced. Once the event has arrived, the edit is applied.
 func TestInconclusiveAwardsWaitForTheEvent(t *testing.T) {
 	r := newWorld(t).replica("A", func(c *HubConfig) { c.Safeguards = &allGuests{awards: AwardsInconclusive} })
 	r.repo.editExternally(recordKey("edited"), widgetRecord("old"))
@@ -121,7 +123,8 @@ func TestInconclusiveAwardsWaitForTheEvent(t *testing.T) {
 	r.requireHolds(t, map[string]string{"edited": "new"})
 }
 
-// A PDS that briefly answers from an old copy leaves no hold behind.
+// If a PDS briefly serves an old copy of the repository, the resulting holds end when it serves the
+// current copy again.
 func TestHoldEndsWhenTheRepositoryReturns(t *testing.T) {
 	r, undo := rolledBack(t, &allGuests{})
 	_, err := r.get(r.ctx(), "created")

@@ -39,9 +39,9 @@ type HubConfig struct {
 	// EventWait is how long the barrier waits for missing events before it fetches the changes
 	// itself. The default is 30 ms.
 	EventWait time.Duration
-	// LookRate is the number of requests per second and PDS host with which one replica polls the
-	// heads of idle repositories. Zero disables polling. Use it only with your own PDS, because a
-	// hosted PDS counts every request against its rate limit.
+	// LookRate is how many requests per second one replica sends to each PDS host to poll the heads
+	// of idle repositories. Zero disables polling. Use it only with your own PDS, because a hosted
+	// PDS counts every request against its rate limit.
 	LookRate float64
 	// PublishDelay is how long an object's status changes are batched before they are written to
 	// its record. The default is 500 ms.
@@ -87,13 +87,14 @@ type Hub struct {
 	wasReady atomic.Bool
 
 	// failpoint, if set, is called with the name of each step, so that tests can pause, reorder or
-	// kill a write. It returns true if it has replaced the wait that follows the step.
+	// kill a write. If it returns true, the caller skips the wait that normally follows the step.
 	failpoint func(point string) bool
 	// keepContext, if set, replaces runContext, because tests identify their actors by context
 	// values.
 	keepContext func(context.Context) context.Context
 
-	// collecting serializes changes to collections, each of which updates both the hub and a mount.
+	// collecting is a lock that serializes changes to collections. Each such change updates both
+	// the hub and a mount.
 	collecting sync.Mutex
 
 	mu     sync.RWMutex // guards the fields below
@@ -143,7 +144,7 @@ func defaultTo(d *time.Duration, value time.Duration) {
 // wait that follows.
 func (h *Hub) step(point string) bool { return h.failpoint != nil && h.failpoint(point) }
 
-// nonce returns a unique identifier for one write (I3).
+// nonce returns a unique identifier for one write (invariant I3 in doc.go).
 func (h *Hub) nonce() string {
 	return fmt.Sprintf("%s-%d-%d", h.replica, h.clock.Now().UnixNano(), h.nonces.Add(1))
 }
@@ -169,8 +170,8 @@ func (h *Hub) storeFor(collection string) *Store {
 	return nil
 }
 
-// SetMountsLoaded signals that every existing repository has been passed to SetRepo. Consistent
-// reads fail until it is called (I7).
+// SetMountsLoaded signals that every existing repository has been passed to SetRepo. Until
+// SetMountsLoaded is called, consistent reads fail (invariant I7 in doc.go).
 func (h *Hub) SetMountsLoaded() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -233,7 +234,8 @@ func (h *Hub) stopAll() {
 // errStopping means that the hub and its goroutines are shutting down.
 var errStopping = errors.New("the server is stopping")
 
-// spawn runs f, which is work that several requests share, on a goroutine that Run waits for.
+// spawn runs f on a new goroutine, and Hub.Run waits for that goroutine. It is used for work that
+// several requests share.
 func (h *Hub) spawn(f func()) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -246,8 +248,8 @@ func (h *Hub) spawn(f func()) error {
 	return nil
 }
 
-// runContext returns the context for work that spawn runs. It is derived from the hub's context and
-// carries the workspace. It takes only the trace from the caller's context.
+// runContext returns the context for work that is started with spawn. The context is derived from
+// the hub's context and carries the workspace. Only the trace is copied from the caller's context.
 func (h *Hub) runContext(caller context.Context, ws string) context.Context {
 	if h.keepContext != nil {
 		return h.keepContext(caller)

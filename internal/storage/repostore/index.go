@@ -11,9 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// An index (mapping.Indexed) has no object. If an index replaces the record of an object with
-// finalizers, that object may have guests: it stays, as it does for any invalid record, and
-// deleting it leaves the index in place.
+// An index record (see mapping.Indexed) has no object. An index can replace the record of an object
+// that has finalizers, and such an object may have guests. The object is therefore kept, as for any
+// invalid record. Deleting the object does not delete the index.
 
 // holdsIndex reports whether the record at uri is an index. It calls the PDS only for the key
 // of the index.
@@ -28,8 +28,8 @@ func (s *Store) holdsIndex(ctx context.Context, m *mount, uri objectdb.URI) (boo
 	return s.translate.IsIndex(uri.RKey, rec), err
 }
 
-// refuseIndex fails if a write to uri would replace an index. The write's swap protects an index
-// that appears after this check.
+// refuseIndex fails if a write to uri would replace an index. If an index is created after this
+// check, the write's compare-and-swap protects it.
 func (s *Store) refuseIndex(ctx context.Context, m *mount, uri objectdb.URI) error {
 	index, err := s.holdsIndex(ctx, m, uri)
 	if index {

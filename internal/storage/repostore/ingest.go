@@ -17,17 +17,17 @@ import (
 
 // ingestOptions configures one ingest.
 type ingestOptions struct {
-	// reach is the rev that the view must reach. If it already has, as with the event for this server's own
-	// write, the PDS is not called.
+	// reach is the rev that the view must reach. If the view is already at that rev, the PDS is not
+	// called. That is the case for the event of this server's own write.
 	reach string
-	// wait waits for a write in flight instead of failing with ErrBusy.
+	// If wait is true, the ingest waits for a write in flight instead of failing with ErrBusy.
 	wait bool
 	// object, if set, is the object whose open intent should be settled.
 	object *objectdb.Ref
 	// lost, if set, is the write that lost to an external edit.
 	lost *lostWrite
 	// caughtUp is true if no event is still expected for the change, as in a resync. Such an ingest
-	// never runs the barrier, which may be waiting for it.
+	// never runs the barrier, because the barrier may be waiting for this ingest.
 	caughtUp bool
 }
 
@@ -38,8 +38,9 @@ var errUnannounced = errors.New("no event has announced the change yet")
 // errInFlight means that a write to this record is in flight and the view still matches the record.
 var errInFlight = errors.New("nothing to ingest yet")
 
-// ingest updates the view of one record to match the record. It is idempotent and may run on any replica at
-// any time. Correctness depends on reading the fence, view and intent before the record (I4, I5).
+// ingest updates the view of one record to match the record. It is idempotent and may run on any
+// replica at any time. Correctness depends on reading the fence, view and intent before the record
+// (invariants I4 and I5 in doc.go).
 func (s *Store) ingest(ctx context.Context, m *mount, key atproto.Key, o ingestOptions) (err error) {
 	ctx, span := m.recordSpan(ctx, "ingest", key)
 	defer func() { span.End(kindOf(err)) }()
@@ -114,8 +115,8 @@ func (s *Store) ingestOnce(ctx context.Context, m *mount, uri objectdb.URI, o in
 	return s.syncView(ctx, m, ref, uri, sn, rec, commit.Rev, o)
 }
 
-// ingestElsewhere handles a record whose name is used by an object that has a different record or no
-// record.
+// ingestElsewhere handles a record whose name already belongs to another object. That object has a
+// different record, or no record.
 func (s *Store) ingestElsewhere(ctx context.Context, m *mount, uri objectdb.URI, ref objectdb.Ref, sn objectdb.Snapshot) error {
 	if sn.Identity != nil {
 		return objectdb.ErrMoved // bound under another name since the first read
@@ -172,8 +173,9 @@ func (s *Store) syncView(ctx context.Context, m *mount, ref objectdb.Ref, uri ob
 	return s.editedElsewhere(ctx, ref, sn, rec, rev, g, o)
 }
 
-// sameAgain handles a record that matches the view at a later rev. It raises the watermark to stop any
-// ingest that read an intermediate state.
+// sameAgain handles a record that has the same content as the view, but a later rev. The record may
+// have had other content in between, so sameAgain raises the watermark to stop any ingest that read
+// that content.
 func (s *Store) sameAgain(ctx context.Context, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, rev string, o ingestOptions) error {
 	if o.reach <= max(sn.Stamp.Rev, sn.Watermark) {
 		return nil
@@ -181,8 +183,9 @@ func (s *Store) sameAgain(ctx context.Context, ref objectdb.Ref, uri objectdb.UR
 	return s.db.RaiseWatermarkForView(ctx, ref, uri.DID, sn, rev)
 }
 
-// stillAbsent handles a record that was created and deleted and has no object. It raises the watermark to
-// stop any ingest that read the record in between, unless the fence already does.
+// stillAbsent handles a record that was created and deleted without ever getting an object. It
+// raises the watermark to stop any ingest that read the record while it existed, unless the fence
+// already stops such an ingest.
 func (s *Store) stillAbsent(ctx context.Context, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, rev string, o ingestOptions) error {
 	if o.reach <= max(sn.Deleted, sn.Watermark) {
 		return nil
@@ -272,18 +275,20 @@ func (s *Store) forgetDetached(ctx context.Context, ws string, uri objectdb.URI)
 	return s.db.Attach(ctx, ws, uri)
 }
 
-// proof is the record state that the PDS proved during an ingest, with the snapshot that was read before
-// it.
+// proof holds the state of a record as the PDS proved it during an ingest. It also holds the etcd
+// snapshot that was read before the PDS was called.
 type proof struct {
 	before objectdb.Snapshot
 	rec    *atproto.Record
 	rev    string
 }
 
-// holds reports whether the proof is still usable for the later snapshot sn. Without this reuse, an object
-// whose status changes faster than the PDS responds would never catch up with its record. The proof is
-// usable if it is newer than the view and only the private part has changed: the view exists and reflects
-// the same record state, no intent is open, and the watermark is unchanged.
+// holds reports whether the proof is still usable for the later snapshot sn. Without this reuse, an
+// object whose status changes faster than the PDS responds would never catch up with its record.
+//
+// The proof is usable if it is newer than the view and only the private part has changed. That
+// means that the view exists and reflects the same record state, no intent is open, and the
+// watermark is unchanged.
 func (p *proof) holds(sn objectdb.Snapshot) bool {
 	return p != nil && p.before.Exists() && sn.Exists() && p.before.Intent == nil && sn.Intent == nil &&
 		p.before.Stamp.URI == sn.Stamp.URI && p.before.Stamp.CID == sn.Stamp.CID && p.before.Stamp.Rev == sn.Stamp.Rev &&

@@ -13,8 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// failNextWrite injects f into the repository's next write, and makes the PDS unreachable
-// afterwards.
+// failNextWrite injects f into the repository's next write. After that write, the PDS is
+// unreachable.
 func (r *replica) failNextWrite(f memFault) {
 	var once bool
 	r.repo.hook = func(_ context.Context, call string, _ atproto.Key) memFault {
@@ -46,9 +46,9 @@ func (r *replica) noPause(f func()) {
 	}
 }
 
-// Private writes succeed while a put has an unknown outcome and the PDS is unavailable. They are
-// kept whether or not the put was committed. The private part of the unacknowledged put is
-// discarded.
+// While a put has an unknown outcome and the PDS is unavailable, private writes succeed. Their
+// changes are kept whether or not the put was committed. The changes that the unacknowledged write
+// made to the private part are discarded.
 func TestPrivateWritesUnderAnUnknownOutcome(t *testing.T) {
 	for name, f := range map[string]memFault{"the put was committed": {lost: true}, "the put never arrived": {late: true}} {
 		t.Run(name, func(t *testing.T) {
@@ -128,9 +128,9 @@ func TestPublicWriteUnderAnUnknownOutcome(t *testing.T) {
 	})
 }
 
-// A private write bypasses an intent whose owner is paused beyond its term. The private write must
-// survive when the owner resumes, and an owner with a resourceVersion precondition must not
-// succeed.
+// An intent's owner is paused until the intent expires, and a private write bypasses the intent.
+// When the owner resumes, the private write's change must survive. If the owner has a
+// resourceVersion precondition, its write must fail.
 func TestOwnerResumesAfterPrivateWriteBypassedIt(t *testing.T) {
 	for name, withRV := range map[string]bool{"with a resourceVersion": true, "without": false} {
 		for _, point := range []string{"update.before-put", "update.before-view"} {

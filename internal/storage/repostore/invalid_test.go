@@ -116,8 +116,8 @@ func TestInvalidAtFirstSight(t *testing.T) {
 	}
 }
 
-// A write that loses to an external edit returns 409. The SyncConflict condition names the winning
-// edit until a later write succeeds.
+// If an external edit changes the record first, a concurrent write returns 409. The SyncConflict
+// condition identifies that edit until a later write succeeds.
 func TestSyncConflict(t *testing.T) {
 	for what, between := range map[string]func(a, b *replica) error{
 		"the write ingests the edit": nil,
@@ -137,8 +137,8 @@ func TestSyncConflict(t *testing.T) {
 	}
 }
 
-// syncConflict makes a write lose to an external edit. If between is set, it runs after the write
-// has dropped its intent.
+// syncConflict makes a write conflict with an external edit. The optional callback runs after the
+// write has dropped its intent.
 func syncConflict(t *testing.T, between func(a, b *replica) error) {
 	t.Helper()
 	r, other, _ := newReplicaPair(t)

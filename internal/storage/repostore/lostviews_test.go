@@ -82,7 +82,8 @@ func TestWipedViewsAreRebuilt(t *testing.T) {
 	}
 }
 
-// A rebuild does not change times that are derived from when a record was first seen.
+// Some of an object's timestamps are derived from the time at which its record was first seen.
+// Rebuilding the view does not change them.
 func TestRebuildKeepsTheTimeOfFirstSight(t *testing.T) {
 	w := newWorld(t)
 	a := w.replica("A")
@@ -142,9 +143,9 @@ func TestWipeForgetsDeletedRecords(t *testing.T) {
 	}
 }
 
-// After the views are lost, the status in a read-only repository's record is not restored, because
-// the account's owner wrote it. It is restored if write access was requested but is not granted
-// yet.
+// After the views are lost, the status is not restored from a record in a read-only repository,
+// because the account's owner wrote that status. The status is restored if write access was
+// requested but is not granted yet.
 func TestWipeTakesNoForeignStatus(t *testing.T) {
 	for withheld, want := range map[bool]string{false: "", true: "Held"} {
 		w, side := newWorld(t), newMemRepo(sideDID)

@@ -15,14 +15,14 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// Members describes the records of a collection, as far as this replica knows them.
+// Members describes the records of a collection, according to this replica.
 type Members struct {
-	// Items lists the records that have an object, including objects that users bound, and the
-	// records whose name is used by another object. It is sorted by URI.
+	// Items lists two groups of records, sorted by URI: records that have an object, including an
+	// object that a user bound, and records whose name belongs to another object.
 	Items []Member
 	// Beyond is the number of records that have no object because a limit was reached.
 	Beyond int
-	// WorkspaceFull is true if that limit is the workspace's quota.
+	// WorkspaceFull is true if the limit that was reached is the workspace's quota.
 	WorkspaceFull bool
 	// Compared is true if a resync has completed since the collection was set, so every record
 	// within the limits has an object.
@@ -45,8 +45,8 @@ type Member struct {
 	Conflict bool
 }
 
-// MembersMark is a fingerprint of Members. Who changes when the set of members may have changed.
-// What also changes when their content may have changed.
+// MembersMark is a fingerprint of Members. The Who field changes when members may have been added
+// or removed. The What field also changes when a member's content may have changed.
 type MembersMark struct{ Who, What string }
 
 // MembersMark returns a collection's fingerprint without calling etcd or the PDS. ok is false if

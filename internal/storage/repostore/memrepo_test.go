@@ -13,10 +13,11 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/recordcid"
 )
 
-// memRepo is an in-memory repository that behaves like the reference PDS. A put of identical bytes
-// makes no commit and skips the swap check, a delete of a missing record makes no commit, and a
-// missing $type is filled in. It keeps its whole history, and can simulate the failures of a remote
-// PDS.
+// memRepo is an in-memory repository. It keeps its whole history, and can simulate the failures of
+// a remote PDS. It behaves like the reference PDS:
+//   - A put of identical bytes makes no commit and skips the swap check.
+//   - A delete of a missing record makes no commit.
+//   - A missing $type is filled in.
 type memRepo struct {
 	did string
 	// hook, if set, runs before each call ("get", "prove", "latest", "list", "export", "put" or
@@ -38,9 +39,10 @@ type memRepo struct {
 type memFault struct {
 	// err makes the call fail without any effect.
 	err error
-	// lost applies the write, but loses the response.
+	// If lost is true, the write is applied, but its response is lost.
 	lost bool
-	// late loses the response, and delays the write until land is called.
+	// If late is true, the response is lost, and the write is not applied until memRepo.land is
+	// called.
 	late bool
 }
 

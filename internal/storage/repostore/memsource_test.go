@@ -85,7 +85,7 @@ func (s *memSource) stall() {
 	s.stalled = true
 }
 
-// disconnect drops all events until reconnect is called, which sends a Gap event.
+// disconnect drops all events until reconnect is called. Reconnecting sends a Gap event.
 func (s *memSource) disconnect() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

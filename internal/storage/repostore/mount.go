@@ -27,15 +27,15 @@ type mount struct {
 	loop     loop
 	heads    flight
 	reserve  *reserve.Guard // nil if the repository has no budget
-	// syncing serializes resyncs. admitting serializes the creation of children while a collection
-	// is near its limit.
+	// Both semaphores serve as locks. The first serializes resyncs. The second serializes the
+	// creation of children while a collection is near its limit.
 	syncing, admitting *semaphore.Weighted
 	big                atomic.Bool  // true if a resync needs an export
 	identityChanges    atomic.Int64 // counts created and deleted identities; see members.go
 
 	claim claimCache
-	// rolledBackFrom is set while a rollback is being handled, and holdsPersisted once holdAll has
-	// finished. heldAt is guarded by syncing. See hold.go.
+	// rolledBackFrom is set while a rollback is being handled. holdsPersisted is set once holdAll
+	// has finished. heldAt is guarded by m.syncing. See hold.go.
 	rolledBackFrom atomic.Pointer[string]
 	holdsPersisted atomic.Bool
 	heldAt         string
@@ -181,7 +181,8 @@ func (m *mount) state() RepoState {
 	return st
 }
 
-// deferKey remembers a record that cannot be served until the object that uses its name is deleted.
+// deferKey remembers a record whose name belongs to another object. The record cannot be served
+// until that object is deleted.
 func (m *mount) deferKey(key atproto.Key) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -203,8 +204,8 @@ func (m *mount) deferredKeys() map[atproto.Key]bool {
 }
 
 // blocked reports whether the object that blocks a deferred record still exists. It reads only
-// etcd, so deferred records cause no PDS requests. If such a record is deleted, an event reports
-// the deletion as usual.
+// etcd, so deferred records cause no PDS requests. If a deferred record is deleted, an event
+// reports the deletion as usual.
 func (m *mount) blocked(ctx context.Context, key atproto.Key) (bool, error) {
 	s := m.hub.storeFor(key.Collection)
 	if s == nil {

@@ -58,8 +58,8 @@ func (m *mount) stop() {
 	}
 }
 
-// beginLocked runs f as the mount's goroutine. The hub stops each mount under the same lock before
-// it waits for its goroutines, so it always waits for f.
+// beginLocked runs f as the mount's goroutine. The hub takes the same lock to stop each mount, and
+// only then waits for the goroutines. The hub therefore always waits for f.
 func (m *mount) beginLocked(f func()) {
 	m.loop.running = true
 	m.hub.wg.Go(f)
@@ -151,8 +151,8 @@ func (m *mount) cleanUp() {
 	}
 }
 
-// wakeEvery is how often mounts are checked for records that wait for a free name or for capacity.
-// No event reports either change.
+// wakeEvery is how often mounts are checked for records that are waiting for a free name or for
+// capacity. Polling is needed because no event reports that a name or capacity has become free.
 const wakeEvery = 2 * time.Second
 
 // wakingMounts periodically wakes idle mounts that have work, until ctx is canceled. It makes no

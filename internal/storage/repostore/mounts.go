@@ -36,17 +36,19 @@ type MountedRepo struct {
 	// Source delivers the repository's events. If it is nil, only the barrier updates the views.
 	Source events.Source
 	// Default is true for the workspace's default repository. Its records get objects
-	// automatically, and it stores the objects that name no repository.
+	// automatically. An object that specifies no repository is stored in the default repository.
 	Default bool
 	// Access is the granted level of access.
 	Access Access
 	// StaleReads allows consistent reads to be served from the views, with a warning, while the PDS
 	// is unreachable.
 	StaleReads bool
-	// Withheld is true if write access was requested with credentials but is not granted. Deleting
-	// an object then requires waiting for that access, because the record would otherwise remain.
+	// Withheld is true if write access was requested with credentials but is not granted. In that
+	// case, the deletion of an object must wait for write access, because the object's record would
+	// otherwise remain.
 	Withheld bool
-	// Asked is true while the server is still checking whether it can grant the withheld access.
+	// Asked is true while the server is still checking whether it can grant the requested write
+	// access.
 	Asked bool
 	// Closing is true while the AtprotoRepo is being deleted. Existing objects are still served,
 	// but no new object can be bound.
@@ -156,7 +158,8 @@ func (h *Hub) allMounts() []*mount {
 	return out
 }
 
-// mountsLoaded gates consistent reads until all repositories are known (I7).
+// mountsLoaded returns an error until all repositories are known. Consistent reads must fail during
+// that time (invariant I7 in doc.go).
 func (h *Hub) mountsLoaded() error {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
@@ -185,15 +188,16 @@ type RepoState struct {
 	CaughtUp bool
 	// Since is when the views began to lag. It is zero if they are caught up.
 	Since time.Time
-	// Conflicts maps the URI of each record whose name is used by another object to that name.
-	// These records are not served.
+	// Conflicts lists the records that are not served because another object has their name. It
+	// maps each record's URI to that name.
 	Conflicts map[string]string
 	// Beyond is the number of records that have no object because the workspace's quota is
 	// exhausted. Records that are subject to a collection's limit are counted in Members instead.
 	Beyond int
 	// Executor is the state of the account's executor claim.
 	Executor ExecutorState
-	// RolledBack is true from when the holds for a rollback are persisted until the next commit.
+	// RolledBack becomes true once a rollback's holds are stored, and stays true until the
+	// repository's next commit.
 	RolledBack bool
 }
 
@@ -219,9 +223,9 @@ func (h *Hub) Healthz() error {
 }
 
 // Ready returns an error after startup until every repository has been read once or is known to be
-// unreachable. One tenant's failed PDS therefore does not make the server unready. Repositories
-// that are mounted later do not affect readiness, because all replicas would become unready
-// together. Only their own workspace waits for the first read.
+// unreachable. A failed PDS in one workspace therefore does not make the server unready. A
+// repository that is mounted later does not affect readiness, because all replicas would become
+// unready together. Only that repository's workspace waits for its first read.
 func (h *Hub) Ready() error {
 	if err := h.mountsLoaded(); err != nil || h.wasReady.Load() {
 		return err
@@ -246,9 +250,9 @@ func (h *Hub) repoName(ws, did string) string {
 	return ""
 }
 
-// Repository returns a client for an AtprotoRepo's repository, for records that are not served as
-// objects. If write is true, it requires ReadWrite access. It fails with ErrNotMounted or
-// ErrAccess.
+// Repository returns a client for an AtprotoRepo's repository. Use it for records that are not
+// served as objects. If the write argument is true, the AtprotoRepo must have ReadWrite access. The
+// possible errors are ErrNotMounted and ErrAccess.
 func (h *Hub) Repository(workspace, name string, write bool) (atproto.Repo, error) {
 	m := h.mountNamed(workspace, name)
 	switch {

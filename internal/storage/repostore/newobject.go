@@ -15,9 +15,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/health"
 )
 
-// createFromRecord handles a record that has no view. It creates an object if the record had one
-// before the views were lost, if the repository is the workspace's default, or if a collection has
-// capacity for the record.
+// createFromRecord handles a record that has no view. It creates an object in any of these cases:
+//   - The record had an object before the views were lost.
+//   - The repository is the workspace's default.
+//   - A collection has capacity for the record.
 func (s *Store) createFromRecord(ctx context.Context, m *mount, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, rec *atproto.Record, rev string, g objectdb.Guard) error {
 	collection := m.collection(uri.Collection)
 	if sn.Identity == nil && collection == nil && !m.Default {
@@ -83,9 +84,9 @@ func (s *Store) createFromRecord(ctx context.Context, m *mount, ref objectdb.Ref
 	return nil
 }
 
-// waitForCapacity records that a limit keeps the record from getting an object of size bytes. It
-// checks the guard first, because a record that was deleted since it was read would otherwise wait
-// forever.
+// waitForCapacity marks a record as waiting, because a limit prevents the creation of its object.
+// size is the object's size in bytes. The guard is checked first, because a record that was deleted
+// since it was read would otherwise wait forever.
 func (s *Store) waitForCapacity(ctx context.Context, m *mount, uri objectdb.URI, g objectdb.Guard, size int) error {
 	if err := s.db.Holds(ctx, g.Also); err != nil {
 		return err
@@ -140,7 +141,8 @@ func (s *Store) objectFromRecord(m *mount, ref objectdb.Ref, uri objectdb.URI, i
 		sight.AbsentAt = new(m.absentAt(lastDeletion))
 		s.mapper.FirstSight(obj, sight)
 	}
-	// A record that was deleted after the backup must not rent a guest when it returns.
+	// If a rollback restores a record that was deleted after the backup, the record must not cause
+	// a guest to be rented.
 	st.Held = id == nil && m.revives(rec) && rev < ptr.Deref(m.rolledBackFrom.Load(), "")
 	s.translate.ShowHold(obj, st)
 	err = s.followStatus(m, obj, objectdb.Stamp{}, &st, rec)
@@ -154,7 +156,7 @@ func (s *Store) sight(record map[string]any, id *objectdb.Identity) mapping.Sigh
 	return mapping.Sight{Record: record, Ours: id != nil, Now: now, First: id.FirstSeen(now)}
 }
 
-// published reports whether this installation published the statuses in the repository's records.
-// Without write access, the statuses come from the account's owner. A repository whose write access
-// was requested but not verified yet counts as writable.
+// published reports whether the status in the repository's records was published by this
+// installation. Without write access, the status comes from the account's owner. A repository
+// counts as writable if write access was requested but is not verified yet.
 func (m *mount) published() bool { return m.Access == AccessReadWrite || m.Withheld }

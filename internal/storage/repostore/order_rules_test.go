@@ -9,7 +9,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// rules checks each object against its state after the previous step.
+// rules checks that each object's change since the previous step is allowed.
 func (o *orderRun) rules(rt *rapid.T) {
 	for _, name := range orderNames {
 		obj, st := o.replicas[0].storedView(name)

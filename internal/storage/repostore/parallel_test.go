@@ -13,7 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// parallelRun is the state of TestParallel, which runs unscheduled goroutines for a few seconds.
+// parallelRun is the state of TestParallel, which runs goroutines for a few seconds without the
+// deterministic scheduler.
 type parallelRun struct {
 	t        *testing.T
 	w        *world
@@ -54,8 +55,8 @@ func TestParallel(t *testing.T) {
 	p.check()
 }
 
-// keepGoing returns true for 4 seconds, and then until there were enough writes and edits or a
-// minute has passed.
+// keepGoing returns true for the first 4 seconds. After that, it returns true until enough writes
+// and edits have been made or a minute has passed.
 func (p *parallelRun) keepGoing() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -33,9 +33,9 @@ func newPodList() runtime.Object { return &example.PodList{} }
 const podCollection = "computer.socialweb.examplePod"
 
 // podMapper stores the example Pods of the upstream storage suite as records. The spec is the
-// declaration, and all other fields are private. The namespace is both the workspace and the
-// repository's name, because the suite compares whole objects and no other field can hold the
-// binding. A Pod without a namespace has no record.
+// declaration, and all other fields are private. A Pod's namespace serves as both its workspace and
+// its repository's name. No other field can hold the binding, because the suite compares whole
+// objects. A Pod without a namespace has no record.
 type podMapper struct{}
 
 var _ mapping.Mapper = podMapper{}

@@ -35,8 +35,8 @@ func TestIngestOfAnObjectThatIsWrittenAllTheTime(t *testing.T) {
 	}
 }
 
-// An ingest requests a new proof if a change since its first proof may have made that proof
-// outdated.
+// An ingest requests a new proof from the PDS if its first proof may be outdated because of a later
+// change.
 func TestOutdatedProofIsNotReused(t *testing.T) {
 	for what, between := range map[string]func(a *replica) error{
 		"a resync": func(a *replica) error {

@@ -30,7 +30,8 @@ type publicWrite struct {
 	final     bool // the write publishes the last status before the record is detached
 }
 
-// publishes reports whether the write comes from the publisher, and so has no private part to lose.
+// publishes reports whether the write comes from the publisher. Such a write does not change the
+// private part, so no private change can be lost.
 func (w *publicWrite) publishes() bool { return w.direction == mapping.InSync }
 
 // outcome is the result of one write attempt.
@@ -42,7 +43,8 @@ const (
 	repair                  // the put is committed but the private part was lost; reapply it
 )
 
-// try makes one attempt at a public write. The order (intent, put, view) enforces I1.
+// try makes one attempt at a public write. It creates the intent, puts the record and writes the
+// view, in that order, which enforces invariant I1 in doc.go.
 func (s *Store) try(ctx context.Context, w publicWrite, out runtime.Object) (outcome, error) {
 	if err := s.refuseIndex(ctx, w.mount, w.uri); err != nil {
 		return finished, err
@@ -93,8 +95,8 @@ func (s *Store) try(ctx context.Context, w publicWrite, out runtime.Object) (out
 		return finished, fmt.Errorf("put %s: %w", w.uri, err)
 	}
 	if res.CID != it.Target {
-		// The PDS stored different bytes than it received. They do not match the intent, so ingest the record as an
-		// external edit.
+		// The PDS stored different bytes than it received. The stored bytes do not match the
+		// intent, so ingest the record as an external edit.
 		if done, held, err := s.giveUp(ctx, w, it, out); !held || err != nil {
 			return done, err
 		}
@@ -191,9 +193,10 @@ func (s *Store) recordWritten(op objectdb.Operation, err error) {
 	}
 }
 
-// confirm returns the rev of a put. If rev is empty, the attempt is over and done and err are its result. A
-// put that returns no commit wrote nothing, and its swap was not checked. In that case a create has lost,
-// and an update succeeds only if the record still matches the target.
+// confirm returns the rev of a put. If rev is empty, the attempt is over, and the other return
+// values are its result. If the PDS returns no commit, the put wrote nothing and its
+// compare-and-swap was not checked. In that case a create has lost to another writer, and an update
+// succeeds only if the record still has the intended content.
 func (s *Store) confirm(ctx context.Context, w publicWrite, it *objectdb.Intent, res atproto.PutResult, out runtime.Object) (rev string, done outcome, err error) {
 	if res.Commit != nil {
 		return res.Commit.Rev, finished, nil

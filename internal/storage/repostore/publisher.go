@@ -22,16 +22,17 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/fairqueue"
 )
 
-// The server owns the observed status. A status write is one etcd transaction and never waits for the PDS.
-// The publisher, which runs on one replica, copies the status to the record later with as few writes as
-// possible. It batches changes to an object, skips those that do not affect the record, and restores a
-// status that an external edit changed or removed.
+// The server owns the observed status. A status write is one etcd transaction and never waits for
+// the PDS. The publisher, which runs on one replica, copies the status to the record later with as
+// few writes as possible. It batches changes to an object, and skips changes that do not affect the
+// record. If an external edit changes or removes the status, the publisher restores it.
 
-// transitionDelay is how long a status in a transitional phase stays unpublished. The final phase usually
-// arrives sooner, which saves the write points of each step on the way.
+// transitionDelay is how long a status in a transitional phase stays unpublished. The final phase
+// usually arrives sooner, so the intermediate phases use none of the PDS's write rate limit.
 const transitionDelay = 30 * time.Second
 
-// errInTransition means that a status is not published before transitionDelay has passed.
+// errInTransition means that the status has a transitional phase, and is not published until
+// transitionDelay has passed.
 var errInTransition = errors.New("the phase is transitional")
 
 // contestLimit is how many consecutive times another writer may replace a status before the publisher stops
@@ -44,8 +45,8 @@ type item struct {
 	ref   objectdb.Ref
 }
 
-// publishAtOnce is the number of concurrent status writes while every PDS responds. It is also the limit
-// for a workspace with an unresponsive PDS, which does not block other workspaces.
+// publishAtOnce is the number of concurrent status writes while every PDS responds. A workspace
+// with an unresponsive PDS is limited to the same number, and does not block other workspaces.
 const publishAtOnce = 16
 
 // publishing watches the views and publishes their statuses.
@@ -96,7 +97,8 @@ func (h *Hub) publishItem(ctx context.Context, queue workqueue.TypedRateLimiting
 	queue.AddRateLimited(it)
 }
 
-// outlive returns a context that is canceled one put timeout after ctx.
+// outlive returns a context that is canceled when ctx has been done for the duration of the put
+// timeout.
 func (h *Hub) outlive(ctx context.Context) (context.Context, context.CancelFunc) {
 	out, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() {
@@ -160,9 +162,10 @@ func (h *Hub) followViews(ctx context.Context, add func(item)) error {
 	}
 }
 
-// publishOne writes the object's status to its record if they differ, and sets the direction to InSync. It
-// skips invalid, deleted and contested records, and repositories without write access. If recent is true,
-// it returns errInTransition instead of publishing a transitional phase.
+// publishOne writes the object's status to its record if the record has a different status, and
+// sets status.record.direction to InSync. It skips invalid, deleted and contested records, and
+// repositories without write access. If the recent argument is true, it returns errInTransition
+// instead of publishing a transitional phase.
 func (s *Store) publishOne(ctx context.Context, ref objectdb.Ref, recent bool) (err error) {
 	ctx, span := s.db.ObjectSpan(ctx, "publish", ref)
 	defer func() { span.End(kindOf(err)) }()
@@ -207,7 +210,7 @@ func (s *Store) publishOne(ctx context.Context, ref objectdb.Ref, recent bool) (
 	return err
 }
 
-// markInSync sets the direction to InSync to show that nothing is left to publish.
+// markInSync sets status.record.direction to InSync, to show that nothing is left to publish.
 func (s *Store) markInSync(ctx context.Context, ref objectdb.Ref, sn objectdb.Snapshot, obj runtime.Object) error {
 	rs := s.mapper.RecordStatus(obj)
 	if rs == nil || rs.Direction == mapping.InSync {

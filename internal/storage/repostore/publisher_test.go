@@ -44,8 +44,8 @@ func (w *world) phaseIn(name string) string {
 	return phase
 }
 
-// checkInSync checks that the object and its record both have the phase, and that the status, the
-// stamp and the record have the same CID.
+// checkInSync checks that the object and its record both have the given phase. It also checks that
+// the object's status, the stamp and the record have the same CID.
 func checkInSync(t *testing.T, r *replica, phase string) {
 	t.Helper()
 	obj, st := r.storedView("o")
@@ -176,8 +176,8 @@ func TestStatusContested(t *testing.T) {
 	}
 }
 
-// The publisher pauses while it cannot or must not write. Afterwards it publishes the latest
-// status.
+// The publisher pauses while it cannot or must not write. When it can write again, it publishes the
+// latest status.
 func TestPublisherPauses(t *testing.T) {
 	limited := &atproto.RateLimitError{Host: "memory.test", RetryAfter: time.Minute}
 	broken := map[string]any{"$type": widgetCollection, "text": int64(5)}

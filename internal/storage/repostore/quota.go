@@ -11,11 +11,11 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// Quota limits the objects that are created automatically from records. Clients' creates are
-// checked before they reach the storage. A record that exceeds the quota gets no object. It is
-// remembered in the same way as a record over a collection's limit, causes no PDS requests, and
-// gets its object as soon as there is capacity. A record that had an object before the views were
-// lost always gets it back.
+// Quota limits the objects that are created automatically from records. (A client's create is
+// checked before it reaches the storage.) A record that exceeds the quota gets no object. Like a
+// record over a collection's limit, it waits without causing PDS requests, and gets its object as
+// soon as there is capacity. If a record had an object before the views were lost, that object is
+// always rebuilt.
 type Quota interface {
 	// Free returns how many more objects, and how many more bytes, the workspace can hold. An
 	// unlimited dimension is math.MaxInt or math.MaxInt64. limited is false if both are unlimited.
@@ -42,8 +42,9 @@ type Quota interface {
 // verifies the count. Verifying it always would serialize the creation of children.
 const limitMargin = 128
 
-// admit returns errFull if the child's collection has reached its limit. Near the limit, it admits
-// one child at a time, and the caller must call done to admit the next child.
+// admit returns errFull if the child's collection has reached its limit. Near the limit, only one
+// child is admitted at a time. The caller must call the returned function so that the next child
+// can be admitted.
 func (s *Store) admit(ctx context.Context, m *mount, c *child) (done func(), err error) {
 	n, _, err := s.db.CountObjects(ctx, m.Workspace, m.Repo.DID())
 	if err != nil {
@@ -88,7 +89,7 @@ func (m *mount) markOverLimit(key atproto.Key, size int) {
 	}
 }
 
-// unbounded is the limit of a kind to which no collection's limit applies.
+// unbounded is the limit value for a kind that no collection limits.
 const unbounded = -1
 
 // limitLocked returns the collection's limit on the number of objects of a kind, or unbounded.
@@ -156,8 +157,8 @@ func (m *mount) quotaExhausted(nsid string, free backlog.Capacity) bool {
 	return m.overLimit[nsid].TooLarge(free) || free.Records() == 0
 }
 
-// take removes and returns the first n waiting records that fit into free. If records are waiting
-// but none of their keys is known, it requests a resync to find them.
+// take removes and returns the first n waiting records that fit into the free capacity. If records
+// are waiting but none of their keys is known, it requests a resync to find them.
 func (m *mount) take(nsid string, n int, free *backlog.Capacity) []atproto.Key {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -202,7 +203,8 @@ func (m *mount) beginResync(stores []*Store) resyncState {
 	return out
 }
 
-// endResync notifies them that the resync has ended. complete is true if it succeeded.
+// endResync notifies the collections and the sets of waiting records that the resync has ended.
+// complete is true if the resync succeeded.
 func (m *mount) endResync(begun resyncState, complete bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -214,9 +216,9 @@ func (m *mount) endResync(begun resyncState, complete bool) {
 	}
 }
 
-// fill returns the leading records of unbound that fit into the workspace and into the collection
-// c, which may be nil. It marks the remaining records as waiting for capacity. unbound must be
-// sorted.
+// fill takes a sorted list of unbound records. It returns as many of the first records as fit into
+// the workspace and into the collection c, which may be nil. It marks the remaining records as
+// waiting for capacity.
 func (m *mount) fill(ctx context.Context, nsid string, c *mountedCollection, b *backlog.Waiting, unbound []atproto.Key, free int) ([]atproto.Key, error) {
 	remaining := 0
 	if len(unbound) > 0 {
@@ -273,7 +275,8 @@ func (s *Store) reserveQuota(ctx context.Context, ref objectdb.Ref, obj runtime.
 	return done, len(data), err
 }
 
-// overQuotaLocked returns the number of waiting records to which no collection's limit applies.
+// overQuotaLocked returns the number of waiting records, counting only the kinds that no collection
+// limits.
 func (m *mount) overQuotaLocked() (n int) {
 	for nsid, b := range m.overLimit {
 		if m.limitLocked(nsid) == unbounded {

@@ -12,8 +12,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// Get returns the view after the PDS has confirmed that the view matches the record (I7). It does
-// not contact the PDS if the request has a resourceVersion, or for internal callers.
+// Get returns the view after the PDS has confirmed that the view matches the record (invariant I7
+// in doc.go). It does not contact the PDS if the request has a resourceVersion, or if the caller is
+// internal.
 func (s *Store) Get(ctx context.Context, key string, opts storage.GetOptions, out runtime.Object) error {
 	ws, request := workspaces.From(ctx)
 	if opts.ResourceVersion != "" || !request || ws == workspaces.All {
@@ -36,8 +37,9 @@ func (s *Store) Get(ctx context.Context, key string, opts storage.GetOptions, ou
 	return s.db.MoveInto(sn.View, out)
 }
 
-// current returns a snapshot of an object that is at least as new as its record is now. If the name
-// has no view, current first runs the barrier for the whole workspace.
+// current returns a snapshot of an object. The snapshot is at least as new as the object's record
+// was at the time of the call. If the object has no view, the barrier is run for the whole
+// workspace first.
 func (s *Store) current(ctx context.Context, ref objectdb.Ref) (objectdb.Snapshot, error) {
 	sn, fetch, err := s.readViewAndRecord(ctx, ref)
 	if err != nil {
@@ -118,9 +120,10 @@ func startsNow(opts storage.ListOptions, key string) bool {
 	return err == nil && rv <= 0
 }
 
-// recordFetch is the result of a GET's getRecord call. The call can run in parallel with the read
-// of the view, which saves the time of one read. Both reads happen during the request, so if the
-// CIDs match, the view is current (I7) regardless of their order.
+// recordFetch is the result of the getRecord call that a GET request makes. The call can run in
+// parallel with the read of the view, which saves the time of one read. Both reads happen during
+// the request. If the CIDs match, the view is therefore current, whichever read came first
+// (invariant I7 in doc.go).
 type recordFetch struct {
 	fetched bool
 	uri     objectdb.URI
@@ -128,9 +131,9 @@ type recordFetch struct {
 	err     error
 }
 
-// readViewAndRecord reads the view and the record in parallel, using the record URI from the
-// object's last read. The PDS request is sent first, because the PDS is slower than etcd. It is
-// canceled if the view is no longer bound to that record.
+// readViewAndRecord reads the view and the record in parallel. It uses the record URI that was
+// cached when the object was last read. The PDS request is sent first, because the PDS is slower
+// than etcd. That request is canceled if the view is no longer bound to the record.
 func (s *Store) readViewAndRecord(ctx context.Context, ref objectdb.Ref) (sn objectdb.Snapshot, q recordFetch, err error) {
 	m, uri := s.recordOf(ref)
 	if m == nil {
@@ -152,8 +155,8 @@ func (s *Store) readViewAndRecord(ctx context.Context, ref objectdb.Ref) (sn obj
 	return sn, q, err
 }
 
-// recordOf returns the record URI from the object's last read, and its mount. The mount is nil if
-// the URI is unknown or its repository cannot be read.
+// recordOf returns the record URI that was cached when the object was last read, and the mount of
+// the record's repository. The mount is nil if the URI is unknown or the repository cannot be read.
 func (s *Store) recordOf(ref objectdb.Ref) (*mount, objectdb.URI) {
 	known, ok := s.records.Get(ref.Key)
 	if !ok {
@@ -197,8 +200,9 @@ func cidIn(rec *atproto.Record) string {
 	return rec.CID
 }
 
-// recordsKnown is the capacity of the cache of record URIs. The cache is bounded because names come
-// and go, and a miss only means that the two reads of a GET run sequentially.
+// recordsKnown is the capacity of the cache of record URIs. The cache is bounded because objects
+// are constantly created and deleted. A miss only means that the two reads of a GET run
+// sequentially.
 const recordsKnown = 16384
 
 // remember caches an object's record URI for the next GET.

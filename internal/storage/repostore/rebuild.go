@@ -15,14 +15,14 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// rebuildMin is the number of records from which it is faster to build views from an export than to
-// ingest each record.
+// rebuildMin is the minimum number of records for which building views from an export is faster
+// than ingesting each record.
 const rebuildMin = 25
 
-// rebuild builds the views of many records from an export, typically at a start without views. It
-// handles only records that have no view, intent or detached marker, and that cannot have been
-// deleted since the export. It returns the remaining records, which the caller must ingest
-// individually.
+// rebuild builds the views of many records from an export, typically when the server starts without
+// views. It handles a record only if the record has no view, intent or detached marker, and cannot
+// have been deleted since the export. It returns the remaining records, which the caller must
+// ingest individually.
 func (m *mount) rebuild(ctx context.Context, todo []atproto.Key, held map[atproto.Key]atproto.Record, rev string) ([]atproto.Key, error) {
 	if len(todo) < rebuildMin || !m.Default && !m.collects() {
 		return todo, nil
@@ -66,7 +66,7 @@ func (r *rebuilder) leave(keys ...atproto.Key) {
 	r.left = append(r.left, keys...)
 }
 
-// all builds the views for keys concurrently.
+// all builds the views of the given records concurrently.
 func (r *rebuilder) all(ctx context.Context, keys []atproto.Key) (err error) {
 	if r.ids, err = r.db.Identities(ctx, r.m.Workspace, r.m.Repo.DID()); err != nil {
 		return err
@@ -116,8 +116,8 @@ func (r *rebuilder) admitted(keys []atproto.Key) []atproto.Key {
 	})
 }
 
-// withUniqueNames filters out records whose object name collides with another record's. A record
-// that already had the name before is kept.
+// withUniqueNames filters out records whose object name collides with another record's. If a
+// record's object already had that name, that record is kept.
 func (r *rebuilder) withUniqueNames(keys []atproto.Key) []atproto.Key {
 	claims := map[string]int{}
 	for _, key := range keys {
@@ -140,8 +140,9 @@ func (r *rebuilder) nameOf(key atproto.Key) string {
 	return objectdb.NameOf(key.RKey)
 }
 
-// presetInSync sets the direction to InSync if the record already has the object's status.
-// Otherwise the publisher would need another transaction for each object to do so.
+// presetInSync sets status.record.direction to InSync if the record already has the object's
+// status. Otherwise the publisher would need another transaction for each object to set the
+// direction.
 func (s *Store) presetInSync(obj runtime.Object, st objectdb.Stamp) error {
 	if st.Invalid != "" {
 		return nil
@@ -161,12 +162,13 @@ func (s *Store) presetInSync(obj runtime.Object, st objectdb.Stamp) error {
 // concurrent transactions in one batch, with one flush to the disk.
 const rebuildParallel = 128
 
-// one builds one record's view in its own transaction, so that the view has its own revision. Views
-// must not share a revision. A cache that had seen only the first of them would consider itself
-// current, and a watch from that revision would never report the others (I7).
+// one builds the view of a single record. It uses a separate transaction, so that the view has its
+// own etcd revision. If several views shared a revision, a cache that had seen only the first of
+// them would consider itself current. A watch from that revision would never report the others
+// (invariant I7 in doc.go).
 //
-// If the transaction's conditions fail, a concurrent write is in progress, and the record is left
-// to ingest.
+// If the transaction's conditions fail, a concurrent write is in progress, and the record is
+// ingested individually later.
 func (r *rebuilder) one(ctx context.Context, key atproto.Key) error {
 	rec, id := r.held[key], r.ids[key.RKey]
 	ref, uri := objectdb.RefOf(r.db.ResourcePrefix, r.m.Workspace, r.nameOf(key)), objectdb.URIOf(r.m.Repo.DID(), key)
@@ -204,8 +206,8 @@ func (r *rebuilder) one(ctx context.Context, key atproto.Key) error {
 	return r.leaveIfMoved(uri.Key, err)
 }
 
-// leaveIfMoved leaves a record to ingest if err reports a concurrent change. It returns any other
-// error.
+// leaveIfMoved sets a record aside to be ingested individually, if err reports a concurrent change.
+// It returns any other error.
 func (r *rebuilder) leaveIfMoved(key atproto.Key, err error) error {
 	if !errors.Is(err, objectdb.ErrMoved) {
 		return err
@@ -214,8 +216,8 @@ func (r *rebuilder) leaveIfMoved(key atproto.Key, err error) error {
 	return nil
 }
 
-// overQuota marks a record as waiting for capacity. Leaving such records to ingest would cost one
-// PDS request each.
+// overQuota marks a record as waiting for capacity. Ingesting such records individually would cost
+// one PDS request each.
 func (r *rebuilder) overQuota(ctx context.Context, uri objectdb.URI, v *objectdb.ExportedView) error {
 	if err := r.db.Holds(ctx, v.Cmps); err != nil {
 		return r.leaveIfMoved(uri.Key, err)

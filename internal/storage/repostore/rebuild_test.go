@@ -25,8 +25,9 @@ func (w *world) viewRevisions() map[int64]int {
 	return out
 }
 
-// A start without views builds them from an export, without a request per record. Each view must
-// have its own revision. Otherwise a watch from a shared revision could miss objects (I7).
+// A server that starts without views builds them from an export, without a request per record. Each
+// view must have its own etcd revision. Otherwise a watch from a shared revision could miss objects
+// (invariant I7 in doc.go).
 func TestRebuildGivesEachViewARevision(t *testing.T) {
 	w := newWorld(t)
 	const records = 200
@@ -104,8 +105,8 @@ func TestRebuildWithANameCollision(t *testing.T) {
 	}
 }
 
-// A gap needs no listing if the head has not moved. It needs one if a commit was missed or views
-// were lost.
+// After a gap in the events, the records need not be listed if the repository has no new commit.
+// They must be listed if a commit was missed or views were lost.
 func TestGapIsClosedByTheHead(t *testing.T) {
 	r := newReplicaWithObject(t)
 	for what, c := range map[string]struct {

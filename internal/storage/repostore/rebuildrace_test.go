@@ -8,8 +8,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// A rebuild leaves a record to ingest if any of the record's etcd keys was written after the
-// rebuild's reads. Each case writes one key.
+// If any of a record's etcd keys is written after a rebuild has read them, the rebuild skips the
+// record, which must be ingested individually. Each case writes one key.
 func TestRebuildComparesEachName(t *testing.T) {
 	for what, key := range map[string]func(r *replica) string{
 		"a view":       func(r *replica) string { return r.store.db.Keys.View(r.ref("p")) },

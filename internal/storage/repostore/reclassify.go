@@ -8,9 +8,11 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// reclassify handles what a comparison of CIDs cannot find. It removes indexes from held, so that
-// they get no object, and updates the views of unchanged records that an earlier release
-// considered invalid.
+// reclassify handles two cases that a comparison of CIDs cannot detect:
+//   - It removes index records from the map of the repository's records, so that they get no
+//     object.
+//   - It updates the view of an unchanged record that an earlier version of this program considered
+//     invalid.
 func (m *mount) reclassify(ctx context.Context, shown map[atproto.Key]string, invalid map[atproto.Key]bool, held map[atproto.Key]atproto.Record) error {
 	for key, rec := range held {
 		s := m.hub.storeFor(key.Collection)
@@ -28,8 +30,9 @@ func (m *mount) reclassify(ctx context.Context, shown map[atproto.Key]string, in
 	return nil
 }
 
-// decodeAgain rebuilds a view from the record that it already shows. An object with finalizers
-// waits for the next edit of its record, because an upgrade must not release its guests.
+// decodeAgain decodes an unchanged record again and updates its view. An object with finalizers is
+// not updated until its record is next edited, because an upgrade must not release the object's
+// guests.
 func (s *Store) decodeAgain(ctx context.Context, m *mount, key atproto.Key, rec *atproto.Record) error {
 	uri := objectdb.URIOf(m.Repo.DID(), key)
 	ref, sn, err := s.db.ReadByRecord(ctx, m.Workspace, uri, nil)

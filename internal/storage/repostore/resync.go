@@ -18,8 +18,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// resync compares the whole repository with its views, unless the views reached rev while it waited
-// for another resync.
+// resync compares the whole repository with its views. It first waits for any other resync, and
+// does nothing if the views have reached rev by then.
 func (m *mount) resync(ctx context.Context, rev string) error {
 	if err := m.syncing.Acquire(ctx, 1); err != nil {
 		return err
@@ -61,12 +61,12 @@ func (m *mount) closeGap(ctx context.Context, g backlog.Gap) error {
 }
 
 // resyncLocked ingests every record that differs from its view. It reads the views before the
-// records (I4, I5).
+// records (invariants I4 and I5 in doc.go).
 //
-// The caller must read head first, because head is the rev that the views have reached afterwards.
-// A listing is not a snapshot, but it is accurate for every record that has not changed since head.
-// The watermark is raised to head first, so that no view can go back to an older state after it was
-// read here.
+// head is the repository's latest rev. The caller must read it before the call, because the views
+// are declared up to date as of head when the resync ends. A list of records is not a snapshot, but
+// it is accurate for every record that has not changed since head. The watermark is raised to head
+// before the views are read, so that no view can go back to an older state after it was read here.
 //
 // If wait is true, resyncLocked returns when all records are ingested. Otherwise it requeues the
 // records that have a write in flight.
@@ -201,8 +201,8 @@ func (m *mount) different(ctx context.Context, stores []*Store, shown map[atprot
 	return todo, nil
 }
 
-// bindings returns the records that are bound to an object, and the detached records. If all is
-// true, every record gets an object anyway, so the bound records are not read.
+// bindings returns the records that are bound to an object, and the detached records. If the last
+// argument is true, every record gets an object anyway, so the bound records are not read.
 func (m *mount) bindings(ctx context.Context, stores []*Store, all bool) (claimed, detached map[atproto.Key]bool, err error) {
 	claimed, detached = map[atproto.Key]bool{}, map[atproto.Key]bool{}
 	for _, s := range stores {
@@ -218,7 +218,7 @@ func (m *mount) bindings(ctx context.Context, stores []*Store, all bool) (claime
 	return claimed, detached, nil
 }
 
-// claims adds the records that are bound to an object to into.
+// claims adds each record that is bound to an object to the given set.
 func (s *Store) claims(ctx context.Context, m *mount, into map[atproto.Key]bool) error {
 	ids, err := s.db.Identities(ctx, m.Workspace, m.Repo.DID())
 	if err != nil {
@@ -230,8 +230,8 @@ func (s *Store) claims(ctx context.Context, m *mount, into map[atproto.Key]bool)
 	return nil
 }
 
-// ingestAll ingests records concurrently. If wait is false, it skips and returns the records that
-// have a write in flight.
+// ingestAll ingests records concurrently. If wait is false, it skips the records that have a write
+// in flight, and returns their keys.
 func (m *mount) ingestAll(ctx context.Context, keys []atproto.Key, wait bool) (busy []atproto.Key, err error) {
 	var mu sync.Mutex
 	g, ctx := errgroup.WithContext(ctx)
@@ -252,16 +252,18 @@ func (m *mount) ingestAll(ctx context.Context, keys []atproto.Key, wait bool) (b
 	return busy, err
 }
 
-// smallRepo is the number of views up to which a listing is cheaper than an export.
+// smallRepo is the largest number of views for which listing a repository's records is cheaper than
+// exporting the repository.
 const smallRepo = 300
 
-// errMany aborts a listing that finds many more records than there are views. An export is then
-// cheaper, because views can be built from it without a request for each record.
+// errMany stops the listing of records when there are many more records than views. In that case an
+// export is cheaper, because views can be built from the export without a request for each record.
 var errMany = errors.New("many records have no view")
 
-// records reads our collections without the account's posts. It lists them if
-// there are few records or if the export fails, and otherwise uses a verified export, whose
-// commit it returns. expected is the number of the repository's views.
+// records reads the repository's records of the kinds that this server stores, and ignores other
+// data such as the account's posts. It normally uses a verified export, and also returns the
+// export's commit. It lists the records instead if there are few of them or if the export fails.
+// expected is the number of the repository's views.
 func (m *mount) records(ctx context.Context, stores []*Store, expected int) (map[atproto.Key]atproto.Record, atproto.Commit, error) {
 	if expected <= smallRepo {
 		limit := math.MaxInt // Only few records of a non-default repository get a view.
@@ -293,8 +295,8 @@ func (m *mount) records(ctx context.Context, stores []*Store, expected int) (map
 	}
 }
 
-// listed lists the record collections of the stores. It returns errMany if they contain more than
-// limit records.
+// listed lists the records of the given stores' kinds. It returns errMany if the number of records
+// exceeds the limit.
 func (m *mount) listed(ctx context.Context, stores []*Store, limit int) (map[atproto.Key]atproto.Record, error) {
 	held := map[atproto.Key]atproto.Record{}
 	var mu sync.Mutex
@@ -319,8 +321,9 @@ func (m *mount) listed(ctx context.Context, stores []*Store, limit int) (map[atp
 	return held, err
 }
 
-// listing calls add for each record of a collection, until add fails. The last page may still have
-// a cursor, so the listing ends at an empty page or at a page without a cursor.
+// listing calls the given function for each record of an atproto collection, and stops at the first
+// error. The last page may still have a cursor, so both an empty page and a page without a cursor
+// end the list.
 func (m *mount) listing(ctx context.Context, collection string, add func(atproto.Key, atproto.Record) error) error {
 	const limit = 100
 	for cursor := ""; ; {

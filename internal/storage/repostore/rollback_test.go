@@ -20,7 +20,8 @@ func (r *memRepo) backup() (restore func()) {
 }
 
 // After a PDS is restored from a backup, consistent reads fail because the repository is older than
-// the views (I7). The next commit has a higher rev, and the views then follow the records again.
+// the views (invariant I7 in doc.go). The next commit has a higher rev, and the views then follow
+// the records again.
 func TestRolledBackRepository(t *testing.T) {
 	r := newReplicaWithObject(t)
 	restore := r.repo.backup()

@@ -21,8 +21,8 @@ import (
 
 // sched is a deterministic scheduler. Every goroutine under test parks before each etcd
 // transaction, PDS call and retry pause. Once all goroutines are parked or blocked, the scheduler
-// uses its choices to resume one of them. Time is the synctest bubble's fake time, which advances
-// only when the scheduler lets it.
+// resumes one of them, as determined by its list of choices. The goroutines use the synctest
+// bubble's fake time, which only the scheduler advances.
 type sched struct {
 	choices *choices
 	views   string     // the etcd prefix of this schedule's views

@@ -8,13 +8,13 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// This file adds bindings to schedules. Object o can be unbound from its record, and bound again
-// with or without a URI. Object f can follow o's record while that record is unbound.
+// This file adds bindings to schedules. The object "o" can be unbound from its record, and bound
+// again with or without a URI. While that record is unbound, the object "f" can follow it.
 
 // isBinding is the set of operations that change only a binding.
 var isBinding = map[string]bool{"follow": true, "unfollow": true, "unbind": true, "hide": true, "bind": true, "bind to": true}
 
-// rebind changes the binding of o.
+// rebind changes the binding of the object "o".
 func (s *schedule) rebind(r *schedReplica, o *schedOp) (*widget, error) {
 	return r.update(r.actx(o.id), "o", "", func(w *widget) error {
 		switch bound := w.Spec.Record.Repo != ""; {
@@ -31,9 +31,10 @@ func (s *schedule) rebind(r *schedReplica, o *schedOp) (*widget, error) {
 	})
 }
 
-// checkBindings checks the final state of each record. The record is bound to exactly one object,
-// according to both its identity and the stamp, or it is detached, or it waits for its name or for
-// capacity.
+// checkBindings checks that each record ends in one of these states:
+//   - It is bound to exactly one object, according to both its identity and the stamp.
+//   - It is detached.
+//   - It is waiting for its name or for capacity.
 func (s *schedule) checkBindings() {
 	if s.dropped {
 		return // After dropped events, the final list has updated the views, but deferred records have not been retried.

@@ -12,8 +12,8 @@ import (
 )
 
 // bridge lets goroutines in a synctest bubble use an etcd outside the bubble, by running each call
-// on one of the bridge's goroutines. A call first waits for the scheduler. Afterwards, the bridge
-// records the views that the call changed.
+// on one of the bridge's goroutines. Each call waits for the scheduler before it runs. After the
+// call, the bridge notes which views the call changed.
 type bridge struct {
 	clientv3.KV
 	clientv3.Lease
@@ -49,8 +49,8 @@ func bridged(t testing.TB) *clientv3.Client {
 	return c
 }
 
-// Close resolves the ambiguity between the embedded interfaces. It does not close the shared
-// client.
+// Close is defined here because several embedded interfaces have a Close method. It does not close
+// the shared client.
 func (b *bridge) Close() error { return nil }
 
 func (b *bridge) do(f func()) {

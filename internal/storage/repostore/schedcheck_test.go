@@ -66,8 +66,8 @@ func (s *schedule) check() {
 	}
 }
 
-// checkEnd checks that the final view matches the record, first after only the events and then
-// after a barrier.
+// checkEnd checks twice that the final view matches the record: once after the events are
+// delivered, and again after a barrier.
 func (s *schedule) checkEnd(name string) {
 	for _, step := range []string{"events", "a barrier"} {
 		if step == "a barrier" {
@@ -114,8 +114,8 @@ func declares(w *widget, rec map[string]any) bool {
 	return c.Spec.Text == w.Spec.Text && fmt.Sprint(c.Spec.Items) == fmt.Sprint(w.Spec.Items)
 }
 
-// lifetime returns how often a record was created up to a rev, which identifies the record's
-// incarnation.
+// lifetime returns how often a record was created up to the given rev. The number distinguishes a
+// recreated record from its predecessors.
 func (s *schedule) lifetime(key atproto.Key, rev string) int {
 	n, there := 0, false
 	for _, c := range s.repo.history() {
@@ -204,7 +204,8 @@ func combinesWriteAndEdit(a, b viewState) bool {
 
 func tail(cid string) string { return cid[max(0, len(cid)-12):] }
 
-// checkCreates checks that at most one create is acknowledged for each incarnation of the record.
+// checkCreates checks that at most one create is acknowledged each time that the record comes into
+// existence.
 func (s *schedule) checkCreates(states []viewState) {
 	seen := map[int]string{}
 	for _, o := range s.ops {

@@ -12,9 +12,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// This file adds collections and quotas to schedules. With a collection, the repository is not the
-// default, and the collection serves its records. If object o is created through the API, it is not
-// a child.
+// This file adds collections and quotas to schedules. In a schedule with a collection, the
+// repository is not the default, and the collection serves the repository's records. If the object
+// "o" is created through the API, it is not a child of the collection.
 
 // full reports whether the collection or the workspace has reached its limit.
 func (s *schedule) full() bool {
@@ -82,8 +82,8 @@ func (r *schedQuota) Take(_ context.Context, key string, _ int) (func(int64), bo
 	}, true, nil
 }
 
-// checkChildren checks that exactly the objects that were created from records are children of the
-// collection, and that none was created over a limit.
+// checkChildren checks that an object is a child of the collection if and only if it was created
+// from a record. It also checks that no child was created in excess of a limit.
 func (s *schedule) checkChildren() {
 	there := map[string]bool{}
 	for _, c := range s.history {

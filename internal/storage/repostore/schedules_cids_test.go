@@ -12,7 +12,7 @@ import (
 func TestAbandonedIntentIsIgnoredWhenItsCIDReturns(t *testing.T) {
 	a, b, _ := newReplicaPair(t)
 	put := a.gates.stop("update.before-put")
-	// The writer stays paused beyond its intent's term.
+	// The writer stays paused until its intent has expired.
 	w1 := start(func() (*widget, error) { return a.update(a.ctx(), "o", "", public("target", "w1")) })
 	put.reached(t)
 	a.clock.jump(time.Hour)
@@ -30,8 +30,8 @@ func TestAbandonedIntentIsIgnoredWhenItsCIDReturns(t *testing.T) {
 	if obj, _ := b.storedView("o"); !hasLabels(obj, "w2") || hasLabels(obj, "w1") || obj.Spec.Text != "target" {
 		t.Errorf("labels %v, text %q, want the external edit without the abandoned write's label", obj.Labels, obj.Spec.Text)
 	}
-	// The owner now resumes. Its put makes no commit, because the record already has these bytes.
-	// It must not restore the view on which it was based.
+	// The intent's owner now resumes. Its put makes no commit, because the record already has these
+	// bytes. The owner must not restore the old view on which its write was based.
 	put.release()
 	r := awaitResult(t, "the paused update", w1)
 	obj, _ := converged(t, "o", b, a)

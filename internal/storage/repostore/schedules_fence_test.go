@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// A record is changed and reverted while an ingest has read the intermediate state. The view
-// already matches the final state, so nothing rewrites it. The ingest must therefore not apply what
-// it read.
+// A record is changed, an ingest reads the change, and the record is reverted. The view already
+// matches the reverted record, so nothing would rewrite the view later. The ingest must therefore
+// not apply the change that it read.
 func TestBackAndForthUnderAnIngest(t *testing.T) {
 	a, b, _ := newReplicaPair(t)
 	a.repo.editExternally(recordKey("o"), widgetRecord("between"))
@@ -24,8 +24,9 @@ func TestBackAndForthUnderAnIngest(t *testing.T) {
 	converged(t, "o", a, b)
 }
 
-// The put of a dropped intent is committed between an ingest's read of etcd and its read of the
-// record. When the owner resumes, it still applies its private part.
+// An intent is dropped, but its put is committed later: after an ingest has read etcd, and before
+// the ingest reads the record. When the intent's owner resumes, it must still apply its changes to
+// the private part.
 func TestLatePutUnderAnIngest(t *testing.T) {
 	a, b, _ := newReplicaPair(t)
 	record := b.gates.stop("ingest.before-record")

@@ -60,8 +60,8 @@ func converged(t *testing.T, name string, replicas ...*replica) (*widget, object
 	return obj, st
 }
 
-// A private update that arrives between another write's intent and put waits for that intent, so
-// neither write is lost.
+// A private update arrives after another write has created its intent, but before that write's put.
+// The update waits for the intent, so neither write is lost.
 func TestPrivateUpdateWaitsForAnIntent(t *testing.T) {
 	a, b, _ := newReplicaPair(t)
 	put := a.gates.stop("update.before-put")
@@ -165,8 +165,9 @@ func TestIdenticalWritesKeepTheirPrivateParts(t *testing.T) {
 	})
 }
 
-// A create puts its record, another replica ingests it, the record is deleted externally, and then
-// the create continues. No view may remain, regardless of which replica wrote it.
+// A create puts its record and is paused. Another replica ingests the record, and the record is
+// deleted externally. After the create resumes, no view may remain, regardless of which replica
+// wrote the view.
 func TestCreateDeletedElsewhereLeavesNoView(t *testing.T) {
 	for _, expired := range []bool{false, true} {
 		w := newWorld(t)

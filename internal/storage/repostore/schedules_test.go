@@ -97,8 +97,8 @@ func (e *scheduler) report(p plan, seed uint64, made []int, found, trace []strin
 	e.t.Errorf("simplest form, choices %v:\n\t%s\n\n\t%s", list, strings.Join(found, "\n\t"), strings.Join(trace, "\n\t"))
 }
 
-// ruleOf returns the start of a violation without its digits, so that violations of the same rule
-// compare equal.
+// ruleOf returns the start of a violation's message with the digits removed, so that violations of
+// the same rule compare equal.
 func ruleOf(violation string) string {
 	return strings.Map(func(r rune) rune {
 		if r >= '0' && r <= '9' {

@@ -17,7 +17,7 @@ import (
 // schedPrefix is the etcd prefix of all schedulers.
 const schedPrefix = "/test/schedules/"
 
-// schedTerm is the term of intents in schedules.
+// schedTerm is the time after which an intent expires in a schedule.
 const schedTerm = 15 * time.Second
 
 // scheduler holds the etcd client and prefix that all schedules of a test share. Each schedule has
@@ -141,8 +141,8 @@ func (r *schedReplica) actx(actor string) context.Context {
 	return withActor(context.WithValue(workspaces.With(r.base, r.ws), schedReplicaKey{}, r), actor)
 }
 
-// ingestLoop simulates the mount's goroutine. It handles one event at a time, and the choices can
-// duplicate, reorder or drop that event.
+// ingestLoop simulates the mount's goroutine. It handles one event at a time. Depending on the
+// schedule's choices, the event can be duplicated, reordered or dropped.
 func (s *schedule) ingestLoop(r *schedReplica) {
 	ctx := r.actx("ingest")
 	failed := true // A new mount starts with a gap, so it has work.

@@ -14,20 +14,19 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// settle resolves an open intent using a record that was read after the intent (I4). While the intent is
-// live, ambiguous cases are left to its owner. settle returns ErrMoved if it changed something and the
-// ingest must reread.
+// settle resolves an open intent, using a record that was read after the intent (invariant I4 in
+// doc.go). It returns ErrMoved if it changed something and the ingest must read again. An intent is
+// live until it expires. While it is live, ambiguous cases are left to its owner:
+//   - If the record matches the intent's target, the intent is rolled forward. A live create is
+//     left to its owner instead, because another writer may have created identical bytes.
+//   - If the record matches the base of a live intent, there is nothing to ingest, unless an event
+//     reports a later rev or the view was lost.
+//   - In any other case, the ingest waits for a live intent. If the intent is not live, it is
+//     dropped and the record is ingested.
 //
-//	record is the target      roll forward; a live create waits for its owner, because
-//	                          another writer may have created identical bytes
-//	record is the base, live  nothing to ingest, unless an event reports a later rev
-//	                          or the view was lost
-//	otherwise, live           wait
-//	otherwise                 drop the intent and ingest the record
-//
-// The write was never acknowledged. If an external edit or a private write intervened, the record therefore
-// determines the declaration and etcd determines the rest. A write that added or removed the object's
-// record still changes the binding.
+// The intent's write was never acknowledged. If an external edit or a private write intervened, the
+// record therefore determines the declaration, and etcd determines the rest of the object. A write
+// that added or removed the object's record still changes the binding.
 func (s *Store) settle(ctx context.Context, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, rec *atproto.Record, rev string, o ingestOptions) error {
 	it := sn.Intent
 	cid := cidIn(rec)
@@ -60,8 +59,8 @@ func (s *Store) settle(ctx context.Context, ref objectdb.Ref, uri objectdb.URI, 
 	return objectdb.ErrMoved
 }
 
-// settleWithoutAccess is the whole ingest for a repository whose access is None. The PDS must not
-// be called, so an intent is dropped when it expires.
+// settleWithoutAccess replaces the ingest for a repository whose access is None. The PDS must not
+// be called, so it only drops an intent that has expired.
 func (s *Store) settleWithoutAccess(ctx context.Context, m *mount, uri objectdb.URI, o ingestOptions) error {
 	ref, sn, err := s.db.ReadByRecord(ctx, m.Workspace, uri, o.object)
 	if err != nil || sn.Intent == nil || sn.Intent.URI != uri.String() {
@@ -131,8 +130,8 @@ type expiredIntent struct {
 	uri   string
 }
 
-// sweep settles expired intents. It runs on every replica, because settlement is idempotent. start runs the
-// work for one workspace.
+// sweep settles expired intents. It runs on every replica, because settlement is idempotent. The
+// callback is used to start the work for each workspace.
 func (h *Hub) sweep(ctx context.Context, start func(func())) {
 	if h.mountsLoaded() != nil {
 		return

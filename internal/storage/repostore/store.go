@@ -95,8 +95,8 @@ type callerError struct{ err error }
 func (e *callerError) Error() string { return e.err.Error() }
 func (e *callerError) Unwrap() error { return e.err }
 
-// attempts limits the retries of a write that loses races. With backoff, they take about as long as the
-// request timeout.
+// attempts is the maximum number of attempts for a write that keeps losing races. With backoff,
+// that many attempts take about as long as the request timeout.
 const attempts = 1000
 
 // longestPause is the attempt at which the backoff stops growing.

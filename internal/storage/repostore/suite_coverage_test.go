@@ -19,8 +19,8 @@ import (
 	storagetesting "k8s.io/apiserver/pkg/storage/testing"
 )
 
-// suiteDoc is the document that lists the cases. Set the environment variable updateSuiteDoc to
-// regenerate it.
+// suiteDoc is the document that lists the cases. To regenerate it, set the environment variable
+// that the constant updateSuiteDoc names.
 const (
 	suiteDoc       = "storage-suite.md"
 	updateSuiteDoc = "UPDATE_STORAGE_SUITE_DOC"

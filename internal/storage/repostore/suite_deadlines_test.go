@@ -10,11 +10,12 @@ import (
 	"k8s.io/apiserver/pkg/storage"
 )
 
-// Some upstream cases allow only a few seconds for a call, a bookmark or a buffer to fill. They do
-// not test speed, so the wrappers in this file wait longer on a busy machine.
+// Some upstream cases allow only a few seconds for a call to return, a bookmark to arrive or a
+// buffer to fill. They do not test speed, so the wrappers in this file wait longer on a busy
+// machine.
 
-// withoutDeadline is for cases whose context expires after a few seconds. Its calls are canceled
-// only when the test ends.
+// withoutDeadline wraps the storage for test cases whose context expires after a few seconds. The
+// wrapper's calls are canceled only when the test ends.
 type withoutDeadline struct {
 	suiteStore
 	t *testing.T
@@ -34,9 +35,9 @@ func (s withoutDeadline) Watch(ctx context.Context, key string, opts storage.Lis
 	return s.suiteStore.Watch(s.untilEnd(ctx), key, opts)
 }
 
-// bookmarked is for cases that expect a bookmark from the Cacher before a deadline. The Cacher
-// sends a bookmark every minute, so each create advances its clock by a minute. A watch ends only
-// after its deadline has passed and it has received a bookmark.
+// bookmarked wraps the storage for test cases that expect a bookmark from the Cacher before a
+// deadline. The Cacher sends a bookmark every minute, so each create advances the Cacher's clock by
+// a minute. A watch ends only after its deadline has passed and it has received a bookmark.
 type bookmarked struct {
 	withoutDeadline
 	awaited bool // if true, Create waits until every watch has a bookmark
@@ -105,8 +106,8 @@ func (s *bookmarked) Create(ctx context.Context, key string, obj, out runtime.Ob
 	return nil
 }
 
-// delayed is for a case that does not read from its watch for a while, and allows only a second for
-// the watch's buffer to fill.
+// delayed wraps the storage for one test case. That case stops reading from its watch for a while,
+// and allows only a second for the watch's buffer to fill.
 type delayed struct {
 	suiteStore
 	t       *testing.T

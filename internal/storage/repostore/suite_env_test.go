@@ -98,7 +98,7 @@ func newSuiteEnv(t *testing.T, o suiteOptions, cached bool) *suiteEnv {
 	return e
 }
 
-// under returns the storage under test.
+// under returns the storage that is being tested.
 func (e *suiteEnv) under() suiteStore {
 	if e.delegator != nil {
 		return suiteStore{e.delegator, e}
@@ -152,7 +152,8 @@ func (e *suiteEnv) runHub(t testing.TB, etcd *clientv3.Client) {
 	})
 }
 
-// await is like eventually, but also fails the test if done returns an error.
+// await is like the function "eventually", but also fails the test if the condition returns an
+// error.
 func await(t testing.TB, what string, done func() (bool, error)) {
 	t.Helper()
 	eventually(t, what, func() bool {

@@ -23,7 +23,8 @@ func setGate(t testing.TB, gate featuregate.Feature, on bool) {
 	featuregatetesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, gate, on)
 }
 
-// stored checks that the etcd value has a stamp, and an object without a resourceVersion.
+// stored checks that the etcd value contains a stamp, and that the stored object has no
+// resourceVersion.
 func (e *suiteEnv) stored(ctx context.Context, t *testing.T, key string) {
 	resp, err := e.client.KV.Get(ctx, suiteViews+key)
 	if err != nil || len(resp.Kvs) == 0 {
@@ -73,8 +74,8 @@ func (e *suiteEnv) increaseRV(ctx context.Context, t *testing.T) int64 {
 	return resp.Header.Revision
 }
 
-// calls checks how many objects the upstream store read for a list, and how many etcd requests it
-// made.
+// calls verifies the cost of a list: how many objects the upstream store read, and how many etcd
+// requests it made.
 func (e *suiteEnv) calls(t *testing.T, pageSize, processed uint64) {
 	if reads := e.upstream.reads(); reads != processed {
 		t.Errorf("%d objects read, want %d", reads, processed)
@@ -94,7 +95,7 @@ func (e *suiteEnv) calls(t *testing.T, pageSize, processed uint64) {
 	}
 }
 
-// noCalls replaces calls in cached mode, where lists do not reach etcd.
+// noCalls is used instead of suiteEnv.calls in cached mode, where lists do not reach etcd.
 func noCalls(*testing.T, uint64, uint64) {}
 
 // keys returns the keys of all objects, for the size estimate.

@@ -10,8 +10,8 @@ import (
 )
 
 // The suite expects the recorded etcd requests to have keys directly below "/registry", but views
-// are stored below "/registry/views". The wrappers in this file remove "/views" before a request
-// passes a recorder, and restore it afterwards.
+// are stored below "/registry/views". The wrappers in this file remove "/views" from a key before a
+// recorder sees the request, and restore it before the request is sent to etcd.
 const (
 	suitePrefix = "/registry"
 	suiteViews  = suitePrefix + "/views"

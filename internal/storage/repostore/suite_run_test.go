@@ -22,7 +22,8 @@ func (o suiteOptions) runStore(t *testing.T) *kubernetes.Client {
 	}
 	cfg := testserver.NewTestConfig(t)
 	cfg.TickMs, cfg.ElectionMs = 10, 100 // Short timeouts let the single member become the leader quickly.
-	// Another process could take the ports that upstream picks before etcd listens on them.
+	// The upstream helper picks free ports in advance, so another process could take them before
+	// etcd starts to listen.
 	cfg.ListenClientUrls, cfg.ListenPeerUrls = freeURL(t), freeURL(t)
 	cfg.AdvertiseClientUrls, cfg.AdvertisePeerUrls = cfg.ListenClientUrls, cfg.ListenPeerUrls
 	cfg.InitialCluster = cfg.InitialClusterFromName(cfg.Name)

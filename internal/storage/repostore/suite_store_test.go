@@ -21,8 +21,8 @@ import (
 // suiteWorkspace is the workspace for keys that have no namespace.
 const suiteWorkspace = "test-ns"
 
-// suiteStore wraps the storage under test for the suite. It makes each call in the workspace that
-// the key names, as a request would, so that barriers run. It mounts a workspace's repository just
+// suiteStore wraps the storage under test for the suite. Like an API request, each call runs in the
+// workspace that appears in its key, so that barriers run. A workspace's repository is mounted just
 // before the first write. Mounting at any other time would advance etcd's revision, which the suite
 // checks after its writes.
 type suiteStore struct {
@@ -40,8 +40,8 @@ func (s suiteStore) in(ctx context.Context, key string) context.Context {
 }
 
 func suiteWorkspaceOf(key string) string {
-	// The key is "/pods/ns/…", or "/pods/ns" for a list. For a Pod without a namespace, its name is
-	// used as a workspace that may not exist, which is harmless.
+	// The key is "/pods/ns/…", or "/pods/ns" for a list. If a Pod has no namespace, its name is
+	// used as the workspace. That workspace may not exist, which is harmless.
 	ws, _, _ := strings.Cut(strings.TrimPrefix(key, podPrefix), "/")
 	if !workspaces.Valid(ws) {
 		ws = suiteWorkspace
@@ -49,7 +49,7 @@ func suiteWorkspaceOf(key string) string {
 	return ws
 }
 
-// writing is like in, but also mounts the workspace's repository.
+// writing is like the method "in", but also mounts the workspace's repository.
 func (s suiteStore) writing(ctx context.Context, key string) (context.Context, error) {
 	ws := suiteWorkspaceOf(key)
 	if err := s.env.pds.mount(context.WithoutCancel(ctx), s.env.hub, ws); err != nil {
@@ -100,7 +100,8 @@ func (s suiteStore) GetList(ctx context.Context, key string, opts storage.ListOp
 	return s.Interface.GetList(s.in(ctx, key), key, opts, list)
 }
 
-// reads marks a read of a future resourceVersion in the Cacher's clock, until done is called.
+// reads notifies the Cacher's clock if a read asks for a future resourceVersion. The notification
+// applies until the returned function is called.
 func (s suiteStore) reads(ctx context.Context, version string) (done func()) {
 	rev, err := storage.APIObjectVersioner{}.ParseResourceVersion(version)
 	if s.env.delegator == nil || err != nil || rev == 0 {

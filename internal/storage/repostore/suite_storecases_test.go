@@ -86,7 +86,8 @@ func storeCases() []suiteCase {
 			st.RunTestListContinuation(ctx, t, r.s, r.validCalls())
 		}},
 		{function: "RunTestListPaginationRareObject",
-			// With this gate, the store also reads the compaction key, which the case would count.
+			// With this feature gate enabled, the store also reads the compaction key, and the test
+			// case would count that read.
 			before: func(t *testing.T) { setGate(t, features.ListFromCacheSnapshot, false) },
 			run: func(ctx context.Context, t *testing.T, r suiteRun) {
 				st.RunTestListPaginationRareObject(ctx, t, r.s, r.validCalls())

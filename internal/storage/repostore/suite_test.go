@@ -9,14 +9,15 @@ import (
 	"k8s.io/component-base/metrics/testutil"
 )
 
-// suiteCase is one function of the upstream storage suite,
-// k8s.io/apiserver/pkg/storage/testing, or a variant of its use.
+// suiteCase runs one function of the upstream storage suite, k8s.io/apiserver/pkg/storage/testing.
+// Several cases can run the same function in different ways.
 type suiteCase struct {
 	// function is the name of the upstream function. variant distinguishes several cases for one
 	// function.
 	function, variant string
-	// options configures the environment. before runs first, and changes global state such as
-	// feature gates. A case with a before function runs alone.
+	// The options field configures the environment. The "before" function runs before the case, and
+	// changes global state such as feature gates. A case that has such a function does not run in
+	// parallel with others.
 	options suiteOptions
 	before  func(t *testing.T)
 	run     func(ctx context.Context, t *testing.T, r suiteRun)

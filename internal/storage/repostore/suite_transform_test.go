@@ -53,7 +53,7 @@ func (s *switchTransformer) updatePrefix(f storagetesting.PrefixTransformerModif
 	return func() { s.swap(from) }
 }
 
-// reads returns the number of reads since the last call.
+// reads returns how many values were read since the last call of this method.
 func (s *switchTransformer) reads() uint64 {
 	return s.get().(*storagetesting.PrefixTransformer).GetReadsAndReset()
 }

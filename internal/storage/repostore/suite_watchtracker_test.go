@@ -10,7 +10,8 @@ import (
 	"k8s.io/apiserver/pkg/storage"
 )
 
-// seenWatches tracks the open watches of a case that treats an event as missing after 150 ms.
+// seenWatches tracks the open watches of a test case. It is needed for cases that wait only 150 ms
+// for an event.
 type seenWatches struct {
 	mu  sync.Mutex
 	all []*seenWatch

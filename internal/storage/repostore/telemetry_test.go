@@ -34,8 +34,8 @@ func (r *replica) observed() metrics.Repository {
 	return all[0]
 }
 
-// A repository lags from when a commit is known until it is ingested. The metrics report the
-// duration and the number of commits.
+// A repository lags from the time at which a commit becomes known until that commit is ingested.
+// The metrics report the duration of the lag and the number of commits.
 func TestLagMetrics(t *testing.T) {
 	t.Parallel()
 	r := newReplicaWithObject(t)
@@ -54,7 +54,8 @@ func TestLagMetrics(t *testing.T) {
 	if got := r.observed(); got.Lag != 0 || got.LagRevs != 0 {
 		t.Errorf("metrics after the ingest = %+v, want no lag", got)
 	}
-	// A head without an event is an unknown number of commits ahead, which is reported as one.
+	// If the repository's head has moved but no event has arrived, the number of missing commits is
+	// unknown. The metric reports one commit.
 	r.editElsewhere("o", "unannounced")
 	if _, err := r.m().latest(r.ctx()); err != nil {
 		t.Fatal(err)

@@ -15,7 +15,7 @@ func (widgetMapper) InTransition(obj runtime.Object) bool {
 	return obj.(*widget).Status.Phase == phaseMoving
 }
 
-// delayRecorder is a queue that only records the last delay.
+// delayRecorder is a fake queue that only remembers the last delay.
 type delayRecorder struct {
 	workqueue.TypedRateLimitingInterface[item]
 	delay time.Duration

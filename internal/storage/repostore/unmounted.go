@@ -9,14 +9,16 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// ExpectedRepo is a repository that has an AtprotoRepo but cannot be mounted yet. Its objects have
-// views that nothing updates, so a consistent read must not return them as current (I7).
+// ExpectedRepo is a repository that has an AtprotoRepo but cannot be mounted yet. Nothing updates
+// the views of its objects, so a consistent read must not return those views as current (invariant
+// I7 in doc.go).
 type ExpectedRepo struct {
 	// Workspace and Name identify the AtprotoRepo.
 	Workspace, Name string
 	// DID identifies the account. The stamps of the repository's views contain it.
 	DID string
-	// Served is true if the repository was served before and its records get objects automatically.
+	// Served is true if the repository has been served in the past, and its records get objects
+	// automatically.
 	Served bool
 	// StaleReads has the same meaning as in MountedRepo.
 	StaleReads bool
@@ -70,7 +72,7 @@ func (h *Hub) expectedIn(ws string) []ExpectedRepo {
 }
 
 // barrierExpected is the barrier for a repository that is not mounted. A repository without objects
-// does not block reads, because it may never become ready.
+// does not block reads, because that repository may never become ready.
 func (h *Hub) barrierExpected(ctx context.Context, r ExpectedRepo) error {
 	if !r.Served {
 		if found, err := h.hasObjects(ctx, r.Workspace, r.DID); err != nil || !found {
@@ -124,10 +126,10 @@ func (h *Hub) noRepo(ctx context.Context, workspace, name string) error {
 	return fmt.Errorf("%w: AtprotoRepo %q is not ready yet: see its conditions", ErrNotMounted, name)
 }
 
-// ExpectDefault records whether an AtprotoRepo, mounted or not, is configured as the default of its
-// workspace. The default is not mounted until its account is resolved and its PDS is probed. Until
-// then, creating an object that names no repository fails, because the object would otherwise never
-// get a record.
+// ExpectDefault registers whether an AtprotoRepo, mounted or not, is configured as the default
+// of its workspace. The default is mounted only after its account is resolved and its PDS is
+// probed. Until then, the creation of an object that specifies no repository fails, because the
+// object would otherwise never get a record.
 func (h *Hub) ExpectDefault(workspace, name string, expected bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -161,7 +163,7 @@ func (h *Hub) noDefault(ws string) error {
 	return nil
 }
 
-// skippedRepo is a repository that reads currently do not consult, with the reason.
+// skippedRepo identifies a repository that is currently skipped by reads, and holds the reason.
 type skippedRepo struct{ did, reason string }
 
 // skippedIn lists the skipped repositories of a workspace.

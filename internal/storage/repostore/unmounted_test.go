@@ -70,8 +70,8 @@ func TestExpectedRepo(t *testing.T) {
 	}
 }
 
-// An unmounted repository without objects does not block reads, unless it was served before. In
-// that case it may have new records.
+// An unmounted repository without objects does not block reads. The exception is a repository that
+// has been served in the past, because it may have new records.
 func TestExpectedRepoWithoutObjects(t *testing.T) {
 	r := newReplicaWithObject(t)
 	typo := ExpectedRepo{Workspace: r.ws, Name: "typo", DID: "did:plc:carolcarolcarolcarolcarol", Reason: "no such account"}

@@ -39,8 +39,9 @@ type update struct {
 	ignoreNotFound bool
 	pre            *storage.Preconditions
 	tryUpdate      storage.UpdateFunc
-	// object is the update's place among the updates of the same object. The update must release it before it
-	// waits for the PDS or for an intent, so that private writes work during an outage.
+	// object is this update's position in the queue of updates to the same object. The update must
+	// give up the position before it waits for the PDS or for an intent, so that private writes
+	// work during an outage.
 	object *writequeue.Ticket
 	// outdated is true if another write has changed the view while this update computed a private write.
 	outdated bool
@@ -49,7 +50,8 @@ type update struct {
 	committed bool
 	// raced is true if a public write lost a race and must be retried.
 	raced bool
-	// concluded is true if this update has tried to publish the status before it unbinds the object.
+	// concluded is true if this update has already tried to publish the final status, which it does
+	// before it unbinds the object.
 	concluded bool
 }
 
@@ -148,7 +150,8 @@ func (u *update) createMissing(ctx context.Context) (outcome, error) {
 	return finished, err
 }
 
-// write stores obj over sn as a no-op, a private write or a public write.
+// write stores obj in place of the object in sn. Depending on what changed, this is a no-op, a
+// private write or a public write.
 func (u *update) write(ctx context.Context, sn objectdb.Snapshot, obj runtime.Object) (outcome, error) {
 	accessor, err := meta.Accessor(obj)
 	if err != nil {
@@ -219,8 +222,8 @@ func (u *update) settleConflict(obj runtime.Object) {
 	u.translate.ClearCondition(obj, mapping.ConditionSyncConflict, "NoConflict", "a later write of the declaration succeeded")
 }
 
-// declarable returns the mount and URI for writing a bound object's declaration, or an error if it cannot
-// be written.
+// declarable returns the mount and URI for writing a bound object's declaration. It returns an
+// error if the declaration cannot be written.
 func (s *Store) declarable(ref objectdb.Ref, sn objectdb.Snapshot) (*mount, objectdb.URI, error) {
 	switch {
 	case sn.Stamp.Orphaned():
@@ -237,8 +240,9 @@ func (s *Store) declarable(ref objectdb.Ref, sn objectdb.Snapshot) (*mount, obje
 	return m, uri, err
 }
 
-// private writes fields that are not in the record, and the status, which the publisher copies there later.
-// It does not call the PDS, so it works during an outage, even while the outcome of a put is unknown.
+// private performs a private write. That covers the fields that are not in the record, and the
+// status, which the publisher copies to the record later. The PDS is not called, so the write works
+// during an outage, even while the outcome of a put is unknown.
 func (u *update) private(ctx context.Context, sn objectdb.Snapshot, obj runtime.Object, st objectdb.Stamp, extra ...clientv3.Op) (outcome, error) {
 	data, err := u.db.Encode(obj)
 	if err != nil {

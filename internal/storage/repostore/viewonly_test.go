@@ -106,8 +106,9 @@ func TestObjectsOfAReadOnlyRepository(t *testing.T) {
 	c.shows("gone again", "two")
 }
 
-// A deletion is refused with access None, while write access is withheld, and for a read-only
-// default repository. It succeeds with write access.
+// A deletion is refused in three cases: the repository's access is None, write access was requested
+// but is not granted, or the default repository is read-only. The deletion succeeds with write
+// access.
 func TestDeletionWaitsForAccess(t *testing.T) {
 	c := collecting(newWorld(t), "A", newMemRepo(sideDID), AccessReadWrite)
 	w := aWidget("o", "mine")
@@ -128,8 +129,8 @@ func TestDeletionWaitsForAccess(t *testing.T) {
 	}
 }
 
-// A consistent read fails if a collection's repository is unavailable, even without objects,
-// because the repository may have new records.
+// A consistent read fails if a collection's repository is unavailable. It fails even if the
+// collection has no objects, because the repository may have new records.
 func TestUnavailableRepositoryOfACollection(t *testing.T) {
 	c := collecting(newWorld(t), "A", newMemRepo(sideDID), AccessRead)
 	c.shows("an unused repository")

@@ -7,9 +7,9 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// These tests check that the watermark stops outdated puts and settlements; see finish. In each
-// test, another replica's resync finds that the view matches its record. An earlier state of the
-// record must not reach the view after that.
+// These tests check that the watermark stops outdated puts and settlements; see Store.finish. In
+// each test, another replica's resync finds that the view matches its record. After that resync, no
+// earlier state of the record may be written to the view.
 
 // listed returns an object's text from a consistent list, or "" if the object is not listed.
 func (r *replica) listed(t *testing.T, name string) string {
@@ -172,8 +172,8 @@ func TestWatermarkPassesAnOwnersPut(t *testing.T) {
 	})
 }
 
-// settledLate makes b settle the intent that a left open. Before b writes the view, the record is
-// reverted and a runs a resync.
+// settledLate makes replica b settle the intent that replica a left open. Before b writes the view,
+// the record is reverted and replica a runs a resync.
 func settledLate(t *testing.T, a, b *replica) {
 	t.Helper()
 	a.clock.jump(time.Hour)

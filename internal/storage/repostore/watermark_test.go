@@ -10,9 +10,9 @@ import (
 
 // In these tests, a record is changed and reverted, and one replica declares its view up to date.
 // After that, no other replica may write the intermediate state to the view, because the next
-// consistent read would be older than the repository (I7).
+// consistent read would be older than the repository (invariant I7 in doc.go).
 
-// shows checks that a consistent list returns object o with the text.
+// shows checks that a consistent list returns the object "o" with the given text.
 func (r *replica) shows(t *testing.T, text string) {
 	t.Helper()
 	all, err := r.list(r.ctx())
@@ -21,7 +21,7 @@ func (r *replica) shows(t *testing.T, text string) {
 	}
 }
 
-// editAndRevert edits the record, calls between, and reverts the edit.
+// editAndRevert edits the record, calls the given function, and reverts the edit.
 func (r *replica) editAndRevert(between func()) {
 	r.repo.editExternally(recordKey("o"), widgetRecord("between"))
 	between()
@@ -123,7 +123,7 @@ func TestRevertedEditRaisesTheWatermark(t *testing.T) {
 }
 
 // A record is created and deleted, and one replica ingests both events. Another replica's ingest
-// that read the record in between must not create an object.
+// has read the record while it existed. That ingest must not create an object.
 func TestShortLivedRecordRaisesTheWatermark(t *testing.T) {
 	a, b, _ := newReplicaPair(t)
 	a.repo.editExternally(recordKey("p"), widgetRecord("p"))

@@ -113,8 +113,8 @@ func (r *replica) put(names ...string) {
 	}
 }
 
-// In a full workspace, records get no objects, cause no PDS requests and block no reads. They get
-// their objects as soon as there is capacity.
+// If a workspace's quota is exhausted, new records get no objects, cause no PDS requests and block
+// no reads. The records get their objects as soon as there is capacity.
 func TestWorkspaceQuota(t *testing.T) {
 	w := newWorld(t)
 	quota, with := w.quota(2)
@@ -285,8 +285,8 @@ func (r bytesQuota) Free(ctx context.Context, ws string) (int, int64, bool, erro
 	return math.MaxInt, int64(n) * 1200, limited, err // a little more than the size of a widget
 }
 
-// A large repository's records that exceed the quota cause no requests, even if only their sizes
-// show that they do not fit.
+// In a large repository, records that exceed the quota cause no PDS requests. This holds even if
+// they exceed only the byte quota.
 func TestWorkspaceQuotaInBytesWithALargeRepository(t *testing.T) {
 	w := newWorld(t)
 	quota, _ := w.quota(100)

@@ -9,11 +9,12 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/writequeue"
 )
 
-// guardedRepo is a repository client that always keeps enough of the PDS's rate limit to release
-// every guest.
+// guardedRepo is a repository client that always leaves enough of the PDS's rate limit unused to
+// release every guest.
 type guardedRepo struct {
 	atproto.Repo
-	// do calls send if the write of value, or the deletion if value is nil, is admitted.
+	// do calls the send function if the rate limit allows the write. A nil value means that the
+	// write is a deletion.
 	do func(ctx context.Context, key atproto.Key, value map[string]any, send func() error) error
 }
 
@@ -33,7 +34,8 @@ func (m *mount) marketWriter() atproto.Repo {
 	}}
 }
 
-// writer returns the repository for writes of one priority. The caller must have its turn.
+// writer returns the repository client for writes of one priority. The caller must already have
+// waited for its turn; see awaitTurn.
 func (m *mount) writer(p reserve.Priority) atproto.Repo {
 	return guardedRepo{m.Repo, func(ctx context.Context, key atproto.Key, value map[string]any, send func() error) error {
 		return m.reserve.Do(ctx, reserve.Write{Key: key, Value: value, Priority: p}, send)

@@ -12,14 +12,16 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/writequeue"
 )
 
-// This file makes writes wait for their turn. A write waits in its account's queue before it takes an
-// intent, so waiting uses neither the intent's term nor the timeout of the PDS call. The write keeps its turn
-// for later attempts, because the object may have changed while it waited.
+// This file makes writes wait for their turn. A write waits in its account's queue before it
+// creates an intent, so the wait does not count toward the intent's deadline or the timeout of the
+// PDS call. The write keeps its turn for later attempts, because the object may have changed during
+// the wait.
 
 type ticketKey struct{}
 
-// withTicket returns a context that carries a ticket for all attempts of one write, and a function that
-// releases the ticket. If ctx already carries a ticket, its owner releases it.
+// withTicket returns a context that carries a ticket for all attempts of one write, and a function
+// that releases the ticket. If ctx already carries a ticket, the caller that created that ticket
+// remains responsible for releasing it.
 func (h *Hub) withTicket(ctx context.Context, class writequeue.Class) (_ context.Context, release func()) {
 	if ctx.Value(ticketKey{}) != nil {
 		return ctx, func() {}
@@ -34,7 +36,8 @@ func ticketFrom(ctx context.Context) *writequeue.Ticket {
 	return t
 }
 
-// acquire waits for a record and for a number of the account's slots.
+// acquire waits until the write has exclusive use of a record and holds the given number of the
+// account's slots.
 func (m *mount) acquire(ctx context.Context, key atproto.Key, slots int) (waited bool, err error) {
 	// The host is part of the name, because any PDS can claim to host a DID.
 	waited, err = ticketFrom(ctx).Acquire(ctx, writequeue.Request{Account: m.Repo.Host() + " " + m.Repo.DID(), Record: key.Path(), Slots: slots})
@@ -60,10 +63,10 @@ func (m *mount) awaitTurn(ctx context.Context, key atproto.Key, p reserve.Priori
 	return nil
 }
 
-// awaitObject makes the updates of a contended object run one at a time, in the order of their arrival. If they
-// ran concurrently, each would compute its result, and all results but one would be discarded. An update waits
-// only after it has lost a race or while others are waiting, so a slow admission webhook does not delay the
-// other writers of a quiet object.
+// awaitObject makes the updates of a contended object run one at a time, in the order of their
+// arrival. If they ran concurrently, each would compute its result, and all results but one would
+// be discarded. An update waits only after it has lost a race or while other updates are waiting. A
+// slow admission webhook therefore does not delay the other writers of an uncontended object.
 func (u *update) awaitObject(ctx context.Context) error {
 	if !u.outdated && !u.hub.updates.Active(u.ref.Key) {
 		return nil
@@ -87,8 +90,9 @@ func (s *Store) publishInTurn(ctx context.Context, ref objectdb.Ref, recent bool
 	return err
 }
 
-// backOff waits before attempt i+1 of a write. The delay does not grow for a write that has its turn, because
-// the write would then lose every race against the next writer of another replica.
+// backOff waits before attempt i+1 of a write. The delay does not grow for a write that already has
+// its turn. With a growing delay, that write would lose every race against the next writer of
+// another replica.
 func (s *Store) backOff(ctx context.Context, i int) error {
 	if ticketFrom(ctx).Holding() {
 		i = 0
@@ -98,8 +102,8 @@ func (s *Store) backOff(ctx context.Context, i int) error {
 
 // awaitIntent waits for a write in flight, and returns when the caller should read the object
 // again. The writers of this process wait in the order of their arrival, and only the first one
-// polls etcd. If enough is set, the caller does not need the intent to be settled, and the wait
-// ends as soon as enough returns true.
+// polls etcd. A caller that does not need the intent to be settled can pass a callback. The wait
+// ends as soon as the callback returns true.
 func (s *Store) awaitIntent(ctx context.Context, ref objectdb.Ref, it *objectdb.Intent, enough func(objectdb.Snapshot) bool) error {
 	m, uri, err := s.mountFor(ref.Workspace, it.URI)
 	switch {
@@ -115,15 +119,17 @@ func (s *Store) awaitIntent(ctx context.Context, ref objectdb.Ref, it *objectdb.
 	return s.pollIntent(ctx, m, ref, uri, it, enough)
 }
 
-// abandoned reports whether an intent's owner has responded or timed out. A writer must not hold its turn
-// while it waits for such an intent, because private writes can bypass the intent.
+// abandoned reports whether an intent's owner has responded to its client or has timed out. A
+// writer must not keep its turn while it waits for such an intent, because private writes can
+// bypass the intent.
 func (s *Store) abandoned(ref objectdb.Ref, it *objectdb.Intent) bool {
 	return it.Released || s.db.Expired(ref, it)
 }
 
-// pollIntent polls etcd until the intent is gone or enough returns true. It also ingests the record
-// periodically, which settles the intent if its owner is gone. Ingest errors are returned only if enough is
-// nil and the owner's put has timed out. m is nil if the repository is not mounted.
+// pollIntent polls etcd until the intent is gone or the optional callback returns true. It also
+// ingests the record periodically, which settles the intent if the intent's owner is gone. Ingest
+// errors are returned only if there is no callback and the owner's put has timed out. m is nil if
+// the repository is not mounted.
 func (s *Store) pollIntent(ctx context.Context, m *mount, ref objectdb.Ref, uri objectdb.URI, it *objectdb.Intent, enough func(objectdb.Snapshot) bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -43,7 +43,7 @@ func (p *slowPDS) writes() []string {
 	return slices.Clone(p.arrived)
 }
 
-// fill occupies all slots of the account with creates.
+// fill starts enough creates to occupy all of the account's slots in the write queue.
 func (p *slowPDS) fill(r *replica) (creates []<-chan result) {
 	r.t.Helper()
 	for i := range writequeue.Slots {
@@ -53,7 +53,7 @@ func (p *slowPDS) fill(r *replica) (creates []<-chan result) {
 	return creates
 }
 
-// enqueue starts a write and returns when it waits for its turn.
+// enqueue starts a write, and returns once the write is waiting for its turn.
 func (r *replica) enqueue(write func() (*widget, error)) <-chan result {
 	r.t.Helper()
 	before := r.hub.observe().WritesQueued
@@ -114,7 +114,8 @@ func TestUsersWriteBeforeTheMarketAndThePublisher(t *testing.T) {
 	if intents := a.keysBelow("intents"); len(intents) != writequeue.Slots {
 		t.Errorf("waiting writes have taken intents: %q", intents)
 	}
-	// A private write does not wait for the queue, and the waiting publisher picks up its status.
+	// A private write does not wait in the queue. The publisher, which is waiting there, later
+	// publishes the new status.
 	if err := a.setPhase(a.ctx(), "o", "Second"); err != nil {
 		t.Fatal(err)
 	}
@@ -175,7 +176,8 @@ func TestWaitingWriteFailsIfWriteAccessIsRevoked(t *testing.T) {
 	}
 }
 
-// If writers raced for the intent, an unlucky one could keep losing until its request timed out.
+// Writers of one object are served in order. If they raced for the intent instead, one writer could
+// keep losing until its request timed out.
 func TestWritersOfOneObjectSucceedInTheOrderOfTheirArrival(t *testing.T) {
 	t.Parallel()
 	a, _, _ := newReplicaPair(t)

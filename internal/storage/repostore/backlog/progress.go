@@ -16,8 +16,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/events"
 )
 
-// Progress tracks how far one repository's views are up to date. It holds the rev that all views
-// have reached, and a queue of later commits that were announced but are not fully ingested.
+// Progress tracks how up to date one repository's views are. It holds the rev that all views have
+// reached. It also queues later commits that were announced but are not fully ingested.
 type Progress struct {
 	mu        sync.Mutex
 	known     string        // the views contain every change up to this rev
@@ -44,8 +44,8 @@ func (p *Progress) openGapLocked(reason string) {
 	p.gap = Gap{Reason: reason, number: p.gap.number + 1, Lost: p.gap.Lost && p.gap.Open()}
 }
 
-// RequestResync opens a gap that only a full resync closes, even if the head has not moved. Use it
-// when views may be missing.
+// RequestResync opens a gap that can be closed only by a full resync, even if the repository has no
+// new commit. Use it when views may be missing.
 func (p *Progress) RequestResync(reason string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -61,7 +61,7 @@ type commit struct {
 	queued time.Time // when the commit was queued
 }
 
-// NewProgress returns a Progress with an open gap. If woken is not nil, it is called, with a lock
+// NewProgress returns a Progress with an open gap. The optional callback is invoked, with a lock
 // held, whenever there may be new work.
 func NewProgress(woken func()) *Progress {
 	return &Progress{woken: woken, gap: Gap{Reason: "first connect", number: 1}, moved: make(chan struct{})}
@@ -95,8 +95,8 @@ func (p *Progress) Add(e events.Event, now time.Time, wanted func(collection str
 		p.last = ""
 		return
 	}
-	// Every change up to this rev is queued or in the views. Using known as well as last detects a
-	// missed event directly after a resync.
+	// Every change up to this rev is either queued or already in the views. Including p.known, and
+	// not only p.last, detects an event that is missed directly after a resync.
 	before := max(p.last, p.known)
 	if before != "" && e.Since != "" && e.Since != before && e.Rev > before {
 		p.openGapLocked("an event was missed before rev " + e.Rev)
@@ -107,7 +107,7 @@ func (p *Progress) Add(e events.Event, now time.Time, wanted func(collection str
 			c.open.Insert(atproto.Key{Collection: op.Collection, RKey: op.RKey})
 		}
 	}
-	// A late or repeated event is still queued as a hint, but it does not lower last.
+	// A late or repeated event is still queued as a hint, but it does not lower p.last.
 	p.last = max(p.last, e.Rev)
 	p.pending = append(p.pending, c)
 	p.advanceLocked()
@@ -136,8 +136,8 @@ const revAhead = 5 * time.Minute
 type Task struct {
 	Key atproto.Key
 	Rev string
-	// Wanted is true if the task comes from a record that waited for capacity, and not from an
-	// event.
+	// Wanted is true if the task was created for a record that waited for capacity. It is false if
+	// the task was created by an event.
 	Wanted bool
 }
 
@@ -172,8 +172,9 @@ func (p *Progress) Done(t Task) {
 	p.advanceLocked()
 }
 
-// Resynced records that a resync has ingested every change up to rev, except for the busy records,
-// which are queued. It closes the gap g. A gap that opened during the resync stays open.
+// Resynced is called when a resync has ingested every change up to rev. The busy argument lists the
+// records that the resync had to skip, and Resynced queues them. It closes the gap g, but a gap
+// that opened during the resync stays open.
 func (p *Progress) Resynced(rev string, g Gap, busy []atproto.Key) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -188,7 +189,7 @@ func (p *Progress) Resynced(rev string, g Gap, busy []atproto.Key) {
 	p.advanceLocked()
 }
 
-// advanceLocked advances known past the queued commits that are fully ingested. It does not advance
+// advanceLocked moves p.known past the queued commits that are fully ingested. It does not advance
 // during a gap, because events do not prove that nothing was missed.
 func (p *Progress) advanceLocked() {
 	n := 0

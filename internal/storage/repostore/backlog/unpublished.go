@@ -16,7 +16,7 @@ type Unpublished[K comparable] struct {
 	since      map[K]time.Time
 }
 
-// Begin records that this replica is the publisher, until end is called.
+// Begin marks this replica as the publisher, until the returned function is called.
 func (u *Unpublished[K]) Begin() (end func()) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -28,8 +28,8 @@ func (u *Unpublished[K]) Begin() (end func()) {
 	}
 }
 
-// Add records that an object has changed. If an earlier change is still waiting, one write
-// publishes both.
+// Add notes that an object has changed. If an earlier change of the object is still waiting, one
+// write publishes both changes.
 func (u *Unpublished[K]) Add(i K, now time.Time) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -70,8 +70,8 @@ func (u *Unpublished[K]) Observe(now time.Time) (publishing bool, waiting int, o
 	return u.publishing, len(u.since), oldest
 }
 
-// Remounted is the set of workspaces in which the access to a repository has changed. Statuses in
-// those workspaces may have become publishable.
+// Remounted is the set of workspaces in which the access to a repository has changed. It may now be
+// possible to publish the status of objects in those workspaces.
 type Remounted struct {
 	// Token receives a value when a workspace is added.
 	Token chan struct{}
@@ -86,8 +86,8 @@ func NewRemounted() Remounted {
 	return Remounted{Token: make(chan struct{}, 1), workspaces: map[string]bool{}}
 }
 
-// Begin registers a consumer, until end is called. The set starts empty, so the consumer must first
-// process all workspaces.
+// Begin registers a consumer, until the returned function is called. The set starts empty, so the
+// consumer must process all workspaces once before it relies on the set.
 func (r *Remounted) Begin() (end func()) {
 	set := func(wanted bool) {
 		r.mu.Lock()

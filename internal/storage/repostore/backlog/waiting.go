@@ -11,17 +11,18 @@ import (
 // counted.
 const WaitingBound = 10000
 
-// Waiting is the set of one kind's records that have no object because a limit was reached. A nil
-// Waiting is empty.
+// Waiting is a set of records of one kind. The records have no object yet, because a limit was
+// reached. A nil Waiting is empty.
 type Waiting struct {
 	keys map[atproto.Key]int // the size of each record's object in bytes, or 0 if unknown
 	more int                 // the number of records whose keys are not stored
 	// touched holds the records that were added (true) or removed (false) during a resync. These
-	// changes are newer than the resync's listing. It is nil if no resync is running.
+	// changes are newer than the list of records that the resync read. The map is nil if no resync
+	// is running.
 	touched map[atproto.Key]bool
 }
 
-// Add adds a record whose object has size bytes. The size is 0 if it is unknown.
+// Add adds a record. size is the size of the record's object in bytes, or 0 if that is unknown.
 func (b *Waiting) Add(key atproto.Key, size int) {
 	if b.touched != nil {
 		b.touched[key] = true
@@ -67,10 +68,10 @@ func (b *Waiting) Replace(found []atproto.Key) {
 	}
 }
 
-// Begin records that a resync is starting.
+// Begin is called when a resync starts.
 func (b *Waiting) Begin() { b.touched = map[atproto.Key]bool{} }
 
-// End records that the resync has ended.
+// End is called when the resync has ended.
 func (b *Waiting) End() { b.touched = nil }
 
 // OnlyUnnamed reports whether records are waiting but none of their keys is stored.
@@ -102,8 +103,9 @@ func (b *Waiting) First(n int) []atproto.Key {
 	return keys[:min(n, len(keys))]
 }
 
-// TakeFitting returns the first n records whose objects fit into free, and subtracts them from
-// free. It skips records that are too large, so they do not block smaller ones.
+// TakeFitting returns the first n records whose objects fit into the free capacity, and reduces
+// that capacity accordingly. It skips records that are too large, so they do not block smaller
+// ones.
 func (b *Waiting) TakeFitting(n int, free *Capacity) (out []atproto.Key) {
 	for _, key := range b.First(len(b.keys)) {
 		if len(out) == n {
@@ -143,8 +145,8 @@ const leastBytes = 256
 // Records returns the maximum number of records of unknown size that could fit.
 func (s Capacity) Records() int { return int(min(int64(s.Objects), s.Bytes/leastBytes)) }
 
-// take subtracts an object of size bytes, and reports whether it fits. The size is 0 if it is
-// unknown.
+// take subtracts one object from the capacity, and reports whether the object fits. size is the
+// object's size in bytes, or 0 if that is unknown.
 func (s *Capacity) take(size int) bool {
 	need := max(int64(size), leastBytes)
 	if s.Objects <= 0 || need > s.Bytes {

@@ -13,17 +13,17 @@ const (
 	// ConditionRecordValid is False while the record cannot be decoded as its kind. The object then
 	// keeps its last valid declaration.
 	ConditionRecordValid = "RecordValid"
-	// ConditionSyncConflict is True after a write lost to an external edit of the record. The next
-	// write of the declaration clears it.
+	// ConditionSyncConflict is True after a write was rejected because an external edit changed the
+	// record first. The next write of the declaration clears the condition.
 	ConditionSyncConflict = "SyncConflict"
-	// ConditionStatusContested is True while the publisher has stopped restoring the status because
-	// another writer keeps replacing it in the record.
+	// ConditionStatusContested is True if another writer keeps replacing the status in the record,
+	// and the publisher has therefore stopped restoring it.
 	ConditionStatusContested = "StatusContested"
 )
 
 // SetCondition sets a condition that the storage owns. These conditions describe the record, so
-// they have no observedGeneration. With one, they would appear outdated after the next spec change,
-// and `kubectl wait` would ignore them.
+// they have no observedGeneration. If they had one, they would appear outdated after the next spec
+// change, and `kubectl wait` would ignore them.
 func (t *Translator) SetCondition(obj runtime.Object, c metav1.Condition) {
 	conditions := t.mapper.Conditions(obj)
 	if conditions == nil {
@@ -42,8 +42,9 @@ func (t *Translator) ClearCondition(obj runtime.Object, kind, reason, message st
 	t.SetCondition(obj, metav1.Condition{Type: kind, Status: metav1.ConditionFalse, Reason: reason, Message: message})
 }
 
-// ConflictCondition returns the condition for a write that was based on the resourceVersion base,
-// and lost to the external edit that produced cid.
+// ConflictCondition returns the SyncConflict condition for a write that conflicted with an external
+// edit. base is the resourceVersion that the write was based on, and cid is the record's CID after
+// the edit.
 func ConflictCondition(base, cid string) metav1.Condition {
 	return metav1.Condition{
 		Type: ConditionSyncConflict, Status: metav1.ConditionTrue, Reason: "RecordWon",

@@ -13,14 +13,14 @@ import (
 
 const conditionOnHold = "OnHold"
 
-// The storage owns the condition OnHold while it has one of these reasons. Other reasons belong to
-// the deployment controller.
+// The storage owns the OnHold condition while the condition has one of these reasons. With any
+// other reason, the deployment controller owns it.
 const (
 	ReasonRolledBack  = "RepositoryRolledBack"
 	ReasonObserveOnly = "ChangedWhileObserveOnly"
 )
 
-// HoldReason returns the reason for which a stamp is held.
+// HoldReason returns the reason why the object with this stamp is on hold.
 func HoldReason(st objectdb.Stamp) string { return cmp.Or(st.HoldReason, ReasonRolledBack) }
 
 // ShowHold makes the condition OnHold agree with the stamp.

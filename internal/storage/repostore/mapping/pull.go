@@ -77,8 +77,8 @@ func encodeRemainder(remainder map[string]any) (json.RawMessage, error) {
 	return b, nil
 }
 
-// CreatedAt returns the time in a record's createdAt field, or now if that time is invalid or in
-// the future.
+// CreatedAt returns the time in a record's createdAt field. If that time is invalid or in the
+// future, it returns the given current time.
 func CreatedAt(record map[string]any, now time.Time) metav1.Time {
 	s, _ := record["createdAt"].(string)
 	t, err := time.Parse(time.RFC3339Nano, s)

@@ -8,9 +8,13 @@ import (
 )
 
 // ExportedView is a transaction that creates a view from a record in a repository export. Unlike an
-// ingest, it has not read the fence before the record. It therefore requires that the name is
-// unused, that the export is at least as new as the watermark, and that no view of the repository
-// was deleted at a later rev. If a condition fails, a concurrent write has intervened.
+// ingest, the caller has not read the fence before reading the record. The transaction therefore
+// has these conditions:
+//   - The object's name is unused.
+//   - The export is at least as new as the watermark.
+//   - No view of the repository was deleted at a later rev than the export's.
+//
+// If a condition fails, a concurrent write has intervened.
 type ExportedView struct {
 	// Size is the size of the stored value in bytes.
 	Size int
@@ -33,8 +37,9 @@ func (d *DB) Fenced(ctx context.Context, ws, did string) (bool, error) {
 	return d.Exists(ctx, d.Keys.Fence(ws, did))
 }
 
-// ExportedView prepares the transaction that stores obj as a record's view. If was is not nil, it
-// is the record's identity from before the views were lost. also lists additional conditions.
+// ExportedView prepares the transaction that stores obj as a record's view. The optional Identity
+// is the record's identity from before the views were lost. The caller can pass additional
+// conditions for the transaction.
 func (t *Table) ExportedView(ctx context.Context, ref Ref, uri URI, obj runtime.Object, st Stamp, was *Identity, export Export, also ...clientv3.Cmp) (*ExportedView, error) {
 	data, err := t.Encode(obj)
 	if err != nil {
@@ -82,8 +87,8 @@ func (t *Table) PutExported(ctx context.Context, v *ExportedView) (revision int6
 	return resp.Header.Revision, nil
 }
 
-// Holds returns ErrMoved if any of the conditions is false. It validates a decision that writes
-// nothing.
+// Holds returns ErrMoved if any of the conditions is false. A caller that has decided to write
+// nothing uses it to check that the basis of that decision is still current.
 func (t *Table) Holds(ctx context.Context, cmps []clientv3.Cmp) error {
 	resp, err := t.Txn(ctx, "full", cmps, nil)
 	if err == nil && !resp.Succeeded {

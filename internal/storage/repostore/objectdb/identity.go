@@ -21,13 +21,14 @@ type Identity struct {
 	// Owner is the UID of the object's controller. It lets a collection adopt its children again
 	// after the views are lost.
 	Owner types.UID `json:"owner,omitempty"`
-	// Seen is when the record was first served. Times that are derived from it therefore do not
-	// change when the view is rebuilt.
+	// Seen is the time at which the record was first served. Storing it here keeps the timestamps
+	// that are derived from it unchanged when the view is rebuilt.
 	Seen time.Time `json:"seen,omitzero"`
 }
 
-// FirstSeen returns when the record was first seen, or now if id is nil. It returns zero for an
-// identity that was written before identities had this field.
+// FirstSeen returns the time at which the record was first seen. If id is nil, it returns the given
+// current time. It returns the zero time for an identity that was stored before the Seen field
+// existed.
 func (id *Identity) FirstSeen(now time.Time) time.Time {
 	if id == nil {
 		return now
@@ -45,7 +46,7 @@ func DecodeIdentity(value []byte) (*Identity, error) {
 }
 
 // identityOps returns the operations that update the identity in the same transaction as the view's
-// stamp. If was is not nil, it is the record's identity from before the views were lost.
+// stamp. The last argument is the record's identity from before the views were lost, or nil.
 func (t *Table) identityOps(ref Ref, before, after Stamp, obj runtime.Object, was *Identity) []clientv3.Op {
 	if before.URI == after.URI {
 		return nil
@@ -80,8 +81,9 @@ func (t *Table) identifyOp(ref Ref, uri URI, obj runtime.Object, was *Identity) 
 	return clientv3.OpPut(t.Keys.UID(t.Resource.Resource, ref.Workspace, uri.DID, uri.RKey), string(value))
 }
 
-// IsDetached reports whether the record was unbound or retained. Such a record gets no object, and
-// so no guests, until it is deleted or bound again.
+// IsDetached reports whether the record was unbound from its object, or was retained when its
+// object was deleted. Such a record gets no object, and therefore no guests, until it is deleted or
+// bound again.
 func (t *Table) IsDetached(ctx context.Context, ws string, uri URI) (bool, error) {
 	resp, err := t.Etcd.Get(ctx, t.Keys.Detached(t.Resource.Resource, ws, uri.DID, uri.RKey), clientv3.WithCountOnly())
 	if err != nil {

@@ -25,11 +25,11 @@ const (
 	OpDelete Operation = "delete"
 )
 
-// Intent is the lock on one record. Its owner may put or delete the record. It contains everything that
-// another replica needs to finish the write.
+// Intent is the lock on one record. The intent's owner may put or delete the record. The intent
+// contains everything that another replica needs to finish the write.
 type Intent struct {
 	Op Operation `json:"op"`
-	// Nonce uniquely identifies this write (I3).
+	// Nonce uniquely identifies this write (invariant I3 in package repostore).
 	Nonce string `json:"nonce"`
 	// URI is the record's AT URI.
 	URI string `json:"uri"`
@@ -40,15 +40,15 @@ type Intent struct {
 	BaseRevision int64 `json:"baseRevision"`
 	// Released is true if the owner has responded to its client without knowing the outcome.
 	Released bool `json:"released,omitempty"`
-	// Object is the new object, encoded and transformed for storage. Stamp is its stamp without the rev, which
-	// is known only after the commit.
+	// Object is the new object, encoded and transformed for storage. Stamp is the object's stamp.
+	// It lacks the rev, which is known only after the commit.
 	Object []byte `json:"object,omitempty"`
 	Stamp  Stamp  `json:"stamp"`
 	// Direction is the value for the object's status.record.direction.
 	Direction string `json:"direction,omitempty"`
-	// Deadline is when other writers stop waiting for the owner. It is later than the put's timeout. It is
-	// stored in the value because an etcd lease could expire early under load, while the put is still in
-	// flight.
+	// Deadline is the time at which other writers stop waiting for the owner. It is later than the
+	// put's timeout. The intent uses a stored deadline rather than an etcd lease, because a lease
+	// could expire early under load, while the put is still in flight.
 	Deadline time.Time `json:"deadline"`
 
 	// The mod revisions of the intent, and of the repository's watermark when the intent was taken.
@@ -65,8 +65,8 @@ func DecodeIntent(value []byte, modRevision int64) (*Intent, error) {
 	return it, nil
 }
 
-// TakeIntent locks ref's record. It returns false if another writer holds the lock, the view has changed
-// since it.BaseRevision, or a condition in also fails.
+// TakeIntent locks ref's record. It returns false if another writer holds the lock, if the view has
+// changed since the intent's BaseRevision, or if one of the additional conditions fails.
 func (t *Table) TakeIntent(ctx context.Context, ref Ref, it *Intent, also ...clientv3.Cmp) (ok bool, err error) {
 	ctx, span := t.ObjectSpan(ctx, "intent", ref)
 	defer func() { span.End(atproto.Kind(err)) }()
@@ -142,8 +142,9 @@ func (t *Table) WatchIntent(ctx context.Context, ref Ref) <-chan struct{} {
 	return deleted
 }
 
-// Disown records that the intent's owner has responded without knowing the outcome. The lock remains until
-// the intent is settled. Errors are ignored, because the deadline eventually has the same effect.
+// Disown marks an intent whose owner has responded to its client without knowing the outcome. The
+// lock remains until the intent is settled. Errors are ignored, because the deadline eventually has
+// the same effect.
 func (t *Table) Disown(ctx context.Context, ref Ref, it *Intent) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), t.putTimeout)
 	defer cancel()
@@ -158,9 +159,9 @@ func (t *Table) Disown(ctx context.Context, ref Ref, it *Intent) {
 	_, _ = t.Txn(ctx, "release", []clientv3.Cmp{at(key, it.ModRevision)}, []clientv3.Op{clientv3.OpPut(key, string(value))})
 }
 
-// CanBypass reports whether a private write may bypass sn's intent, because the owner has responded or the
-// intent has expired. An owner that resumes later finds a changed view, and reapplies its change or returns
-// 504.
+// CanBypass reports whether a private write may bypass sn's intent. That is allowed if the intent's
+// owner has responded to its client, or if the intent has expired. An owner that resumes later
+// finds a changed view, and reapplies its change or returns 504.
 func (t *Table) CanBypass(ref Ref, sn Snapshot) bool {
 	return sn.Exists() && (sn.Intent.Released || t.Expired(ref, sn.Intent))
 }
@@ -175,12 +176,13 @@ func (d *DB) ExpiredAt(key string, it *Intent) bool {
 	return d.expiry.expired(key, it, d.clock.Now())
 }
 
-// KeepIntents discards the expiry state of all intents except those at keys.
+// KeepIntents discards the expiry state of all intents except those with the given etcd keys.
 func (d *DB) KeepIntents(keys map[string]bool) { d.expiry.keep(keys) }
 
-// expiry tracks which intents have expired. An intent's deadline uses its owner's clock, which may be far
-// ahead of the local clock. An intent therefore also expires once this process has observed it for a full
-// term. The owner's put times out well within the term, so it cannot still be running.
+// expiry tracks which intents have expired. An intent's deadline uses its owner's clock, which may
+// be far ahead of the local clock. An intent therefore also expires once this process has observed
+// it for the duration of Config.Term. The owner's put has a much shorter timeout, so the put cannot
+// still be running.
 type expiry struct {
 	term time.Duration
 
@@ -188,7 +190,7 @@ type expiry struct {
 	seen map[string]intentObservation // by etcd key
 }
 
-// intentObservation records when an intent was first observed.
+// intentObservation holds the time at which this process first observed an intent.
 type intentObservation struct {
 	nonce string
 	since time.Time
@@ -210,7 +212,8 @@ func (e *expiry) expired(key string, it *Intent, now time.Time) bool {
 	return now.After(it.Deadline) || now.Sub(s.since) > e.term
 }
 
-// keep discards all entries except those for keys. The other intents have been settled.
+// keep discards the observations of all intents except those with the given keys. The other intents
+// have been settled.
 func (e *expiry) keep(keys map[string]bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

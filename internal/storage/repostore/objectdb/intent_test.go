@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// An intent expires after this process has observed it for a full term, even if its owner's clock
-// is far ahead.
+// An intent expires once this process has observed it for the duration of Config.Term, even if the
+// clock of the intent's owner is far ahead.
 func TestExpiryByOurOwnClock(t *testing.T) {
 	e := newExpiry(time.Minute)
 	now := time.Now()

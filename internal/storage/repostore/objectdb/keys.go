@@ -17,7 +17,7 @@ import (
 //	views/<resource>/<workspace>/<name>              the objects (a cache of the repository, except for the private part)
 //	uids/<resource>/<workspace>/<did>/<rkey>         the identity that maps a record to its object
 //	intents/<resource>/<workspace>/<name>            the open intent of an object's record
-//	tombstones/                                      unused; earlier releases wrote keys here that expire after a day
+//	tombstones/                                      unused; earlier versions wrote keys here that expire after a day
 //	detached/<resource>/<workspace>/<did>/<rkey>     records that were unbound or retained
 //	fences/<workspace>/<did>                         the fence of a repository
 //	horizons/<workspace>/<did>                       the watermark of a repository
@@ -114,10 +114,10 @@ func ParseURI(s string) (u URI, ok bool) {
 	return URI{parts[0], atproto.Key{Collection: parts[1], RKey: parts[2]}}, true
 }
 
-// NameOf returns the object name for a record that no user has bound. It is the record key if that
-// is a DNS-1123 subdomain, and otherwise "r-" followed by the first 12 hex digits of the key's
-// SHA-256 hash. An object that is created through the API uses its name as the record key, so the
-// two directions agree.
+// NameOf returns the object name for a record that no user has bound. The name is the record key if
+// the key is a DNS-1123 subdomain. Otherwise it is "r-" followed by the first 12 hex digits of the
+// key's SHA-256 hash. An object that is created through the API uses its name as the record key, so
+// NameOf returns that name again.
 func NameOf(rkey string) string {
 	if len(validation.IsDNS1123Subdomain(rkey)) == 0 {
 		return rkey

@@ -11,7 +11,7 @@ import (
 
 // Snapshot is the state of an object as read in one etcd transaction: its view and its open intent.
 // For an ingest, it also contains the record's identity, and the repository's fence and watermark.
-// It is always read before the record (I4, I5).
+// A snapshot is always read before the record (invariants I4 and I5 in package repostore).
 type Snapshot struct {
 	View
 	Intent   *Intent
@@ -34,8 +34,9 @@ func (t *Table) Read(ctx context.Context, ref Ref) (Snapshot, error) {
 }
 
 // ReadByRecord reads everything that the ingest of a record needs. It derives the object's name
-// from the record key, and reads again if the record is bound under another name. If named is not
-// nil, it reads that object instead, for example because the caller found an intent there.
+// from the record key, and reads again if the record is bound under another name. If the caller
+// passes a Ref, that object is read instead. A caller does so, for example, if it found an intent
+// for that object.
 func (t *Table) ReadByRecord(ctx context.Context, ws string, uri URI, named *Ref) (Ref, Snapshot, error) {
 	ref := RefOf(t.ResourcePrefix, ws, NameOf(uri.RKey))
 	if named != nil {
@@ -124,7 +125,8 @@ func (t *Table) ReadCorrupt(ctx context.Context, ref Ref) (out Snapshot, stamped
 	return out, stamped, nil
 }
 
-// GuardFor returns the guard for an ingest that is based on sn (I2, I7).
+// GuardFor returns the guard for an ingest that is based on sn (invariants I2 and I7 in package
+// repostore).
 func (sn Snapshot) GuardFor(uri URI) Guard {
 	return Guard{DID: uri.DID, Watermark: sn.WatermarkRevision, identity: sn.Identity}
 }

@@ -11,8 +11,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// This file contains queries about a whole repository. In each, ws is the workspace and did is the
-// repository's account.
+// This file contains queries about a whole repository. In each query, ws is the workspace and the
+// parameter "did" is the DID of the repository's account.
 
 // Identities returns the identities of a repository's records, by record key.
 func (t *Table) Identities(ctx context.Context, ws, did string) (map[string]*Identity, error) {
@@ -35,14 +35,14 @@ func (t *Table) CountObjects(ctx context.Context, ws, did string) (n int, at int
 	return int(resp.Count), resp.Header.Revision, nil
 }
 
-// NoneSince returns the condition that none of a repository's records has got an object after the
-// given etcd revision.
+// NoneSince returns the condition that no object was created for any of a repository's records
+// after the given etcd revision.
 func (t *Table) NoneSince(ws, did string, revision int64) clientv3.Cmp {
 	ids := t.Keys.UIDs(t.Resource.Resource, ws, did)
 	return clientv3.Compare(clientv3.CreateRevision(ids), "<", revision+1).WithRange(clientv3.GetPrefixRangeEnd(ids))
 }
 
-// DetachedOf adds a repository's detached records to into.
+// DetachedOf adds a repository's detached records to the given set.
 func (t *Table) DetachedOf(ctx context.Context, ws, did string, into map[atproto.Key]bool) error {
 	prefix := t.Keys.Detached(t.Resource.Resource, ws, did, "")
 	return t.Each(ctx, prefix, func(key string, _ []byte, _ int64) error {
@@ -51,10 +51,12 @@ func (t *Table) DetachedOf(ctx context.Context, ws, did string, into map[atproto
 	})
 }
 
-// ForgetIdentities deletes the identities that have neither a record in held nor a view. The first
-// resync calls it, because records may have been deleted while the views were lost. If such a
-// record is recreated, it becomes a new object. before is etcd's revision from before the records
-// were read. Newer identities are kept, because their records may be newer than held.
+// ForgetIdentities deletes each identity that has no view and whose record is missing from the
+// given map. The first resync calls it, because records may have been deleted while the views were
+// lost. If such a record is recreated, it becomes a new object.
+//
+// The revision argument is etcd's revision from before the records were read. Newer identities are
+// kept, because their records may be newer than the map.
 func (t *Table) ForgetIdentities(ctx context.Context, ws, did string, held map[atproto.Key]atproto.Record, before int64) error {
 	prefix := t.Keys.UIDs(t.Resource.Resource, ws, did)
 	return t.Each(ctx, prefix, func(key string, value []byte, modRevision int64) error {
@@ -73,8 +75,9 @@ func (t *Table) ForgetIdentities(ctx context.Context, ws, did string, held map[a
 	})
 }
 
-// ShownViews adds the CID that each of a repository's views reflects to into. The CID is empty if
-// the record was deleted. Records that could not be decoded are also added to invalid.
+// ShownViews fills two maps from a repository's views. The first maps each record to the CID that
+// its view reflects, which is empty if the record was deleted. The second is the set of records
+// that could not be decoded.
 func (t *Table) ShownViews(ctx context.Context, ws, did string, into map[atproto.Key]string, invalid map[atproto.Key]bool) error {
 	prefix := t.Keys.Views() + RefOf(t.ResourcePrefix, ws, "").Key
 	return t.Each(ctx, prefix, func(_ string, value []byte, _ int64) error {

@@ -122,13 +122,14 @@ func (t *Table) seal(ctx context.Context, ref Ref, data []byte, st Stamp) (strin
 	return string(value), err
 }
 
-// DecodeInto decodes the result of Encode into out, and sets the resourceVersion to revision.
+// DecodeInto decodes the result of Encode into the given object, and sets the object's
+// resourceVersion to revision.
 func (t *Table) DecodeInto(data []byte, revision int64, out runtime.Object) error {
 	return t.decoder.Decode(data, out, revision)
 }
 
-// MoveInto moves a view's object into out, which avoids decoding it again. The view must not be
-// shared.
+// MoveInto moves a view's object to the out argument, which avoids decoding the object again. The
+// view must not be shared.
 func (t *Table) MoveInto(v View, out runtime.Object) error {
 	from, to := reflect.ValueOf(v.Obj), reflect.ValueOf(out)
 	if from.Type() != to.Type() {

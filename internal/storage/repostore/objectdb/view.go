@@ -47,15 +47,16 @@ func (k authenticatedKey) AuthenticatedData() []byte { return []byte(k) }
 type Stamp struct {
 	// URI is the record's AT URI. It is empty if the object has no record.
 	URI string `json:"uri,omitempty"`
-	// CID is the record version that the view reflects. If it is empty and URI is set, the record was deleted
-	// and the view remains for its finalizers. Rev still satisfies I6.
+	// CID is the record version that the view reflects. If it is empty and URI is set, the record
+	// was deleted, and the view remains only because the object has finalizers. Even in that case,
+	// Rev never decreases (invariant I6 in package repostore).
 	CID string `json:"cid,omitempty"`
 	// Rev is a repository revision at which the record was observed in this state.
 	Rev string `json:"rev,omitempty"`
-	// Nonce identifies the intent that produced this view (I3).
+	// Nonce identifies the intent that produced this view (invariant I3 in package repostore).
 	Nonce string `json:"nonce,omitempty"`
-	// Earlier lists the previous nonces, so a writer whose intent was rolled forward can recognize its success
-	// after the view has changed again.
+	// Earlier lists the previous nonces. If another caller rolled a writer's intent forward, the
+	// writer can use this list to recognize its success, even after the view has changed again.
 	Earlier []string `json:"earlier,omitempty"`
 	// Remainder contains the record fields that the object does not represent (RecordMapper.Decode).
 	Remainder json.RawMessage `json:"remainder,omitempty"`
@@ -64,16 +65,16 @@ type Stamp struct {
 	// Invalid is the reason why the record at CID is not served. If it is set, the object keeps its last valid
 	// declaration.
 	Invalid string `json:"invalid,omitempty"`
-	// Published is the digest of the last published status. Overwritten counts how often another writer has
-	// replaced it since; see publisher.go.
+	// Published is the digest of the last published status. Overwritten counts how often another
+	// writer has replaced that status in the record; see publisher.go.
 	Published   string `json:"published,omitempty"`
 	Overwritten int    `json:"overwritten,omitempty"`
 	// Held is true if the object keeps its declaration although its record has changed. HoldReason is
 	// the reason of the condition OnHold. If it is empty, the repository was rolled back.
 	Held       bool   `json:"held,omitempty"`
 	HoldReason string `json:"holdReason,omitempty"`
-	// Foreign is the record's status if another writer published it and it must be preserved.
-	// ForeignShown is the digest of the object's status while it shows that status.
+	// Foreign is the record's status, if another writer published that status and it must be
+	// preserved. ForeignShown is the digest that the object's status has while it matches Foreign.
 	Foreign      json.RawMessage `json:"foreign,omitempty"`
 	ForeignShown string          `json:"foreignShown,omitempty"`
 }
@@ -87,8 +88,9 @@ func (s Stamp) Orphaned() bool { return s.Missing() && !s.Held }
 // Missing reports whether the object is bound to a record that does not exist.
 func (s Stamp) Missing() bool { return s.URI != "" && s.CID == "" }
 
-// EarlierNonces is the number of previous nonces in a stamp. A writer checks for its nonce within
-// milliseconds, and must treat its write as overtaken if the nonce is missing.
+// EarlierNonces is the number of previous nonces in a stamp. A writer looks for its nonce within
+// milliseconds of its write. If the nonce is no longer in the stamp, the writer must treat its
+// write as overtaken.
 const EarlierNonces = 8
 
 // Next returns the stamp for the next view, produced by the write with the given nonce. An empty nonce means

@@ -7,14 +7,16 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// A repository's watermark is an etcd key under horizons/ that holds a rev and only increases. Every later
-// change to the repository's views is at least as new as that rev. Two cases raise it, because they declare
-// views up to date (I7) without writing them: a full resync that starts at that rev, and a record that was
-// changed and then reverted to match its view. In both cases another replica may still be processing an
-// event for an intermediate state.
+// A repository's watermark is an etcd key under horizons/ that holds a rev and only increases.
+// Every later change to the repository's views is at least as new as that rev. It is raised
+// whenever views are declared up to date without being written (invariant I7 in package repostore).
+// That happens in two cases:
+//   - A full resync starts at that rev.
+//   - A record was changed and then reverted, so that it matches its view again.
 //
-// An ingest reads the watermark before the record and compares it when it writes, so data read before the
-// watermark was raised is never written.
+// In both cases another replica may still be processing an event for an intermediate state. An
+// ingest therefore reads the watermark before the record, and compares the watermark when it
+// writes. Data that was read before the watermark was raised is never written.
 
 // RaiseWatermark restarts every running ingest whose record may be older than rev.
 func (d *DB) RaiseWatermark(ctx context.Context, ws, did, rev string) error {
@@ -40,17 +42,18 @@ func (t *Table) RaiseWatermarkForView(ctx context.Context, ref Ref, did string, 
 	return err
 }
 
-// A repository's fence is an etcd key that holds the highest rev at which a view was deleted. An ingest
-// reads it before the record, and compares it when creating an object (I5). Deleting a view bumps the fence
-// in the same transaction. Otherwise an ingest that read the record earlier would recreate the object with
-// a new UID.
+// A repository's fence is an etcd key that holds the highest rev at which a view was deleted. An
+// ingest reads the fence before the record, and compares the fence when it creates an object
+// (invariant I5 in package repostore). Deleting a view updates the fence in the same transaction.
+// Otherwise an ingest that read the record earlier would recreate the object with a new UID.
 //
-// For an existing view, its mod revision proves that it was not deleted. Comparing the fence as well would
-// serialize concurrent deletions, because each would force all others to call the PDS again.
+// A write to an existing view does not compare the fence, because the view's mod revision proves
+// that the view was not deleted. Comparing the fence as well would serialize concurrent deletions,
+// because each deletion would force all others to call the PDS again.
 
-// BumpFence returns the operation that records a deletion at rev in the fence. It makes any running
-// ingest that is about to create an object retry. Deletions can finish in any order, so the fence
-// keeps the highest rev. Its mod revision increases with every deletion.
+// BumpFence returns the operation that updates the fence for a deletion at rev. Any running ingest
+// that is about to create an object must then retry. Deletions can finish in any order, so the
+// fence keeps the highest rev. The fence's mod revision increases with every deletion.
 func (t *Table) BumpFence(ws, did, rev string) clientv3.Op {
 	key := t.Keys.Fence(ws, did)
 	put := []clientv3.Op{clientv3.OpPut(key, rev)}
@@ -68,10 +71,13 @@ func (d *DB) LastDeletion(ctx context.Context, ws, did string) (string, error) {
 	return string(resp.Kvs[0].Value), nil
 }
 
-// Creation returns the conditions under which an ingest may create an object from a record read at rev: no
-// view of the record was deleted since. A deletion at or before rev concerned another record, or preceded
-// this record's recreation. The fence value does not cover deletions that keep the record. A retained
-// record is marked as detached; for view-only deletions, see deletesOnlyView in package repostore.
+// Creation returns the conditions under which an ingest may create an object from a record that it
+// read at rev. They ensure that no view of the record was deleted since that read. A deletion at or
+// before rev is harmless: either it concerned another record, or this record was recreated after
+// it.
+//
+// The fence's value does not cover deletions that keep the record. A retained record is marked as
+// detached instead. For deletions of only the view, see deletesOnlyView in package repostore.
 func (t *Table) Creation(ws string, uri URI, sn Snapshot, rev string) []clientv3.Cmp {
 	key := t.Keys.Fence(ws, uri.DID)
 	fence := at(key, sn.Fence)
@@ -81,7 +87,7 @@ func (t *Table) Creation(ws string, uri URI, sn Snapshot, rev string) []clientv3
 	return []clientv3.Cmp{fence, absent(t.Keys.Detached(t.Resource.Resource, ws, uri.DID, uri.RKey))}
 }
 
-// absent, present and at build transaction conditions.
+// The next three functions build transaction conditions.
 func absent(key string) clientv3.Cmp {
 	return clientv3.Compare(clientv3.ModRevision(key), "=", 0)
 }

@@ -9,14 +9,17 @@ import (
 
 // Guard holds the conditions that a view transaction checks in addition to the view's revision.
 type Guard struct {
-	// Intent is the open intent that the transaction settles. Passed is an intent that it bypasses and leaves
-	// open. If both are nil, no intent may exist (I2).
+	// Intent is the open intent that the transaction settles. Passed is an intent that the
+	// transaction bypasses and leaves open. If both are nil, no intent may exist (invariant I2 in
+	// package repostore).
 	Intent, Passed *Intent
-	// DID, if set, is the repository whose watermark must still have the mod revision that was read before the
-	// record (I7).
+	// If DID is set, the watermark of that account's repository must be unchanged. That is, it must
+	// still have the mod revision that was read before the record (invariant I7 in package
+	// repostore).
 	DID       string
 	Watermark int64
-	// Also lists additional conditions, for a creation (I5) or a binding.
+	// Also lists additional conditions for creating an object (invariant I5 in package repostore)
+	// or for binding one.
 	Also []clientv3.Cmp
 	// Made, if set, receives the etcd revision of the written view.
 	Made *int64
@@ -42,8 +45,8 @@ func (t *Table) compares(ref Ref, viewRevision int64, g Guard) (cmps []clientv3.
 	return cmps, ops
 }
 
-// Unbound returns the conditions that no other object is bound to the record or about to be. A concurrent
-// create may have put the record without having written its view yet.
+// Unbound returns the conditions that no other object is bound to the record, or is about to be
+// bound to it. A concurrent create may have put the record without having written its view yet.
 func (t *Table) Unbound(ws string, uri URI) []clientv3.Cmp {
 	creator := RefOf(t.ResourcePrefix, ws, NameOf(uri.RKey))
 	return []clientv3.Cmp{absent(t.Keys.UID(t.Resource.Resource, ws, uri.DID, uri.RKey)), absent(t.Keys.Intent(creator))}
@@ -79,8 +82,9 @@ func (t *Table) PutView(ctx context.Context, ref Ref, v View, obj runtime.Object
 	return t.DecodeInto(data, resp.Header.Revision, out)
 }
 
-// DeleteView deletes v if it is unchanged, and bumps the repository's fence (I5). It decodes the last
-// state, with the revision of the deletion, into out.
+// DeleteView deletes v if v is unchanged, and updates the repository's fence (invariant I5 in
+// package repostore). The out argument receives the object's last state, with the revision of the
+// deletion.
 func (t *Table) DeleteView(ctx context.Context, ref Ref, v View, rev string, g Guard, out runtime.Object, extra ...clientv3.Op) error {
 	cmps, ops := t.compares(ref, v.Revision, g)
 	ops = append(ops, clientv3.OpDelete(t.Keys.View(ref)))
