@@ -34,10 +34,10 @@ const (
 	keyTTL = 12 * time.Hour
 	// keyRefreshInterval is the minimum time between lookups that are caused by invalid signatures.
 	keyRefreshInterval = 10 * time.Second
-	// A failed lookup is cached for keyRetryMin, and the period doubles with each failure up to
-	// keyRetryMax. An unavailable DID document therefore causes little delay for callers and for
+	// A failed lookup is cached for minKeyRetry, and the period doubles with each failure up to
+	// maxKeyRetry. An unavailable DID document therefore causes little delay for callers and for
 	// later events in a stream.
-	keyRetryMin, keyRetryMax = time.Second, time.Minute
+	minKeyRetry, maxKeyRetry = time.Second, time.Minute
 	// maxCachedKeys limits the cache, because tenants change over time. The least recently used
 	// account is evicted, and costs one lookup if it is needed again.
 	maxCachedKeys = 32768
@@ -154,7 +154,7 @@ func (k *Keys) store(did string, key atcrypto.PublicKey, err error) {
 		return
 	}
 	c.err = err
-	c.retryAt = now.Add(min(keyRetryMin<<min(c.failures, 10), keyRetryMax))
+	c.retryAt = now.Add(min(minKeyRetry<<min(c.failures, 10), maxKeyRetry))
 	c.failures++
 }
 

@@ -108,7 +108,7 @@ func TestKnownKeySurvivesAnOutageOfTheDirectory(t *testing.T) {
 	if _, err := keys.SigningKey(t.Context(), testDID, false); !errors.Is(err, ErrUnavailable) || src.lookups != 1 {
 		t.Errorf("right after a failure: got %v after %d lookups, want ErrUnavailable after 1", err, src.lookups)
 	}
-	clk.Step(keyRetryMin)
+	clk.Step(minKeyRetry)
 	if _, err := keys.SigningKey(t.Context(), testDID, false); err != nil {
 		t.Error(err)
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 var (
-	codeBlock   = regexp.MustCompile("(?ms)^ *```.*?^ *```")
+	codeBlock   = regexp.MustCompile("(?s)\n *```.*?\n *```")
 	codeSpan    = regexp.MustCompile("`[^`\n]*`")
 	link        = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 	heading     = regexp.MustCompile(`(?m)^#+ (.*)$`)

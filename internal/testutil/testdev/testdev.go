@@ -161,7 +161,7 @@ func (d *Dev) settle(t testing.TB) {
 		}
 		ready := meta.FindStatusCondition(r.Status.Conditions, v1alpha1.ConditionReady)
 		if ready == nil || ready.Status != metav1.ConditionTrue || ready.ObservedGeneration != r.Generation {
-			return fmt.Errorf("Ready condition = %+v, want True for the current generation", ready)
+			return fmt.Errorf("condition Ready = %+v, want True for the current generation", ready)
 		}
 		_, err = api.Infras().List(t.Context(), metav1.ListOptions{Limit: 1})
 		return err
