@@ -8,13 +8,16 @@ import (
 
 // cloudConfig makes cloud-init install the agent as a service. It runs at every boot, because the
 // agent and its units may have been updated. The agent is stopped after the console's getty,
-// because stopping the getty hangs up the serial line on which the agent reports.
+// because stopping the getty hangs up the serial line that the agent uses to report to the host.
 //
-// The agent also runs in emergency and rescue mode, so it is only ordered after sysinit.target and does not
-// require it. It does not start without its directory, because it would generate another host key. An instance
-// of infra-guest-maintenance@.service runs during each of these modes. It keeps the network up, and its
-// runtime directory is the [Maintenance.Marker]. cloud-init also runs in a boot that has failed, so it starts
-// the instance if the mode began before the unit was installed.
+// The agent must also run in emergency and rescue mode, so its unit is ordered after sysinit.target
+// but does not require that target. The agent does not start if /var/lib/infra-guest/seed is
+// missing, because it would generate another host key.
+//
+// An instance of infra-guest-maintenance@.service runs during each of these modes. That service
+// keeps the network up, and its runtime directory is the [Maintenance.Marker]. A failed boot can
+// enter a mode before the unit is installed. cloud-init still runs in such a boot, so the script
+// starts the service if a mode is already active.
 const cloudConfig = `#cloud-config
 bootcmd:
 - |
@@ -66,9 +69,10 @@ bootcmd:
   systemctl enable --now --no-block infra-guest.service
 `
 
-// CloudConfig returns the user data that turns a cloud image into a guest. address is the machine's own
-// address, whose gateway is the first address of the prefix. The commands in install mount the seed at
-// /run/infra-seed and write the agent to /usr/local/sbin/infra-guest.new. The options are passed to the agent.
+// CloudConfig returns the user data that turns a cloud image into a guest. The address is the
+// machine's own IP address and prefix, and the gateway is the first address of that prefix. The
+// install argument lists shell commands, which must mount the seed at /run/infra-seed and write the
+// agent to /usr/local/sbin/infra-guest.new. The options are passed to the agent.
 func CloudConfig(address netip.Prefix, install []string, options ...string) string {
 	var more strings.Builder
 	for _, o := range options {

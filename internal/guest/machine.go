@@ -18,7 +18,7 @@ const (
 	// to the system's own server.
 	MachinePort = 4022
 	// MachineLine is the name of the virtio-serial port that connects the agent and the host. Each
-	// line contains one HostMessage.
+	// line of text on the port contains one HostMessage.
 	MachineLine = "computer.socialweb.guest"
 )
 
@@ -45,7 +45,8 @@ type HostMessage struct {
 	Synced bool `json:"synced,omitempty"`
 	// Ready is sent by the agent of a pooled machine when the machine has finished booting.
 	Ready bool `json:"ready,omitempty"`
-	// MetaData is sent by the host to hand a pooled machine over. It replaces the meta-data of the seed.
+	// MetaData is sent by the host to hand a pooled machine over to a tenant. It replaces the
+	// meta-data of the seed.
 	MetaData string `json:"metaData,omitempty"`
 	// HandedOver is the agent's reply once it has applied MetaData.
 	HandedOver bool `json:"handedOver,omitempty"`

@@ -19,8 +19,9 @@ var MaintenanceModes = []Maintenance{Emergency, Rescue}
 // of a unit that [CloudConfig] installs.
 func (m Maintenance) Marker() string { return "/run/infra-guest-" + string(m) }
 
-// ServerVersion returns the SSH identification of an agent in the mode. It begins with OpenSSH, because
-// OpenSSH's client reports only to such a server that its output was closed (eow@openssh.com).
+// ServerVersion returns the SSH identification of an agent in this mode. The software name in it
+// begins with "OpenSSH", because OpenSSH's client sends eow@openssh.com only to such servers. That
+// request reports that the client's output was closed.
 func (m Maintenance) ServerVersion() string {
 	const version = "SSH-2.0-OpenSSH_compatible infra-guest"
 	if m == "" {

@@ -28,8 +28,8 @@ type Etcd struct {
 	endpoint  string
 }
 
-// StartEtcd starts an etcd with its data under dir and waits until it serves.
-// The caller must Close it.
+// StartEtcd starts an etcd with its data under dir, and waits until the etcd is ready. The caller
+// must close the result.
 func StartEtcd(ctx context.Context, dir string) (*Etcd, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("etcd: %w", err)
@@ -79,7 +79,7 @@ func etcdConfig(dir string, client, peer url.URL) *embed.Config {
 	cfg.InitialCluster = cfg.InitialClusterFromName(cfg.Name)
 	// A short election timeout speeds up the start. It is safe because there is only one member.
 	cfg.TickMs, cfg.ElectionMs = 10, 100
-	// Watch bookmarks for a resource without writes advance only when etcd sends a progress
+	// If a resource has no writes, its watch bookmarks advance only when etcd sends a progress
 	// notification.
 	cfg.WatchProgressNotifyInterval = 5 * time.Second
 	return cfg

@@ -27,7 +27,7 @@ func EtcdDatabase(dir string) string { return filepath.Join(dir, "data", "member
 // explainStoreError adds the likely cause and the remedy to an error that stops the etcd in dir.
 func explainStoreError(dir string, err error) error {
 	is := func(errno syscall.Errno) bool {
-		// bbolt does not wrap all causes.
+		// Match the text, because bbolt does not always wrap the underlying error.
 		return strings.Contains(err.Error(), errno.Error())
 	}
 	switch {
@@ -42,8 +42,9 @@ func explainStoreError(dir string, err error) error {
 		"start again and follow \"The store was lost\" in docs/recovery.md; guests keep their disks (%w)", dir, err)
 }
 
-// checkStore reads the whole database of the etcd in dir, if there is one. etcd itself opens it in a goroutine,
-// where a damaged page ends the process with a stack trace.
+// checkStore reads the whole database of the etcd in dir, if the database exists, to detect damage
+// early. etcd itself opens the database in a goroutine, where a damaged page would end the process
+// with a stack trace.
 func checkStore(dir string) (err error) {
 	path := EtcdDatabase(dir)
 	info, err := os.Stat(path)
@@ -66,7 +67,8 @@ func checkStore(dir string) (err error) {
 			return fmt.Errorf("%s has %d of its %d bytes", path, info.Size(), tx.Size())
 		}
 		return tx.ForEach(func(name []byte, b *bbolt.Bucket) error {
-			// Without its log, etcd would start as a new member and ignore every write.
+			// If the database has keys, the write-ahead log must exist too. Without that log, etcd
+			// would start as a new member and ignore every write.
 			if first, _ := b.Cursor().First(); first != nil && string(name) == "key" {
 				if logs, _ := filepath.Glob(filepath.Join(dir, "data", "member", "wal", "*.wal")); len(logs) == 0 {
 					return errors.New("its write-ahead log is missing")
@@ -77,8 +79,8 @@ func checkStore(dir string) (err error) {
 	})
 }
 
-// newEtcdLogger returns a logger that writes warnings to etcd.log in dir. etcd ends the process through its logger,
-// so the logger also tells the user why.
+// newEtcdLogger returns a logger that writes warnings to etcd.log in dir. After a fatal error, etcd
+// exits the process by calling its logger, so the logger also prints the reason for the user.
 func newEtcdLogger(dir string) *zap.Logger {
 	encoding := zap.NewProductionEncoderConfig()
 	encoding.EncodeTime = zapcore.RFC3339TimeEncoder
@@ -104,7 +106,8 @@ func (path logFile) Write(line []byte) (int, error) {
 	return n, errors.Join(err, f.Close())
 }
 
-// exitWithRemedy ends the process after a fatal error of the etcd in a directory.
+// exitWithRemedy is a logger hook that exits the process after a fatal error of etcd. Its value is
+// etcd's directory.
 type exitWithRemedy string
 
 // OnWrite implements zapcore.CheckWriteHook.

@@ -13,11 +13,12 @@ import (
 	hostingv1alpha1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// defaultImage is a dated build, because the checksum of Debian's latest image changes.
+// defaultImage is the URL of a specific Debian build. The URL of the latest build is unsuitable,
+// because its checksum changes.
 const defaultImage = "https://cloud.debian.org/images/cloud/trixie/20261103-2651/debian-13-genericcloud-amd64-20261103-2651.qcow2" +
 	"#sha512=d25999de0770d4cde1be72c299ba3ad94eac7ea8fd4d18f8cc86c69df69337e2e8a91d64465a9bfd8f2a78c566fcbcb0842eacc91c09efdef72d719d9f13b535"
 
-// DefaultImage returns the image that this release offers by default.
+// DefaultImage returns the image that this version of the software offers by default.
 func DefaultImage() hostingv1alpha1.OfferedImage {
 	return hostingv1alpha1.OfferedImage{Name: "debian-13", Source: defaultImage, Description: "Debian 13 cloud image"}
 }

@@ -48,8 +48,9 @@ type Installation struct {
 	etcd     *Etcd // nil with a database
 }
 
-// Open locks the data directory and opens the port. A port in use is the most likely problem, so it is reported
-// before anything slow starts. Open returns ErrLocked if another process uses the directory.
+// Open locks the data directory and opens the port. A port conflict is the most likely problem, so
+// Open reports it before any slow step starts. Open returns ErrLocked if another process uses the
+// directory.
 func Open(ctx context.Context, c Config) (*Installation, error) {
 	if err := CheckDataDir(c.DataDir); err != nil {
 		return nil, err

@@ -8,9 +8,9 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 )
 
-// WriteKubeconfig writes a kubeconfig for server (https://HOST:PORT) that holds
-// the admin's certificate and key themselves, so that the file works from
-// anywhere. It is readable by this user alone.
+// WriteKubeconfig writes a kubeconfig for the server at https://HOST:PORT. The file embeds the
+// admin's certificate and key, so it still works if it is moved. Only the current user can read the
+// file.
 func WriteKubeconfig(path, server string, pki PKI) error {
 	ca, err := os.ReadFile(pki.CACert)
 	if err != nil {
@@ -26,7 +26,8 @@ func WriteKubeconfig(path, server string, pki PKI) error {
 	}
 	const name = "infra-dev"
 	c := clientcmdapi.NewConfig()
-	// On loopback compressing a long list takes longer than sending it.
+	// Disable compression, because on loopback it takes longer to compress a long list than to send
+	// it.
 	c.Clusters[name] = &clientcmdapi.Cluster{Server: server, CertificateAuthorityData: ca, DisableCompression: true}
 	c.AuthInfos["admin"] = &clientcmdapi.AuthInfo{ClientCertificateData: crt, ClientKeyData: key}
 	c.Contexts[name] = &clientcmdapi.Context{Cluster: name, AuthInfo: "admin"}

@@ -38,7 +38,8 @@ func AcquireLock(dir string) (*Lock, error) {
 		}
 		return nil, fmt.Errorf("%w: %s is held by %s; stop it or choose another --data-dir", ErrLocked, dir, holder)
 	}
-	// Only the message above uses the process ID, so a full disk is no reason to fail.
+	// The process ID is stored only for the error message above, so ignore a failed write, for
+	// example on a full disk.
 	if err := f.Truncate(0); err == nil {
 		_, _ = fmt.Fprintf(f, "%d\n", os.Getpid())
 	}

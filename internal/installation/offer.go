@@ -15,8 +15,9 @@ import (
 	hostingclient "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned/typed/hosting/v1alpha1"
 )
 
-// waitForOffer waits until an offer is Ready. An unavailable PDS or relay must not keep the server from starting,
-// so after a timeout it returns a remark with the cause.
+// waitForOffer waits until an offer is Ready. An unavailable PDS or relay must not keep the server
+// from starting. After a timeout, waitForOffer therefore returns a description of the problem
+// instead of an error.
 func waitForOffer(ctx context.Context, server *rest.Config, offer string) (problem string, err error) {
 	hosts, err := hostingclient.NewForConfig(server)
 	if err != nil {
@@ -37,7 +38,8 @@ func waitForOffer(ctx context.Context, server *rest.Config, offer string) (probl
 		if ready == nil || ready.ObservedGeneration != o.Generation {
 			return false, nil
 		}
-		// Stop waiting if the provider is not ready, because that requires a repair of the host.
+		// Stop waiting if the provider is not ready, because it will not recover until someone
+		// repairs the machine.
 		faulty = ready.Status == metav1.ConditionFalse && meta.IsStatusConditionFalse(o.Status.Conditions, hostingv1alpha1.ConditionProviderReady)
 		return ready.Status == metav1.ConditionTrue || faulty, nil
 	})

@@ -12,8 +12,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/server/certs/certpair"
 )
 
-// The certificates are valid at any time (RFC 5280, section 4.1.2.5), because a machine may start with a wrong clock.
-// They protect a port on the loopback interface, and nothing would distribute renewed ones.
+// The certificates are valid at any time (RFC 5280, section 4.1.2.5), because a machine may start
+// with a wrong clock. They protect only a port on the loopback interface, and there is no mechanism
+// to distribute renewed certificates.
 var (
 	certBegin = time.Unix(0, 0)
 	certEnd   = time.Date(9999, time.December, 31, 23, 59, 59, 0, time.UTC)
@@ -70,8 +71,9 @@ func EnsurePKI(dir string) (PKI, error) {
 	return p, nil
 }
 
-// ensurePair loads a pair, or creates it from template. ca signs it, or its own key if ca is nil. A certificate with
-// a limited lifetime is issued again for the same key.
+// ensurePair loads a certificate and its key, or creates them from template. A new certificate is
+// signed by ca, or is self-signed if ca is nil. If the existing certificate has a limited lifetime,
+// ensurePair issues a new certificate for the same key.
 func ensurePair(certFile, keyFile string, ca *certpair.Pair, template x509.Certificate) (p *certpair.Pair, err error) {
 	switch p = loadPair(certFile, keyFile); {
 	case p == nil || !signedBy(p, ca):
@@ -98,7 +100,7 @@ func ensurePair(certFile, keyFile string, ca *certpair.Pair, template x509.Certi
 }
 
 // loadPair reads a certificate and its key. It returns nil if a file is missing or unreadable, or
-// if the two do not match.
+// if the key does not match the certificate.
 func loadPair(certFile, keyFile string) *certpair.Pair {
 	certPEM, err := os.ReadFile(certFile)
 	if err != nil {

@@ -11,7 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/server/certs/certpair"
 )
 
-// Earlier releases issued certificates for ten years, starting at whatever the clock showed.
+// Earlier versions issued certificates that were valid for ten years from the time on the clock,
+// even if the clock was wrong. EnsurePKI must reissue such certificates without breaking existing
+// kubeconfigs.
 func TestKubeconfigSurvivesAWrongClock(t *testing.T) {
 	for name, begin := range map[string]time.Time{"the clock is early": time.Now().AddDate(3, 0, 0), "the clock is late": time.Now().AddDate(-20, 0, 0)} {
 		t.Run(name, func(t *testing.T) {

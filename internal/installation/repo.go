@@ -29,15 +29,17 @@ const (
 // the server writes the object's status at the same time.
 var conflicts = wait.Backoff{Steps: 9, Duration: 10 * time.Millisecond, Factor: 2, Jitter: 0.2}
 
-// ReplaceFirehose changes the event source Firehose, which was the default of earlier releases, to Auto.
+// ReplaceFirehose changes the event source from Firehose to Auto. Firehose was the default in
+// earlier versions.
 func ReplaceFirehose(spec *v1alpha1.AtprotoRepoSpec) {
 	if spec.EventSource == v1alpha1.EventSourceFirehose {
 		spec.EventSource = v1alpha1.EventSourceAuto
 	}
 }
 
-// EnsureRepo creates an AtprotoRepo that uses the credentials of the same name. It applies configure to the new or
-// the existing object, and preserves the user's other changes.
+// EnsureRepo creates or updates the named AtprotoRepo, which uses the credentials with the same
+// name. It calls the configure function on the spec in both cases, and preserves the user's other
+// changes.
 func EnsureRepo(ctx context.Context, server *rest.Config, name string, spec v1alpha1.AtprotoRepoSpec, configure func(*v1alpha1.AtprotoRepoSpec)) error {
 	client, err := typed.NewForConfig(server)
 	if err != nil {

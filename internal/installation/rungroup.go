@@ -7,14 +7,17 @@ import (
 	"slices"
 )
 
-// runGroup runs components that depend on the ones that were started before them.
+// runGroup runs a sequence of components. Each component may depend on the components that were
+// started before it.
 type runGroup struct {
 	cancel context.CancelFunc
-	// stops contains a function for each component, which stops it and returns its error.
+	// stops contains one function for each component. The function stops the component and returns
+	// the component's error.
 	stops []func() error
 }
 
-// newRunGroup returns a group, and a context that is also canceled when one of its components stops by itself.
+// newRunGroup returns a new group and a child of ctx. The child context is canceled if a component
+// of the group stops by itself.
 func newRunGroup(ctx context.Context) (context.Context, *runGroup) {
 	ctx, cancel := context.WithCancel(ctx)
 	return ctx, &runGroup{cancel: cancel}
@@ -41,8 +44,8 @@ func (g *runGroup) start(ctx context.Context, name string, run func(context.Cont
 	})
 }
 
-// stop stops the components in reverse order, and returns their errors together with cause. It
-// omits cause if cause is only the context cancellation that a failed component triggered.
+// stop stops the components in reverse order, and returns their errors joined with the given cause.
+// It omits the cause if that is merely the context cancellation that a failed component triggered.
 func (g *runGroup) stop(cause error) error {
 	g.cancel()
 	var failures error

@@ -15,20 +15,22 @@ import (
 
 // Components describes what Serve runs.
 type Components struct {
-	// DID is the account. Its credentials must already be in the data directory.
+	// DID identifies the installation's account. The account's credentials must already be in the
+	// data directory.
 	DID string
-	// ConfigureRepo sets the fields of the account's new or existing AtprotoRepo that the caller owns.
+	// ConfigureRepo sets the fields that the caller manages in the account's AtprotoRepo. It is
+	// called for both a new and an existing object.
 	ConfigureRepo func(*v1alpha1.AtprotoRepoSpec)
 	// ConfigureServer, if set, changes the options of the API server.
 	ConfigureServer func(*infraserver.Options)
 	// Apply, if set, creates or updates other API objects before the controllers start.
 	Apply func(ctx context.Context, server *rest.Config) error
-	// Controllers selects the controllers. The API server also uses its Network. Serve sets Server, Workspaces
-	// and Secrets.
+	// Controllers configures the controllers. The API server also uses Controllers.Network. Serve
+	// fills in the fields Server, Workspaces and Secrets.
 	Controllers manager.Config
 	// Tasks run as long as the controllers do.
 	Tasks []func(context.Context, Running)
-	// Offer names the ComputeOffer for which the start waits, or is empty.
+	// Offer, if set, names a ComputeOffer. Startup waits for that offer to become ready.
 	Offer string
 	// Summary describes the guests. It is printed when the controllers have started.
 	Summary string
@@ -50,7 +52,8 @@ type Info struct {
 	Server string
 	// Kubeconfig is the path of the administrator's kubeconfig.
 	Kubeconfig string
-	// Etcd is the store's endpoint in the form of --etcd-servers. It is empty with a database.
+	// Etcd is the store's endpoint in the format of --etcd-servers. It is empty if the store is a
+	// PostgreSQL database.
 	Etcd string
 }
 
@@ -102,7 +105,8 @@ func (in *Installation) Serve(ctx context.Context, c Components) (err error) {
 	return nil
 }
 
-// startControllers returns when the controllers are ready. There is only one process, so no leader is elected.
+// startControllers starts the controllers and waits until they are ready. There is only one
+// process, so no leader is elected.
 func (in *Installation) startControllers(ctx context.Context, running *runGroup, server *rest.Config, c *Components) error {
 	if c.Apply != nil {
 		if err := c.Apply(ctx, server); err != nil {

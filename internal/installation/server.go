@@ -34,7 +34,8 @@ const (
 // healthPaths require no authentication, because they reveal only whether the server is healthy.
 var healthPaths = []string{"/livez", "/readyz", "/healthz"}
 
-// newServer creates an API server that uses the installation's store and certificates, and no host cluster.
+// newServer creates an API server that uses the installation's store and certificates. The server
+// does not depend on a Kubernetes cluster.
 func (in *Installation) newServer(pki PKI, components *Components) (*infraserver.Server, error) {
 	so, l, network := infraserver.NewOptions(), in.listener, components.Controllers.Network
 	r := so.Recommended
@@ -47,7 +48,7 @@ func (in *Installation) newServer(pki PKI, components *Components) (*infraserver
 	r.SecureServing.BindPort = l.Addr().(*net.TCPAddr).Port
 	r.SecureServing.ServerCert.CertKey.CertFile = pki.ServerCert
 	r.SecureServing.ServerCert.CertKey.KeyFile = pki.ServerKey
-	// These options depend on a host cluster, which this server does not have.
+	// These options require a Kubernetes cluster, and this server runs without one.
 	r.Authentication, r.Authorization, r.CoreAPI, r.Admission = nil, nil, nil, nil
 	r.Features.EnablePriorityAndFairness = false
 	so.Repos.CredentialsDir = CredentialsDir(in.config.DataDir)
@@ -59,7 +60,9 @@ func (in *Installation) newServer(pki PKI, components *Components) (*infraserver
 	}
 	so.Modify = func(c *genericapiserver.RecommendedConfig) error {
 		c.ShutdownWatchTerminationGracePeriod = drainTimeout
-		// The library's own loopback certificate becomes invalid when a wrong clock is corrected.
+		// Make the loopback client verify the installation's certificate. The certificate that the
+		// apiserver library generates for this client becomes invalid when a wrong clock is
+		// corrected.
 		loopback := &c.LoopbackClientConfig.TLSClientConfig
 		loopback.ServerName, loopback.CAData, loopback.CAFile = "", nil, pki.CACert
 		return authenticateBy(pki, &c.Config)

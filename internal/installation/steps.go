@@ -21,8 +21,8 @@ func NewSteps(out io.Writer, clk clock.PassiveClock) *Steps {
 	return &Steps{out: out, clock: clk, begin: clk.Now()}
 }
 
-// Do runs one step and prints its name, its duration and the detail that f returns. An error aborts
-// the startup, so Do returns it with the step's name instead of printing it.
+// Do runs one step, and prints the step's name, its duration and the detail that f returns. If f
+// fails, startup is aborted, so Do prints nothing and returns the error with the step's name.
 func (s *Steps) Do(ctx context.Context, name string, f func(context.Context) (string, error)) error {
 	start := s.clock.Now()
 	detail, err := f(ctx)

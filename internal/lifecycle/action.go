@@ -11,7 +11,8 @@ import (
 type Verb string
 
 const (
-	// Create applies a ComputeContract without forcing.
+	// Create creates a ComputeContract with server-side apply, without forcing ownership of its
+	// fields.
 	Create Verb = "Create"
 	// Release sets spec.release of a ComputeContract.
 	Release Verb = "Release"
@@ -19,7 +20,8 @@ const (
 	SetPower Verb = "SetPower"
 	// SetBaseline sets AnnotationBaseline on a ComputeContract.
 	SetBaseline Verb = "SetBaseline"
-	// RequestProbe writes the conditions of a ComputeContract to ask for the confirmation of a failure.
+	// RequestProbe asks the requester to confirm that a guest is unreachable. It does so by
+	// updating the conditions of the ComputeContract.
 	RequestProbe Verb = "RequestProbe"
 	// Delete deletes a ComputeContract if its UID matches.
 	Delete Verb = "Delete"
@@ -29,7 +31,8 @@ const (
 	RemoveFinalizer Verb = "RemoveFinalizer"
 	// End deletes the deployment if its UID matches.
 	End Verb = "End"
-	// AddFinalizer adds the deployment's finalizer. It precedes the status write, so it never appears in an Action.
+	// AddFinalizer adds the deployment's finalizer. This happens before the status is written, so
+	// this verb never appears in an Action.
 	AddFinalizer Verb = "AddFinalizer"
 )
 
@@ -49,8 +52,9 @@ type Action struct {
 	Power v1alpha1.AwardPower
 	// Baseline is the value for SetBaseline.
 	Baseline string
-	// Confirm requires proof that the deployment is current. The caller must write the status first, even
-	// if it is unchanged.
+	// Confirm is true if the action must not be based on a stale copy of the deployment. To prove
+	// that its copy is current, the caller must first write the status, even if the status is
+	// unchanged.
 	Confirm bool
 	// Seen is the observed ComputeContract, for Forget and RequestProbe.
 	Seen *v1alpha1.ComputeContract

@@ -12,8 +12,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// AdoptionMeta returns the metadata of a ComputeContract that binds an orphan to a contract, or an
-// error if the contract cannot take one. existing are the workspace's ComputeContracts.
+// AdoptionMeta returns the metadata of a ComputeContract that binds an orphan to a contract. It
+// returns an error if the contract cannot adopt a guest. The last argument lists the workspace's
+// ComputeContracts.
 func AdoptionMeta(d *Deployment, contract string, existing []v1alpha1.ComputeContract) (metav1.ObjectMeta, error) {
 	refuse := func(format string, args ...any) (metav1.ObjectMeta, error) {
 		return metav1.ObjectMeta{}, recovery.Refuse("%s %q %s", d.Kind, d.Name, fmt.Sprintf(format, args...))
@@ -31,7 +32,8 @@ func AdoptionMeta(d *Deployment, contract string, existing []v1alpha1.ComputeCon
 		}
 	}
 	object := ContractMeta(d, contract)
-	// Prefer the usual name, which the controller reads live before it requests a guest.
+	// Prefer the usual name, because the controller looks that name up on the API server before it
+	// requests a guest.
 	for slices.ContainsFunc(existing, func(cc v1alpha1.ComputeContract) bool { return cc.Name == object.Name }) {
 		object.Name = shorten(plainName(d, contract), validation.DNS1123SubdomainMaxLength, object.Name+"/adopted")
 	}
@@ -40,8 +42,8 @@ func AdoptionMeta(d *Deployment, contract string, existing []v1alpha1.ComputeCon
 	return object, nil
 }
 
-// ContractMeta returns the metadata that ties a ComputeContract to a contract, which the deployment
-// does not have to declare yet.
+// ContractMeta returns the metadata that ties a ComputeContract to a contract. The contract does
+// not have to be in the deployment's spec yet.
 func ContractMeta(d *Deployment, contract string) metav1.ObjectMeta {
 	object := metav1.ObjectMeta{
 		Name: ContractName(d, contract), Labels: Labels(d), Annotations: recordAnnotations(d),
@@ -51,7 +53,8 @@ func ContractMeta(d *Deployment, contract string) metav1.ObjectMeta {
 	return object
 }
 
-// recordAnnotations tell the requester which record or private deployment to name in the award.
+// recordAnnotations returns the annotations that identify the deployment's record, or the
+// deployment itself if it is private. The requester copies this reference into the award.
 func recordAnnotations(d *Deployment) map[string]string {
 	if d.Status.Record == nil && origin.Restored(d) {
 		return map[string]string{origin.Annotation: d.Annotations[origin.Annotation]}
@@ -62,8 +65,9 @@ func recordAnnotations(d *Deployment) map[string]string {
 	return map[string]string{v1alpha1.AnnotationRecord: d.Status.Record.URI, v1alpha1.AnnotationRecordRev: d.Status.Record.Rev}
 }
 
-// adoptedSpec returns the spec that an adopted guest is assumed to have. It omits the Secret, because that
-// binding is lost with the store, and restoring it must not replace the guest.
+// adoptedSpec returns the spec that an adopted guest is assumed to have. It omits the reference to
+// the Secret. That reference is lost together with the store, and adding it again must not cause
+// the guest to be replaced.
 func adoptedSpec(d *Deployment, c *v1alpha1.Contract) *v1alpha1.ComputeContractSpec {
 	spec := contractSpec(d, c)
 	spec.SecretsRef = nil
@@ -75,8 +79,9 @@ func adoptedGuest(cc *v1alpha1.ComputeContract) bool {
 	return cc.Status.AuthorityID != "" && !Finished(cc) && !cc.Spec.Release
 }
 
-// makeRoomForAdopted clears the entry and the terminal phase of a requested contract for which a
-// guest was adopted, so that the adopted ComputeContract gets the entry.
+// makeRoomForAdopted prepares a requested contract for which a guest was adopted. It clears the
+// contract's entry in status.requests and its terminal phase, so that the adopted ComputeContract
+// can get a new entry.
 func (o *Observed) makeRoomForAdopted(contract string) {
 	if cc := o.Found[contract]; cc != nil && !Finished(cc) && o.Deployment.Owns(cc) {
 		return

@@ -8,8 +8,8 @@ import (
 	apply "socialweb.computer/infra-apiserver/pkg/generated/applyconfiguration/socialweb/v1alpha1"
 )
 
-// Labels returns the labels of a deployment's ComputeContracts. Deployments with long names can share
-// them, so only the owner reference proves ownership.
+// Labels returns the labels of a deployment's ComputeContracts. Two deployments with long names can
+// get the same labels, so only the owner reference proves ownership.
 func Labels(d *Deployment) map[string]string {
 	return map[string]string{v1alpha1.LabelKind: d.Kind, v1alpha1.LabelName: v1alpha1.LabelValue(d.Name)}
 }
@@ -19,8 +19,8 @@ func OwnerAnnotation(kind, name string, uid types.UID) map[string]string {
 	return map[string]string{v1alpha1.AnnotationOwner: kind + "/" + name + "/" + string(uid)}
 }
 
-// ApplyConfiguration returns the object to apply for a Create action. elsewhere is true if the deployment is
-// on another server.
+// ApplyConfiguration returns the object to apply for a Create action. The last argument is true if
+// the deployment and its ComputeContracts are on different API servers.
 func ApplyConfiguration(d *Deployment, a *Action, elsewhere bool) *apply.ComputeContractApplyConfiguration {
 	s := a.Spec
 	spec := apply.ComputeContractSpec().

@@ -15,8 +15,8 @@ type ContractVerb string
 const (
 	// Leave makes no change.
 	Leave ContractVerb = "Leave"
-	// Withdraw moves an unclaimed contract from Pending to Released. It requires the resourceVersion,
-	// because a fulfiller may claim the contract concurrently.
+	// Withdraw moves an unclaimed ComputeContract from Pending to Released. The update must specify
+	// the resourceVersion, because another controller may claim the ComputeContract concurrently.
 	Withdraw ContractVerb = "Withdraw"
 	// Return sets spec.release.
 	Return ContractVerb = "Return"
@@ -40,7 +40,8 @@ const (
 	HolderGone
 )
 
-// HolderOf returns the state of d as the owner of cc.
+// HolderOf reports whether deployment d, which owns cc, is still waiting to record the outcome of
+// cc.
 func HolderOf(d *Deployment, cc *v1alpha1.ComputeContract) Holder {
 	for i := range d.Status.Requests {
 		r := &d.Status.Requests[i]
@@ -64,7 +65,8 @@ func HolderOf(d *Deployment, cc *v1alpha1.ComputeContract) Holder {
 func DecideContract(cc *v1alpha1.ComputeContract, h Holder, now time.Time) (verb ContractVerb, at time.Time) {
 	deleting := cc.DeletionTimestamp != nil
 	if !Finished(cc) {
-		// An owner on another server is also absent after that server's store was lost or restored.
+		// Do not release a guest just because its owner on another server is missing. That server's
+		// store may have been lost or restored from a backup.
 		ownerElsewhere := cc.Annotations[v1alpha1.AnnotationOwner] != "" && cc.Status.RequestedAt != nil
 		unwanted := deleting || h == HolderGone && !ownerElsewhere
 		switch pending := cc.Status.Phase == "" || cc.Status.Phase == v1alpha1.ComputePending; {

@@ -30,7 +30,8 @@ func condition(kind string, is bool, reason, message string, generation int64, n
 	}
 }
 
-// conditions returns the deployment's next conditions. It preserves those that the storage layer owns.
+// conditions returns the deployment's next conditions. It preserves the conditions that the storage
+// layer owns.
 func (o *Observed) conditions(m mode, results []result, next *Decision) []metav1.Condition {
 	out := slices.Clone(o.Deployment.Status.Conditions)
 	set := func(kind string, is bool, reason, message string) {
@@ -164,7 +165,7 @@ func (o *Observed) renewed(r result) bool {
 	return renews(o.Deployment.contract(r.name), r.status.Phase) && r.status.Message != messageVanished
 }
 
-// over reports whether a contract is still requested but has reached a terminal phase.
+// The over method reports whether a contract is still requested but has reached a terminal phase.
 func (o *Observed) over(m mode, r result) bool {
 	return r.status != nil && m.want(o.Deployment.contract(r.name)) == wantRequested &&
 		(r.status.Phase == v1alpha1.ContractPhaseReleased || r.status.Phase == v1alpha1.ContractPhaseFailed)
@@ -202,7 +203,8 @@ func namesOf(results []result, so func(result) bool) string {
 	return joinNames(names)
 }
 
-// why returns the reason that a contract is not in its desired phase, or "" if it is unknown.
+// The why method returns the reason that a contract is not in its desired phase, or "" if the
+// reason is unknown.
 func (r result) why() string {
 	if r.missing == "" && r.status != nil {
 		return cmp.Or(r.waitsFor(), r.status.Message)

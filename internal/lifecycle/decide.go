@@ -13,13 +13,15 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// retryTaken is the requeue interval for states that end without an event, such as a name collision.
+// retryTaken is the requeue interval for problems whose resolution triggers no watch event, such as
+// a name collision.
 const retryTaken = time.Minute
 
 // Decision is the result of Decide.
 type Decision struct {
-	// AddFinalizer is true if the finalizer must be added before the status is written, because any entry may have
-	// a ComputeContract.
+	// AddFinalizer is true if the finalizer must be added before the status is written. The
+	// finalizer must come first, because a ComputeContract may exist as soon as status.requests
+	// lists it.
 	AddFinalizer bool
 	// Status is the next status. It shares memory with the current one.
 	Status v1alpha1.EphemeralInfraStatus
@@ -30,7 +32,8 @@ type Decision struct {
 	// RequeueAt is the time of the next reconcile. Zero means no requeue.
 	RequeueAt time.Time
 
-	// health is the verdict of the contracts, which a hold or a refusal can override.
+	// health is the health that results from the contracts. It can be overridden if the deployment
+	// is on hold or the API server has refused an action.
 	health health.Verdict
 }
 
@@ -91,7 +94,7 @@ func (o *Observed) decide() Decision {
 	return out
 }
 
-// ends returns why a deployment ends now, or "" if it continues.
+// ends returns the reason why a deployment must end now, or "" if it continues.
 func (o *Observed) ends(m mode, results []result) v1alpha1.EndReason {
 	switch {
 	case m != modeLive:
@@ -136,7 +139,8 @@ func (o *Observed) follow(out *Decision, m mode, results []result, unwanted []*v
 	}
 }
 
-// steps decides each contract: first the declared ones in order, then the removed ones.
+// steps makes a decision for each contract. It handles the declared contracts in order, and then
+// the contracts that were removed from the spec.
 func (o *Observed) steps(m mode, adopted []v1alpha1.ContractRequest) []result {
 	d := o.Deployment
 	entries := map[string]*v1alpha1.ContractRequest{}

@@ -18,8 +18,8 @@ const (
 
 var hashed = HashedName(infra(""), "front")
 
-// TestSteps checks each transition of a single contract. If found is "?", the ComputeContract has
-// not been looked up.
+// TestSteps checks each transition of a single contract. A "?" in place of the ComputeContract
+// means that it has not been looked up.
 func TestSteps(t *testing.T) {
 	for _, c := range []struct {
 		name  string
@@ -87,8 +87,8 @@ func TestSteps(t *testing.T) {
 	}
 }
 
-// A second decision on the status of the first decision changes nothing, so each status is written
-// once.
+// If Decide is called again with the status that it has just returned, it changes nothing. Each
+// status is therefore written only once.
 func TestDecideIsIdempotent(t *testing.T) {
 	for _, found := range []string{"7:Pending", "7:Held", "7:Failed", "7:Released"} {
 		d := infra(requested).withEntry("infra-web-front/7").withPhase("Requesting")
@@ -132,8 +132,8 @@ func TestMirror(t *testing.T) {
 	if got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
-	// The winner stays in the status if the ComputeContract vanishes, and is cleared when the
-	// contract is staged again.
+	// The winning bidder stays in the status if the ComputeContract vanishes, and is cleared when
+	// the contract is staged again.
 	d.Status.Contracts[0] = want
 	o.Found["front"] = nil
 	got = Decide(o).Status.Contracts[0]

@@ -78,7 +78,7 @@ func (d *Deployment) replacement(contract string) *v1alpha1.ContractRequest {
 	return nil
 }
 
-// last returns a contract's recorded status, or nil.
+// last returns a contract's element of status.contracts, or nil.
 func (d *Deployment) last(contract string) *v1alpha1.ContractStatus {
 	for i := range d.Status.Contracts {
 		if d.Status.Contracts[i].Name == contract {
@@ -96,8 +96,9 @@ func (d *Deployment) lastPhase(contract string) v1alpha1.ContractPhase {
 	return ""
 }
 
-// withheld reports whether a contract changed in the record after the recipient of its Secret was
-// approved. Bindings from versions that stored no recipient are never withheld.
+// withheld reports whether a contract's Secret must not be sent to its guest. That is the case if
+// the contract was changed in the record after a user approved the Secret's recipient. It returns
+// false for a Secret that was bound by an earlier version, which stored no recipient.
 func (d *Deployment) withheld(contract string) bool {
 	c := d.contract(contract)
 	for i := range d.Spec.Secrets {

@@ -97,8 +97,8 @@ func TestEphemeralEnd(t *testing.T) {
 	}
 }
 
-// An EphemeralInfra whose record had already expired when it was first read stays visible. It
-// requests no guests and does not delete itself.
+// If an EphemeralInfra's record has already expired when the server first reads it, the object
+// stays visible. It requests no guests and does not delete itself.
 func TestExpiredAtFirstSight(t *testing.T) {
 	d := infra(requested)
 	d.Kind, d.Status.ExpiresAt = KindEphemeralInfra, at(-time.Hour)
@@ -112,7 +112,8 @@ func TestExpiredAtFirstSight(t *testing.T) {
 	expect(t, "deleted", summarize(Decide(&Observed{Deployment: d, Now: now, Listed: true})), "Deleting; Staged; -; RemoveFinalizer")
 }
 
-// The guest of an expired record may still be running, managed by other software or as an orphan.
+// If a record has already expired when it is first read, its status is preserved. The guest may
+// still be running, either as an orphan or under the control of other software.
 func TestExpiredRecordKeepsTheStatusOfItsGuest(t *testing.T) {
 	d := infra(requested)
 	d.Kind, d.Status.ExpiresAt = KindEphemeralInfra, at(-time.Hour)

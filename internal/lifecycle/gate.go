@@ -12,9 +12,9 @@ import (
 type Verdict struct {
 	// Allowed is true if the deployment may request guests.
 	Allowed bool
-	// Reason and Message explain why it may not.
+	// Reason and Message explain why the deployment may not request guests.
 	Reason, Message string
-	// Claimed is true if each request also requires the account's executor claim.
+	// Claimed is true if the installation must also be the account's executor to request a guest.
 	Claimed bool
 	// Pending is true if the AtprotoRepo asks for write access that has not been confirmed yet.
 	Pending bool
@@ -24,7 +24,8 @@ type Verdict struct {
 type Collection struct {
 	// Name is the name of the collection.
 	Name string
-	// Repo is the AtprotoRepo whose records it serves. It is empty if the collection does not exist.
+	// Repo is the AtprotoRepo whose records the collection serves. It is empty if the collection
+	// does not exist.
 	Repo string
 	// Execution is spec.execution.
 	Execution v1alpha1.ExecutionPolicy
@@ -34,14 +35,14 @@ type Collection struct {
 
 // Gate decides whether a deployment may request guests. repo and collection may be nil.
 //
-// The record's account writes the spec, but this installation pays for the guests. A bound deployment
-// therefore runs only if the installation can write the repository, or if an authorized user has
-// allowed execution. An unbound deployment needs no such permission. No deployment requests guests in
-// a workspace that is gone.
+// The account that owns a record controls the spec, but this installation pays for the guests. A
+// deployment with a record therefore runs only if the installation can write the repository, or if
+// an authorized user has allowed execution. A deployment without a record needs no such permission.
+// No deployment requests guests in a workspace that is gone.
 //
-// A collection's policy applies only to its own repository, because any editor of a deployment can
-// name any collection. A missing collection blocks execution, because it may be ObserveOnly and not
-// yet cached.
+// A collection's policy applies only to the collection's own repository, because anyone who can
+// edit a deployment can name any collection. A missing collection blocks execution, because the
+// collection may have the policy ObserveOnly and not be in the cache yet.
 func Gate(d *Deployment, w Workspace, repo *v1alpha1.AtprotoRepo, collection *Collection) Verdict {
 	if d.workspaceGone(w) {
 		return Verdict{Reason: v1alpha1.ReasonWorkspaceGone, Message: messageGone}

@@ -15,10 +15,11 @@ import (
 // the deployment's status. None of it is published in the record.
 
 const (
-	// maxEndpoints, maxAddress and maxAward are the API's limits. A ComputeContract on another
-	// server may exceed them.
+	// maxEndpoints, maxAddress and maxAward are the limits that the API sets for status.guests. A
+	// ComputeContract on another server may exceed them.
 	maxEndpoints, maxAddress, maxAward = 33, 253, 512
-	// maxGuestsBytes limits status.guests; endpointOverhead is the JSON around each endpoint.
+	// maxGuestsBytes limits the size of status.guests. endpointOverhead is the number of bytes of
+	// JSON syntax for each endpoint.
 	maxGuestsBytes, endpointOverhead = 200_000, 40
 
 	requesterRemedy = "; if this persists, check that infra-controller runs with requester in --controllers (standalone: the section request)"
@@ -51,8 +52,9 @@ func guestsOf(results []result) []v1alpha1.ContractGuest {
 	return guests
 }
 
-// mirror describes a condition that is copied to a deployment while any of its ComputeContracts has
-// it. An unknown reason is replaced with the first entry of reasons.
+// mirror describes a condition that is copied from ComputeContracts to their deployment. The
+// deployment has the condition as long as any of its ComputeContracts does. If a reason is not in
+// the list of reasons, the first listed reason is used instead.
 type mirror struct {
 	kind    string
 	status  metav1.ConditionStatus
@@ -81,7 +83,8 @@ func mirrorGuestConditions(out *[]metav1.Condition, set func(kind string, is boo
 	}
 }
 
-// describe returns the deployment's reason and message, which are empty if no contract has the condition.
+// describe returns the reason and message for the deployment's copy of the condition. Both are
+// empty if no contract has the condition.
 func (m mirror) describe(results []result) (reason, message string) {
 	affected := func(r result) bool { return r.condition(m.kind, m.status) != nil }
 	first := slices.IndexFunc(results, affected)
@@ -94,8 +97,9 @@ func (m mirror) describe(results []result) (reason, message string) {
 	return reason, joinNames(explained(results, affected, func(r result) string { return r.condition(m.kind, m.status).Message }))
 }
 
-// condition returns a condition of the contract's ComputeContract if it has the given status.
-// RecordsWritable is also taken from a replacement, which has records of its own.
+// condition returns a condition of the contract's ComputeContract if that condition has the given
+// status. For RecordsWritable, it also checks the replacement ComputeContract, which has its own
+// records.
 func (r result) condition(kind string, status metav1.ConditionStatus) *metav1.Condition {
 	from := []*v1alpha1.ComputeContract{r.live}
 	if kind == v1alpha1.ConditionRecordsWritable {

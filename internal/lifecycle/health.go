@@ -109,7 +109,8 @@ func (o *Observed) requestHealth(r result, phase v1alpha1.ContractPhase) health.
 	return o.guestHealth(r)
 }
 
-// progressOf returns what a ComputeContract, which may be nil, is waiting for, as the end of a sentence.
+// progressOf describes what a ComputeContract is waiting for, in the form ": reason". It returns ""
+// if cc is nil or the reason is unknown.
 func progressOf(cc *v1alpha1.ComputeContract) string {
 	if cc == nil {
 		return ""
@@ -124,7 +125,8 @@ func progressOf(cc *v1alpha1.ComputeContract) string {
 	return ": " + why
 }
 
-// guestHealth returns the health of a contract whose guest is held and matches the spec.
+// guestHealth returns the health of a contract whose ComputeContract is in the phase Held and
+// matches the spec.
 func (o *Observed) guestHealth(r result) health.Verdict {
 	powerReason, _ := describeProblems([]result{r}, result.powerProblem)
 	bootReason, _ := notBooted.describe([]result{r})
@@ -145,7 +147,8 @@ func (o *Observed) guestHealth(r result) health.Verdict {
 	return health.Verdict{}
 }
 
-// userDataDeadline returns until when a contract's running user data is awaited, or zero if none is running.
+// userDataDeadline returns the time until which the controller waits for a contract's user data to
+// finish. It returns the zero time if no user data is running.
 func (o *Observed) userDataDeadline(r result) time.Time {
 	if r.live == nil || r.configured != metav1.ConditionUnknown || r.live.Spec.UserData == "" || r.live.Status.HeldAt == nil || r.stopReason() != "" {
 		return time.Time{}
@@ -153,7 +156,7 @@ func (o *Observed) userDataDeadline(r result) time.Time {
 	return r.live.Status.HeldAt.Add(health.UserDataTimeout)
 }
 
-// final reports whether a closed gate stays closed until a person changes a policy.
+// final reports whether the verdict keeps blocking requests until a person changes a policy.
 func (v Verdict) final() bool {
 	return !v.Pending && slices.Contains([]string{"ObserveOnly", "NotGranted", "NotWritable", v1alpha1.ReasonWorkspaceGone}, v.Reason)
 }
@@ -164,7 +167,8 @@ func (o *Observed) reportHealth(out *Decision) {
 	health.Set(&out.Status.Conditions, d.withObstacles(out.health, out.Status.Conditions), d.Generation, o.Now)
 }
 
-// withObstacles returns the health of a deployment after considering a hold and a refused action.
+// withObstacles adjusts the health of a deployment if the deployment is on hold or the API server
+// has refused an action.
 func (d *Deployment) withObstacles(v health.Verdict, conditions []metav1.Condition) health.Verdict {
 	refusal := meta.FindStatusCondition(conditions, v1alpha1.ConditionContractsAdmitted)
 	switch {

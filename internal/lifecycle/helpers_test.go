@@ -18,8 +18,8 @@ func at(after time.Duration) *metav1.Time {
 	return &t
 }
 
-// infra returns an Infra named web with UID 1. It has one contract named front in the given state,
-// or no contracts if state is empty.
+// infra returns an Infra named "web" with UID 1. It has one contract, named "front", in the given
+// state. If the state is empty, it has no contracts.
 func infra(state v1alpha1.ContractState) *Deployment {
 	d := &Deployment{Kind: KindInfra}
 	d.Name, d.UID, d.Generation, d.Finalizers = "web", "1", 3, []string{v1alpha1.FinalizerRelease}
@@ -29,8 +29,8 @@ func infra(state v1alpha1.ContractState) *Deployment {
 	return d
 }
 
-// withEntry adds a status.requests entry for the contract front. The notation is "name/uid", and a
-// leading "!" marks the entry as superseded.
+// withEntry adds a status.requests entry for the contract named "front". The notation is
+// "name/uid", and a leading "!" marks the entry as superseded.
 func (d *Deployment) withEntry(s string) *Deployment {
 	if s == "" {
 		return d

@@ -16,13 +16,15 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A deployment is on hold while its store and its repository disagree. The storage reports a
-// repository that was rolled back. This file detects a store that is behind.
+// A deployment is on hold while its store and its repository disagree. The storage layer detects a
+// repository that was rolled back. This file detects a store that is older than the repository.
 //
-// An unknown guest has one representation: the contract shows an active phase and has no entry in
-// status.requests. Adopting a guest adds the entry, and staging the contract resets the phase.
+// A guest is called unknown if it is missing from the store. The status always represents such a
+// guest in the same way: the contract has an active phase, but no entry in status.requests.
+// Adopting the guest adds the entry, and staging the contract resets the phase.
 
-// recheckHold is how often a deployment on hold reads the awards again without being prompted.
+// recheckHold is how often the awards of a deployment on hold are read again if no event triggers a
+// reconcile.
 const recheckHold = time.Hour
 
 // These messages are published in the record.
@@ -40,8 +42,9 @@ func otherExecutor(repo string) Verdict {
 	}
 }
 
-// EvidenceQuery returns what must be checked in the repository before a decision that was made
-// without evidence can be carried out. It returns nil if nothing must be checked.
+// EvidenceQuery returns the query to run against the repository before a decision can be carried
+// out. The decision must have been made without Observed.Evidence. EvidenceQuery returns nil if no
+// check is required.
 func EvidenceQuery(o *Observed, decision *Decision) *recovery.Query {
 	d := o.Deployment
 	if !o.Gate.Claimed || d.Status.Record == nil || d.DeletionTimestamp != nil {
@@ -75,14 +78,15 @@ func holdReason(conditions []metav1.Condition) string {
 	return ""
 }
 
-// heldByStorage reports whether the storage keeps a declaration that differs from the record's.
+// heldByStorage reports whether the storage layer has put the deployment on hold, because the
+// stored declaration differs from the declaration in the record.
 func heldByStorage(conditions []metav1.Condition) bool {
 	reason := holdReason(conditions)
 	return reason == v1alpha1.ReasonRepositoryRolledBack || reason == v1alpha1.ReasonChangedWhileObserveOnly
 }
 
-// divergence returns the reason of a finished ComputeContract's Diverged condition, or "" if it has
-// none.
+// divergence returns the reason in the Diverged condition of a finished ComputeContract, or "" if
+// there is no such condition.
 func divergence(cc *v1alpha1.ComputeContract) string {
 	if cc == nil || !Finished(cc) || !meta.IsStatusConditionTrue(cc.Status.Conditions, v1alpha1.ConditionDiverged) {
 		return ""
@@ -90,8 +94,8 @@ func divergence(cc *v1alpha1.ComputeContract) string {
 	return meta.FindStatusCondition(cc.Status.Conditions, v1alpha1.ConditionDiverged).Reason
 }
 
-// recovered returns a copy of o whose deployment reflects adoptions and the evidence from the
-// repository, and whose gate is closed during a hold.
+// recovered returns a copy of o in which the deployment's status reflects adopted guests and the
+// evidence from the repository. If the deployment is on hold, the copy's Gate allows no requests.
 func (o Observed) recovered() *Observed {
 	d := *o.Deployment
 	d.Status.Requests, d.Status.Replacements, d.Status.Contracts = slices.Clone(d.Status.Requests), slices.Clone(d.Status.Replacements), slices.Clone(d.Status.Contracts)
@@ -132,7 +136,8 @@ func (o *Observed) onHold() bool {
 	return len(o.unknown) > 0 || heldByStorage(o.Deployment.Status.Conditions)
 }
 
-// reset removes a contract's entry and replaces its status. A nil status shows nothing.
+// reset removes a contract's entry from status.requests, and replaces the contract's status. If the
+// given status is nil, the contract's status is removed.
 func (o *Observed) reset(contract string, status *v1alpha1.ContractStatus) {
 	s := &o.Deployment.Status
 	s.Requests = slices.DeleteFunc(s.Requests, func(r v1alpha1.ContractRequest) bool { return r.Contract == contract })
@@ -144,7 +149,8 @@ func (o *Observed) reset(contract string, status *v1alpha1.ContractStatus) {
 	delete(o.Found, contract)
 }
 
-// dropDiverged forgets a ComputeContract that the requester gave up.
+// dropDiverged stops tracking a contract's ComputeContract if the requester has abandoned it and
+// set its Diverged condition.
 func (o *Observed) dropDiverged(contract string) {
 	d, cc := o.Deployment, o.Found[contract]
 	entry, reason := d.request(contract), divergence(cc)
@@ -153,7 +159,8 @@ func (o *Observed) dropDiverged(contract string) {
 	}
 	switch next := d.replacement(contract); {
 	case next != nil && !next.Superseded:
-		// The backup was taken during a replacement, and the next guest has taken over since.
+		// The store was restored from a backup that was taken during a replacement. The new guest
+		// has taken over since that backup.
 		o.reset(contract, nil)
 		d.Status.Requests, o.Found[contract] = append(d.Status.Requests, *next), o.Replacements[contract]
 		d.Status.Replacements = slices.DeleteFunc(d.Status.Replacements, func(r v1alpha1.ContractRequest) bool { return r.Contract == contract })
@@ -167,7 +174,8 @@ func (o *Observed) dropDiverged(contract string) {
 	}
 }
 
-// unaccounted reports whether no ComputeContract exists for a contract.
+// unaccounted reports whether a contract has no ComputeContract, not counting replacements and
+// diverged ComputeContracts.
 func (o *Observed) unaccounted(contract string) bool {
 	entry := o.Deployment.request(contract)
 	return (entry == nil || entry.UID == "") && !slices.ContainsFunc(o.known(), func(cc *v1alpha1.ComputeContract) bool {
@@ -183,8 +191,9 @@ func (o *Observed) known() []*v1alpha1.ComputeContract {
 	})
 }
 
-// awardsOf returns a live award for the contract that no ComputeContract accounts for, and the
-// newest award that finished the contract's current request. Either can be nil.
+// awardsOf searches the evidence for two awards of a contract. The first result is a live award
+// that belongs to no ComputeContract. The second result is the newest award with which the
+// contract's current request finished. Either can be nil.
 func (o *Observed) awardsOf(contract string) (unknown, finished *recovery.Award) {
 	if o.Evidence == nil || o.observer() {
 		return nil, nil
@@ -206,7 +215,8 @@ func (o *Observed) awardsOf(contract string) (unknown, finished *recovery.Award)
 	return unknown, finished
 }
 
-// applyAwards derives the status of a contract that has no ComputeContract from its awards.
+// applyAwards derives a contract's status from the awards in the repository, if the contract has no
+// ComputeContract.
 func (o *Observed) applyAwards(c *v1alpha1.Contract) {
 	last := o.Deployment.lastPhase(c.Name)
 	if o.Evidence == nil || terminal(last) || !o.unaccounted(c.Name) {
@@ -231,8 +241,9 @@ func (o *Observed) hasUnknownGuest(contract string) bool {
 	return unknown != nil || o.Deployment.request(contract) == nil && active(o.Deployment.lastPhase(contract)) && o.unaccounted(contract)
 }
 
-// replacementReleased reports whether the repository has released a guest that the store expects
-// to replace a running one. The requester is about to notice that.
+// replacementReleased reports whether a replacement guest is still running according to the store,
+// but has been released according to the repository. The requester will soon detect this mismatch
+// too.
 func (o *Observed) replacementReleased() bool {
 	if o.Evidence == nil {
 		return false
@@ -246,7 +257,8 @@ func (o *Observed) replacementReleased() bool {
 	return false
 }
 
-// displayOnly reports whether the deployment only shows a status that another writer published.
+// displayOnly reports whether the deployment manages no guests, and only displays a status that
+// another writer has published.
 func (o *Observed) displayOnly() bool {
 	d := o.Deployment
 	return modeOf(d) == modeLive && len(d.Status.Requests)+len(d.Status.Replacements)+len(o.Untracked) == 0 &&
@@ -271,7 +283,7 @@ func (o *Observed) decideDisplayOnly() Decision {
 	return out
 }
 
-// reportHold sets or removes the condition OnHold, unless the storage owns it.
+// reportHold sets or removes the condition OnHold, unless the storage layer has set it.
 func (o *Observed) reportHold(out *Decision) {
 	d := o.Deployment
 	switch {

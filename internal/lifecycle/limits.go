@@ -9,13 +9,15 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// If the API server rejects a status, nothing is recorded and therefore nothing is released. These
-// limits keep external input from making the status invalid, such as unvalidated ComputeContracts on
-// another server, long bidder DIDs, or a record whose contracts keep changing.
+// If the API server rejects a status, the controller applies no actions, and so cannot release any
+// guest. These limits therefore keep external input from making the status invalid. Examples of
+// such input are unvalidated ComputeContracts on another server, long bidder DIDs, and a record
+// whose contracts keep changing.
 
 const (
-	// maxRequests limits a deployment's entries, including those that are being released. It equals the
-	// limit on declared contracts, so the two together fit in the status.
+	// maxRequests limits the entries in status.requests, including entries whose guests are being
+	// released. It equals the limit on declared contracts, so the status has room for all declared
+	// contracts plus as many removed ones.
 	maxRequests = 128
 	// maxStatusBytes limits the size of status.contracts as JSON.
 	maxStatusBytes = 300_000

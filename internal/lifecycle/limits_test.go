@@ -33,7 +33,8 @@ func requireValid(t *testing.T, what string, d *Deployment, next v1alpha1.Epheme
 }
 
 // A user repeatedly replaces all contracts, and no ComputeContract finishes. The status must stay
-// valid, the removed contracts are released, and the new contracts wait for free entries.
+// valid, the removed contracts must be released, and the new contracts must wait until
+// status.requests has room.
 func TestManyDroppedContracts(t *testing.T) {
 	d := infra("")
 	existing := map[string]*v1alpha1.ComputeContract{}
@@ -75,7 +76,7 @@ func TestManyDroppedContracts(t *testing.T) {
 	if c := d.last("s3-c0"); len(existing) != maxRequests || c == nil || c.Phase != v1alpha1.ContractPhaseStaged || c.Message != messageFull {
 		t.Errorf("got %d ComputeContracts and waiting contract %+v, want maxRequests and Staged", len(existing), c)
 	}
-	// Deleting one ComputeContract frees one entry.
+	// Deleting one ComputeContract makes room for one entry in status.requests.
 	first := d.Status.Requests[0].ComputeContract
 	delete(existing, first)
 	o := &Observed{Deployment: d, Now: now, Gate: Verdict{Allowed: true}, Found: map[string]*v1alpha1.ComputeContract{}}
@@ -90,8 +91,8 @@ func TestManyDroppedContracts(t *testing.T) {
 	}
 }
 
-// The deployment's status stays valid even if its ComputeContracts report invalid values, which
-// another server may accept, or values whose total size is too large.
+// The deployment's status stays valid even if its ComputeContracts report invalid or oversized
+// values. Another server may accept such values.
 func TestStatusStaysValidWithInvalidInput(t *testing.T) {
 	for name, status := range map[string]v1alpha1.ComputeContractStatus{
 		"no DID":            {Winner: "somebody", Message: strings.Repeat("é", 1000)},

@@ -22,15 +22,17 @@ func ContractName(d *Deployment, contract string) string {
 	return name
 }
 
-// HashedName returns the name to use if another owner has the plain name. For example, (a-b, c) and
-// (a, b-c) collide, and a deleted owner may have left a ComputeContract behind. The hash covers the
-// deployment's UID and the contract, so it is unique.
+// HashedName returns the name to use if the result of ContractName belongs to another owner. For
+// example, deployment "a-b" with contract "c" collides with deployment "a" with contract "b-c". A
+// deleted owner may also have left a ComputeContract behind. The hash covers the deployment's UID
+// and the contract's name, so the result is unique.
 func HashedName(d *Deployment, contract string) string {
 	return shorten(plainName(d, contract), validation.DNS1123SubdomainMaxLength, string(d.UID)+"/"+contract)
 }
 
-// NextName returns the name for a replacement. It alternates between two hashed names, which cannot
-// collide with those of other contracts because contract names contain no slash.
+// NextName returns the name for a replacement ComputeContract. It alternates between two hashed
+// names. These cannot collide with the names for other contracts, because the hashed text uses a
+// slash as a separator and contract names contain no slash.
 func NextName(d *Deployment, contract, replaces string) string {
 	if name := HashedName(d, contract); name != replaces {
 		return name

@@ -10,9 +10,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Observed contains all inputs of a decision. Read the deployment first. A successful status write
-// then proves that it did not change during the other reads, so a ComputeContract without an entry was
-// created by a stale caller.
+// Observed contains all inputs of a decision. The caller must read the deployment before the other
+// inputs. A successful status write then proves that the deployment did not change during the other
+// reads. If a ComputeContract still has no entry in the status, a stale caller must have created
+// it.
 type Observed struct {
 	// Deployment is the object to reconcile. It may come from a cache.
 	Deployment *Deployment
@@ -28,17 +29,17 @@ type Observed struct {
 	Found map[string]*v1alpha1.ComputeContract
 	// Replacements is like Found, for the entries in status.replacements.
 	Replacements map[string]*v1alpha1.ComputeContract
-	// Untracked lists the ComputeContracts that the deployment owns but has no entry for. A live read has
-	// confirmed each one.
+	// Untracked lists the ComputeContracts that the deployment owns but that have no entry in its
+	// status. Each of them has been confirmed by an uncached read.
 	Untracked []*v1alpha1.ComputeContract
-	// Listed is true if Untracked comes from a live list and is therefore complete.
+	// Listed is true if Untracked comes from an uncached list and is therefore complete.
 	Listed bool
-	// Evidence is the answer to EvidenceQuery, and EvidenceErr the reason why there is none. Both
-	// are nil if the repository was not asked.
+	// Evidence is the result of the query that EvidenceQuery returned. EvidenceErr is set if that
+	// query failed. Both are nil if the repository was not queried.
 	Evidence    *recovery.Evidence
 	EvidenceErr error
 
-	// unknown lists the contracts that have a guest which the store does not know.
+	// unknown lists the contracts whose guests are missing from the store.
 	unknown []string
 	// paused is true if no ComputeContract may be created or replaced.
 	paused bool
@@ -50,7 +51,8 @@ type Lookup struct {
 	Contract string
 	// Name is the name of the ComputeContract.
 	Name string
-	// UID allows a cached object with that UID to be used. A cache miss or an empty UID requires a live read.
+	// UID is the expected UID. The caller may use a cached object that has this UID. After a cache
+	// miss, or if UID is empty, the caller must read from the API server.
 	UID types.UID
 	// Replacement is true for an entry in status.replacements.
 	Replacement bool
@@ -89,8 +91,9 @@ func settled(d *Deployment, r *v1alpha1.ContractRequest) bool {
 // startable reports whether a contract can be requested when it is in the given phase.
 func startable(p v1alpha1.ContractPhase) bool { return p == "" || p == v1alpha1.ContractPhaseStaged }
 
-// NeedsList reports whether a decision requires a live list of the deployment's ComputeContracts. It
-// does before the finalizer is removed, and when an active contract has no entry because the private
+// NeedsList reports whether a decision requires an uncached list of the deployment's
+// ComputeContracts. The list is required before the finalizer is removed. It is also required if an
+// active contract has no entry in status.requests, which happens when the private part of the
 // status was lost.
 func NeedsList(d *Deployment) bool {
 	if modeOf(d) == modeDeleting && len(d.Status.Requests)+len(d.Status.Replacements) == 0 {

@@ -9,8 +9,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The power request is the only part of a contract that changes on a live ComputeContract. It is not
-// part of the fingerprint, so it never makes a guest stale and never triggers a replacement.
+// The power request is the only part of a contract that is copied to an existing ComputeContract.
+// The fingerprint of the spec excludes the power request, so changing it never makes a guest
+// outdated and never triggers a replacement.
 
 // syncPower adds the actions that copy the contract's power request to its ComputeContracts.
 func (s step) syncPower(r *result) {
@@ -28,7 +29,8 @@ func (s step) syncPower(r *result) {
 	}
 }
 
-// powerCondition returns the state of a contract's power request, or nil if it never had one.
+// powerCondition returns the state of a contract's power request, or nil if the contract never had
+// a power request.
 func powerCondition(c *v1alpha1.Contract, cc *v1alpha1.ComputeContract) *metav1.Condition {
 	reported := meta.FindStatusCondition(cc.Status.Conditions, v1alpha1.ConditionPowerApplied)
 	current := cc.Spec.Power() == c.Power()
@@ -57,8 +59,9 @@ var powerReasons = []string{
 	v1alpha1.ReasonStopped, v1alpha1.ReasonPoweredOff, v1alpha1.ReasonSuspended,
 }
 
-// describeProblems returns the reason of the first contract that has a problem, and a message that
-// lists all of them. The reason is empty if there are none.
+// describeProblems returns a reason and a message for the contracts that have a problem. The reason
+// is taken from the first such contract, and the message lists all of them. The reason is empty if
+// no contract has a problem.
 func describeProblems(results []result, problem func(result) *metav1.Condition) (reason, message string) {
 	affected := func(r result) bool { return problem(r) != nil }
 	first := slices.IndexFunc(results, affected)

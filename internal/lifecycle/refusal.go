@@ -44,8 +44,8 @@ func (v Verb) refused() string {
 	return what[v] + " refused: "
 }
 
-// Refuse returns a status that reports the first refusal, with all contracts that share it. changed is
-// false if no write is needed.
+// Refuse returns a status that reports the first refusal, and names all contracts with the same
+// refusal. The second result is false if the status does not need to be written.
 func Refuse(d *Deployment, refusals []Refusal, now time.Time) (status v1alpha1.EphemeralInfraStatus, changed bool) {
 	status = d.Status
 	if len(refusals) == 0 {
@@ -95,7 +95,8 @@ func (o *Observed) admittedCondition(conditions *[]metav1.Condition, set func(ki
 	}
 }
 
-// asks reports whether the decision contains the action that a refusal's message refers to.
+// asks reports whether the decision still contains the refused action that the given message
+// describes.
 func (d *Decision) asks(message string) bool {
 	return d.AddFinalizer && strings.HasPrefix(message, AddFinalizer.refused()) ||
 		slices.ContainsFunc(d.Actions, func(a Action) bool { return strings.HasPrefix(message, a.Do.refused()) })
@@ -110,7 +111,8 @@ var (
 	words = regexp.MustCompile(`[\w.-]*\w`)
 )
 
-// shape normalizes the variable words in a message, for comparison.
+// shape replaces the words that vary in a message with a constant, so that messages can be
+// compared.
 func shape(text string) string { return figures.ReplaceAllString(text, "0") }
 
 // hidden replaces redacted text.
@@ -129,8 +131,8 @@ func (d *Deployment) hideSecrets(text string) string {
 	})
 }
 
-// Redact wraps err to hide field values and the names of the deployment's Secrets, because an API error
-// can repeat the request.
+// Redact wraps err so that its message omits field values and the names of the deployment's
+// Secrets. An API error can contain these, because it can quote the request.
 func (d *Deployment) Redact(err error) error { return &redactedError{err, d.hideSecrets(err.Error())} }
 
 // redactedError replaces the message of an error.

@@ -26,11 +26,12 @@ func (d *Deployment) replaces(contract string) bool {
 		modeOf(d) == modeLive && modeLive.want(c) == wantRequested
 }
 
-// replaced reports whether to replace a failed contract now. The failure is recorded first, so that
-// users can see it. With OnChange, an edit skips the delay, because it may fix the failure.
+// replaced reports whether to replace a failed contract now. The failure must already be in the
+// status, so that users can see it. With the policy OnChange, an edit of the contract skips the
+// replaceAfter delay, because the edit may fix the failure.
 func (s step) replaced() bool {
-	// s.last is nil after the entries were swapped, because the recorded failure belongs to the
-	// previous guest.
+	// s.last is nil if the replacement has just taken over, because the failure in the status
+	// belongs to the previous guest.
 	if !s.known || s.paused || s.last == nil || !s.Deployment.replaces(s.name) {
 		return false
 	}
@@ -48,8 +49,9 @@ func (s step) due(cc *v1alpha1.ComputeContract) bool {
 	return !s.Now.Before(since.Add(replaceAfter))
 }
 
-// ready reports whether a new guest can take over. It must have applied its user data, or have been
-// held for replaceAfter while the controller was awake. A guest that has since powered itself off also counts.
+// ready reports whether a new guest can take over. The guest must have applied its user data, or
+// have been in the phase Held for replaceAfter. Time during which the controller was stopped or
+// asleep does not count. A guest that has started and then powered itself off is also ready.
 func (s step) ready(cc *v1alpha1.ComputeContract) bool {
 	if cc.Spec.Release || configurationFailure(cc) != "" {
 		return false
@@ -67,7 +69,8 @@ func (s step) ready(cc *v1alpha1.ComputeContract) bool {
 	return c == nil || c.Status == metav1.ConditionTrue || waited
 }
 
-// configurationFailure returns why the configuration of a guest that was held has failed, or "".
+// configurationFailure returns the reason why a guest has started but could not be configured, or
+// "" if there is no such failure.
 func configurationFailure(cc *v1alpha1.ComputeContract) string {
 	c := meta.FindStatusCondition(cc.Status.Conditions, v1alpha1.ConditionConfigured)
 	if c == nil || c.Status != metav1.ConditionFalse || cc.Status.Phase != v1alpha1.ComputeHeld && cc.Status.HeldAt == nil {

@@ -54,8 +54,8 @@ func TestReplace(t *testing.T) {
 	}
 }
 
-// The ten-minute limit also applies if a fulfiller fails a ComputeContract without ever setting
-// requestedAt.
+// The ten-minute limit also applies if a controller marks a ComputeContract as Failed without ever
+// setting requestedAt.
 func TestReplaceUnclaimedContract(t *testing.T) {
 	for since, want := range map[time.Duration]string{
 		time.Minute:  "Degraded; Failed; infra-web-front/7",

@@ -6,14 +6,14 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// An edited contract with replace OnChange temporarily has two ComputeContracts: the current one in
-// status.requests and the new one in status.replacements. When the new guest is ready, one status
-// write swaps the entries, and the old ComputeContract is released. No further replacement starts
-// until it is deleted.
+// An edited contract with the replace policy OnChange temporarily has two ComputeContracts: the
+// current one in status.requests and the new one in status.replacements. When the new guest is
+// ready, one status write swaps the entries, and the old ComputeContract is released. No further
+// replacement starts until the old ComputeContract is deleted.
 
-// exchanged swaps the two entries if the replacement is ready or the current ComputeContract has
-// ended. If that end was not recorded in the status yet, the contract continues with the
-// replacement instead of finishing.
+// exchanged swaps the contract's entries in status.requests and status.replacements if the
+// replacement is ready or the current ComputeContract has ended. If the status does not show that
+// end yet, the contract continues with the replacement instead of finishing.
 func (s step) exchanged() step {
 	if s.other == nil || s.other.Superseded || s.entry == nil || s.entry.Superseded || s.want != wantRequested || !s.known || s.paused {
 		return s
@@ -44,7 +44,8 @@ func (s step) matches(r *v1alpha1.ContractRequest, cc *v1alpha1.ComputeContract)
 	return cc != nil && (s.Deployment.Owns(cc) && (r.UID == "" || r.UID == cc.UID) || r.UID == cc.UID && OwnerOf(cc) == nil)
 }
 
-// replace decides about the replacement, after the decision about the current ComputeContract.
+// replace decides what to do with the contract's replacement. It runs after the decision about the
+// current ComputeContract.
 func (s step) replace(r *result) {
 	c := s.Deployment.contract(s.name)
 	r.replaced = r.stale && s.want == wantRequested && c.Replace == v1alpha1.ReplaceOnChange && s.Deployment.unrunnable(s.name) == ""
@@ -85,8 +86,9 @@ func (s step) replace(r *result) {
 	}
 }
 
-// next starts a replacement by adding its entry. The name is checked in a later reconcile. A guest
-// that is being released is not replaced, and untracked ComputeContracts must be deleted first.
+// next starts a replacement by adding an entry to status.replacements. A later reconcile checks
+// whether the new name is free. No replacement starts while the guest is being released, or while
+// untracked ComputeContracts exist.
 func (s step) next(r *result) {
 	untracked := func(cc *v1alpha1.ComputeContract) bool {
 		return cc.Labels[v1alpha1.LabelContract] == s.name && (r.entry == nil || cc.UID != r.entry.UID)

@@ -19,8 +19,8 @@ func (d *Deployment) withReplacement(s string) *Deployment {
 	return d
 }
 
-// requestedAs sets the vmName and the name of a ComputeContract. The vmName "vm" matches the
-// contract that infra declares.
+// requestedAs sets the vmName and the name of a ComputeContract. The helper infra declares a
+// contract with the vmName "vm".
 func requestedAs(cc *v1alpha1.ComputeContract, vmName, name string) *v1alpha1.ComputeContract {
 	if cc != nil {
 		cc.Spec.VMName, cc.Name = vmName, name
@@ -29,7 +29,7 @@ func requestedAs(cc *v1alpha1.ComputeContract, vmName, name string) *v1alpha1.Co
 }
 
 // summarizeReplacement is like summarize, but appends the status.replacements entry and the reason
-// of ContractsCurrent. NEXT is the name of the new ComputeContract.
+// of ContractsCurrent. In the result, NEXT stands for the name of the new ComputeContract.
 func summarizeReplacement(d Decision) string {
 	other := "-"
 	for _, r := range d.Status.Replacements {
@@ -104,8 +104,9 @@ func TestReplacementSteps(t *testing.T) {
 	}
 }
 
-// replacing returns a state in which the contract front has the outdated ComputeContract 7 and its
-// replacement 8. The arguments use the notation of contract.
+// replacing returns a state in which the contract named "front" has an outdated ComputeContract
+// with UID 7 and a replacement with UID 8. The arguments use the same notation as the helper
+// function named contract.
 func replacing(seven, eight string) *Observed {
 	d := infra(requested).withEntry("infra-web-front/7").withReplacement(hashed + "/8").withPhase("Deployed")
 	d.Spec.Contracts[0].Replace = v1alpha1.ReplaceOnChange
@@ -149,7 +150,7 @@ func TestReplacementWaitsForUserData(t *testing.T) {
 }
 
 // A failed replacement is retried ten minutes after it was requested. Without the delay, a
-// fulfiller that refuses every request would cause a hot loop.
+// controller that refuses every request would cause a hot loop.
 func TestFailedReplacementIsRetried(t *testing.T) {
 	for since, want := range map[time.Duration]string{
 		time.Minute:  "Deployed; Deployed; front/7; beside NEXT/8; ReplacementFailed",
@@ -201,8 +202,8 @@ func TestReplacementIsBlocked(t *testing.T) {
 	}
 }
 
-// If both status entries are lost, the contract adopts the running guest. The other ComputeContract
-// is released before a new replacement starts.
+// If both status.requests and status.replacements lose their entries, the contract adopts the
+// running guest. The other ComputeContract is released before a new replacement starts.
 func TestReplacementAfterLostEntries(t *testing.T) {
 	o := replacing("7:Held", "8:Requesting")
 	o.Deployment.Status.Requests, o.Deployment.Status.Replacements = nil, nil
@@ -211,7 +212,9 @@ func TestReplacementAfterLostEntries(t *testing.T) {
 	expect(t, "forgotten", summarizeReplacement(Decide(o)), "Deployed; Deployed; front/7; Release?; beside -; Replacing")
 }
 
-// The user data may have failed while the machine slept, and the requester has yet to read that.
+// Time during which the controller's machine was asleep does not count toward the wait for a
+// replacement's user data. The user data may have failed during that time, and the requester has
+// not read the result yet.
 func TestReplacementDoesNotCountSleep(t *testing.T) {
 	o := replacing("7:Held", "8:Held")
 	next := o.Replacements["front"]

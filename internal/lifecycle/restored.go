@@ -13,14 +13,15 @@ import (
 
 // This file handles objects that were recreated from an export or a manifest. See [recovery.AnnotationChecks].
 
-// copyRetention is how long the restored copy of a deployment's ComputeContract remains, so that users can read
-// why it failed.
+// copyRetention is how long a deployment's ComputeContract is kept if it was recreated from an
+// export and has failed. The delay lets users read why it failed.
 const copyRetention = 10 * time.Minute
 
 // messageRecordHidden is compared with stored statuses to choose the message of the condition OnHold.
 const messageRecordHidden = "the account has a guest or a finished job for a record with the same name"
 
-// checkAnnotations returns the annotation that selects the checks for a contract's request, or nil if it needs none.
+// checkAnnotations returns the annotation that lists the checks to run before a guest is requested
+// for a contract. It returns nil if no checks are required.
 func checkAnnotations(d *Deployment, contract string) map[string]string {
 	restored, private := origin.Restored(d), d.Spec.Record == nil
 	byAccident := private && d.Annotations[origin.AnnotationNoDefaultRepo] != ""
@@ -46,7 +47,8 @@ func checkAnnotations(d *Deployment, contract string) map[string]string {
 	return map[string]string{recovery.AnnotationChecks: strings.Join(checks, ",")}
 }
 
-// divergedStatus returns the status of a contract whose ComputeContract the requester gave up for a reason.
+// divergedStatus returns the status of a contract whose ComputeContract the requester has
+// abandoned. The reason comes from the Diverged condition.
 func divergedStatus(contract, reason string) *v1alpha1.ContractStatus {
 	phase, message := v1alpha1.ContractPhaseRequesting, messageUnknownGuest
 	switch reason {
@@ -60,7 +62,8 @@ func divergedStatus(contract, reason string) *v1alpha1.ContractStatus {
 	return &v1alpha1.ContractStatus{Name: contract, Phase: phase, Message: message}
 }
 
-// hiddenRecordRemedy returns the message for a hold that a record with the deployment's name causes, or "".
+// hiddenRecordRemedy returns advice for a private deployment that is on hold because the account
+// has a record with the same name. It returns "" for any other deployment.
 func hiddenRecordRemedy(d *Deployment) string {
 	if d.Spec.Record != nil || !slices.ContainsFunc(d.Status.Contracts, func(c v1alpha1.ContractStatus) bool { return c.Message == messageRecordHidden }) {
 		return ""
@@ -74,8 +77,8 @@ func hiddenRecordRemedy(d *Deployment) string {
 		"To use the record, run `kubectl delete %s` and apply the manifest again. To get a separate guest, do the same with spec.private: true", object)
 }
 
-// copyExpiry returns when the restored copy of a deployment's ComputeContract is due for deletion. It returns the
-// zero time for any other ComputeContract.
+// copyExpiry returns when to delete a deployment's ComputeContract that was recreated from an
+// export. It returns the zero time for any other ComputeContract.
 func copyExpiry(cc *v1alpha1.ComputeContract) time.Time {
 	if divergence(cc) != origin.ReasonRestored || !origin.HasDeploymentLabels(cc) {
 		return time.Time{}

@@ -89,7 +89,8 @@ func TestGate(t *testing.T) {
 	}
 }
 
-// A closed gate blocks new requests. It does not affect requests that have already started.
+// If Gate does not allow requests, no new request starts. Requests that have already started are
+// not affected.
 func TestGateHolds(t *testing.T) {
 	shut := Verdict{Reason: "ObserveOnly", Message: "AtprotoRepo r has execution ObserveOnly"}
 	d := infra(requested)
@@ -177,7 +178,8 @@ func TestConfigured(t *testing.T) {
 	}
 }
 
-// A deployment that was rebuilt from its record has no entries in status.requests.
+// A deployment that was rebuilt from its record has no entries in status.requests. Decide must
+// recreate them from the existing ComputeContracts, and must not request a second guest.
 func TestLostEntries(t *testing.T) {
 	for _, c := range []struct {
 		state v1alpha1.ContractState

@@ -26,8 +26,8 @@ func contractSpec(d *Deployment, c *v1alpha1.Contract) *v1alpha1.ComputeContract
 	return spec.DeepCopy()
 }
 
-// fingerprint returns the hash of a spec that is stored in AnnotationRequested. Earlier releases compute
-// it too, so it covers a fixed list of fields.
+// fingerprint returns the hash of a spec, which is stored in AnnotationRequested. The hash covers a
+// fixed list of fields, because it must match the hashes that earlier versions computed.
 func fingerprint(s *v1alpha1.ComputeContractSpec) string {
 	text, err := json.Marshal(fingerprinted(s))
 	if err != nil {
@@ -46,7 +46,7 @@ func fingerprinted(s *v1alpha1.ComputeContractSpec) *v1alpha1.ComputeContractSpe
 	}
 }
 
-// comparedSpec returns the spec of a contract as it is compared with a ComputeContract.
+// comparedSpec returns the spec that a ComputeContract must have to match its contract.
 func comparedSpec(d *Deployment, c *v1alpha1.Contract, cc *v1alpha1.ComputeContract) *v1alpha1.ComputeContractSpec {
 	if cc.Status.AuthorityID != "" {
 		return adoptedSpec(d, c)
@@ -59,7 +59,8 @@ func comparedSpec(d *Deployment, c *v1alpha1.Contract, cc *v1alpha1.ComputeContr
 // host.
 func current(d *Deployment, c *v1alpha1.Contract, cc *v1alpha1.ComputeContract) bool {
 	now := comparedSpec(d, c, cc)
-	// The fingerprint comes first, because a webhook or a schema may have changed the applied object.
+	// Check the fingerprint first, because a webhook or a schema may have changed the spec when it
+	// was applied.
 	if cc.Annotations[v1alpha1.AnnotationRequested] == fingerprint(now) || equality.Semantic.DeepEqual(fingerprinted(now), fingerprinted(&cc.Spec)) {
 		return true
 	}
@@ -71,13 +72,14 @@ func current(d *Deployment, c *v1alpha1.Contract, cc *v1alpha1.ComputeContract) 
 	return !now.NeedsNewGuest(baseline, cc.Status.Winner)
 }
 
-// missingBaseline returns the value for AnnotationBaseline if a ComputeContract needs it and lacks it,
-// or "". That is the case if its spec is not what the contract declared, because an earlier release
-// adopted the guest or a webhook changed the spec.
+// missingBaseline returns the value for AnnotationBaseline if a ComputeContract requires that
+// annotation but lacks it. Otherwise it returns "". The annotation is required if the
+// ComputeContract's spec differs from what the contract originally declared. This happens if an
+// earlier version adopted the guest, or if a webhook changed the spec.
 //
-// In that case, only the fingerprint records the original declaration. It is compared with the
-// contract's spec, both with and without the fields that choose a host, because those fields may
-// have been added since.
+// In that case, the fingerprint is the only trace of the original declaration. missingBaseline
+// compares the fingerprint with the contract's current spec. It tries the spec both with and
+// without the fields that choose a host, because those fields may have been added later.
 func missingBaseline(now *v1alpha1.ComputeContractSpec, cc *v1alpha1.ComputeContract) string {
 	requested := cc.Annotations[v1alpha1.AnnotationRequested]
 	if requested == "" || cc.Annotations[v1alpha1.AnnotationBaseline] != "" || requested == fingerprint(&cc.Spec) {
@@ -103,7 +105,8 @@ func missingBaseline(now *v1alpha1.ComputeContractSpec, cc *v1alpha1.ComputeCont
 	return ""
 }
 
-// storeBaselines adds the actions that store missing baselines, before an edit makes them unrecoverable.
+// storeBaselines adds a SetBaseline action for each ComputeContract that lacks a required baseline.
+// After an edit of the contract, the baseline could no longer be computed.
 func (s step) storeBaselines(r *result) {
 	if s.want != wantRequested {
 		return

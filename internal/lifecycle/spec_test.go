@@ -13,7 +13,8 @@ import (
 
 const hostA, hostB, hostC = "did:web:a.example", "did:web:b.example", "did:web:c.example"
 
-// Release 476aedf computed these values for the deployment that withEveryField returns.
+// The version at commit 476aedf computed these values for the deployment that withEveryField
+// returns.
 const (
 	releasedFingerprint        = "04c9d87a8ca528bedf2c1445b9e83c6b2bb5bd3e0223df675c3779554f250813"
 	releasedAdoptedFingerprint = "07a896b5a0a19ce2fe38f2253cfd38992212da624209d350a98ad8958fee53ea"
@@ -149,7 +150,8 @@ func TestAnotherSecretReplacesOnlyARequestedGuest(t *testing.T) {
 	}
 }
 
-// A record can be edited while the installation is stopped for an upgrade.
+// A user can add fields to a record while the installation is stopped for an upgrade, before any
+// baseline has been stored. The guest is replaced only if the new fields exclude its host.
 func TestFieldAddedBeforeTheBaselineWasStored(t *testing.T) {
 	for denied, want := range map[string]bool{hostC: false, hostA: true} {
 		o, c, cc := withEveryField(t)

@@ -31,14 +31,14 @@ type step struct {
 	name  string
 	entry *v1alpha1.ContractRequest
 	last  *v1alpha1.ContractStatus
-	// found is the ComputeContract with the entry's name, or with the name that a new entry would get.
-	// known is true if that name was looked up.
+	// The found field is the ComputeContract that has the name in the entry, or the name that a new
+	// entry would get. The known field is true if that name was looked up.
 	found *v1alpha1.ComputeContract
 	known bool
 	// canRequest is false if a new entry would exceed maxRequests.
 	canRequest bool
-	// other is the entry in status.replacements, and replacement is its ComputeContract. canReplace is
-	// false if that list is full.
+	// The other field is the contract's entry in status.replacements, and the replacement field is
+	// that entry's ComputeContract. canReplace is false if status.replacements is full.
 	other       *v1alpha1.ContractRequest
 	replacement *v1alpha1.ComputeContract
 	canReplace  bool
@@ -53,18 +53,21 @@ type result struct {
 	acts   []Action
 	// stale is true if the contract changed after its ComputeContract was created.
 	stale bool
-	// replaced is true if a stale guest is replaced automatically. replacementFailure is why that has failed.
+	// replaced is true if a stale guest is replaced automatically. If that replacement has failed,
+	// replacementFailure gives the reason.
 	replaced           bool
 	replacementFailure string
-	// blocked is true if the contract is requested but the gate is closed.
+	// blocked is true if the contract is requested but Gate does not allow requests.
 	blocked bool
 	// withheld is true if the contract's Secret was approved for a different recipient.
 	withheld bool
-	// taken is true if other objects use the names for its ComputeContract.
+	// taken is true if all possible names for the contract's ComputeContract belong to other
+	// objects.
 	taken bool
-	// requeue is true if no event will signal that the contract can proceed.
+	// requeue is true if the controller must poll, because no event will signal that the contract
+	// can proceed.
 	requeue bool
-	// missing is why the guest is not configured, if that is known.
+	// missing explains why the guest is not configured. It is empty if the reason is unknown.
 	missing string
 	// ignored names the user data that a configured guest skipped, if any.
 	ignored string
@@ -72,9 +75,9 @@ type result struct {
 	configured metav1.ConditionStatus
 	// power is the state of the power request, or nil if the contract never had one.
 	power *metav1.Condition
-	// live is the unfinished ComputeContract that status mirrors, or nil.
+	// live is the unfinished ComputeContract from which the contract's status is copied, or nil.
 	live *v1alpha1.ComputeContract
-	// replacement is the ComputeContract of other, or nil.
+	// replacement is the ComputeContract of the entry in status.replacements, or nil.
 	replacement *v1alpha1.ComputeContract
 }
 
@@ -104,7 +107,7 @@ func (s step) decide() result {
 	return s.uncreated()
 }
 
-// unrequested handles a contract that has no entry.
+// unrequested handles a contract that has no entry in status.requests.
 func (s step) unrequested() result {
 	last := s.phase()
 	switch {
@@ -142,7 +145,8 @@ func (s step) unrequested() result {
 	return s.request()
 }
 
-// request starts a request. Its entry is written before the ComputeContract is created.
+// request starts a request by adding an entry to status.requests. The entry is written before the
+// ComputeContract is created.
 func (s step) request() result {
 	s.entry = &v1alpha1.ContractRequest{Contract: s.name, ComputeContract: ContractName(s.Deployment, s.name)}
 	switch cc := s.found; {
@@ -155,8 +159,8 @@ func (s step) request() result {
 	return s.uncreated()
 }
 
-// uncreated handles an entry whose ComputeContract does not exist yet. Any object with its name
-// belongs to another owner.
+// uncreated handles an entry whose ComputeContract has not been created yet. If an object with that
+// name exists, it belongs to another owner.
 func (s step) uncreated() result {
 	if s.want == wantReleased || s.entry.Superseded || s.Deployment.unrunnable(s.name) != "" {
 		return s.over(v1alpha1.ContractPhaseReleased)
@@ -220,8 +224,9 @@ func (s step) existing(cc *v1alpha1.ComputeContract) result {
 	r.requeue, r.acts = !s.unreachableDeadline().IsZero(), s.requestProbe(cc)
 	r.stale = c != nil && !current(s.Deployment, c, cc)
 	if s.want == wantReleased && !cc.Spec.Release {
-		// The declared state may have changed since it was read, so the release requires
-		// confirmation. A deployment that has ended needs none, because its end is irreversible.
+		// The declared state may have changed since the deployment was read, so the action sets
+		// Confirm. This is unnecessary for a deployment that has ended, because the end is
+		// irreversible.
 		r.acts = []Action{{Do: Release, Contract: s.name, Name: cc.Name, UID: cc.UID, Confirm: s.mode == modeLive}}
 	}
 	return r
@@ -269,8 +274,8 @@ func (s step) gone() result {
 	return s.over(v1alpha1.ContractPhaseReleased)
 }
 
-// over removes the entry and treats the contract as never requested. If the deployment is being
-// deleted, the contract shows the given phase instead.
+// The over method removes the contract's entry from status.requests, and treats the contract as
+// never requested. If the deployment is being deleted, the contract gets the given phase instead.
 func (s step) over(at v1alpha1.ContractPhase) result {
 	s.entry = nil
 	if s.mode == modeDeleting {

@@ -15,11 +15,13 @@ import (
 
 // The undelete command recreates a contract from an rfp, so the contract lacks the user data and
 // the keys of the original. The first edit is likely to restore them, and must not replace the
-// guest. Until that edit, the ComputeContract has a provisional baseline, which matches every spec.
+// guest. Until that edit, the ComputeContract's AnnotationBaseline starts with provisionalPrefix.
+// Such a baseline matches every spec.
 const provisionalPrefix = "provisional-"
 
-// Undeletion returns the ComputeContract that binds a kept disk to a contract, or an error if the contract cannot
-// take it. existing are the workspace's ComputeContracts.
+// Undeletion returns the ComputeContract that binds the disk of an ended guest to a contract. It
+// returns an error if the contract cannot use the disk. The caller must pass all ComputeContracts
+// of the workspace.
 func Undeletion(account recovery.Account, repo string, disk *recovery.KeptDisk, d *Deployment, contract string, existing []v1alpha1.ComputeContract, now time.Time) (*v1alpha1.ComputeContract, error) {
 	object, err := AdoptionMeta(d, contract, existing)
 	if err != nil {
@@ -37,7 +39,8 @@ func Undeletion(account recovery.Account, repo string, disk *recovery.KeptDisk, 
 	return cc, nil
 }
 
-// declaration returns a contract without the fields that commands such as request and restart change.
+// declaration returns a copy of a contract without the fields that are changed by commands such as
+// "request" and "restart".
 func declaration(c *v1alpha1.Contract) v1alpha1.Contract {
 	out := *c
 	out.Name, out.State, out.PowerState, out.RestartToken = "", "", "", ""

@@ -10,7 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// confirmationTerm is how long the requester's confirmation of a failure is valid.
+// confirmationTerm is how long the requester's confirmation that a guest is unreachable stays
+// valid.
 const confirmationTerm = time.Minute
 
 func (r result) unreachable() bool {
@@ -43,8 +44,9 @@ func (s step) unreachableTooLong() bool {
 		!meta.IsStatusConditionFalse(s.found.Status.Conditions, v1alpha1.ConditionRecordsWritable)
 }
 
-// replacesUnreachable reports whether to replace the guest now. That requires a fresh confirmation, because
-// the status may be older than a restart, a sleep or a restore, and the requester may not be running.
+// replacesUnreachable reports whether to replace an unreachable guest now. The requester must have
+// recently confirmed that the guest is unreachable. The status alone is not enough: it may predate
+// a restart, a sleep or a restore, and the requester may not be running.
 func (s step) replacesUnreachable() bool {
 	if !s.unreachableTooLong() {
 		return false
@@ -54,7 +56,8 @@ func (s step) replacesUnreachable() bool {
 		!c.LastTransitionTime.Time.Before(s.unreachableDeadline()) && s.Now.Sub(c.LastTransitionTime.Time).Abs() <= confirmationTerm
 }
 
-// requestProbe returns the action that asks the requester for a confirmation, if one is needed and not yet requested.
+// requestProbe returns the action that asks the requester to confirm that the guest is unreachable.
+// It returns no action if a confirmation is unnecessary or has already been requested.
 func (s step) requestProbe(cc *v1alpha1.ComputeContract) []Action {
 	const kind = v1alpha1.ConditionFailureConfirmed
 	if !s.unreachableTooLong() || meta.IsStatusConditionPresentAndEqual(cc.Status.Conditions, kind, metav1.ConditionUnknown) {

@@ -34,13 +34,14 @@ func (d *Deployment) unrunnable(contract string) string {
 	return ""
 }
 
-// shownOnly reports whether the deployment ended elsewhere and has no guests here.
+// shownOnly reports whether the deployment's record reports that it has ended, and this
+// installation tracks no guests for it.
 func (d *Deployment) shownOnly() bool {
 	return d.recordEnded() && d.DeletionTimestamp == nil && len(d.Status.Requests)+len(d.Status.Replacements) == 0
 }
 
 // decideEnded keeps the status that the server read from the record. It ignores the deadline,
-// which would delete a record that its author keeps as history.
+// because enforcing the deadline would delete a record that its author keeps as history.
 func (o *Observed) decideEnded() Decision {
 	d := o.Deployment
 	status := d.Status

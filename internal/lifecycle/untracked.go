@@ -6,10 +6,12 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// adopt creates entries for untracked ComputeContracts, at most one per contract, and returns the
-// rest. An entry is missing if the view was rebuilt from its record, or if a stale caller created the
-// ComputeContract after the request had ended. The status write confirms that the entry is still
-// missing.
+// adopt creates status.requests entries for untracked ComputeContracts, at most one per contract.
+// It also returns the untracked ComputeContracts that no contract needs.
+//
+// An entry can be missing for two reasons: the deployment was rebuilt from its record, or a stale
+// caller created the ComputeContract after the request had ended. The subsequent status write fails
+// if the entry has been added in the meantime.
 func adopt(o *Observed, m mode) (adopted []v1alpha1.ContractRequest, unwanted []*v1alpha1.ComputeContract) {
 	d := o.Deployment
 	// If a replacement was in progress, prefer the ComputeContract whose guest is running.

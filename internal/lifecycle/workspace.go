@@ -10,7 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// messageGone is the message for objects whose workspace is gone. For a deployment, it is published.
+// messageGone is the message for objects whose workspace is gone. For a deployment, the message is
+// published in the record.
 const messageGone = "the workspace was deleted or no longer binds the APIExport"
 
 // Workspace is the state of a deployment's workspace.

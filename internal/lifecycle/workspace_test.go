@@ -38,8 +38,8 @@ func contractWorkspaceCondition(before []metav1.Condition, sees Workspace) (cond
 	return condition, written
 }
 
-// A workspace that is gone is reported once. The gate stays closed while the workspace's state is
-// unknown, and opens when the workspace is bound again.
+// When a workspace is gone, the WorkspaceBound condition is written once. Requests stay blocked if
+// the workspace's state later becomes unknown, and are allowed when the workspace is bound again.
 func TestWorkspaceBoundCondition(t *testing.T) {
 	for _, c := range []struct {
 		name   string
@@ -87,7 +87,7 @@ func TestWorkspaceBoundCondition(t *testing.T) {
 	}
 }
 
-// In a workspace that is gone, guests keep running and an EphemeralInfra still ends at its
+// If a workspace is gone, its guests keep running, and an EphemeralInfra still ends at its
 // deadline.
 func TestGuestsKeepRunningInAGoneWorkspace(t *testing.T) {
 	d := infra(requested).withEntry("infra-web-front/7").withPhase("Deployed")

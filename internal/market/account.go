@@ -12,8 +12,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// Account reads and writes the market records of an AtprotoRepo through the API server. It returns a
-// 429 or 503 without retrying; apierrors.SuggestsClientDelay gives the delay.
+// Account reads and writes the market records of an AtprotoRepo through the API server. It does not
+// retry after a 429 or 503 response. Use apierrors.SuggestsClientDelay to get the delay from the
+// error.
 type Account struct {
 	// API is the client of the AtprotoRepo's workspace.
 	API rest.Interface
@@ -77,12 +78,13 @@ func (a Account) List(ctx context.Context, collection string) (map[string]*atpro
 	}
 }
 
-// Put replaces the record whose CID is was, or creates the record if was is empty. A mismatch causes a Conflict.
+// Put replaces a record if it has the given CID, or creates the record if the given CID is empty. A
+// mismatch causes a Conflict.
 func (a Account) Put(ctx context.Context, key atproto.Key, value map[string]any, was string) error {
 	return a.post(ctx, "putRecord", key, map[string]any{"record": value, "swapRecord": orNull(was)})
 }
 
-// Delete deletes the record whose CID is was. A mismatch causes a Conflict.
+// Delete deletes a record if it has the given CID. A mismatch causes a Conflict.
 func (a Account) Delete(ctx context.Context, key atproto.Key, was string) error {
 	return a.post(ctx, "deleteRecord", key, map[string]any{"swapRecord": was})
 }
@@ -124,7 +126,7 @@ func orNull(cid string) any {
 	return cid
 }
 
-// isNoRecord distinguishes a missing record from a missing AtprotoRepo.
+// isNoRecord reports whether err means that the record is missing, rather than the AtprotoRepo.
 func isNoRecord(err error) bool {
 	if !apierrors.IsNotFound(err) {
 		return false

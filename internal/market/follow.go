@@ -12,7 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
-// migrationCheckInterval is how often a followed account's DID is resolved again, in case it has moved without an event.
+// migrationCheckInterval is how often a followed account's DID is resolved again, in case the
+// account has moved to another PDS without an event.
 const migrationCheckInterval = time.Hour
 
 // An outage is reported if a source is disconnected during outageChecks consecutive checks.
@@ -36,14 +37,16 @@ type streams struct {
 	running map[string]*stream // by PDS
 }
 
-// Follow calls notify with the key of each market record or vouch that an account changes, until ctx is
-// canceled. An empty key means that events may have been missed, as happens at the start, during an outage
-// and after it. Events are only hints, so callers must read the records.
+// Follow calls notify with the key of each market record or vouch that an account changes, until
+// ctx is canceled. An empty key means that events may have been missed. That happens when Follow
+// starts, and both during and after an outage. Events are only hints, so callers must read the
+// records.
 func (n *Network) Follow(ctx context.Context, did string, notify func(atproto.Key)) {
 	n.follow(ctx, did, nil, notify)
 }
 
-// follow implements Follow. A signal on expected means that the account is about to respond to a record.
+// follow implements Follow. The caller signals the given channel when it expects the account to
+// respond to a record soon.
 func (n *Network) follow(ctx context.Context, did string, expected <-chan struct{}, notify func(atproto.Key)) {
 	for wait := time.Second; ; {
 		c, err := n.client(ctx, did, false)
@@ -115,7 +118,8 @@ func (n *Network) followAt(ctx context.Context, host, did string, expected <-cha
 	}
 }
 
-// acquireStream returns the shared event stream of a PDS. Call release when you no longer need it.
+// acquireStream returns the shared event stream of a PDS. Call the returned function when you no
+// longer need the stream.
 func (n *Network) acquireStream(ctx context.Context, host string) (source *events.Auto, release func(), err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -129,7 +133,8 @@ func (n *Network) acquireStream(ctx context.Context, host string) (source *event
 		if err != nil {
 			return nil, nil, err
 		}
-		// The stream outlives its first follower, and stops when the last one releases it.
+		// The stream must not depend on the context of its first follower. It stops when the last
+		// follower has finished with it.
 		running, stop := context.WithCancel(context.WithoutCancel(ctx))
 		s = &stream{Auto: source, stop: stop}
 		n.streams.running[host] = s

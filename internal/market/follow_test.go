@@ -30,7 +30,8 @@ func followAlice(t *testing.T, pds *testpds.Server, dialer pdsnet.Dialer) (chan 
 	return keys, clock
 }
 
-// nextKey calls act until a key arrives.
+// nextKey calls the given function repeatedly until a key arrives on the channel, and returns that
+// key.
 func nextKey(t *testing.T, keys chan atproto.Key, act func()) atproto.Key {
 	t.Helper()
 	testwait.Until(t, "a notification", func() error {

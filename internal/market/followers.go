@@ -10,8 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
-// Followers enqueues keys when the records that they depend on change. All keys share one subscription
-// per account.
+// Followers enqueues work queue keys when the records that they depend on change. There is one
+// subscription for each account, which all keys share.
 type Followers[K comparable] struct {
 	network *Network
 	enqueue func(K)
@@ -27,14 +27,15 @@ type Followers[K comparable] struct {
 type followed[K comparable] struct {
 	by   map[K]string // the record key that each follower waits for
 	stop context.CancelFunc
-	// expected is signaled when a key starts to wait for a record.
+	// The expected channel is signaled when a key starts to wait for a record.
 	expected chan struct{}
-	// unusedSince is when by became empty.
+	// unusedSince is when the last key stopped following the account.
 	unusedSince time.Time
 }
 
-// keepFollowing is how long an account stays subscribed after no key follows it. The next request
-// usually involves the same bidder, and can then reuse the stream.
+// keepFollowing is how long the subscription to an account stays open after the last key has
+// stopped following it. The next request usually involves the same bidder, and can reuse the
+// stream.
 const keepFollowing = 10 * time.Minute
 
 // NewFollowers returns an empty set of subscriptions. The callback must not block.
@@ -85,8 +86,8 @@ func (f *Followers[K]) Announced(rkey string) []string {
 	return slices.Clone(f.announced.by[rkey])
 }
 
-// Follow subscribes k to a record key in the given accounts, replacing its previous subscription.
-// Everybody matches only bids.
+// Follow subscribes k to a record key in the given accounts, and replaces any previous subscription
+// of k. The wildcard account Everybody matches only bids.
 func (f *Followers[K]) Follow(k K, rkey string, dids []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -48,7 +48,7 @@ const (
 	maxAnnouncedKeys, maxAccountsPerKey = 4096, 64
 )
 
-// announced stores which accounts have written each recent record key.
+// announced is an index from recently written record keys to the accounts that wrote them.
 type announced struct {
 	by     map[string][]string
 	latest []string // the keys, oldest first

@@ -6,7 +6,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 )
 
-// FeatureKeep in an offering means that the bidder keeps the disks of ended guests, and can undelete them.
+// FeatureKeep is a feature that an offering record can list. It means that the bidder keeps the
+// disks of ended guests, and can undelete them.
 const FeatureKeep = "keep"
 
 // KeptUntil returns the time until which the bidder keeps the disk, according to a final receipt.

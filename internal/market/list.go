@@ -9,7 +9,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// These constants limit one listing, because another account's PDS can return pages forever.
+// These constants limit one call of ListLimited, because another account's PDS can return pages
+// forever.
 const (
 	listPageSize = 100
 	maxListPages = 500
@@ -17,8 +18,9 @@ const (
 	listTimeout  = 2 * time.Minute
 )
 
-// ListLimited lists a collection of another account by record key. If the collection exceeds
-// the limits, it returns the records read so far and complete is false.
+// ListLimited returns the records in a collection of another account, as a map from record key to
+// record. If the collection exceeds the limits, it returns the records read so far, and false as
+// the second result.
 func ListLimited(ctx context.Context, c *atproto.Client, collection string) (records map[string]*atproto.Record, complete bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()

@@ -22,11 +22,11 @@ import (
 const (
 	// resolveAfter is how long an account's PDS address is cached. Use ReadFresh before an irreversible step.
 	resolveAfter = 5 * time.Minute
-	// minBackoff and maxBackoff limit how long calls to an account fail fast after its PDS was
-	// unavailable. A PDS that hangs would otherwise delay other requests.
+	// After an account's PDS was unavailable, calls for that account fail immediately for a period
+	// between minBackoff and maxBackoff. A PDS that hangs would otherwise delay other requests.
 	minBackoff, maxBackoff = time.Second, time.Minute
-	// maxConcurrentReads and readEachTimeout limit ReadEach, whose result is useful even without
-	// the slow accounts.
+	// maxConcurrentReads and readEachTimeout limit ReadEach. The timeout is short, because the
+	// result is useful even if it omits slow accounts.
 	maxConcurrentReads, readEachTimeout = 16, 2 * time.Second
 )
 
@@ -39,10 +39,11 @@ type NetworkConfig struct {
 	// HTTP and Dialer connect to the PDSes, and decide which addresses are allowed.
 	HTTP   *http.Client
 	Dialer pdsnet.Dialer
-	// Jetstream is the URL of an event stream for all accounts. If it is empty, only listed accounts can
-	// be followed.
+	// Jetstream is the URL of an event stream for all accounts. If it is empty, accounts can only
+	// be followed individually.
 	Jetstream string
-	// DisablePublicJetstream prevents the use of events.PublicJetstream for accounts on a busy PDS if Jetstream is empty.
+	// If Jetstream is empty, accounts on a busy PDS are followed through events.PublicJetstream.
+	// DisablePublicJetstream turns that fallback off.
 	DisablePublicJetstream bool
 	// Clock defaults to the real clock.
 	Clock clock.WithTicker
@@ -84,9 +85,9 @@ func NewNetwork(c NetworkConfig) *Network {
 	}
 }
 
-// Read returns a record from an account's PDS, or nil if the PDS proves that it does not exist. An
-// error never means that the record is absent. A record can be a few seconds old if no event has
-// announced a change. The caller must not modify it.
+// Read returns a record from an account's PDS, or nil if the PDS proves that the record does not
+// exist. An error never means that the record is absent. The result can be a few seconds old if no
+// event has announced a change. The caller must not modify the record.
 func (n *Network) Read(ctx context.Context, did string, key atproto.Key) (*atproto.Record, error) {
 	if r := n.proofs.get(did, key, n.Clock.Now()); r != nil {
 		return r, nil
@@ -138,8 +139,9 @@ func (n *Network) ReadEach(ctx context.Context, dids []string, key atproto.Key) 
 	return found
 }
 
-// List returns the records of an account's collection by record key. The result is only a hint: it is
-// unproven, and partial if the collection exceeds the limits of ListLimited.
+// List returns the records of an account's collection, as a map from record key to record. The
+// result is only a hint: no proof is verified, and the result is partial if the collection exceeds
+// the limits of ListLimited.
 func (n *Network) List(ctx context.Context, did, collection string) (map[string]*atproto.Record, error) {
 	c, err := n.client(ctx, did, false)
 	if err != nil {
@@ -172,8 +174,8 @@ func (n *Network) recordResult(ctx context.Context, did string, begun time.Time,
 	}
 }
 
-// recordEvent clears an account's backoff. An event is delivered only once, so the read that it triggers
-// must not fail with a cached error.
+// recordEvent clears an account's backoff when an event for the account arrives. An event is
+// delivered only once, so the read that it triggers must not fail with a cached error.
 func (n *Network) recordEvent(did string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -18,17 +18,19 @@ import (
 type Own interface {
 	// Get returns a record, or nil if it does not exist.
 	Get(ctx context.Context, key atproto.Key) (*atproto.Record, error)
-	// Put replaces the record whose CID is was, or creates the record if was is empty. A mismatch causes a Conflict.
+	// Put replaces a record if it has the given CID, or creates the record if the given CID is
+	// empty. A mismatch causes a Conflict.
 	Put(ctx context.Context, key atproto.Key, value map[string]any, was string) error
-	// Delete deletes the record whose CID is was. A mismatch causes a Conflict.
+	// Delete deletes a record if it has the given CID. A mismatch causes a Conflict.
 	Delete(ctx context.Context, key atproto.Key, was string) error
 	// List returns the records of a collection by record key.
 	List(ctx context.Context, collection string) (map[string]*atproto.Record, error)
 }
 
 const (
-	// recordCacheTTL is how long a record is cached after a read or a write. Every write is a
-	// compare-and-swap, so a stale entry causes a Conflict and is then read again.
+	// recordCacheTTL is how long a record is cached after a read or a write. A stale record is
+	// harmless, because every write is a compare-and-swap. The write fails with a Conflict, and the
+	// record is read again.
 	recordCacheTTL = time.Minute
 	// maxCachedRecords limits the size of the cache.
 	maxCachedRecords = 4096
@@ -53,7 +55,8 @@ type cacheEntry struct {
 	listing int64 // the account's number of listings when the entry was cached
 }
 
-// Of wraps own with the cache. account is any name that uniquely identifies the account.
+// Of returns a client that adds the cache to the given client. The account argument can be any name
+// that uniquely identifies the account.
 func (m *RecordCache) Of(own Own, account string, c clock.PassiveClock) *CachedRecords {
 	m.once.Do(func() { m.seen = lru.New(maxCachedRecords) })
 	listings, _ := m.listings.LoadOrStore(account, new(atomic.Int64))
@@ -102,8 +105,8 @@ func (r *CachedRecords) Put(ctx context.Context, key atproto.Key, value map[stri
 	return nil
 }
 
-// List implements Own. It also invalidates the account's cached records, because a listing can
-// reveal a rollback.
+// List implements Own. It also invalidates the account's cached records, because the result can
+// reveal that the repository was rolled back.
 func (r *CachedRecords) List(ctx context.Context, collection string) (map[string]*atproto.Record, error) {
 	defer r.listings.Add(1)
 	return r.Own.List(ctx, collection)

@@ -9,9 +9,9 @@ import (
 )
 
 // Placeholder returns a ManagedDeployment that the hosting controller fills in from the provider's
-// ledger. It must never create a guest, so it is paused in case the controller does not support the
-// rebuild annotation. Its workload has the minimum size, because a quota rejects a workload without
-// a size.
+// ledger. A placeholder must never create a guest. It is therefore paused, in case the controller
+// does not support the rebuild annotation. Its workload has the minimum size, because a quota
+// rejects a workload without a size.
 func Placeholder(name, identity, tenant, provider, region string) *v1alpha1.ManagedDeployment {
 	return &v1alpha1.ManagedDeployment{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{v1alpha1.AnnotationRebuild: v1alpha1.RebuildAndResume}},
@@ -24,8 +24,8 @@ func Placeholder(name, identity, tenant, provider, region string) *v1alpha1.Mana
 	}
 }
 
-// These annotations are set on a ManagedDeployment that the bidder creates. They contain the
-// references that are required to write its receipt again.
+// The bidder sets these annotations on each ManagedDeployment that it creates. They contain the
+// references that are required to write the guest's receipt again.
 const (
 	AnnotationRFP    = "hosting.socialweb.computer/rfp"
 	AnnotationRFPCID = "hosting.socialweb.computer/rfp-cid"

@@ -6,33 +6,35 @@ import (
 	"time"
 )
 
-// Schedule lists the times at which to poll for another account's response to a record. The times
-// are multiples of the duration of the record's write, because the other account makes a known
-// number of similar calls before it responds.
+// Schedule lists the times at which to poll for another account's response to a record. The unit is
+// the time that it took to write the record. That is a good estimate, because the other account
+// makes a known number of similar calls before it responds.
 type Schedule []int
 
 // These are the schedules for the three waits in the market protocol.
 var (
 	// AwaitBid allows for a delay of up to one second before the bidder receives the rfp.
 	AwaitBid = Schedule{2, 3, 4, 5, 6, 7, 9, 11, 14}
-	// AwaitAward starts after the requester has read the bid, checked the executor claim and written the award.
+	// AwaitAward starts polling once the requester has had time to read the bid, check the executor
+	// claim and write the award.
 	AwaitAward = Schedule{3, 4, 5, 7}
-	// AwaitGuest starts after the bidder has claimed the award, started a process and written the receipt.
-	// It ends before a virtual machine can boot.
+	// AwaitGuest starts polling once the bidder has had time to claim the award, start a process
+	// and write the receipt. Its last poll comes sooner than a virtual machine can boot.
 	AwaitGuest = Schedule{6, 7, 8, 9, 11, 14, 18, 24}
 )
 
 const (
 	// minPollUnit and maxPollUnit limit the unit of a Schedule.
 	minPollUnit, maxPollUnit = 70 * time.Millisecond, 250 * time.Millisecond
-	// maxPolled is the maximum number of simultaneous waits for which polling is used. With more
-	// waits, the event streams are busy and deliver events without delay.
+	// maxPolled is the maximum number of keys that can be waiting while polling is used. If more
+	// keys are waiting, the event streams are busy, and busy streams deliver events without delay.
 	maxPolled = 4
 )
 
-// Poller decides when to read a record that another account is about to write. An idle reference
-// PDS sends the event for a commit up to a second late, whereas a read returns the commit
-// immediately. The zero value is ready to use, and a nil Poller never polls.
+// Poller decides when to read a record that another account is about to write. Polling is faster
+// than waiting for an event. When the reference PDS implementation is idle, it sends the event for
+// a commit up to a second late, whereas a read returns the commit immediately. The zero value is
+// ready to use, and a nil Poller never polls.
 type Poller[K comparable] struct {
 	mu    sync.Mutex // guards waits
 	waits map[K]wait
@@ -44,7 +46,8 @@ type wait struct {
 	schedule Schedule
 }
 
-// next returns the first poll after now, or zero if none remains.
+// next returns the time of the first poll that is later than the given time, or zero if no poll
+// remains.
 func (w wait) next(now time.Time) time.Time {
 	for _, n := range w.schedule {
 		if at := w.since.Add(time.Duration(n) * w.unit); at.After(now) {
@@ -54,8 +57,8 @@ func (w wait) next(now time.Time) time.Time {
 	return time.Time{}
 }
 
-// Start begins to wait for the response to a record. The record's write lasted from begun until
-// now.
+// Start begins to wait for the response to a record. The last two arguments are the times at which
+// the write of the record started and finished.
 func (p *Poller[K]) Start(k K, schedule Schedule, begun, now time.Time) {
 	if p == nil {
 		return

@@ -37,7 +37,8 @@ func TestBurstIsNotPolled(t *testing.T) {
 	}
 	require.Empty(t, polls(&p, 0, now))
 
-	// Waits that were never stopped do not count after their last poll.
+	// A key whose last poll has passed no longer counts toward maxPolled, even if Stop was never
+	// called for it.
 	now = now.Add(time.Minute)
 	p.Start(0, AwaitBid, now, now)
 	require.Len(t, polls(&p, 0, now), len(AwaitBid))

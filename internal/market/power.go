@@ -7,7 +7,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// FeaturePower in an offering means that the bidder applies the power requests of awards.
+// FeaturePower is a feature that an offering record can list. It means that the bidder applies the
+// power requests in awards.
 const FeaturePower = "power"
 
 // These are the values of stop.cause in a receipt.
@@ -32,8 +33,8 @@ func ReadPower(r *socialweb.MarketAward_Power) (p v1alpha1.AwardPower) {
 	return p
 }
 
-// PowerRecord converts a power request to its record form. It returns nil for the default request, so
-// that the records of other guests do not change.
+// PowerRecord converts a power request to its record form. It returns nil for the default request,
+// so that the records of guests without a power request stay unchanged.
 func PowerRecord(p v1alpha1.AwardPower) *socialweb.MarketAward_Power {
 	var r socialweb.MarketAward_Power
 	if p.PowerState == v1alpha1.PowerStopped {

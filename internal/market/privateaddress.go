@@ -19,7 +19,8 @@ func (n *Network) AddressRefused(did string) bool {
 	return refused
 }
 
-// noteRefusal records the result of a call for AddressRefused, and logs the first refusal.
+// noteRefusal stores whether a call was refused because of a private address, which AddressRefused
+// reports later. It logs the first refusal.
 func (n *Network) noteRefusal(ctx context.Context, did string, err error) {
 	if !errors.Is(err, pdsnet.ErrAddressRefused) {
 		n.refused.Remove(did)

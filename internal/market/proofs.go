@@ -13,16 +13,17 @@ import (
 )
 
 const (
-	// proofTTL is how long a proven record is reused. It is longer than the one second by which an
-	// idle PDS delays an event.
+	// proofTTL is how long a record is reused after its proof has been verified. It must exceed one
+	// second, because an idle PDS can delay an event that long.
 	proofTTL = 3 * time.Second
 	// maxProofs limits the size of the cache.
 	maxProofs = 1024
 )
 
-// proofCache briefly keeps the proven records of other accounts. A poll often finds a record before its event
-// arrives, and that event must not cause a second read. An event for a later revision invalidates the record
-// before any follower is notified, so the cache never hides a change from a follower.
+// proofCache briefly keeps records of other accounts whose proofs have been verified. A poll often
+// finds a record before the record's event arrives, and that event must not cause a second read. An
+// event for a later revision invalidates the cached record before any follower is notified, so the
+// cache never hides a change from a follower.
 type proofCache struct {
 	mu      sync.Mutex // guards the entries and gaps
 	entries *lru.Cache // ownKey → *proof
@@ -35,7 +36,8 @@ type proofCache struct {
 type proof struct {
 	begun time.Time
 	gaps  int64
-	// record was proven at rev. It is nil until the read completes.
+	// record is the result of the read, and rev is the repository revision of its proof. record is
+	// nil until the read completes.
 	record *atproto.Record
 	rev    string
 	// announced is the revision of the record's latest event.
@@ -54,7 +56,8 @@ func (c *proofCache) get(did string, key atproto.Key, now time.Time) *atproto.Re
 	return nil
 }
 
-// begin adds an entry before a read. The caller must pass the read's result to done.
+// begin adds a cache entry before a read starts. The caller must pass the result of the read to the
+// returned function.
 func (c *proofCache) begin(did string, key atproto.Key, now time.Time) (done func(record *atproto.Record, rev string)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

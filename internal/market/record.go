@@ -35,12 +35,14 @@ func SplitURI(uri string) (did string, key atproto.Key) {
 	return parts[0], atproto.Key{Collection: parts[1], RKey: parts[2]}
 }
 
-// Putter writes the records of one account. Put returns a Conflict if the current CID differs from was.
+// Putter writes the records of one account. Put returns a Conflict if the record's current CID
+// differs from the given CID.
 type Putter interface {
 	Put(ctx context.Context, key atproto.Key, value map[string]any, was string) error
 }
 
-// Put replaces the record whose CID is was, or creates it if was is empty. It returns the new reference.
+// Put replaces a record if it has the given CID, or creates the record if the given CID is empty.
+// It returns a reference to the new version.
 func Put(ctx context.Context, own Putter, did string, key atproto.Key, v Typed, was string) (Ref, error) {
 	value, cid, err := Encode(v)
 	if err != nil {
@@ -50,7 +52,7 @@ func Put(ctx context.Context, own Putter, did string, key atproto.Key, v Typed, 
 }
 
 // BidKey returns the record key of the bid and the receipt for an rfp. The key is deterministic, so
-// readers need no listing.
+// readers can find these records without listing a collection.
 func BidKey(rfpURI string) string {
 	sum := sha256.Sum256([]byte(rfpURI))
 	return hex.EncodeToString(sum[:16])

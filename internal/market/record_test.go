@@ -16,7 +16,7 @@ func TestURIs(t *testing.T) {
 	if did, back := market.SplitURI(uri); did != "did:web:alice.test" || back != key {
 		t.Errorf("SplitURI(%s) = %s, %v; want the original DID and key", uri, did, back)
 	}
-	// Other accounts can write malformed URIs, for which the DID is empty.
+	// Other accounts can write malformed URIs. SplitURI must return an empty DID for them.
 	for _, bad := range []string{"", "at://", "at://alice.test/a/b", "https://did:web:x/a/b", "at://did:web:x/a", "at://did:web:x/a/b/c"} {
 		if did, key := market.SplitURI(bad); did != "" {
 			t.Errorf("SplitURI(%q) = %s, %v; want an empty DID", bad, did, key)

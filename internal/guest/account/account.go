@@ -1,5 +1,5 @@
-// Package account reads and edits the users and groups of a guest. It replaces os/user, which does not
-// report shells or read a user's groups without the C library.
+// Package account reads and edits the users and groups of a guest. It replaces os/user, which does
+// not report login shells and requires the C library to read a user's groups.
 package account
 
 import (

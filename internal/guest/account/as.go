@@ -30,7 +30,8 @@ func (a *Account) As(f func() error) error {
 		if err == nil {
 			err = f()
 		}
-		// A thread that stays locked is discarded with its goroutine.
+		// Unlock the thread only if its original IDs have been restored. Go discards a thread that
+		// is still locked when its goroutine exits.
 		if own.setThreadUser() == nil && own.setThreadGroups() == nil {
 			runtime.UnlockOSThread()
 		}

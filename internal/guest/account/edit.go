@@ -92,7 +92,8 @@ func id(n uint32) string { return strconv.FormatUint(uint64(n), 10) }
 // MakeGroup returns the ID of a group, and creates the group if it does not exist.
 func MakeGroup(name string, system bool) (uint32, error) { return makeGroup(name, system, 0) }
 
-// makeGroup gives a new group the preferred ID, unless that is 0 or in use.
+// makeGroup is like MakeGroup, but gives a new group the preferred ID, unless that ID is 0 or
+// belongs to another group.
 func makeGroup(name string, system bool, preferred uint32) (uint32, error) {
 	if gid, err := LookupGroup(name); !errors.Is(err, ErrUnknown) {
 		return gid, err

@@ -14,8 +14,8 @@ func (a *Account) CanLogIn() bool {
 	return name != "nologin" && name != "false"
 }
 
-// LoginEnvironment returns the variables that pam_env sets for a login, as NAME=value. A PATH is
-// prefixed with the directory of the agent's commands.
+// LoginEnvironment returns the variables that pam_env sets for a login, as NAME=value strings. If
+// they include PATH, it prepends guest.BinDir, which contains the agent's commands.
 func LoginEnvironment() []string {
 	var env []string
 	for _, path := range []string{"/etc/environment", "/etc/default/locale"} {

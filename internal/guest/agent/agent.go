@@ -38,13 +38,15 @@ type Config struct {
 	Seed   *Seed
 	State  string // the state directory
 	Listen string // the address on which to serve SSH
-	// System is true if the agent is a service of a complete system. It then uses the system's
-	// cloud-init and OpenSSH, if they are installed, and keeps its port open in the firewall.
+	// System is true if the agent runs as a service of a complete operating system. In that case,
+	// the agent uses the system's cloud-init and OpenSSH, if they are installed, and keeps its own
+	// port open in the firewall.
 	System bool
 	// Notify sends a message to a provider that cannot read the state directory. It is nil for
 	// other providers.
 	Notify func(guest.HostMessage)
-	// MetaData delivers the meta-data with which the host hands a pooled guest over.
+	// MetaData delivers the new meta-data that the host sends when it hands a pooled guest over to
+	// a tenant. A pooled guest is booted in advance, before anyone rents it.
 	MetaData <-chan string
 }
 

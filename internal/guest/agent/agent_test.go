@@ -176,8 +176,8 @@ func TestSeed(t *testing.T) {
 	}
 }
 
-// If the guest is killed while runcmd is running, the agent does not run it again and reports the
-// interruption.
+// If the guest is killed while runcmd is running, the agent reports the interruption after the
+// restart, and does not repeat runcmd.
 func TestInterruptedCommandIsNotRetried(t *testing.T) {
 	t.Parallel()
 	g := testguest.Start(t, nil)
@@ -213,7 +213,7 @@ func TestInterruptedCommandIsNotRetried(t *testing.T) {
 	}
 }
 
-// User data can reboot the guest, and continues with the next step afterwards.
+// User data can reboot the guest. After the reboot, the agent continues with the next step.
 func TestReboot(t *testing.T) {
 	t.Parallel()
 	g := testguest.Start(t, nil)
@@ -233,8 +233,8 @@ func TestReboot(t *testing.T) {
 	}
 }
 
-// A guest that its user data powers off waits for the requester to fetch the result, and records
-// the exit code.
+// If user data powers the guest off, the agent first waits for the requester to fetch the result.
+// It also records the exit code.
 func TestPowerOff(t *testing.T) {
 	t.Parallel()
 	for name, userData := range map[string]string{

@@ -15,15 +15,15 @@ import (
 // bootFile stores the value of Seed.Boot with which the guest last started.
 const bootFile = "boot"
 
-// SeedIsCurrent reports whether this boot was able to copy the provider's seed to the disk. If it
-// was not, a recorded power-off may be older than the provider's latest start request, and must not
-// power the guest off again.
+// SeedIsCurrent reports whether the provider's seed could be copied to the disk during this boot.
+// If it could not, a power-off that is recorded on the disk may be older than the provider's latest
+// start request. Such a record must not power the guest off again.
 func SeedIsCurrent(state string) bool { return Maintenance() == "" && !readOnly(state) }
 
 func readOnly(dir string) bool { return errors.Is(unix.Access(dir, unix.W_OK), unix.EROFS) }
 
-// BeginBoot discards a recorded power-off if the provider has since been instructed to start the guest.
-// Otherwise a guest that has powered itself off refuses to run again.
+// BeginBoot deletes the record of an earlier power-off if the provider has been instructed to start
+// the guest since then. As long as that record exists, the guest refuses to run again.
 func BeginBoot(state string, seed *Seed) error {
 	path, boot := filepath.Join(state, bootFile), strconv.FormatInt(seed.Boot, 10)
 	if last, err := os.ReadFile(path); seed.Boot == 0 || err == nil && string(last) == boot {

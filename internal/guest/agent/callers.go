@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// callers are the processes whose requests trigger or permit a shutdown. The agent waits for them
-// to exit first, so that their SSH clients receive a successful exit status. Each element is a
-// pidfd, which becomes readable when its process exits.
+// callers are the processes whose requests trigger or permit a shutdown. The agent waits for these
+// processes to exit before it shuts down, so that their SSH clients receive a successful exit
+// status. Each element is a pidfd, which becomes readable when its process exits.
 type callers []unix.PollFd
 
 // add records the process that sent a request. It normally tracks the session leader, which runs

@@ -13,9 +13,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/account"
 )
 
-// linkCommands links the agent into guest.BinDir, which comes first in the PATH. It also links the
-// shutdown commands if the agent is the init process, and replacements for missing programs that
-// user data expects.
+// linkCommands creates a symbolic link to the agent in guest.BinDir, which comes first in the PATH.
+// If the agent is the init process, linkCommands adds links for the shutdown commands. It also adds
+// links for missing programs that user data expects, such as sudo.
 func linkCommands() error {
 	if err := os.MkdirAll(guest.BinDir, 0o755); err != nil { //nolint:gosec // every user runs these commands
 		return err

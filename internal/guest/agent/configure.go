@@ -106,8 +106,8 @@ func (a *Agent) configure(ctx context.Context, c guest.Configuration) (guest.Sta
 	return i.Status, nil
 }
 
-// begin makes i the current instance, and starts the remaining steps of its user data. The caller
-// holds the lock.
+// begin makes the given instance the current one, and starts the remaining steps of its user data.
+// The caller holds the lock.
 func (a *Agent) begin(ctx context.Context, i *instance) error {
 	output, err := logfile.Open(filepath.Join(i.dir, "log"))
 	if err != nil {

@@ -11,7 +11,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
-// awaitHandOver reports when a pooled guest has finished booting, and then accepts one hand-over.
+// awaitHandOver notifies the host when a pooled guest has finished booting. It then waits for the
+// meta-data that hands the guest over to a tenant, and applies that meta-data.
 func (a *Agent) awaitHandOver(ctx context.Context, port int, hostKey ssh.PublicKey) {
 	if command := cloudinit.AwaitBootCommand(); a.System && command != nil {
 		_, err := a.processes.Capture(ctx, command[0], command[1:]...)
@@ -35,8 +36,8 @@ func (a *Agent) awaitHandOver(ctx context.Context, port int, hostKey ssh.PublicK
 	}
 }
 
-// replaceSeed applies the keys and the hostname of new meta-data. It stores the meta-data first, because the
-// agent can restart without the machine.
+// replaceSeed applies the keys and the hostname of new meta-data. It first writes the meta-data to
+// the disk, because the agent can restart while the machine keeps running.
 func (a *Agent) replaceSeed(metaData string) error {
 	if err := atomicfile.Write(filepath.Join(a.Seed.dir, "meta-data"), []byte(metaData), 0o644); err != nil {
 		return err

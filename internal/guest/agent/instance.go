@@ -30,17 +30,20 @@ type record struct {
 	Journal setup.Journal `json:"journal"`
 	// Fetched is true once the requester has acknowledged the result and the log.
 	Fetched bool `json:"fetched,omitempty"`
-	// Version selects the behavior that the agent had when the guest was configured.
+	// Version identifies the behavior of the agent that configured the guest. Newer agents keep
+	// that behavior.
 	Version int `json:"version,omitempty"`
 	// CloudInit is true if the image's cloud-init applies the user data.
 	CloudInit bool `json:"cloudInit,omitempty"`
-	// Start is the startID at which the agent last saw the instance.
+	// Start is the result of startID when the agent last used the instance. It identifies one start
+	// of the guest.
 	Start string `json:"start,omitempty"`
 }
 
 // The versions of a record.
 const (
-	// firstRelease runs bootcmd only once, and uses neither cloud-init nor OpenSSH.
+	// firstRelease marks an instance that the first version of the agent configured. Such an
+	// instance runs bootcmd only once, and uses neither cloud-init nor OpenSSH.
 	firstRelease = iota
 	currentVersion
 )

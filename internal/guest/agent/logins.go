@@ -36,8 +36,9 @@ func (a *Agent) rootKeys() []string {
 	return lines
 }
 
-// authorities returns the seed's lines for the contract's certificate authority. They apply to every
-// user, because the holder of such a certificate can already log in as root.
+// authorities returns the authorized_keys lines in the seed that name the contract's certificate
+// authority. These lines apply to every user, because the holder of such a certificate can already
+// log in as root.
 func (a *Agent) authorities() []string {
 	return slices.DeleteFunc(strings.Split(strings.Join(a.providerKeys(), "\n"), "\n"), func(line string) bool {
 		return !strings.HasPrefix(line, "cert-authority,principals=")
@@ -51,8 +52,9 @@ func (a *Agent) usesOpenSSH() bool {
 	return a.System && (a.instance == nil || a.instance.Version != firstRelease) && openssh.Installed()
 }
 
-// sshdPolicy reports whether the agent's own server accepts the contract's keys for a user other than root, and
-// whether it accepts the user's own keys. If the image has OpenSSH, those keys must not bypass its configuration.
+// sshdPolicy reports which keys the agent's own SSH server accepts for a user other than root: the
+// contract's keys, and the user's own keys. If the image has OpenSSH, a login through the agent
+// must not bypass the restrictions in sshd_config.
 func (a *Agent) sshdPolicy(ctx context.Context, user *account.Account, client net.Addr) (contractKeys, ownKeys bool) {
 	if !a.usesOpenSSH() {
 		return true, true

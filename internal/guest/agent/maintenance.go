@@ -8,7 +8,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest"
 )
 
-// maintenanceInterval is how often waiting user data checks whether the guest has left maintenance.
+// maintenanceInterval is how often the agent checks whether the guest has left maintenance, while
+// user data is waiting to run.
 const maintenanceInterval = time.Second
 
 // Maintenance returns the guest's current maintenance mode, or "" if it runs normally.
@@ -21,8 +22,9 @@ func Maintenance() guest.Maintenance {
 	return ""
 }
 
-// awaitNormalMode returns true when the guest is not in maintenance, and false if ctx ends first. User data
-// must wait, because it would write below missing mounts, start services or power the guest off.
+// awaitNormalMode waits until the guest is not in maintenance. It returns false if ctx is canceled
+// first. User data must not run during maintenance, because it could write to directories whose
+// file systems are not mounted, start services or power the guest off.
 func awaitNormalMode(ctx context.Context) bool {
 	for Maintenance() != "" {
 		select {

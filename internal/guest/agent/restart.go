@@ -20,8 +20,8 @@ func startID() string {
 	return id
 }
 
-// restarted records this start in the instance, and reports whether bootcmd has to run again. The
-// caller holds the lock.
+// restarted stores the current startID in the instance. It reports whether the guest has restarted,
+// so that bootcmd has to run again. The caller holds the lock.
 func (i *instance) restarted() (bool, error) {
 	id := startID()
 	if i.Version == firstRelease || i.Start == id {

@@ -20,7 +20,8 @@ type Seed struct {
 	PublicKeys publicKeys `yaml:"public-keys"`
 	// Boot changes whenever the provider is instructed to start or restart the guest.
 	Boot int64 `yaml:"infra-boot"`
-	// Pooled is true if the guest has no tenant yet, and waits for a hand-over.
+	// Pooled is true if the guest was booted in advance, and waits for the host to hand it over to
+	// a tenant.
 	Pooled   bool `yaml:"infra-pooled"`
 	dir      string
 	userData []byte // nil if the seed has no user data

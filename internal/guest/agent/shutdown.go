@@ -125,8 +125,8 @@ func (a *Agent) shutDown(ctx context.Context, how ShutdownKind) error {
 	return atomicfile.Write(filepath.Join(a.State, guest.EndFile), data, 0o644)
 }
 
-// await waits until ok returns true, the timeout expires or ctx is canceled. It calls ok with the
-// lock held.
+// await waits until the function ok returns true, the timeout expires or ctx is canceled. It holds
+// the lock while it calls the function.
 func (a *Agent) await(ctx context.Context, timeout time.Duration, ok func() bool) {
 	timer := time.NewTimer(timeout)
 	defer timer.Stop()

@@ -13,7 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// User data can switch users in a sandbox, and skips what a sandbox cannot do.
+// In a sandbox, user data can switch users. The agent skips the steps that are impossible there,
+// such as a package upgrade.
 func TestUserDataInSandbox(t *testing.T) {
 	t.Parallel()
 	g := testguest.Start(t, nil)
@@ -41,7 +42,7 @@ runcmd:
 	}
 }
 
-// bootcmd runs at every start, unless the agent's first release configured the guest.
+// bootcmd runs at every start, unless the guest was configured by the first version of the agent.
 func TestBootCommandsRunAtEveryStart(t *testing.T) {
 	t.Parallel()
 	g := testguest.Start(t, nil)

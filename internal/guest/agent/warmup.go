@@ -13,13 +13,16 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest"
 )
 
-// warmUpTime limits the warm-up, whose failure only makes the first login slower.
+// warmUpTime limits the duration of warmUp. If warmUp fails, the only effect is a slower first
+// login.
 const warmUpTime = 3 * time.Minute
 
-// warmUp logs in to a pooled guest before it has a tenant, so that the tenant's first login is
-// fast. The logins load the programs from the disk, and let an emulator translate them. warmUp also
-// keeps root's systemd user manager running, which logind would otherwise start for each login and
-// stop afterwards.
+// warmUp logs in to a pooled guest before the guest has a tenant, so that the tenant's first login
+// is fast. These logins load the required programs from the disk. If the CPU is emulated, they also
+// make the emulator translate those programs.
+//
+// warmUp also keeps root's systemd user manager running. Otherwise logind would start the manager
+// at each login and stop it at each logout.
 func (a *Agent) warmUp(ctx context.Context, port int, hostKey ssh.PublicKey) error {
 	ctx, cancel := context.WithTimeout(ctx, warmUpTime)
 	defer cancel()

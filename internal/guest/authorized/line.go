@@ -106,7 +106,8 @@ func (l *Line) apply(option string) error {
 	return nil
 }
 
-// expire reads YYYYMMDD[HHMM[SS]], in local time or, with a Z, in UTC.
+// expire parses the line's expiry time, which has the format YYYYMMDD[HHMM[SS]]. The time is local,
+// unless the suffix Z marks it as UTC.
 func (l *Line) expire(value string) error {
 	digits, utc := strings.CutSuffix(strings.ToUpper(value), "Z")
 	zone := time.Local

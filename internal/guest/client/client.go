@@ -103,7 +103,8 @@ func Dial(ctx context.Context, config Config) (*Client, error) {
 	return c, nil
 }
 
-// parseClockBanner returns nil for any banner other than the agent's report of its time.
+// parseClockBanner parses the SSH banner in which the agent reports the guest's time. It returns
+// nil for any other banner.
 func parseClockBanner(banner string) *ClockError {
 	text, found := strings.CutPrefix(banner, guest.ClockBanner)
 	if at, err := time.Parse(time.RFC3339, strings.TrimSpace(text)); found && err == nil {
@@ -141,7 +142,7 @@ func isConnectionError(err error) bool {
 }
 
 // unreachable wraps err in ErrUnreachable. If ctx is done, it wraps the context's cause instead,
-// because err then reveals nothing about the guest.
+// because in that case err does not indicate a problem of the guest.
 func unreachable(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("%w: %w", ErrUnreachable, context.Cause(ctx))

@@ -96,8 +96,8 @@ func TestErrors(t *testing.T) {
 	}
 }
 
-// A rejected request returns the agent's message. A canceled call leaves the connection usable, and
-// a call returns the error of its writer.
+// If the agent rejects a request, the call returns the agent's message. The connection stays usable
+// after a call is canceled. If the output writer fails, the call returns the writer's error.
 func TestCalls(t *testing.T) {
 	t.Parallel()
 	c := testguest.Start(t, nil).Dial(t)

@@ -11,12 +11,13 @@ var (
 	// ErrUnreachable means that no SSH server answered or that the connection broke. The failure
 	// may be temporary.
 	ErrUnreachable = errors.New("guest is unreachable")
-	// ErrHostKey means that a different machine answers at the endpoint. The client has sent it no
-	// credentials or data.
+	// ErrHostKey means that a different machine answers at the endpoint. The client has not sent
+	// any credentials or data to that machine.
 	ErrHostKey = errors.New("guest's host key does not match")
 	// ErrLogin means that the guest rejected the key.
 	ErrLogin = errors.New("guest refused the login")
-	// ErrClock is an ErrLogin that the clock of the guest or of the API server has caused. See [ClockError].
+	// ErrClock wraps ErrLogin. It means that the login failed because the clocks of the guest and
+	// the API server disagree. See [ClockError].
 	ErrClock = fmt.Errorf("%w because its clock and the API server's clock disagree: correct the API server's clock or the host's", ErrLogin)
 	// ErrNoAgent means that infra-guest is not installed in the guest.
 	ErrNoAgent = errors.New("guest has no agent")

@@ -16,8 +16,9 @@ const peersFile = "/etc/infra/peers"
 // device, because a sandbox inside such a guest does not have that device.
 const inMachine = `/bin/sh -c 'test -b /dev/vda && grep -qx ` + guest.MachineLine + ` /sys/class/virtio-ports/*/name'`
 
-// WritePeers atomically replaces the guest's list of peers. It uses only the shell, so it works with
-// every version of the agent. The size check keeps the old list if the connection is lost.
+// WritePeers atomically replaces the guest's list of peers. It uses only the shell, so it works
+// with every version of the agent. The shell command checks the size of the new list, so that the
+// old list stays in place if the connection breaks during the transfer.
 func (c *Client) WritePeers(ctx context.Context, list []byte) error {
 	// A virtual machine has its own loopback interface. It reaches the host's loopback interface
 	// through its gateway address.

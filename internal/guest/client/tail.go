@@ -6,8 +6,8 @@ import (
 	"fmt"
 )
 
-// LogTail returns at most the last n bytes of the log, with a note about anything omitted. If
-// the log exceeds the output limit, or is still arriving at the deadline of ctx, LogTail
+// LogTail returns at most the last n bytes of the log, with a note about anything omitted. It stops
+// reading early if the log exceeds the output limit or the deadline of ctx passes. In that case, it
 // returns the end of what it has read.
 func (c *Client) LogTail(ctx context.Context, n int) ([]byte, error) {
 	t := &tail{size: n}

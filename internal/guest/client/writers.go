@@ -49,7 +49,7 @@ func (d *detachable) detach() {
 	d.to = nil
 }
 
-// capped aborts a call whose output exceeds a limit.
+// capped is a writer that aborts a call when the call's output exceeds a limit.
 type capped struct {
 	to    io.Writer
 	left  int

@@ -1,8 +1,9 @@
 // Package clock corrects the system clock of a virtual machine that has lost time.
 //
-// The system clock stops while the machine is paused or its host sleeps, but the emulated hardware clock
-// keeps following the host's. The package therefore adds only the time by which the hardware clock has
-// jumped, which preserves any offset that NTP or the guest's owner has chosen.
+// The system clock stops while the machine is paused or its host sleeps, but the emulated hardware
+// clock keeps following the host's clock. When the hardware clock jumps, the package adds the size
+// of the jump to the system clock. This preserves any offset between the two clocks that NTP or the
+// guest's owner has chosen.
 package clock
 
 import (
@@ -30,13 +31,14 @@ const (
 // reading contains the values of all clocks at one moment.
 type reading struct {
 	hardware, system time.Time
-	// running is the time for which the machine has run since an arbitrary start.
+	// running is how long the machine has been running, measured from an arbitrary point.
 	running time.Duration
 	// synchronized is true if an NTP client controls the system clock.
 	synchronized bool
 }
 
-// correction returns the duration to add to the system clock. last is nil for the first reading.
+// correction returns the duration to add to the system clock. Its arguments are the previous
+// reading, which may be nil, and the current reading.
 func correction(last, now *reading) time.Duration {
 	behind := now.hardware.Sub(now.system)
 	lost := behind // the system clock was set from the hardware clock at boot

@@ -33,7 +33,8 @@ const (
 type Stage struct {
 	// Name is the stage's key in cloud-init's status file.
 	Name string
-	// Command runs the stage, with the variable that [Instance.Prepare] returns.
+	// Command runs the stage. Its environment must include the variable that [Instance.Prepare]
+	// returns.
 	Command []string
 }
 
@@ -84,14 +85,15 @@ no_ssh_fingerprints: true
 ssh: {emit_keys_to_console: false}
 `
 
-// Prepare makes the next run of the first stage use this instance. It returns the environment
-// variable that every stage requires.
+// Prepare writes the files that make cloud-init use this instance when its first stage runs next.
+// It returns the environment variable that every stage requires.
 func (i *Instance) Prepare(data *userdata.CloudInit) (variable string, err error) {
 	hostname, err := os.Hostname()
 	if err != nil {
 		return "", err
 	}
-	// These settings override the user data. The schema does not allow empty lists of commands.
+	// These settings override the user data. Commands are disabled with the no-op ":", because
+	// cloud-init's schema does not allow an empty list.
 	config := map[string]any{
 		"datasource_list": []string{"NoCloud"},
 		"datasource": map[string]any{"NoCloud": map[string]any{
@@ -112,7 +114,8 @@ func (i *Instance) Prepare(data *userdata.CloudInit) (variable string, err error
 	}
 	path := filepath.Join(i.Dir, "cloud-init.json")
 	errs := []error{atomicfile.Write(path, encoded, 0o600)}
-	// The link leads to the cached datasource. The other files contain the result of an earlier run.
+	// Remove the state of cloud-init's earlier run. The link named "instance" points to the cached
+	// datasource, and the other files contain that run's result.
 	for _, stale := range []string{
 		cloudDir + "/instance", runDir + "/.instance-id", statusFile, resultFile, runDir + "/result.json",
 	} {

@@ -8,12 +8,13 @@ import (
 
 const (
 	perOnceDir = cloudDir + "/scripts/per-once"
-	// perOnceDoneDir receives the scripts that have already run.
+	// perOnceDoneDir is the directory to which scripts are moved after they have run.
 	perOnceDoneDir = perOnceDir + ".done"
 )
 
-// RenewPerOnce lets cloud-init run the scripts that the user data adds to its per-once directory. The first boot
-// has already marked that module as done. The scripts that ran then are moved away, so that they do not run twice.
+// RenewPerOnce lets cloud-init run the scripts that the user data adds to cloud-init's per-once
+// directory. This is necessary because the first boot has already marked the per-once module as
+// done. RenewPerOnce moves the scripts of the first boot away, so that they do not run twice.
 func RenewPerOnce() error {
 	marks, _ := filepath.Glob(cloudDir + "/sem/config_scripts?per?once.once") // the pattern is valid
 	if len(marks) == 0 {

@@ -13,10 +13,11 @@ import (
 )
 
 const (
-	// renderedConfig is the merged cloud-config, in cloud-init's directory and in the agent's.
+	// renderedConfig is the file name of the merged cloud-config, both in cloud-init's directory
+	// and in the agent's directory.
 	renderedConfig  = "cloud-config.txt"
 	renderedScripts = "rendered-scripts"
-	// bootConfig applies to cloud-init's runs at later boots.
+	// bootConfig is the file that configures cloud-init at later boots.
 	bootConfig = "/etc/cloud/cloud.cfg.d/99-infra-guest.cfg"
 )
 
@@ -79,9 +80,9 @@ func (i *Instance) takeScripts() error {
 	return errors.Join(errs...)
 }
 
-// Rendered returns the steps of opaque user data that the agent runs itself, based on the files
-// that Collect has saved. The plan is empty if the first stage failed before it produced these
-// files.
+// Rendered returns the steps that the agent runs itself for opaque user data, which is user data
+// that only cloud-init can parse. It reads the files that Collect has saved. The plan is empty if
+// cloud-init's first stage failed before it produced these files.
 func (i *Instance) Rendered(data *userdata.CloudInit) (*userdata.Plan, error) {
 	config, err := os.ReadFile(filepath.Join(i.Dir, renderedConfig))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -14,10 +14,13 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
-// `cloud-init status` reports "running" as long as status.json exists in runDir and result.json does not. Both
-// are relative links to cloudDir. The boot's run and the agent's run each create the result before the user data
-// has finished, and removing it afterwards would race with a waiting reader. HoldStatus therefore moves runDir
-// below heldRoot, where the same relative links find the status but no result.
+// `cloud-init status` reports "running" as long as status.json exists in runDir and result.json
+// does not. Both files are relative links into cloudDir.
+//
+// cloud-init creates result.json before the user data has finished, both when it runs at boot and
+// when the agent runs it. Deleting the file would race with a process that is waiting for it.
+// HoldStatus therefore moves runDir into heldRoot. There, the relative link status.json still
+// resolves, but result.json does not.
 const (
 	heldRoot   = runDir + ".held"
 	heldRunDir = heldRoot + runDir
@@ -33,7 +36,8 @@ func statusHeld() bool {
 	return target == heldRunDir
 }
 
-// swapRunDir exchanges the directory and the link atomically, because cloud-init may be running.
+// swapRunDir exchanges the paths runDir and heldRunDir, of which one is a directory and the other a
+// link. The exchange is atomic, because cloud-init may be running.
 func swapRunDir() error {
 	return unix.Renameat2(unix.AT_FDCWD, runDir, unix.AT_FDCWD, heldRunDir, unix.RENAME_EXCHANGE)
 }
@@ -65,9 +69,9 @@ func ReleaseStatus() error {
 	return errors.Join(os.RemoveAll(heldRoot), restoreCloudID())
 }
 
-// restoreCloudID recreates the target of the cloud-id link. While the status is held, cloud-init's
-// first stage deletes that file, because its resolved path differs and so appears to belong to
-// another cloud.
+// restoreCloudID recreates the file to which cloud-init's cloud-id link points. cloud-init's first
+// stage deletes that file while HoldStatus is in effect. The file's resolved path is different
+// during that time, so cloud-init assumes that the file belongs to another cloud.
 func restoreCloudID() error {
 	const link = runDir + "/cloud-id"
 	target, _ := os.Readlink(link) // older versions have no link
@@ -110,6 +114,7 @@ func RecordResult(failed bool) error {
 	if _, err := os.Lstat(link); err == nil || !failed {
 		return nil
 	}
-	// The final stage did not run, so a reader would wait forever.
+	// cloud-init's final stage did not run. Write its result file, or `cloud-init status --wait`
+	// would wait forever.
 	return errors.Join(atomicfile.Write(resultFile, []byte(`{"v1": {"errors": ["`+failureMessage+`"]}}`), 0o644), os.Symlink(resultFile, link))
 }

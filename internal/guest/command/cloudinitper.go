@@ -12,7 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/sandbox"
 )
 
-// cloudInitPer replaces cloud-init-per(1), with which an item of bootcmd runs only once.
+// cloudInitPer implements cloud-init-per(1). User data uses that command to run an item of bootcmd
+// only once.
 func cloudInitPer(s streams, args []string) (int, error) {
 	if len(args) < 3 || !slices.Contains([]string{"once", "instance", "always"}, args[0]) || strings.Contains(args[1], "/") {
 		return 0, errors.New("usage: cloud-init-per once|instance|always NAME COMMAND [ARGUMENT...]")
@@ -29,6 +30,6 @@ func cloudInitPer(s streams, args []string) (int, error) {
 	if err := cmd.Run(); cmd.ProcessState == nil {
 		return 0, fmt.Errorf("cloud-init-per: %w", err)
 	}
-	// A command that failed is not repeated either.
+	// Write the marker even if the command failed, so that the command is never repeated.
 	return cmd.ProcessState.ExitCode(), errors.Join(os.MkdirAll(filepath.Dir(marker), 0o700), os.WriteFile(marker, nil, 0o600))
 }

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// Invalid arguments or input produce an error message or the usage text, which never quotes the
-// configuration.
+// Invalid arguments or input produce an error message or the usage text. The output never quotes
+// the configuration.
 func TestUsageErrors(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

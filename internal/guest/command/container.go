@@ -29,7 +29,7 @@ func install(_ streams, args []string) (int, error) {
 	return 0, atomicfile.Write(filepath.Join(to, "infra-guest"), program, 0o755)
 }
 
-// fill copies this container's file system to a disk.
+// fill implements the subcommand that copies this container's file system to a disk.
 func fill(_ streams, args []string) (int, error) {
 	to, err := directory("fill", args)
 	if err != nil {
@@ -38,7 +38,8 @@ func fill(_ streams, args []string) (int, error) {
 	return 0, disk.Fill("/", to, account.OnlyRootMapped())
 }
 
-// image writes the virtual machine disk in this container to a volume.
+// image implements the subcommand that copies a virtual machine's disk from this container to a
+// volume.
 func image(_ streams, args []string) (int, error) {
 	if len(args) != 2 || args[0] == "" {
 		return 0, errors.New("usage: infra-guest image DIR BYTES")
@@ -58,8 +59,8 @@ func directory(name string, args []string) (string, error) {
 	return args[0], nil
 }
 
-// reportPowerOff reports whether the guest has powered itself off. If it has, and file is not
-// empty, reportPowerOff writes the termination status to file.
+// reportPowerOff returns true if the guest has powered itself off. In that case, it also writes the
+// termination status to the given file, unless the file name is empty.
 func reportPowerOff(state, file string) (ended bool, err error) {
 	end, err := guest.ReadEnd(state)
 	if errors.Is(err, fs.ErrNotExist) {

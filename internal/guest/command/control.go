@@ -68,8 +68,8 @@ func acknowledge(s streams, args []string) (int, error) {
 	return call(s, control.Request{Command: control.Acknowledge})
 }
 
-// end implements poweroff, halt and reboot. It ignores their flags, which control features that the
-// agent does not have.
+// end returns the implementation of the commands poweroff, halt and reboot. It ignores their flags,
+// which control features that the agent does not have.
 func end(reboot bool) command {
 	return func(s streams, _ []string) (int, error) {
 		return call(s, control.Request{Command: control.End, Reboot: reboot})
@@ -97,8 +97,8 @@ func shutdown(s streams, args []string) (int, error) {
 	return call(s, request)
 }
 
-// call sends a request to this guest's agent. If the request waits, the process exits when the
-// reader of its output disconnects.
+// call sends a request to this guest's agent. If request.Wait is true, this process exits as soon
+// as the reader of its standard output disconnects.
 func call(s streams, request control.Request) (int, error) {
 	if out, ok := s.out.(*os.File); ok && request.Wait {
 		go func() {

@@ -18,28 +18,30 @@ import (
 
 // userSwitch is a request to run a program as another user.
 //
-// User data often calls sudo, su and runuser as root. The system's programs cannot work in a sandbox,
-// where they belong to nobody and PAM is not configured, so the agent replaces them. The replacements
-// only drop privileges.
+// User data often calls sudo, su and runuser as root. These programs cannot work in a sandbox,
+// where their files belong to the user "nobody" and PAM is not configured. The agent therefore
+// provides replacements, which can only drop privileges.
 type userSwitch struct {
 	user, group string
-	// login starts from a new environment in the user's home directory.
+	// login is true if the program starts with a new environment, in the user's home directory.
 	login bool
-	// keepIdentity leaves HOME, USER, LOGNAME and SHELL unchanged.
+	// keepIdentity is true if HOME, USER, LOGNAME and SHELL stay unchanged.
 	keepIdentity bool
-	// keep names the variables that survive a login.
+	// keep lists the environment variables that are preserved even if login is true.
 	keep []string
 	env  []string
 	dir  string
-	// useShell passes args to a shell: the user's, unless shell is set.
+	// useShell is true if args are passed to a shell. The shell field names that shell, and
+	// defaults to the user's shell.
 	useShell   bool
 	shell      string
 	args       []string
 	background bool
 }
 
-// switchCommand returns a command that runs the system's program if it works, which it may do once
-// user data has installed it.
+// switchCommand returns the implementation of sudo, su or runuser. If the system has a working
+// program of that name, for example because user data has installed it, the command executes that
+// program instead.
 func switchCommand(name string, parse func([]string) (*userSwitch, error)) command {
 	return func(_ streams, args []string) (int, error) {
 		if program := account.SystemProgram(name); program != "" {

@@ -44,8 +44,8 @@ func keepNetwork(_ streams, args []string) (int, error) {
 }
 
 // runMachine runs the agent of a virtual machine, either as the init process or as a service. It
-// shuts the machine down when a user or the host requests that. It reports to the host on the
-// console file if one is given, and otherwise on infra-vm's serial port.
+// shuts the machine down at the request of a user or the host. Messages for the host are written to
+// the file named by console, or to infra-vm's serial port if console is empty.
 func runMachine(config agent.Config, console string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
@@ -89,7 +89,7 @@ func runMachine(config agent.Config, console string) error {
 // maxHostMessage is the maximum size of a message from the host, which can contain all authorized keys.
 const maxHostMessage = 4 << 20
 
-// readHost handles the host's messages until the line is closed.
+// readHost handles the host's messages until the serial line is closed.
 func readHost(line io.ReadWriter, metaData chan<- string, stop func()) {
 	messages := bufio.NewScanner(line)
 	messages.Buffer(nil, maxHostMessage)
@@ -112,7 +112,8 @@ func readHost(line io.ReadWriter, metaData chan<- string, stop func()) {
 }
 
 // sendToHost writes a message to the host. It ignores errors, because the host may have stopped
-// reading. The message starts with a newline, because a console may be in the middle of a line.
+// reading. The message starts with a newline, because other output on a console may have left an
+// unfinished line.
 func sendToHost(line io.Writer, w guest.HostMessage) {
 	if data, err := json.Marshal(w); err == nil {
 		_, _ = fmt.Fprintf(line, "\n%s\n", data)

@@ -117,7 +117,7 @@ func callerOf(conn net.Conn) (pid int) {
 	return pid
 }
 
-// responseWriter sends a success response before the first data.
+// responseWriter is a writer that sends a success response before the first byte of data.
 type responseWriter struct {
 	to    io.Writer
 	begun bool

@@ -76,7 +76,8 @@ func (c *copier) entry(from string, entry fs.DirEntry, err error) error {
 	return copyMetadata(from, to, info)
 }
 
-// ignoreDenied returns err, except that it ignores permission errors if root has no capabilities.
+// ignoreDenied returns nil if err is a permission error and root has no capabilities. Otherwise it
+// returns err.
 func (c *copier) ignoreDenied(err error) error {
 	if c.onlyRoot && errors.Is(err, fs.ErrPermission) {
 		return nil
@@ -98,8 +99,8 @@ func (c *copier) copyFile(from, to string) error {
 	return errors.Join(err, out.Close())
 }
 
-// grantOwnerAccess makes a copy readable and writable by its owner. Some distributions set modes on
-// /usr/bin and /etc/shadow that deny access even to root, if root has no capabilities.
+// grantOwnerAccess makes a copied file readable and writable by its owner. Some distributions set
+// modes on /usr/bin and /etc/shadow that deny access even to root, if root has no capabilities.
 func grantOwnerAccess(to string, info fs.FileInfo) error {
 	mode := info.Mode().Perm() | 0o600
 	if info.IsDir() {

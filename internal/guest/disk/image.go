@@ -20,10 +20,10 @@ import (
 // machineDisk is the file name at which KubeVirt expects the disk on a file system volume.
 const machineDisk = "disk.img"
 
-// WriteImage converts the only file in the directory from, which is a qcow2 or raw image, to a raw
-// disk on a volume. It does nothing if the disk exists, and starts over if an earlier conversion
-// was interrupted. The disk has size bytes, limited to the volume's free space, but is never
-// smaller than the image.
+// WriteImage converts a qcow2 or raw image to a raw disk on a volume. The image must be the only
+// file in the source directory. WriteImage does nothing if the disk exists, and starts over if an
+// earlier conversion was interrupted. The disk gets the requested size in bytes, limited to the
+// volume's free space, but is never smaller than the image.
 func WriteImage(from, volume string, size int64) error {
 	path := filepath.Join(volume, machineDisk)
 	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {

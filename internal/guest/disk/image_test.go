@@ -45,8 +45,8 @@ func TestWriteImage(t *testing.T) {
 	}
 }
 
-// WriteImage rejects a directory that is not a containerDisk, and an image whose backing file would
-// expose another file of the container.
+// WriteImage rejects a directory that lacks the layout of a KubeVirt containerDisk. It also rejects
+// an image with a backing file, which could expose another file of the container.
 func TestWriteImageRefused(t *testing.T) {
 	t.Parallel()
 	overlay := func(t *testing.T, dir string) {

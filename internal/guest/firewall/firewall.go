@@ -1,8 +1,9 @@
 // Package firewall keeps the agent's port open in the guest's packet filter. User data that enables
 // a firewall usually allows only port 22, and would otherwise lock out the owner and the requester.
 //
-// Every netfilter chain can drop a packet that another has accepted, so the package puts an accepting
-// rule first in each filtering chain, and restores it whenever the rules change.
+// Any netfilter chain can drop a packet, even if another chain has accepted it. The package
+// therefore inserts an accept rule at the top of each filtering chain, and restores that rule
+// whenever the rules change.
 package firewall
 
 import (
@@ -20,9 +21,11 @@ import (
 )
 
 const (
-	// settleTime lets a program finish a series of changes.
+	// settleTime is the minimum pause between two checks of the rules. It lets a program finish a
+	// series of changes.
 	settleTime = time.Second
-	// legacyInterval is how often iptables-legacy, which reports no changes, is checked while it is in use.
+	// legacyInterval is how often the rules are polled if the guest uses iptables-legacy, which
+	// sends no change notifications.
 	legacyInterval = 10 * time.Second
 )
 
@@ -72,7 +75,8 @@ func subscribe() (*os.File, error) {
 	return os.NewFile(uintptr(fd), "nftables"), nil
 }
 
-// watch signals changes to chains and rules until events is closed.
+// watch notifies the channel whenever the socket reports a change to a chain or a rule. It returns
+// when the socket is closed.
 func watch(events *os.File, changed chan<- struct{}) {
 	buffer := make([]byte, 64<<10)
 	for {
@@ -90,7 +94,8 @@ func watch(events *os.File, changed chan<- struct{}) {
 	}
 }
 
-// changesRules ignores the changes to sets, which can be frequent.
+// changesRules reports whether netlink data describes a change to chains or rules. It ignores
+// changes to nftables sets, which can be frequent.
 func changesRules(data []byte) bool {
 	messages, err := syscall.ParseNetlinkMessage(data)
 	for _, m := range messages {

@@ -101,8 +101,8 @@ func (r *rules) openNFTables(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// filters reports whether a chain can drop the agent's packets and does not belong to iptables, which
-// rejects a table that contains foreign rules.
+// filters reports whether a chain can drop the agent's packets. It returns false for a chain that
+// belongs to iptables, because iptables rejects a table to which another program has added rules.
 func (c *nftChain) filters() bool {
 	builtIn := strings.ToUpper(c.Hook) // iptables' name for the chain
 	ofIPTables := c.Family != "inet" && c.Name == builtIn && installed("iptables")

@@ -101,7 +101,8 @@ func (l *Log) Write(p []byte) (int, error) {
 	return written, nil
 }
 
-// next starts a new segment. If there are then too many segments, it deletes the second one.
+// next starts a new segment. If this exceeds the number of segments to keep, it deletes the
+// second-oldest segment.
 func (l *Log) next() error {
 	file, err := os.OpenFile(l.path(l.end), os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o600)
 	if err != nil {
@@ -141,8 +142,8 @@ func (l *Log) Close() error {
 	return l.file.Close()
 }
 
-// Copy writes the log to w, and then follows the log until stop or the log is closed. If stop is
-// nil, Copy writes only the current contents.
+// Copy writes the log to w, and then streams new data until the stop channel or the log is closed.
+// If the channel is nil, Copy writes only the current contents.
 func (l *Log) Copy(ctx context.Context, w io.Writer, stop <-chan struct{}) error {
 	at := int64(0)
 	follow := stop != nil
@@ -170,7 +171,8 @@ func (l *Log) Copy(ctx context.Context, w io.Writer, stop <-chan struct{}) error
 	}
 }
 
-// copyFrom writes the log from offset at to the end of that segment, and returns the next offset.
+// copyFrom writes the log to w, from the given offset to the end of the segment that contains the
+// offset. It returns the next offset.
 func (l *Log) copyFrom(w io.Writer, at int64) (int64, error) {
 	l.mu.Lock()
 	i := len(l.segments) - 1

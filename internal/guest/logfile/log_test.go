@@ -64,7 +64,8 @@ func read(t *testing.T, l *Log) string {
 	return b.String()
 }
 
-// A follower receives everything that is written before it is stopped, exactly once.
+// A call of Copy that follows the log receives, exactly once, everything that is written before its
+// stop channel is closed.
 func TestFollow(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -20,7 +20,8 @@ import (
 const (
 	// root is the mount point of the disk until the disk becomes the root file system.
 	root = "/infra-disk"
-	// seed is the meta-data in the initrd. It is copied to agentSeed on the disk.
+	// seed is the path of the meta-data file in the initrd. The file is copied to agentSeed on the
+	// disk.
 	seed      = "/infra-seed/meta-data"
 	agentSeed = "/var/lib/infra-guest/seed/meta-data"
 	agent     = "/usr/local/sbin/infra-guest"

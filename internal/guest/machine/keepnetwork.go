@@ -12,8 +12,9 @@ import (
 // keepInterval is how often KeepNetwork checks the address.
 const keepInterval = 2 * time.Second
 
-// KeepNetwork configures an IPv4 address whenever no interface has it, until ctx ends. The gateway is the
-// first address of the prefix. It replaces the system's network service, which may not be able to start.
+// KeepNetwork assigns an IPv4 address whenever no interface has that address, until ctx ends. The
+// gateway is the first address of the prefix. KeepNetwork is a substitute for the system's network
+// service, which may not be able to start.
 func KeepNetwork(ctx context.Context, address netip.Prefix) {
 	reported := ""
 	for {

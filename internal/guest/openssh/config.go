@@ -8,7 +8,7 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// The generated files in dir.
+// These are the names of the generated files in the directory dir.
 const (
 	configFile      = "sshd_config"
 	rootConfigFile  = "root.conf"
@@ -17,7 +17,7 @@ const (
 	authoritiesFile = "authorities"
 )
 
-// settings is the output of sshd -T: the values of each lowercase keyword.
+// settings is the parsed output of sshd -T. It maps each lowercase keyword to its values.
 type settings map[string][]string
 
 func parseSettings(text string) settings {
@@ -57,8 +57,9 @@ func (s settings) admits(user string, groups []string) bool {
 		allowed("allowusers", user) && allowed("allowgroups", groups...) && !matches("denyusers", true, user) && !matches("denygroups", true, groups...)
 }
 
-// contractOnly lifts the restrictions on root, for the contract's keys only. A list in a Match block
-// replaces the global list, and no user or group is named "/".
+// contractOnly is an sshd_config block that lifts the restrictions on root, but accepts only the
+// contract's keys. A list in a Match block replaces the global list. The deny lists therefore
+// contain only "/", which matches no user or group.
 const contractOnly = `Match User root
 AuthorizedKeysFile ` + dir + "/" + rootKeysFile + `
 AuthorizedKeysCommand none
@@ -73,10 +74,12 @@ DenyGroups /
 ForceCommand none
 ChrootDirectory none`
 
-// configure returns the configuration files, by name, that extend the system's settings for root.
-// The first value of a keyword applies, so the system's file comes last.
+// configure returns the configuration files that extend the system's sshd settings for root, as a
+// map from file name to content. sshd uses the first value of each keyword, so the system's file is
+// included last.
 func configure(system settings, systemFile, hostKeyFile string, hasPAM bool) map[string]string {
-	// The contract's keys come first, because cloud-init also writes them to ~root with a forced command.
+	// List the contract's key files first. cloud-init also writes the same keys to root's
+	// authorized_keys file, but with a forced command.
 	keyFiles := append([]string{dir + "/" + keysPrefix + "%u", dir + "/" + authoritiesFile}, system["authorizedkeysfile"]...)
 	lines := []string{
 		`HostKey "` + hostKeyFile + `"`,

@@ -68,9 +68,11 @@ type Server struct {
 	active  atomic.Int32
 }
 
-// Serve passes a connection to sshd, and returns when sshd has exited or ctx ends. In the second case,
-// sshd keeps running. Serve returns false without reading from the connection if the agent must serve
-// it, because the client is the requester or sshd_config is invalid.
+// Serve passes a connection to sshd, and returns when sshd has exited or ctx is canceled. Canceling
+// ctx does not stop sshd.
+//
+// If the client is the requester or sshd_config is invalid, the agent must serve the connection
+// itself. In that case, Serve returns false and consumes no data from the connection.
 func (s *Server) Serve(ctx context.Context, conn *net.TCPConn) bool {
 	if !forOpenSSH(conn) {
 		return false
@@ -99,7 +101,8 @@ func (s *Server) Drain(ctx context.Context) {
 	}
 }
 
-// forOpenSSH peeks at the client's identification.
+// forOpenSSH reports whether sshd should serve a connection. It peeks at the client's SSH
+// identification, and returns false for the requester's clients.
 func forOpenSSH(conn *net.TCPConn) bool {
 	raw, err := conn.SyscallConn()
 	if err != nil || conn.SetReadDeadline(time.Now().Add(identifyTime)) != nil {
@@ -114,13 +117,15 @@ func forOpenSSH(conn *net.TCPConn) bool {
 	return errors.Is(err, os.ErrDeadlineExceeded) || err == nil && n > 0 && !bytes.Equal(start, []byte(guest.ClientVersionPrefix))
 }
 
-// makeDirs also creates /run/sshd, which systemd removes when the system's own service stops.
+// makeDirs creates the directory for the generated files. It also creates /run/sshd, which systemd
+// removes when the system's own SSH service stops.
 func makeDirs() error {
 	return errors.Join(os.MkdirAll("/run/sshd", 0o755), os.MkdirAll(dir, 0o755)) //nolint:gosec // sshd reads the keys as each user
 }
 
-// Admits reports whether sshd would give a user an ordinary session with a key, and whether it would read the
-// user's ~/.ssh/authorized_keys. The agent applies this decision when it has to serve a login in sshd's place.
+// Admits reports whether sshd would allow a user to open an ordinary session with a public key. It
+// also reports whether sshd would read the user's ~/.ssh/authorized_keys. The agent follows these
+// decisions when it has to serve a login instead of sshd.
 func (s *Server) Admits(ctx context.Context, user *account.Account, client net.IP) (admitted, ownKeys bool, err error) {
 	if err := makeDirs(); err != nil {
 		return false, false, err

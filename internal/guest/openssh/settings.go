@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// maxIncludeDepth is sshd's own limit.
+// maxIncludeDepth limits the nesting of Include directives. sshd has the same limit.
 const maxIncludeDepth = 16
 
 // effective returns the system's settings for a user and a client. It runs sshd only if the result can differ
@@ -37,7 +37,8 @@ func (s *Server) effective(ctx context.Context, user string, client net.IP) (set
 	return result, nil
 }
 
-// cachedSettings are the settings that sshd has derived from its program file and its configuration files.
+// cachedSettings caches the output of sshd -T for one sshd binary and one set of configuration
+// files.
 type cachedSettings struct {
 	inputs   string
 	settings settings

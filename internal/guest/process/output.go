@@ -21,7 +21,7 @@ type Output struct {
 // pipe. Without a limit, a process that keeps writing could block Flush forever.
 const flushLimit = 1 << 20
 
-// NewOutput starts copying what is read from file, which must be pollable.
+// NewOutput starts copying the data from a file to a writer. The file must be pollable.
 func NewOutput(file *os.File, to io.Writer) *Output {
 	o := &Output{file: file, to: to, flushed: make(chan struct{}), ended: make(chan struct{})}
 	go o.copy()

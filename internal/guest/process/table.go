@@ -33,7 +33,7 @@ type Process struct {
 // NewTable returns an empty Table. Exits are detected only while Run is running.
 func NewTable() *Table { return &Table{children: map[int]*Process{}} }
 
-// Run reaps until ctx ends.
+// Run reaps exited children until ctx is canceled.
 func (t *Table) Run(ctx context.Context) {
 	ended := make(chan os.Signal, 1)
 	signal.Notify(ended, syscall.SIGCHLD)
@@ -48,8 +48,8 @@ func (t *Table) Run(ctx context.Context) {
 	}
 }
 
-// reap collects the exit status of all children that have exited. It discards the status of adopted
-// orphans.
+// reap collects the exit status of all children that have exited. It discards the status of
+// orphaned processes that this process has adopted.
 func (t *Table) reap() {
 	t.mu.Lock()
 	defer t.mu.Unlock()

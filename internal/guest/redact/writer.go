@@ -8,8 +8,8 @@ import (
 	"sync"
 )
 
-// shortest is the minimum length of a secret's line that is masked. Shorter strings often occur in
-// output by chance.
+// shortest is the minimum length that a line of a secret must have to be masked. Shorter strings
+// often occur in output by chance.
 const shortest = 6
 
 var mask = []byte("***")
@@ -23,7 +23,7 @@ type Writer struct {
 	held  []byte // trailing bytes that are held back because they may be the start of a secret
 }
 
-// NewWriter masks secrets in what is written to w.
+// NewWriter returns a Writer that masks the secrets and writes the result to w.
 func NewWriter(w io.Writer, secrets map[string][]byte) *Writer {
 	r := &Writer{to: w}
 	for _, secret := range secrets {
@@ -54,7 +54,8 @@ func (w *Writer) write(p []byte, last bool) error {
 		if !last {
 			safe -= w.partialMatch(text)
 		}
-		// A secret in the held bytes may still turn out to be part of a longer one.
+		// Do not mask a match that starts in the bytes that are held back, because it may turn out
+		// to be part of a longer secret.
 		at, length := w.next(text)
 		if at >= safe {
 			out, w.held = append(out, text[:safe]...), bytes.Clone(text[safe:])

@@ -8,11 +8,11 @@ import (
 	"strings"
 )
 
-// While the sandbox is being set up, the guest's root is the working directory, and all guest paths
-// are relative. An earlier run may have left symbolic links anywhere, and until the root is
-// changed, an absolute link points to the host's files. These functions therefore remove anything
-// that is in the place of a directory that they need. There is no race, because nothing else runs
-// in the guest yet.
+// While the sandbox is being set up, the guest's root directory is the working directory, and all
+// guest paths are relative. An earlier run may have left symbolic links anywhere. Until the root
+// directory is changed, an absolute link points to the host's files. When these functions need a
+// directory, they therefore remove anything else that they find at its path. There is no race,
+// because nothing else runs in the guest yet.
 
 // makeDir creates a directory and its parents.
 func makeDir(path string) error {

@@ -47,8 +47,8 @@ func Enter(hostname string) error {
 	return nil
 }
 
-// endWithParent exits when the supervisor has exited. Unlike the parent-death signal, it also works
-// if the supervisor exited before that signal was configured.
+// endWithParent blocks until the supervisor has exited, and then exits this process. Unlike the
+// parent-death signal, this also works if the supervisor exited before that signal was configured.
 func endWithParent() {
 	unix.CloseOnExec(parentFD)
 	unix.CloseOnExec(lockFD)

@@ -55,8 +55,8 @@ func layOutEtc() error {
 	return nil
 }
 
-// writeIfMissing creates a file that the guest owns from then on. It also rewrites an empty file,
-// which a power failure of the host can leave behind.
+// writeIfMissing creates a file if it does not exist, and so preserves the guest's later changes.
+// It also rewrites an empty file, which a power failure of the host can leave behind.
 func writeIfMissing(path string, text func() (string, error)) error {
 	switch info, err := os.Lstat(path); {
 	case errors.Is(err, fs.ErrNotExist):

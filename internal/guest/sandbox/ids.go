@@ -10,7 +10,7 @@ import (
 
 // If the host's root user starts a guest, the guest's IDs map to this unused range. The guest's
 // root must not be the host's root, which can access privileged files in /proc and sockets in the
-// host's network. The range lies within the one that systemd reserves for containers.
+// host's network. systemd reserves these IDs for containers.
 const (
 	firstID = 0x6B48_0000
 	countID = 0x1_0000
@@ -25,7 +25,8 @@ func chooseIDs() ids {
 	if os.Geteuid() != 0 {
 		return ids{}
 	}
-	// Root in a container may not have the whole range. It then maps only itself.
+	// In a container, the user namespace may not include the whole ID range. In that case, the
+	// guest gets only one ID.
 	var first, outside, count int64
 	data, err := os.ReadFile("/proc/self/uid_map")
 	if err != nil {
@@ -36,8 +37,8 @@ func chooseIDs() ids {
 }
 
 // attributes returns the process attributes that create the namespaces. Ambient capabilities keep
-// the child privileged until it becomes root in them. The child gets its own session, so that
-// Ctrl-C at the terminal does not reach it.
+// the child privileged until it becomes root in the new namespaces. The child gets its own session,
+// so that Ctrl-C at the terminal does not reach the child.
 func (i ids) attributes() *syscall.SysProcAttr {
 	a := &syscall.SysProcAttr{
 		Cloneflags: syscall.CLONE_NEWUSER | syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWUTS | syscall.CLONE_NEWIPC,

@@ -29,8 +29,9 @@ func bind(source, target string) error {
 	return nil
 }
 
-// show makes a file, directory or link of the host available read-only at the same path in the
-// guest. It does nothing if the path does not exist on the host.
+// show makes a path of the host available at the same path in the guest. It mounts a file or
+// directory read-only, and recreates a symbolic link. It does nothing if the path does not exist on
+// the host.
 func show(source string) error {
 	info, err := os.Lstat(source)
 	if errors.Is(err, fs.ErrNotExist) {

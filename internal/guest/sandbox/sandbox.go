@@ -37,8 +37,8 @@ const ExitRefused = 78
 // killed may still be exiting.
 const lockTime = 5 * time.Second
 
-// SeedDir is the directory of the seed, relative to the guest's directory, in which the child
-// process starts.
+// SeedDir is the directory of the seed. It is relative to the guest's directory, which is the
+// initial working directory of the child process.
 const SeedDir = "seed"
 
 // StateDir is the path of the agent's state directory inside a guest.
@@ -105,9 +105,9 @@ func Start(dir string, args []string, stderr io.Writer) (int, error) {
 	return 0, err
 }
 
-// guestDirs maps the subdirectories that the guest owns to their modes. The guest cannot replace
-// the subdirectories themselves. The disk is the guest's root directory, so all of its users need
-// access to it.
+// guestDirs maps the subdirectories that the guest owns to their modes. The guest can change their
+// contents, but cannot replace them. The "disk" subdirectory is the guest's root directory, so
+// every user in the guest needs access to it.
 var guestDirs = map[string]os.FileMode{"home": 0o700, "state": 0o700, "disk": 0o755}
 
 // prepare locks the directory against a second guest, and creates the guest's subdirectories.

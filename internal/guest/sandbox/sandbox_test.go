@@ -22,8 +22,8 @@ func TestMain(m *testing.M) {
 
 const nobody = 65534
 
-// A guest is isolated regardless of which user starts it. Its root user can write the guest's
-// files, but sees only the host's programs, which are read-only.
+// A guest is isolated regardless of which user starts it. The guest's root user can write the
+// guest's files. Of the host's files, it sees only the programs, which are read-only.
 func TestGuest(t *testing.T) {
 	t.Parallel()
 	users := map[string]int{"as the current user": -1}
@@ -125,8 +125,8 @@ func TestRestart(t *testing.T) {
 	}
 }
 
-// Symbolic links that a guest creates to host directories do not make its next start modify those
-// directories.
+// If a guest creates symbolic links to directories of the host, the next start of the guest does
+// not modify those directories.
 func TestLinksDoNotEscape(t *testing.T) {
 	t.Parallel()
 	g := testguest.Start(t, nil)

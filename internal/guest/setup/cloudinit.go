@@ -21,7 +21,7 @@ func (s *Setup) awaitBoot(ctx context.Context) {
 	}
 }
 
-// defaultUserStep is the first step that prepares a run of cloud-init.
+// defaultUserStep is the name of the first of the steps that prepare a run of cloud-init.
 const defaultUserStep = "default user"
 
 // withoutCloudInit returns a plan that skips cloud-init's three stages if they would only write
@@ -70,11 +70,12 @@ func (s *Setup) cloudInitSteps(data *userdata.CloudInit) []step {
 	return steps
 }
 
-// cloudInitRun runs the stages that remain in this start of the agent.
+// cloudInitRun runs the remaining stages of cloud-init. Its state is lost when the agent restarts.
 type cloudInitRun struct {
 	Setup
 	data *userdata.CloudInit
-	// started is true once the first stage was attempted, and loaded once it has read the user data.
+	// started is true once the first stage has been attempted. loaded is true once that stage has
+	// read the user data.
 	started, loaded bool
 }
 

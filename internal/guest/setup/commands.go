@@ -94,7 +94,8 @@ func (s *Setup) statements(ctx context.Context, what string, commands []userdata
 				next.name += fmt.Sprintf(", line %d,", command.Line)
 			}
 		}
-		// The closing brace is valid only where a new command can begin.
+		// Check whether the statement is complete by enclosing it in braces. The shell accepts the
+		// closing brace only where a new command can begin.
 		if err := writeProgram(scratch, []byte("{\n"+next.text+"}\n")); err != nil {
 			return nil, err
 		}

@@ -16,8 +16,9 @@ import (
 
 var errCrash = errors.New("crash")
 
-// testCrashes simulates a crash at each save of the journal. No user program runs twice, and each
-// runs once unless the journal reports an interruption. Built-in steps take effect exactly once.
+// testCrashes simulates a crash at each save of the journal. Each user program must run exactly
+// once, or at most once if the journal reports an interruption. Built-in steps must take effect
+// exactly once.
 func testCrashes(t *testing.T, table *process.Table) {
 	for crash := 0; ; crash++ {
 		dir := t.TempDir()

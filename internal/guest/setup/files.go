@@ -48,7 +48,8 @@ func writeFile(f userdata.File, again bool) error {
 	return unix.Chmod(f.Path, uint32(f.Permissions)) // os.Chmod would expect the setuid, setgid and sticky bits at other positions
 }
 
-// makeDirs creates a directory and its missing parents, and gives those that it creates to the owner.
+// makeDirs creates a directory and its missing parents. Each new directory gets the given owner and
+// group.
 func makeDirs(dir string, uid, gid int) error {
 	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
 		return err

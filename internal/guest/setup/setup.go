@@ -23,7 +23,7 @@ import (
 // program that is running at that time counts as finished.
 var ErrEnding = errors.New("shutdown was requested from inside the guest")
 
-// Journal records the progress of a plan. It persists across restarts of the guest.
+// Journal is the progress of a plan. It persists across restarts of the guest.
 type Journal struct {
 	Running  string   `json:"running,omitempty"` // the step that has started but not finished
 	Finished []string `json:"finished,omitempty"`
@@ -137,7 +137,7 @@ type failure struct {
 
 func (f *failure) Error() string { return fmt.Sprintf("%s failed with exit code %d", f.what, f.code) }
 
-// fail records err, unless the journal already contains a failure.
+// fail stores err in the journal, unless the journal already contains a failure.
 func (j *Journal) fail(err error) {
 	if j.Failure != "" {
 		return

@@ -21,7 +21,7 @@ type step struct {
 	name string
 	// once is true if the step runs a user program, and therefore must not be retried.
 	once bool
-	// do runs the step. again is true if an earlier attempt was interrupted.
+	// do runs the step. The argument named again is true if an earlier attempt was interrupted.
 	do func(ctx context.Context, again bool) error
 }
 

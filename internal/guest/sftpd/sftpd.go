@@ -48,7 +48,8 @@ const (
 // maxPacket is the maximum packet size that OpenSSH and the library accept.
 const maxPacket = 256 << 10
 
-// message is the start of a request that names a path or a handle, and of a reply that contains a handle.
+// message contains the leading fields of an SFTP packet. It is used for requests that name a path
+// or a handle, and for replies that contain a handle.
 type message struct {
 	Type uint8
 	ID   uint32
@@ -63,11 +64,12 @@ type server struct {
 	appending map[string]bool
 }
 
-// Serve serves one client until in ends. Relative paths start at the working directory.
+// Serve serves one client until the input stream ends. Relative paths start at the working
+// directory.
 func Serve(in io.Reader, out io.Writer) error {
 	ours, theirs := net.Pipe()
-	// Do not configure a working directory. The library then lets the kernel resolve paths such as
-	// link/.. correctly.
+	// Do not configure a working directory in the library. Without one, the library leaves paths
+	// such as link/.. to the kernel, which resolves them correctly.
 	library, err := sftp.NewServer(theirs)
 	if err != nil {
 		return err
@@ -174,7 +176,8 @@ func directoryMode(attributes []byte) uint32 {
 	return binary.BigEndian.Uint32(attributes[at:]) & 0o7777
 }
 
-// realPath resolves symbolic links. The last element may be missing, because clients resolve the target of an upload.
+// realPath resolves symbolic links. The last element of the path does not have to exist, because
+// clients resolve the destination of an upload before they create it.
 func realPath(path string) (string, error) {
 	if !filepath.IsAbs(path) {
 		dir, err := os.Getwd()

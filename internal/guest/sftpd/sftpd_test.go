@@ -20,7 +20,8 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// The client starts the agent's server directly, because a guest prefers the server of OpenSSH.
+// OpenSSH's sftp client works with the agent's SFTP server. The client starts that server directly,
+// because a guest would use OpenSSH's server instead.
 func TestOpenSSHClient(t *testing.T) {
 	t.Parallel()
 	const files = "umask 022; mkdir -p empty deep/er; echo content >file; ln -s deep/er link; echo inner >deep/file"

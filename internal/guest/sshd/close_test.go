@@ -13,8 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 )
 
-// Close with a canceled context disconnects a client that is still logging in, and the server
-// rejects clients that connect later.
+// If Close is called with a canceled context, it disconnects a client that is still logging in. The
+// server rejects clients that connect after Close.
 func TestCloseDisconnectsPendingLogins(t *testing.T) {
 	s := sshd.New(sshd.Config{HostKey: testguest.NewKey(t), Keys: func(*account.Account, net.Addr) []authorized.Line { return nil }, Processes: process.NewTable()})
 	l, err := net.Listen("tcp", "127.0.0.1:0")

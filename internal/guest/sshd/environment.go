@@ -33,8 +33,8 @@ func (s *session) environment() []string {
 	return env
 }
 
-// acceptsVariable reports whether the client may set a variable. A forced command accepts only
-// the locale, because variables such as BASH_ENV would run other commands.
+// acceptsVariable reports whether the client may set a variable. If the key has a forced command,
+// the client may set only the locale, because variables such as BASH_ENV would run other commands.
 func (s *session) acceptsVariable(name string) bool {
 	if name == "" || strings.Contains(name, "=") {
 		return false

@@ -39,8 +39,8 @@ func (c *connection) forward(channel ssh.NewChannel) {
 	connect(channel, conn, err)
 }
 
-// connect rejects a channel if dialing its destination failed, and otherwise joins the channel to
-// conn.
+// connect forwards data between a channel and conn. If err reports that dialing failed, connect
+// rejects the channel instead.
 func connect(channel ssh.NewChannel, conn net.Conn, err error) {
 	if err != nil {
 		_ = channel.Reject(ssh.ConnectionFailed, err.Error())
@@ -113,8 +113,9 @@ func (c *connection) unlisten(payload []byte) bool {
 	return ssh.Unmarshal(payload, &address) == nil && c.closeListener(address.String())
 }
 
-// serveListener opens a channel to the client for each connection, until the listener is closed. It
-// closes the listener and returns false if the key is in use or the client has disconnected.
+// serveListener opens a channel to the client for each connection, until the listener is closed. If
+// another listener is registered under the same key, or the client has disconnected, it closes the
+// listener and returns false.
 func (c *connection) serveListener(key string, listener net.Listener, channelType string, describe func(net.Conn) []byte) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -24,8 +24,8 @@ type session struct {
 	pty     *ptyRequest
 	// loginShell is true if the client requested a shell and no command is forced.
 	loginShell bool
-	// replying is held while a request is handled. The exit status must follow the reply to the
-	// request that started the program.
+	// replying is locked while a request is handled. It ensures that the exit status is sent after
+	// the reply to the request that started the program.
 	replying sync.Mutex
 
 	mu       sync.Mutex
@@ -126,8 +126,8 @@ func (s *session) handle(request *ssh.Request) error {
 	return errors.New("unsupported request")
 }
 
-// subsystem starts the SFTP server. It needs no shell, which some images lack, but a forced
-// command and a shell that refuses logins still apply.
+// subsystem starts the SFTP server without a shell, because some images have none. A forced command
+// still takes precedence, and a user whose shell refuses logins still gets no access.
 func (s *session) subsystem(name string) error {
 	if name != "sftp" {
 		return fmt.Errorf("unknown subsystem %q", name)

@@ -142,14 +142,16 @@ write_files:
 	})
 	t.Run("socket forwarding", func(t *testing.T) {
 		socket := serveSocket(t, func(conn net.Conn) { _, _ = io.WriteString(conn, "from the client\n") })
-		// The connection passes through the guest's socket and returns to the test's.
+		// The connection is forwarded to the socket in the guest, and from there back to the test's
+		// socket.
 		local := filepath.Join(filepath.Dir(socket), "local")
 		started(t, app.Command("ssh", "-o", "ExitOnForwardFailure=yes", "-R", "/home/app/s:"+socket, "-L", local+":/home/app/s",
 			"-L", local+"2:/run/infra-guest/control.sock", "-tt", "guest", "echo ready; exec sleep 1000"))
 		if got := exchange(t, local, ""); got != "from the client\n" {
 			t.Errorf("got %q, want the reply of the client's socket", got)
 		}
-		// A guest that an ordinary user starts has only one user ID.
+		// An ordinary user of the guest must not reach root's socket. The exception is a guest that
+		// was started without root privileges, because all its users share one ID.
 		if got := exchange(t, local+"2", `{"command":"status"}`); (got == "") != (os.Geteuid() == 0) {
 			t.Errorf("root's socket answered a user with %q", got)
 		}

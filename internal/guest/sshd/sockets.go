@@ -43,7 +43,7 @@ func (c *connection) forwardSocket(channel ssh.NewChannel) {
 	connect(channel, conn, err)
 }
 
-// filePath keeps Go from reading a path as the name of an abstract socket.
+// filePath rewrites a path so that Go cannot interpret it as the name of an abstract socket.
 func filePath(path string) string {
 	if strings.HasPrefix(path, "@") {
 		return "./" + path
@@ -72,7 +72,8 @@ func (c *connection) unlistenOnSocket(payload []byte) bool {
 	return ssh.Unmarshal(payload, &path) == nil && c.closeListener(socketKey(path.Text))
 }
 
-// socketListener removes its files with the user's permissions, because the user controls their paths.
+// socketListener is a listener that removes its files when it is closed. It does so with the user's
+// permissions, because the user controls the paths.
 type socketListener struct {
 	*net.UnixListener
 	connection *connection

@@ -12,9 +12,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/process"
 )
 
-// runInTerminal starts cmd with a new pseudoterminal as its controlling terminal. Call finish when
-// the program has exited. finish hangs up the terminal, even if background processes still have it
-// open.
+// runInTerminal starts cmd with a new pseudoterminal as its controlling terminal. Call the returned
+// function when the program has exited. That function hangs up the terminal, even if background
+// processes still have the terminal open.
 func (s *session) runInTerminal(cmd *exec.Cmd) (finish func(), err error) {
 	master, terminal, err := openTerminal()
 	if err != nil {
@@ -119,8 +119,8 @@ func (s *session) runWithPipes(cmd *exec.Cmd) (finish func(), err error) {
 	}, nil
 }
 
-// closeOutput handles a client that cannot write its output any more, as in `ssh guest yes | head`.
-// The program receives SIGPIPE at its next write, or SIGHUP if it has a terminal.
+// closeOutput handles a client that can no longer pass on the program's output, as in `ssh guest
+// yes | head`. The program receives SIGPIPE at its next write, or SIGHUP if it has a terminal.
 func (s *session) closeOutput() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

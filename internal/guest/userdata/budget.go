@@ -11,8 +11,9 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// These limits apply to all parts and layers of the user data together. A few kilobytes can expand
-// without bound, and an agent that runs out of memory would parse them again at every start.
+// These limits apply to the total of all parts and encoding layers of the user data. A few
+// kilobytes of user data can expand without bound. If the agent ran out of memory, it would parse
+// the same data again at every start.
 const (
 	maxSize  = 16 << 20
 	maxNodes = 100_000
@@ -27,7 +28,7 @@ var (
 		"use fewer aliases, and encode large files with gz+b64", maxNodes)
 )
 
-// budget counts what one call of Parse has expanded.
+// budget counts the bytes and YAML nodes that one call of Parse has produced.
 type budget struct{ bytes, nodes int }
 
 func (b *budget) spend(size, nodes int) error {
@@ -53,9 +54,9 @@ func (b *budget) readAll(r io.Reader) ([]byte, error) {
 
 var tagDirective = regexp.MustCompile(`(^|[\n\r\x{85}\x{2028}\x{2029}\x{feff}])%TAG[ \t]`)
 
-// admitYAML rejects text that could exhaust memory inside the YAML parser, before its nodes can be
-// counted. It estimates their number from punctuation, because every collection entry and every
-// comment needs such a character.
+// admitYAML rejects text that could make the YAML parser run out of memory. The nodes cannot be
+// counted before parsing, so admitYAML estimates their number by counting punctuation. Every
+// comment and every element of a collection requires a punctuation character.
 func (b *budget) admitYAML(text []byte) error {
 	if !utf8.Valid(text) {
 		return unusable("#cloud-config: it is not valid UTF-8: save it as UTF-8")
@@ -73,8 +74,8 @@ func (b *budget) admitYAML(text []byte) error {
 	return nil
 }
 
-// spendYAML charges a node to the budget as if all its aliases were expanded. Code that reads the
-// node afterwards can follow aliases and merges without further checks.
+// spendYAML charges a node to the budget as if all its aliases were expanded. Once a node has
+// passed this check, other code can follow its aliases and merges without further checks.
 func (b *budget) spendYAML(node *yaml.Node, depth int) error {
 	line := node.Line
 	if depth > maxNesting {

@@ -14,8 +14,9 @@ const (
 	maxFindings = 5
 )
 
-// Check returns warnings about user data that a guest would reject or partly ignore. If the guest is
-// known to have cloud-init, it omits the warnings about other guests. The warnings quote only keys.
+// Check returns warnings about user data that a guest would reject or partly ignore. If
+// hasCloudInit is true, it omits the warnings that apply only to guests without cloud-init. The
+// warnings quote keys of the user data, but never values.
 func Check(data []byte, hasCloudInit bool) []string {
 	parse := func(cloudInit bool) (*parser, error) {
 		p := &parser{cloudInit: cloudInit, budget: budget{bytes: maxSize - maxChecked}}

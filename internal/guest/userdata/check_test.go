@@ -12,8 +12,8 @@ func TestCheck(t *testing.T) {
 	const header = "#cloud-config\n"
 	for name, c := range map[string]struct {
 		text string
-		// want lists the warnings for every guest, and wantWithout the additional warnings for
-		// guests without cloud-init.
+		// want lists the warnings that apply to every guest. wantWithout lists the additional
+		// warnings for guests without cloud-init.
 		want, wantWithout []string
 	}{
 		"supported": {text: everyday},
@@ -45,7 +45,8 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// The agent keeps the commands and scripts, and cloud-init receives the decoded cloud-config.
+// ParseForCloudInit leaves the commands and scripts to the agent, and passes the decoded
+// cloud-config to cloud-init.
 func TestParseForCloudInit(t *testing.T) {
 	t.Parallel()
 	const script = "#!/bin/sh\necho é"

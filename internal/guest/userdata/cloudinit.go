@@ -13,8 +13,9 @@ import (
 type CloudInit struct {
 	// UserData is a MIME message for cloud-init.
 	UserData []byte
-	// Opaque is true if the user data contains parts that only cloud-init can read, such as a template.
-	// The rest of the plan is then empty, and comes from [ParseRendered] after cloud-init's first stage.
+	// Opaque is true if the user data contains parts that only cloud-init can read, such as a
+	// template. In that case, the rest of the plan is empty. The agent gets its steps from
+	// [ParseRendered] after cloud-init's first stage has run.
 	Opaque bool
 	// Files is not nil if cloud-init would do nothing but write these files, which the agent can do much faster.
 	Files []File
@@ -38,8 +39,8 @@ func ParseForCloudInit(data []byte) (*Plan, error) {
 	return plan, err
 }
 
-// ParseRendered returns the agent's part of opaque user data, from the cloud-config and the scripts
-// that cloud-init has produced. The keys of scripts are file names.
+// ParseRendered returns the steps that the agent runs itself for opaque user data. Its arguments
+// are cloud-init's output: the cloud-config, and the scripts as a map from file name to content.
 func ParseRendered(config []byte, scripts map[string][]byte) (*Plan, error) {
 	plan, err := (&parser{cloudInit: true}).parse(config)
 	if err != nil {
@@ -65,7 +66,7 @@ type decodedPart struct {
 	text                 []byte
 }
 
-// delegate reads the agent's keys, and leaves the others to cloud-init.
+// delegate reads the cloud-config keys in agentKeys, and leaves all other keys to cloud-init.
 func (p *parser) delegate() error {
 	var own, others []entry
 	if p.config != nil {
@@ -114,8 +115,9 @@ var (
 	statusCommand = regexp.MustCompile(`cloud-init[\s,"']+status`)
 )
 
-// plainFiles returns the files of write_files if that is the only key for cloud-init, and if the agent certainly
-// writes them as cloud-init would. Otherwise it returns nil.
+// plainFiles returns the files of write_files if the agent can write them instead of cloud-init.
+// This requires that cloud-init has no other key to apply, and that the result is certain to be the
+// same. Otherwise plainFiles returns nil.
 func (p *parser) plainFiles(keys []entry) []File {
 	configs := slices.DeleteFunc(slices.Clone(p.decoded), func(part decodedPart) bool { return part.mime == shellScript })
 	if len(keys) != 1 || keys[0].key != "write_files" || len(configs) != 1 {
@@ -135,7 +137,8 @@ func (p *parser) plainFiles(keys []entry) []File {
 	return trial.plan.Files
 }
 
-// reportUnknownKeys reports the keys that cloud-init ignores. It leaves the values to cloud-init.
+// reportUnknownKeys reports the keys that cloud-init ignores. It does not validate values, because
+// cloud-init does that.
 func (p *parser) reportUnknownKeys(e entry) {
 	if !slices.Contains(topKeys, e.key) {
 		p.unsupported("%s", e.key)

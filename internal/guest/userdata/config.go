@@ -46,8 +46,8 @@ func (p *parser) cloudConfig() error {
 
 func ignore(*yaml.Node, string) error { return nil }
 
-// only returns a reader for a boolean key of which the agent supports only one value. The other
-// value is reported as unsupported.
+// only returns a function that reads a boolean key. The agent supports only the given value of the
+// key, so the function reports the opposite value as unsupported.
 func (p *parser) only(position bool) func(*yaml.Node, string) error {
 	return func(node *yaml.Node, path string) error {
 		value, err := boolean(node, path)

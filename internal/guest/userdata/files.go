@@ -14,7 +14,7 @@ import (
 
 func indexed(path string, i int) string { return fmt.Sprintf("%s[%d]", path, i) }
 
-// files reads write_files.
+// files parses the write_files key.
 func (p *parser) files(node *yaml.Node, path string) error {
 	list, err := items(node, path, false)
 	if err != nil {
@@ -60,8 +60,8 @@ func (p *parser) files(node *yaml.Node, path string) error {
 // Read as decimal numbers, they would be useless modes such as 01204.
 var missingZero = regexp.MustCompile(`^[1-7]?[67][0-7]{2}$`)
 
-// permissions reads a file mode. A string is octal. A number follows YAML 1.1, so that 420, which is
-// how YAML and JSON libraries write 0644, is decimal.
+// permissions parses a file mode. A string is read as octal. A number is read as in YAML 1.1, so
+// 420 is decimal. This matters because YAML and JSON libraries write 0644 as 420.
 func (p *parser) permissions(node *yaml.Node, path string) (fs.FileMode, error) {
 	value, err := text(node, path)
 	if err != nil {

@@ -27,8 +27,8 @@ var (
 	}
 )
 
-// lookUpKey reports whether cloud-init knows the key at a path such as users[0].shell. If it does
-// not, similar is the known key that was probably meant, or empty.
+// lookUpKey reports whether cloud-init supports the key at a path such as users[0].shell. For an
+// unknown key, it also returns the supported key that was probably meant, or "" if there is none.
 func lookUpKey(path string) (known bool, similar string) {
 	key, keys := path, topKeys
 	if end := strings.IndexAny(path, "[."); end >= 0 {

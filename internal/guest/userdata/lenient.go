@@ -12,10 +12,12 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// This file contains the rules by which a guest with cloud-init accepts whatever cloud-init would run.
+// This file relaxes the parser for guests with cloud-init, so that they accept all user data that
+// cloud-init would run.
 
-// skip records an error that makes only one part or one key unusable, because cloud-init would still run the
-// others. It returns the error if the user data must be rejected.
+// skip handles an error that makes only one part or one key unusable. If the guest has cloud-init,
+// which would still apply the rest, skip adds the error to the plan. It returns the error only if
+// the whole user data must be rejected.
 func (p *parser) skip(err error) error {
 	if err == nil || !p.cloudInit || errors.Is(err, errTooLarge) || errors.Is(err, errTooManyNodes) {
 		return err
@@ -26,7 +28,7 @@ func (p *parser) skip(err error) error {
 	return nil
 }
 
-// skipPart is skip for the content of a MIME part.
+// skipPart is like the skip method, but for an error in the content of a MIME part.
 func (p *parser) skipPart(name string, err error) error {
 	if err == nil || !p.cloudInit || p.depth == 0 {
 		return err
@@ -37,7 +39,7 @@ func (p *parser) skipPart(name string, err error) error {
 	return p.skip(unusable("%s: %s", name, reason(err)))
 }
 
-// leaveUnread leaves the current part, which the agent cannot parse, to cloud-init. cloud-init's
+// leaveUnread passes the current part to cloud-init when the agent cannot parse it. cloud-init's
 // YAML parser accepts more syntax, such as the escape \/ or a block that begins with a tab.
 // leaveUnread returns err if cloud-init will not run.
 func (p *parser) leaveUnread(err error) error {
@@ -55,8 +57,8 @@ func (p *parser) leaveUnread(err error) error {
 }
 
 // Rejected describes the parts that neither the agent nor cloud-init could parse. config is the
-// cloud-config that cloud-init has produced, whose comments list the merged parts. Rejected returns
-// an error if all parts were rejected.
+// cloud-config that cloud-init has produced. The comments in config list the parts that cloud-init
+// has merged. Rejected returns an error if all parts were rejected.
 func (c *CloudInit) Rejected(config []byte) (problems []string, err error) {
 	for _, name := range slices.Sorted(maps.Keys(c.unread)) {
 		if !bytes.Contains(config, []byte("\n# "+name+"\n")) {
@@ -69,14 +71,15 @@ func (c *CloudInit) Rejected(config []byte) (problems []string, err error) {
 	return problems, nil
 }
 
-// ignore records something that cloud-init leaves out without failing.
+// ignore stores a note about input that cloud-init skips without failing.
 func (p *parser) ignore(format string, args ...any) {
 	if len(p.ignored) < maxUnsupported {
 		p.ignored = append(p.ignored, fmt.Sprintf(format, args...))
 	}
 }
 
-// dropDuplicates keeps only the last value of each key, as cloud-init does. The node's size must have been checked.
+// dropDuplicates keeps only the last value of each key, as cloud-init does. The caller must first
+// check the node's size with spendYAML.
 func (p *parser) dropDuplicates(node *yaml.Node) {
 	for _, child := range node.Content {
 		p.dropDuplicates(child)
@@ -99,13 +102,14 @@ func (p *parser) dropDuplicates(node *yaml.Node) {
 	node.Content = kept
 }
 
-// closed appends the closing boundary that a multipart body may lack. It has no effect on a complete body.
+// closed appends a closing boundary to a multipart body, in case the body lacks one. The extra
+// boundary has no effect on a complete body.
 func closed(body io.Reader, boundary string) io.Reader {
 	return io.MultiReader(body, strings.NewReader("\n\n--"+boundary+"--\n"))
 }
 
-// argument returns one argument of a command. YAML reads an unquoted {} or [a] as a collection, which cloud-init
-// passes to the program in Python's notation.
+// argument returns one argument of a command. YAML reads an unquoted {} or [a] as a collection.
+// cloud-init passes such a collection to the program in Python's notation.
 func (p *parser) argument(node *yaml.Node, path string) (string, error) {
 	node = resolve(node)
 	if node.Kind == yaml.ScalarNode || len(node.Content) > 0 && !p.cloudInit {

@@ -86,7 +86,8 @@ func (p *parser) merge(text []byte) error {
 	if err := p.budget.admitYAML(text); err != nil {
 		return err
 	}
-	// cloud-init reads every version as 1.1, and the decoder accepts no other.
+	// cloud-init reads every YAML version as 1.1, and this decoder accepts only 1.1, so rewrite any
+	// version directive.
 	decoder := yaml.NewDecoder(bytes.NewReader(versionDirective.ReplaceAll(text, []byte("${1}%YAML 1.1"))))
 	var document yaml.Node
 	if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
@@ -125,7 +126,7 @@ func (p *parser) merge(text []byte) error {
 	if p.config == nil {
 		p.config = &mapping{}
 	}
-	// cloud-init's default is that a later part's value replaces an earlier one's.
+	// By default, cloud-init lets the value in a later part replace the value in an earlier part.
 	appends := appendRule.MatchString(how) && recurseRule.MatchString(how)
 	keeps := keepRule.MatchString(how)
 	for _, e := range entries {

@@ -61,7 +61,7 @@ func (p *parser) body(headers textproto.MIMEHeader, body io.Reader) error {
 	if p.bodies++; p.bodies > maxParts {
 		return unusable("it has more than %d parts", maxParts)
 	}
-	// Limit the depth, because each level of nesting scans all the data below it again.
+	// Limit the depth, because nested data is scanned again at each level.
 	if p.depth++; p.depth > maxDepth {
 		return unusable("its MIME parts are nested more than %d levels deep: put them in one multipart message", maxDepth)
 	}

@@ -156,7 +156,8 @@ func (p *parser) content(text []byte, mime, name string) error {
 	return unusable("%s is not supported: %s", k.name(), k.remedy)
 }
 
-// script adds a script to the plan, and appends a number to its name if the name is already in use.
+// script adds a script to the plan. If another script has the same name, it appends a number to the
+// name.
 func (p *parser) script(s Script) {
 	for name, i := s.Name, 2; p.scripts[s.Name]; i++ {
 		s.Name = fmt.Sprintf("%s-%d", name, i)
@@ -201,7 +202,7 @@ func (p *parser) unsupported(format string, args ...any) {
 	}
 }
 
-// advise records a problem that does not prevent the user data from being applied.
+// advise adds a warning about a problem that does not prevent the user data from being applied.
 func (p *parser) advise(format string, args ...any) {
 	if len(p.advice) < maxUnsupported {
 		p.advice = append(p.advice, fmt.Sprintf(format, args...))

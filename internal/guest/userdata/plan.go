@@ -36,10 +36,12 @@ type Plan struct {
 
 	// Unsupported lists the keys and parts that are ignored.
 	Unsupported []string
-	// Invalid describes the parts and keys that cannot be used. They fail the user data, but the rest is applied.
-	// A guest without cloud-init rejects such user data instead.
+	// Invalid describes the parts and keys that cannot be used. The agent applies the rest of the
+	// user data, but reports the result as failed. A guest without cloud-init rejects the whole
+	// user data instead.
 	Invalid []string
-	// QueriesCloudInit is true if the user data runs `cloud-init status`, and would wait for itself.
+	// QueriesCloudInit is true if the user data runs `cloud-init status`. That command could end up
+	// waiting for the user data that runs it.
 	QueriesCloudInit bool
 }
 

@@ -44,7 +44,8 @@ func (p *parser) users(node *yaml.Node, path string) error {
 	return nil
 }
 
-// usersByName reads the form of the users key that maps each name to its settings or to a boolean.
+// usersByName parses the users key when it is a mapping. The mapping assigns either settings or a
+// boolean to each user name.
 func (p *parser) usersByName(m *mapping, path string) error {
 	for i, e := range m.entries {
 		at := indexed(path, i)
@@ -63,7 +64,8 @@ func (p *parser) usersByName(m *mapping, path string) error {
 	return nil
 }
 
-// userOf reads the settings of a user. name overrides the name in the settings, unless it is empty.
+// userOf parses the settings of a user. If the name argument is not empty, it overrides the name in
+// the settings.
 func (p *parser) userOf(item *yaml.Node, at, name string) error {
 	m, err := toMapping(item, 0)
 	if err != nil {
@@ -121,7 +123,8 @@ func (p *parser) user(u User, at string, node *yaml.Node) error {
 	return nil
 }
 
-// groups reads names, and mappings of a name to its members.
+// groups parses the groups key. Each item is either a group name or a mapping from group names to
+// members.
 func (p *parser) groups(node *yaml.Node, path string) error {
 	list, err := items(node, path, true)
 	if err != nil {

@@ -106,7 +106,8 @@ func names(node *yaml.Node, path string) ([]string, error) {
 	return slices.DeleteFunc(values, func(name string) bool { return name == "" }), nil
 }
 
-// setText, setBool, setTexts and setNames return field readers that store the value in *to.
+// setText, setBool, setTexts and setNames return functions that parse a field and store its value
+// through the given pointer.
 func setText(to *string) func(*yaml.Node, string) error {
 	return func(node *yaml.Node, path string) (err error) { *to, err = text(node, path); return err }
 }

@@ -9,8 +9,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/export"
 )
 
-// ListBound queries every shard once for the workspaces that bind the export. If missing is not
-// nil, it explains why the result may be incomplete.
+// ListBound queries every shard once for the workspaces that bind the export. If it returns an
+// error, the error explains why the result may be incomplete.
 func ListBound(ctx context.Context, e *export.Client) (workspaces map[string]bool, missing error) {
 	shown, missing := New(Config{Export: e}).list(ctx)
 	workspaces = map[string]bool{}
@@ -20,8 +20,9 @@ func ListBound(ctx context.Context, e *export.Client) (workspaces map[string]boo
 	return workspaces, missing
 }
 
-// list queries every shard for the workspaces that bind the export, and maps each workspace to the
-// URL that listed it. If missing is not nil, it explains why the result may be incomplete.
+// list queries every shard for the workspaces that bind the export. It returns a map from each
+// workspace to the URL of its shard. If it returns an error, the error explains why the map may be
+// incomplete.
 func (w *Watcher) list(ctx context.Context) (shown map[string]string, missing error) {
 	shown = map[string]string{}
 	var urls []string
@@ -50,7 +51,7 @@ func (w *Watcher) list(ctx context.Context) (shown map[string]string, missing er
 	return shown, errors.Join(errs...)
 }
 
-// listAt adds the workspaces of the shard at URL u to shown.
+// listAt lists the workspaces of the shard at URL u, and adds them to the given map.
 func (w *Watcher) listAt(ctx context.Context, u string, shown map[string]string) error {
 	all, err := w.Export.BindingsIn(ctx, u, export.AllWorkspaces)
 	for i := range all {
@@ -77,8 +78,7 @@ func (w *Watcher) lastSeenURLs() []string {
 	return out
 }
 
-// hasMissingWorkspace reports whether a workspace that was last seen at URL u is missing from
-// shown.
+// hasMissingWorkspace reports whether the given map lacks a workspace that was last seen at URL u.
 func (w *Watcher) hasMissingWorkspace(u string, shown map[string]string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

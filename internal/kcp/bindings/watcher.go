@@ -42,8 +42,8 @@ type Config struct {
 	// Changed is called after each poll for every workspace whose state changed. It must not block.
 	Changed func(workspace string)
 	// Observe, if set, is called after each poll. It receives the number of workspaces that are
-	// known to bind the export, the number of Workspaces that are known to be gone, and whether the
-	// poll was complete.
+	// known to bind the export, the number of workspaces that have objects here but are gone, and
+	// whether the poll was complete.
 	Observe func(bound, gone int, complete bool)
 }
 
@@ -56,12 +56,13 @@ type Watcher struct {
 	known map[string]*observation
 }
 
-// observation records what the polls have found for one workspace.
+// observation is what the polls have found for one workspace.
 type observation struct {
 	// at is the shard URL that last listed the workspace. It is empty if no shard has listed it.
 	at string
-	// absent is the end time of the first complete poll that missed the workspace since it was last
-	// listed. It is zero if there has been no such poll.
+	// absent is when the workspace was first found to be missing: the end time of the first
+	// complete poll that no longer listed it. It is zero if there has been no such poll since the
+	// workspace was last listed.
 	absent time.Time
 	gone   bool
 }
@@ -168,7 +169,8 @@ func (w *Watcher) recordPoll(ctx context.Context, of []string, shown map[string]
 	return changed
 }
 
-// miss records that the workspace was missing from a complete poll that ran from begin to end.
+// miss updates the observation after a complete poll that did not list the workspace. The arguments
+// are the start and end times of the poll.
 func (s *observation) miss(begin, end time.Time) {
 	switch {
 	case s.absent.IsZero():

@@ -68,7 +68,7 @@ func (l *watcherFixture) restart() {
 	})
 }
 
-// after advances the clock, polls once, and checks the states of w1, w2 and w3.
+// The after method advances the clock by d, polls once, and checks the states of w1, w2 and w3.
 func (l *watcherFixture) after(d time.Duration, want ...State) {
 	l.t.Helper()
 	l.clock.Step(d)
@@ -106,7 +106,7 @@ func TestGone(t *testing.T) {
 	if !slices.Equal(l.changed, []string{"w1"}) || l.gone != 0 {
 		t.Errorf("changed = %q, gone = %d; want [w1], 0", l.changed, l.gone)
 	}
-	// The grace period restarts if the workspace is listed in between.
+	// The grace period restarts if the workspace reappears before the period has ended.
 	l.kcp.Shard(1).Unbind("w1")
 	l.after(PollInterval, Bound, Bound, Bound)
 	l.kcp.Shard(1).Bind("w1", true)
@@ -187,8 +187,8 @@ func TestInvalidExportMarksNothingAsGone(t *testing.T) {
 	l.after(0, Bound, Bound, Bound)
 }
 
-// kcp removes a shard from the slice when its last workspace unbinds. The Watcher must keep polling
-// that shard.
+// kcp removes a shard from the endpoint slice when the shard's last workspace unbinds. The Watcher
+// must keep polling that shard.
 func TestShardWithoutWorkspaces(t *testing.T) {
 	l := newWatcherFixture(t)
 	l.after(0, Bound, Bound, Bound)
@@ -246,7 +246,7 @@ func TestStart(t *testing.T) {
 	if got := l.State("w4"); got != Unknown {
 		t.Errorf("state after the first poll = %d, want Unknown", got)
 	}
-	// The Watcher forgets a gone workspace once it has no objects.
+	// The Watcher forgets a workspace that is gone once the workspace has no objects.
 	l.of = nil
 	l.after(PollInterval, Unknown, Bound, Bound)
 	if l.gone != 0 || l.bound != 2 {

@@ -15,9 +15,9 @@ const pageSize = 250
 // AllWorkspaces is the wildcard that selects every workspace on a shard.
 const AllWorkspaces = "*"
 
-// BindingsIn lists the export's APIBindings in one workspace, or in AllWorkspaces, through the
-// virtual workspace at the URL view. kcp returns 403 for a single workspace that has no binding.
-// BindingsIn never returns a partial list.
+// BindingsIn lists the export's APIBindings in one workspace, or in AllWorkspaces. The view
+// argument is the URL of the virtual workspace to query. kcp returns 403 for a single workspace
+// that has no binding. BindingsIn never returns a partial list.
 func (c *Client) BindingsIn(ctx context.Context, view, workspace string) ([]apisv1alpha2.APIBinding, error) {
 	at := view + "/clusters/" + workspace + "/apis/" + apisv1alpha2.SchemeGroupVersion.String() + "/apibindings"
 	query := url.Values{"limit": {strconv.Itoa(pageSize)}}

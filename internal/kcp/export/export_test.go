@@ -25,8 +25,8 @@ func newClient(t *testing.T, c *rest.Config) *export.Client {
 	return client
 }
 
-// An export that claims apibindings also sees the bindings of other exports, including exports with
-// the same name in other workspaces. BindingsIn must filter those out.
+// If an export has a permission claim on apibindings, kcp also lists the bindings of other exports,
+// including exports with the same name in other workspaces. BindingsIn must omit those bindings.
 func TestOtherExportsBindings(t *testing.T) {
 	k := testkcp.Start(t, 1)
 	k.Shard(0).Bind("w", true)
@@ -80,8 +80,8 @@ func TestServerNameDoesNotApplyToShards(t *testing.T) {
 	}
 }
 
-// An error preserves the server's Status, and has the cause UnexpectedServerResponse if there is no
-// valid Status. It never contains any other response body.
+// If a request fails, the error preserves the server's Status. If the response is not a valid
+// Status, the error has the cause UnexpectedServerResponse and does not contain the response body.
 func TestErrors(t *testing.T) {
 	k := testkcp.Start(t, 1)
 	client := newClient(t, k.Config)

@@ -28,9 +28,9 @@ const (
 	maxStatus = 64 << 10
 )
 
-// Get decodes the JSON at a URL in a virtual workspace. If the server rejects the request, Get
-// returns a Kubernetes API error, which has the cause UnexpectedServerResponse unless the response
-// was a valid Status. Errors never contain any part of a successful response.
+// Get reads a URL in a virtual workspace and decodes the JSON response. If the server rejects the
+// request, Get returns a Kubernetes API error. That error has the cause UnexpectedServerResponse
+// unless the response was a valid Status. Errors never contain any part of a successful response.
 func (c *Client) Get(ctx context.Context, at string, into any) error {
 	return get(ctx, c.views, at, into)
 }

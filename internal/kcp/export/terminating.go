@@ -19,9 +19,9 @@ const ClusterAnnotation = "kcp.io/cluster"
 // workspaceType contains the fields of a WorkspaceType that this package uses.
 type workspaceType struct {
 	Status struct {
-		// VirtualWorkspaces has entries for each shard. An entry of type "terminating" lists the
-		// workspaces that are being deleted, and its URL ends with the name of the WorkspaceType's
-		// terminator.
+		// VirtualWorkspaces lists the virtual workspaces of each shard. A virtual workspace of type
+		// "terminating" serves the workspaces that are being deleted. Its URL ends with the name of
+		// the WorkspaceType's terminator.
 		VirtualWorkspaces []struct{ URL, Type string }
 	}
 }
@@ -35,9 +35,10 @@ type logicalCluster struct {
 	} `json:"status"`
 }
 
-// Terminating is a workspace whose deletion is blocked by the terminator of its WorkspaceType.
+// Terminating is a workspace whose deletion is blocked by the terminator of its WorkspaceType. A
+// terminator is similar to a finalizer.
 type Terminating struct {
-	// Workspace is the name of its logical cluster.
+	// Workspace is the name of the workspace's logical cluster.
 	Workspace string
 
 	object           logicalCluster
@@ -83,8 +84,8 @@ func (c *Client) Terminating(ctx context.Context) ([]Terminating, error) {
 	return out, errors.Join(errs...)
 }
 
-// Terminated removes this WorkspaceType's terminator from a workspace, so that kcp can continue the
-// deletion.
+// Terminated removes the terminator of the export's WorkspaceType from a workspace, so that kcp can
+// continue the deletion.
 func (c *Client) Terminated(ctx context.Context, t *Terminating) error {
 	left := slices.DeleteFunc(slices.Clone(t.object.Status.Terminators), func(name string) bool { return name == t.terminator })
 	patch, err := json.Marshal(map[string]any{

@@ -14,7 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// cascade deletes an object, and returns a function that waits until it is gone.
+// cascade deletes an object with the given propagation policy. It returns a function that waits
+// until the object is gone.
 func (s *fixture) cascade(ws, resource, name string, policy metav1.DeletionPropagation) (await func()) {
 	s.Helper()
 	client := s.in(ws).RESTClient()

@@ -106,8 +106,8 @@ func (s *fixture) eventually(what string, is func(ctx context.Context) (bool, er
 }
 
 // populate creates these objects in the workspace "goes": an Infra with a Held contract, a staged
-// EphemeralInfra, a collection of alice's records, and a ComputeContract without an owner. existing
-// names the records that bob's account already contains.
+// EphemeralInfra, a collection of alice's records, and a ComputeContract without an owner. The
+// arguments are the names of the records that bob's account already contains.
 func (s *fixture) populate(existing ...string) {
 	s.Helper()
 	ctx, client := s.Context(), s.in("goes")

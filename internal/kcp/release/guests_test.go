@@ -18,7 +18,7 @@ import (
 )
 
 // A release finishes only after the workspace's guests have ended. The AtprotoRepo is deleted last,
-// because the requester needs its account to notify the bidder.
+// because the requester notifies the bidder through that AtprotoRepo's account.
 func TestReleaseEndsGuests(t *testing.T) {
 	t.Parallel()
 	s := &fixture{T: t, data: t.TempDir()}
@@ -27,7 +27,8 @@ func TestReleaseEndsGuests(t *testing.T) {
 	if err := os.CopyFS(filepath.Join(credentials, "goes", "alice"), os.DirFS(filepath.Join(credentials, "default", "default"))); err != nil {
 		t.Fatal(err)
 	}
-	// The default workspace has the same account, and would compete for its executor claim.
+	// Delete the default workspace's AtprotoRepo. It uses the same account, so both workspaces
+	// would compete to be the account's executor.
 	s.eventually("the deletion of the default AtprotoRepo", func(ctx context.Context) (bool, error) {
 		err := s.in("default").AtprotoRepos().Delete(ctx, "default", metav1.DeleteOptions{})
 		return apierrors.IsNotFound(err), framework.IgnoreGone(err)

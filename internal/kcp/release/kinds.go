@@ -22,7 +22,8 @@ const (
 	repos       = "atprotorepos"
 )
 
-// Resources lists all resources that a release deletes, in the order of their table columns.
+// Resources lists all resources that a release deletes, in the order in which tables show them as
+// columns.
 var Resources = []string{infras, ephemerals, collections, ephemeralCs, contracts, repos}
 
 // withBoundCondition lists the resources that can have the WorkspaceBound condition. The controller

@@ -15,13 +15,14 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// OrphanPolicy determines what a release does with guests that have no ComputeContract. After a
-// takeover, another installation may still use these guests, so releasing a workspace does not end
-// them by default.
+// OrphanPolicy determines what a release does with orphans, which are guests that have no
+// ComputeContract. If this installation took the account over from another installation, the other
+// one may still use these guests. By default, releasing a workspace therefore does not end them.
 type OrphanPolicy string
 
 const (
-	// OrphansWait keeps the AtprotoRepo, and with it the orphans' heartbeat. It is the default.
+	// OrphansWait keeps the AtprotoRepo, so that heartbeats for the orphans continue. It is the
+	// default.
 	OrphansWait OrphanPolicy = "wait"
 	// OrphansRelease ends the orphans.
 	OrphansRelease OrphanPolicy = "release"
@@ -32,10 +33,11 @@ const (
 // ErrOrphans means that a release requires a decision about orphans.
 var ErrOrphans = errors.New("the account still rents guests that have no ComputeContract")
 
-// recheckSteps is how many steps a waiting release skips before it reads an account's awards again.
+// recheckSteps is the number of steps between two reads of an account's awards, while orphans block
+// a release.
 const recheckSteps = 60
 
-// blockage records the orphans that prevent the deletion of an AtprotoRepo.
+// blockage describes the orphans that prevent the deletion of an AtprotoRepo.
 type blockage struct {
 	orphans string // describes the guests
 	report  string // is the message of the Orphans condition when the guests were listed
@@ -59,15 +61,16 @@ func hasGuest(c v1alpha1.ContractStatus) bool {
 	return c.Phase == v1alpha1.ContractPhaseRequesting || c.Phase == v1alpha1.ContractPhaseDeployed || c.Phase == v1alpha1.ContractPhaseReleasing
 }
 
-// showsUnmanagedGuest reports whether a deployment only shows guests that it does not manage. Such
-// a deployment is deleted after the OrphanPolicy is applied, so that its record can still report
-// that the guests ended.
+// showsUnmanagedGuest reports whether a deployment's status lists a guest, although the deployment
+// manages none. Such a deployment is deleted only after the OrphanPolicy is applied, so that its
+// record can still report that the guests ended.
 func showsUnmanagedGuest(o *item) bool {
 	return o.DeletionTimestamp == nil && o.Spec.Record != nil && len(o.Status.Requests) == 0 && slices.ContainsFunc(o.Status.Contracts, hasGuest)
 }
 
-// settleOrphans applies the policy to an AtprotoRepo. It runs when the workspace has no ComputeContracts,
-// so every live award is unmanaged. empty is true if the account is known to rent no guest.
+// settleOrphans applies the OrphanPolicy to an AtprotoRepo. It runs when the workspace has no
+// ComputeContracts, so no live award is managed any more. It returns true if the account is known
+// to rent no guest.
 func (r *run) settleOrphans(ctx context.Context, repo *item) (empty bool, err error) {
 	name, report := title(repos, repo), reportedOrphans(repo)
 	if repo.Annotations[recovery.AnnotationLeaveOrphans] != "true" && r.Orphans == OrphansLeave {
@@ -108,13 +111,15 @@ func (r *run) settleOrphans(ctx context.Context, repo *item) (empty bool, err er
 	return err == nil && len(awards)+others == 0, nil
 }
 
-// noRetry makes reads fail at once during a PDS outage, which would otherwise delay other workspaces' releases.
+// noRetry is a client whose reads fail at once during a PDS outage. Retries would delay the
+// releases of other workspaces.
 type noRetry struct{ rest.Interface }
 
 // Get implements rest.Interface.
 func (c noRetry) Get() *rest.Request { return c.Interface.Get().MaxRetries(0) }
 
-// listGuests returns the awards for which the workspace is responsible, and the number of other guests.
+// listGuests returns the keys of the awards for which the workspace is responsible. It also returns
+// the number of guests that belong to another installation.
 func (r *run) listGuests(ctx context.Context, repo *item) (awards []string, others int, err error) {
 	c, err := r.Server.in(r.Workspace)
 	if err != nil {
@@ -166,8 +171,8 @@ func (r *run) block(ctx context.Context, repo *item, b *blockage) error {
 		"with --orphans=release to end them, or with --orphans=leave to leave them rented", ErrOrphans, b.orphans, r.Workspace)
 }
 
-// finish applies the OrphanPolicy to each account. It then deletes the deployments that showed the
-// orphans, and finally the AtprotoRepos.
+// finish applies the OrphanPolicy to each account. It then deletes the deployments whose status
+// listed the orphans, and finally the AtprotoRepos.
 func (r *run) finish(ctx context.Context, has objects) error {
 	var errs []error
 	empty := map[string]bool{}
@@ -198,7 +203,8 @@ func (r *run) finish(ctx context.Context, has objects) error {
 	return errors.Join(errs...)
 }
 
-// markReleased corrects the status of a deployment whose account rents no guest.
+// markReleased sets a deployment and its active contracts to the phase Released. It is called when
+// the account no longer rents any guest.
 func (r *run) markReleased(ctx context.Context, resource string, o *item) error {
 	statuses := slices.Clone(o.Status.Contracts)
 	for i, c := range statuses {

@@ -27,9 +27,10 @@ func (s *fixture) requirePublished(name, phase string) {
 	require.Equal(s, phase, status["contracts"].([]any)[0].(map[string]any)["phase"], "status: %v", status)
 }
 
-// inherit simulates a takeover from a lost installation. It writes that installation's records for
-// the named Infra, and takes over the account in a new workspace with the same name. It returns the
-// key of the orphan's award.
+// inherit simulates taking over an account from an installation that was lost. It writes the
+// records that the lost installation would have written for the named Infra. It then takes over the
+// account in a new workspace, which has the same name as the Infra. It returns the key of the
+// orphan's award.
 func (s *fixture) inherit(name string) (award string) {
 	s.Helper()
 	const host, cid = "did:plc:aaaaaaaaaaaaaaaaaaaaaaaa", "bafyreidfayvfuwqa7qlnopdjiqrxzs6blmoeu4rujcjtnci5beludirz2a"
@@ -67,7 +68,8 @@ func (s *fixture) isRented(award string) bool {
 	return record.Value["release"] == nil
 }
 
-// deleteUntilBlocked deletes a workspace, and waits until its tenant can see that orphans block the deletion.
+// deleteUntilBlocked deletes a workspace, and waits until the workspace's users can see that
+// orphans block the deletion.
 func (s *fixture) deleteUntilBlocked(ws string) {
 	s.Helper()
 	s.kcp.Shard(0).Delete(ws)
@@ -112,14 +114,15 @@ func TestOrphansRequireADecision(t *testing.T) {
 	s.awaitTerminated("operator")
 	s.requirePublished("operator", "released")
 
-	// The tenant releases the orphan.
+	// A user of the workspace releases the orphan.
 	award = s.inherit("tenant")
 	s.deleteUntilBlocked("tenant")
 	require.NoError(t, recovery.Client{API: s.in("tenant").RESTClient()}.Release(t.Context(), "bob", award))
 	s.awaitTerminated("tenant")
 	s.requirePublished("tenant", "released")
 
-	// The orphan stays rented. During an outage, the AtprotoRepo's condition blocks the release.
+	// During a PDS outage, the AtprotoRepo's Orphans condition blocks the release. With
+	// OrphansLeave, the release finishes and the orphan stays rented.
 	award = s.inherit("left")
 	s.reportOrphans("left")
 	s.pds.Stop()

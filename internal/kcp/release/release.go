@@ -47,7 +47,7 @@ type Options struct {
 	Out io.Writer
 }
 
-// ErrNotGone means that the workspace's objects do not all report that the workspace is gone.
+// ErrNotGone means that the workspace's objects do not all have the condition WorkspaceBound=False.
 var ErrNotGone = errors.New("the workspace is not marked as gone")
 
 // Run releases a workspace, and returns nil once the workspace has no objects. After a timeout, the
@@ -105,8 +105,8 @@ func (r *run) checkGone(has objects) error {
 	has.each(func(resource string, o *item) {
 		is := bound(o)
 		marked = marked || is == metav1.ConditionFalse
-		// Only deployments must have the condition. The server does not always set it on
-		// AtprotoRepos and collections, and ComputeContracts may be served by another server.
+		// Only deployments must have the WorkspaceBound condition. The server does not always set
+		// it on AtprotoRepos and collections, and ComputeContracts may be served by another server.
 		deploys := resource == infras || resource == ephemerals
 		if o.DeletionTimestamp == nil && is != metav1.ConditionFalse && (deploys || is == metav1.ConditionTrue) {
 			unmarked = append(unmarked, title(resource, o))
@@ -123,8 +123,8 @@ func (r *run) checkGone(has objects) error {
 	return nil
 }
 
-// begun reports whether an earlier release was interrupted, which leaves an annotation on the
-// AtprotoRepos.
+// begun reports whether an earlier attempt to release the workspace was interrupted. Such an
+// attempt leaves an annotation on the AtprotoRepos.
 func (r *run) begun(has objects) bool {
 	return slices.ContainsFunc(has[repos], func(o item) bool { return o.Annotations[v1alpha1.AnnotationReleasing] != "" })
 }

@@ -20,8 +20,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// interrupted runs a release, and cancels it once its output contains message and condition is
-// true.
+// interrupted runs a release, and cancels it once its output contains the given message and the
+// given function returns true.
 func (s *fixture) interrupted(message string, condition func(context.Context) (bool, error)) (string, error) {
 	s.Helper()
 	ctx, cancel := context.WithCancel(s.Context())

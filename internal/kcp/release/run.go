@@ -128,8 +128,8 @@ func (r *run) step(ctx context.Context, has objects) error {
 	return errors.Join(errs...)
 }
 
-// all calls f for every object of the given resources. The calls run in parallel, because each can
-// block on an unavailable PDS.
+// The all method calls f for every object of the given resources. The calls run in parallel,
+// because each can block on an unavailable PDS.
 func (r *run) all(ctx context.Context, has objects, f func(context.Context, string, *item) error, of []string) []error {
 	var errs []error
 	var group errgroup.Group
@@ -169,8 +169,9 @@ func (r *run) markReleasing(ctx context.Context, resource string, o *item) error
 	return nil
 }
 
-// deleteCollection deletes a collection and orphans its objects. The release deletes those objects
-// itself, because it must retain their records.
+// deleteCollection deletes a collection with the Orphan propagation policy, which keeps the
+// collection's objects. The release deletes those objects itself, because it must retain their
+// records.
 func (r *run) deleteCollection(ctx context.Context, resource string, o *item) error {
 	if o.DeletionTimestamp != nil {
 		return nil
@@ -182,13 +183,15 @@ func (r *run) deleteCollection(ctx context.Context, resource string, o *item) er
 	return nil
 }
 
-// mayDelete reports whether a deployment belongs to the release.
+// mayDelete reports whether the release may delete a deployment. Unless Force is set, the
+// deployment must have WorkspaceBound=False or already have a deletion timestamp.
 func (r *run) mayDelete(o *item) bool {
 	return r.Force || o.DeletionTimestamp != nil || bound(o) == metav1.ConditionFalse
 }
 
-// awaitsPublication reports whether the guests of a deleted deployment have ended. The server then
-// completes the deletion as soon as the record reports that.
+// awaitsPublication reports whether a deployment that is being deleted has no guests left, and
+// waits only for its record to be updated. The server completes the deletion as soon as the record
+// reports that the guests have ended.
 func awaitsPublication(o *item) bool {
 	return o.DeletionTimestamp != nil && o.Spec.Record != nil && len(o.Status.Requests) == 0 && !slices.ContainsFunc(o.Status.Contracts, hasGuest)
 }

@@ -75,10 +75,10 @@ func (s *Server) in(workspace string) (rest.Interface, error) {
 	return c.RESTClient(), nil
 }
 
-// list returns a workspace's objects of one resource, and the list's resourceVersion. If version is
-// set, the server responds from its cache with a list that is at least that recent, even during a
-// PDS outage. An empty version requests a consistent read, and is only for resources that are not
-// stored in a PDS.
+// list returns a workspace's objects of one resource, and the list's resourceVersion. If a
+// resourceVersion is given, the server responds from its cache with a list that is at least that
+// recent, even during a PDS outage. Otherwise the read is consistent. Use a consistent read only
+// for resources that are not stored in a PDS.
 func (s *Server) list(ctx context.Context, workspace, resource, version string) (items []item, at string, err error) {
 	c, err := s.in(workspace)
 	if err != nil {

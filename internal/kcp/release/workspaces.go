@@ -23,8 +23,8 @@ type Workspace struct {
 	Orphans []string
 }
 
-// Gone reports whether the workspace has objects that can report its binding, and all of them
-// report that it is gone.
+// Gone reports whether the workspace is marked as gone. At least one object must be counted in
+// Reporting, and all such objects must have WorkspaceBound=False.
 func (w *Workspace) Gone() bool { return w.Reporting > 0 && w.Flagged == w.Reporting }
 
 // Workspaces returns every workspace that has objects, sorted by name.

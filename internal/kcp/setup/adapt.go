@@ -19,7 +19,7 @@ func (w *workspace) adapt(ctx context.Context, objects []*unstructured.Unstructu
 		return nil, err
 	}
 	export, cached := ofKind(objects, "APIExport"), ofKind(objects, kindCached, kindClusterCached)
-	// The kcp release that removed identityHash also creates a ClusterCachedResource for each
+	// The kcp version that removed identityHash also creates a ClusterCachedResource for each
 	// APIExport.
 	automatic := w.rejectsIdentityHash(ctx, export)
 	if automatic {
@@ -37,8 +37,9 @@ func (w *workspace) adapt(ctx context.Context, objects []*unstructured.Unstructu
 	return slices.DeleteFunc(slices.Clone(objects), func(obj *unstructured.Unstructured) bool { return obj == cached }), nil
 }
 
-// rejectsIdentityHash reports whether a dry run of the export fails because the field is unknown.
-// Server-side apply reports that without a specific status code. A later dry run reports other errors.
+// rejectsIdentityHash reports whether a dry run of the export fails because kcp does not support
+// the identityHash field. It matches the error text, because server-side apply has no specific
+// status code for an unknown field. It ignores other errors, which a later dry run reports.
 func (w *workspace) rejectsIdentityHash(ctx context.Context, export *unstructured.Unstructured) bool {
 	_, err := w.apply(ctx, export, true, true)
 	if err == nil {
@@ -62,7 +63,8 @@ func removeIdentityHash(export *unstructured.Unstructured) error {
 	return unstructured.SetNestedSlice(export.Object, exported, "spec", "resources")
 }
 
-// ofKind returns the first manifest that has one of the kinds. The embedded manifests must contain one.
+// ofKind returns the first manifest that has one of the given kinds. The embedded manifests must
+// include such a manifest.
 func ofKind(objects []*unstructured.Unstructured, kinds ...string) *unstructured.Unstructured {
 	return objects[slices.IndexFunc(objects, func(obj *unstructured.Unstructured) bool { return slices.Contains(kinds, obj.GetKind()) })]
 }

@@ -56,9 +56,9 @@ func (w *workspace) apply(ctx context.Context, obj *unstructured.Unstructured, d
 	}
 }
 
-// content returns the parts of an object that are compared to detect whether an apply changed it.
-// It omits the fields that kcp can write at any time: the annotations, and the status unless the
-// manifest contains one.
+// content returns the parts of an object that are compared to detect whether an apply changed the
+// object. It omits the annotations, because kcp can write them at any time. For the same reason it
+// omits the status, unless the manifest has a status.
 func content(u, manifest *unstructured.Unstructured) map[string]any {
 	c := u.DeepCopy()
 	c.SetManagedFields(nil)

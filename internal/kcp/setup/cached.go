@@ -24,8 +24,9 @@ type cachedResource struct {
 	Status cachev1alpha1.CachedResourceStatus `json:"status"`
 }
 
-// findCached returns the object that replicates the same resource as manifest, or nil. kcp allows
-// only one, and its name depends on who created it.
+// findCached returns the existing object that replicates the same resource as the manifest, or nil.
+// kcp allows only one such object for each resource, and the object's name depends on who created
+// it.
 func (w *workspace) findCached(ctx context.Context, manifest *unstructured.Unstructured) (*cachedResource, error) {
 	var want cachedResource
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(manifest.Object, &want); err != nil {
@@ -51,7 +52,7 @@ func (w *workspace) findCached(ctx context.Context, manifest *unstructured.Unstr
 	return nil, nil
 }
 
-// cached checks that kcp replicates the named InfraEndpointSlice to its shards.
+// cached returns a check that passes if kcp replicates the named InfraEndpointSlice to its shards.
 func (w *workspace) cached(manifest *unstructured.Unstructured, slice string) check {
 	return func(ctx context.Context) (*Finding, error) {
 		have, err := w.findCached(ctx, manifest)

@@ -13,9 +13,9 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
-// checkEndpoints reports a fault if the new URLs would direct shards away from a server on which
-// tenants have objects, because the tenants would no longer see those objects. If the current
-// server does not respond, the check is inconclusive and does not block the change.
+// checkEndpoints reports a fault if the new URLs would direct shards away from a server that stores
+// objects. The workspaces would no longer see those objects. If the current server does not
+// respond, the check is inconclusive and does not block the change.
 func (o *Options) checkEndpoints(ctx context.Context, w *workspace, manifest *unstructured.Unstructured, r *Report) error {
 	left, err := w.removedURLs(ctx, manifest, o.URLs)
 	if err != nil || len(left) == 0 || o.Force {

@@ -14,9 +14,9 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// checkExport reports faults if an APIExport with the same name already exists and either serves
-// these kinds from other storage or belongs to another provider. Overwriting that export would hide
-// the objects of the workspaces that bind it.
+// checkExport reports faults if a conflicting APIExport with the same name already exists. An
+// export conflicts if it serves these kinds from other storage, or belongs to another API provider.
+// Overwriting such an export would hide the objects of the workspaces that bind it.
 func (w *workspace) checkExport(ctx context.Context, manifest *unstructured.Unstructured) ([]Finding, error) {
 	var want, have apisv1alpha2.APIExport
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(manifest.Object, &want); err != nil {
@@ -90,8 +90,8 @@ func managed(e *apisv1alpha2.APIExport) bool {
 	return slices.ContainsFunc(e.ManagedFields, func(m metav1.ManagedFieldsEntry) bool { return m.Manager == FieldManager })
 }
 
-// describeUsage describes the workspaces that bind an export and their objects, or the error from
-// listing them.
+// describeUsage returns a summary of how many workspaces bind an export and how many objects they
+// have. If counting fails, it describes the error instead.
 func (w *workspace) describeUsage(ctx context.Context, e *apisv1alpha2.APIExport) string {
 	workspaces, objects, err := w.count(ctx, e)
 	if err != nil {

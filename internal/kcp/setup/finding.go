@@ -10,7 +10,7 @@ type Finding struct {
 
 // Report is the result of Init.
 type Report struct {
-	// Faults are the problems that prevent tenants from using this API.
+	// Faults are the problems that prevent workspaces from using this API.
 	Faults []Finding
 	// Unknown lists the checks that were inconclusive. They do not necessarily indicate a problem.
 	Unknown []Finding

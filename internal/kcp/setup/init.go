@@ -11,7 +11,7 @@ import (
 var (
 	// ErrRefused means that the checks found faults, so nothing was written.
 	ErrRefused = errors.New("nothing was written")
-	// ErrNotReady means that all manifests were applied, but the export is not usable yet.
+	// ErrNotReady means that all manifests were applied, but workspaces cannot use the export yet.
 	ErrNotReady = errors.New("all manifests were applied, but tenants cannot use the export yet")
 )
 

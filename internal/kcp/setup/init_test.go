@@ -11,7 +11,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testkcp"
 )
 
-// initOptions also uses the fake kcp as the server's URL, because it rejects anonymous requests.
+// initOptions returns options for a fake kcp. The fake kcp also stands in for this server's shard
+// endpoint, because both reject anonymous requests.
 func initOptions(k *testkcp.KCP, out *strings.Builder) Options {
 	base, _, _ := strings.Cut(k.Config.Host, "/clusters/")
 	return Options{Config: k.Config, URLs: []string{base + "/services/infra"}, Export: DefaultExport, Timeout: time.Millisecond, Out: out}

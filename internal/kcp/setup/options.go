@@ -41,8 +41,8 @@ type Options struct {
 	Export string
 	// DryRun prints the planned changes without making them.
 	DryRun bool
-	// Force takes over fields that other managers own, and allows changing the URLs even if tenants
-	// have objects.
+	// Force takes over fields that other field managers own. It also allows changing the URLs even
+	// if workspaces have objects on the current server.
 	Force bool
 	// Timeout is how long Init waits for kcp to reconcile the applied objects.
 	Timeout time.Duration

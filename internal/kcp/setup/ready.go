@@ -27,7 +27,7 @@ const (
 // check tests a condition once. It returns a nil Finding if the condition is met.
 type check func(context.Context) (*Finding, error)
 
-// await runs a check at least once, and repeats it until it passes. After the timeout, await
+// await runs a check at least once, and repeats the check until it passes. After the timeout, await
 // returns the Finding or error from the last attempt.
 func await(ctx context.Context, timeout time.Duration, ready check) (*Finding, error) {
 	over, next := time.NewTimer(timeout), time.NewTicker(poll)
@@ -48,8 +48,9 @@ func await(ctx context.Context, timeout time.Duration, ready check) (*Finding, e
 	}
 }
 
-// established checks that the resource of a CustomResourceDefinition is served. It lists the
-// resource, because the Established condition becomes true slightly earlier.
+// established returns a check that passes if the resource of a CustomResourceDefinition is served.
+// The check lists the resource, because the Established condition becomes true slightly before the
+// resource is served.
 func (w *workspace) established(name string) check {
 	return func(ctx context.Context) (*Finding, error) {
 		var crd apiextensionsv1.CustomResourceDefinition
@@ -86,7 +87,7 @@ func cachedFault(what string, s *cachev1alpha1.CachedResourceStatus) *Finding {
 	return nil
 }
 
-// exported checks that workspaces can bind the export.
+// exported returns a check that passes if workspaces can bind the export.
 func (w *workspace) exported(name string) check {
 	return func(ctx context.Context) (*Finding, error) {
 		var e apisv1alpha2.APIExport

@@ -38,8 +38,8 @@ func (w *workspace) checkShards(ctx context.Context, urls []string, r *Report) {
 	r.fault(match(found, urls)...)
 }
 
-// match returns a Finding for each shard that does not match exactly one URL. Like a shard, it uses
-// a plain string prefix comparison.
+// match returns a Finding for each shard that does not match exactly one URL. A URL matches if it
+// starts with the shard's prefix, which is the rule that shards apply themselves.
 func match(found []shard, urls []string) []Finding {
 	var out []Finding
 	for _, s := range found {

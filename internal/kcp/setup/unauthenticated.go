@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	// probeWorkspace is a workspace name that no tenant uses, so a probe cannot read any objects.
+	// probeWorkspace is the name of a workspace that does not exist, so a probe cannot read any
+	// objects.
 	probeWorkspace = "kcp-init-probe"
 	// probeTimeout limits each probe request.
 	probeTimeout = 15 * time.Second
@@ -38,8 +39,8 @@ func (o *Options) checkShardEndpoint(ctx context.Context, r *Report) error {
 }
 
 // checkAnonymous probes the shard endpoint without credentials. The endpoint must be reachable,
-// present a trusted certificate, and reject the request with this server's own cause. A generic
-// rejection could come from any server.
+// present a trusted certificate, and reject the request with one of the status causes of package
+// endpoint. A generic rejection could come from any server.
 func (o *Options) checkAnonymous(ctx context.Context, r *Report) error {
 	client, err := o.probeClient(nil)
 	if err != nil {
@@ -122,9 +123,9 @@ func (o *Options) probeAnonymously(ctx context.Context, client *http.Client, bas
 	return nil
 }
 
-// reportUnidentified records that an anonymous probe could not identify the shard endpoint. It
-// records nothing if there is a shard certificate, because the next check then gives a definite
-// result.
+// reportUnidentified adds a finding that an anonymous probe could not identify the shard endpoint.
+// It adds nothing if there is a shard certificate, because the probe with that certificate gives a
+// definite result.
 func (o *Options) reportUnidentified(r *Report, base, why string) {
 	if o.ShardCertificate == nil {
 		r.unknown(Finding{
@@ -144,8 +145,8 @@ func pathOf(base string) string {
 	return u.EscapedPath()
 }
 
-// flagPrefix returns the flag that serves the shard endpoint at base, assuming that no proxy
-// rewrites the path.
+// flagPrefix returns the server flag that makes the shard endpoint available at the given URL,
+// assuming that no proxy rewrites the path.
 func flagPrefix(base string) string { return fmt.Sprintf("--kcp-path-prefix=%q", pathOf(base)) }
 
 // wantsCertificate reports whether the TLS handshake failed because the server requires a client

@@ -21,8 +21,9 @@ const pageSize = 500
 // if one of its workspaces binds the export.
 var errNoEndpoints = errors.New("its APIExportEndpointSlice has no URLs")
 
-// count returns the number of workspaces that bind an export, and the number of their objects in
-// this API group by resource. It reads each of the export's virtual workspaces.
+// count returns the number of workspaces that bind an export. For each resource of this API group,
+// it also returns how many objects those workspaces have. It reads each of the export's virtual
+// workspaces.
 func (w *workspace) count(ctx context.Context, e *apisv1alpha2.APIExport) (workspaces int, objects map[string]int, err error) {
 	var slice apisv1alpha1.APIExportEndpointSlice
 	exists, err := w.get(ctx, exportSlices, e.Name, &slice)

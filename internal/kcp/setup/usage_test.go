@@ -89,7 +89,7 @@ func TestDescribeUsage(t *testing.T) {
 	}
 }
 
-// Without Force, Init does not remove a URL at which tenants have objects.
+// Without Force, Init does not remove the URL of a server on which workspaces have objects.
 func TestEndpoints(t *testing.T) {
 	var forbid atomic.Bool
 	w := fakeExport(t, &forbid)

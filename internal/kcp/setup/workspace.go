@@ -84,7 +84,7 @@ func (w *workspace) at(obj *unstructured.Unstructured) (dynamic.ResourceInterfac
 	return client, nil
 }
 
-// get reads the named object and converts it to the type of into. It returns false if the object
+// get reads the named object and decodes it into the last argument. It returns false if the object
 // does not exist.
 func (w *workspace) get(ctx context.Context, gvr schema.GroupVersionResource, name string, into any) (bool, error) {
 	u, err := w.dynamic.Resource(gvr).Get(ctx, name, metav1.GetOptions{})

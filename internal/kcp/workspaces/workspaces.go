@@ -10,10 +10,11 @@ import (
 const (
 	// Default is the only workspace of a server that runs without kcp.
 	Default = "default"
-	// All is the wildcard in kcp's /clusters/* paths. Only the controller and the shards use it,
-	// and its reads do not contact any PDS.
+	// All is the wildcard in kcp's /clusters/* paths. Only the controller and the shards use the
+	// wildcard. Reads across all workspaces do not contact any PDS.
 	All = "*"
-	// Annotation records the workspace on every object, as kcp's clients expect. It is immutable.
+	// Annotation is the annotation that names an object's workspace. kcp's clients expect it on
+	// every object. Its value is immutable.
 	Annotation = "kcp.io/cluster"
 )
 
