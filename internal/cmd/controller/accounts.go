@@ -15,7 +15,8 @@ import (
 	kubernetesguests "socialweb.computer/infra-apiserver/internal/provider/kubernetes"
 )
 
-// eachAccount calls do for every handle or DID in the flags, and prefixes its errors with the flag.
+// eachAccount calls the given function for every handle or DID in the flags. It prefixes each error
+// with the name of the flag.
 func (m *Market) eachAccount(do func(account *string) error) error {
 	var errs []error
 	for _, flag := range []struct {

@@ -48,7 +48,8 @@ type Market struct {
 	// Events is the URL of a Jetstream. It is used to discover the records of accounts that are not
 	// listed explicitly.
 	Events string
-	// DisablePublicJetstream keeps the market from using Bluesky's Jetstream if Events is empty.
+	// DisablePublicJetstream disables the fallback to Bluesky's Jetstream, which the market
+	// otherwise uses when Events is empty.
 	DisablePublicJetstream bool
 	// SecretsNamespace is the default namespace of a Secret reference. With kcp, it is the
 	// namespace of the Secrets in each workspace.
@@ -72,11 +73,11 @@ type Market struct {
 	MachineLimits MachineLimits
 	// GuestAgent is the path of infra-guest.
 	GuestAgent string
-	// Host identifies this host as the owner of the guests on its disk. It defaults to the
-	// hostname.
+	// Host is the name that marks this host as the owner of the guests on its disk. It defaults to
+	// the hostname.
 	Host string
-	// Pods configures the kubernetes provider, which runs guests in the host cluster. If its
-	// namespace is empty, the provider is disabled.
+	// Pods configures the kubernetes provider, which runs guests in the host cluster. If
+	// Pods.Namespace is empty, the provider is disabled.
 	Pods kubernetesguests.Config
 }
 
@@ -167,8 +168,8 @@ func (o *Options) validateControllers() []error {
 
 func (o *Options) runs(controller string) bool { return slices.Contains(o.Controllers, controller) }
 
-// secrets returns the source of the Secrets that guests receive. They come from the host cluster
-// or, with kcp, from each workspace.
+// secrets returns the source of the Secrets that guests receive. The Secrets come from the host
+// cluster or, with kcp, from each workspace.
 func (o *Options) secrets(c *manager.Config, cluster kubernetes.Interface) requester.Secrets {
 	s := requester.ClusterSecrets{Cluster: cluster.CoreV1(), Namespace: o.Market.SecretsNamespace}
 	if c.KCP != nil {

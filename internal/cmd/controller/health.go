@@ -51,8 +51,8 @@ func (h *health) Ready(*http.Request) error {
 	}
 }
 
-// serve serves the health and metrics endpoints until end is called. It returns an error if it
-// cannot listen on address.
+// serve serves the health and metrics endpoints until the returned function is called. It returns
+// an error if it cannot listen on the address.
 func (h *health) serve(ctx context.Context, address string) (end func(), err error) {
 	if address == "" {
 		return func() {}, nil

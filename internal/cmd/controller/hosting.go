@@ -13,7 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 )
 
-// addProviders creates the configured providers, whose guests outlive the process.
+// addProviders creates the configured providers. Their guests keep running when this process exits.
 func (m *Market) addProviders(c *manager.Config, host *rest.Config) (err error) {
 	if c.Host = m.Host; c.Host == "" {
 		if c.Host, err = os.Hostname(); err != nil {

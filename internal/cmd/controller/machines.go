@@ -79,7 +79,7 @@ func (l *MachineLimits) limits() (vm.Limits, error) {
 	return out, errors.Join(append(errs, err)...)
 }
 
-// deny returns the networks of Deny.
+// deny parses the networks in the Deny field.
 func (l *MachineLimits) deny() ([]netip.Prefix, error) {
 	deny, err := qemu.ParseDeny(l.Deny)
 	if err != nil {
@@ -113,7 +113,7 @@ func (m *Market) machines(agent string) (*supervisor.Provider, error) {
 	})
 }
 
-// reach returns the networks of MachinesReach.
+// reach parses the networks in the MachinesReach field.
 func (m *Market) reach() ([]netip.Prefix, error) {
 	reach, err := qemu.ParseReach(m.MachinesReach)
 	if err != nil {

@@ -27,8 +27,9 @@ const (
 
 // Options configures infra-controller. NewOptions returns the defaults.
 type Options struct {
-	// Kubeconfig is the path of the host cluster's kubeconfig, which is used for the Lease, for
-	// Events and to reach the aggregated API. If it is empty, the pod's service account is used.
+	// Kubeconfig is the path of the host cluster's kubeconfig. The controller uses that cluster for
+	// its Lease, for Events and to reach the aggregated API. If the path is empty, the pod's
+	// service account is used.
 	Kubeconfig string
 	// ServerKubeconfig, if set, is the path of a kubeconfig for connecting directly to the API
 	// server.

@@ -14,9 +14,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A guest in a kcp workspace receives only the Secrets that the workspace shares, and the error
-// explains why another Secret is unavailable. An account's password is never delivered, because
-// users who can edit deployments must not be able to read it.
+// A guest in a kcp workspace receives only the Secrets that the workspace shares. For any other
+// Secret, the error explains why it is unavailable. An account's password is never delivered to a
+// guest, because users who can edit deployments must not be able to read the password.
 func TestSecretsOfWorkspaces(t *testing.T) {
 	k := testkcp.Start(t, 1)
 	k.Shard(0).Bind("shop", true)

@@ -61,8 +61,9 @@ func watchCommits(t *testing.T, d *testdev.Dev) *commits {
 	return c
 }
 
-// since returns the number of commits between the previous call and the current head. It waits
-// until the firehose delivers the head, because a commit is readable before its event arrives.
+// since returns the number of commits that the repository has received since the previous call. It
+// waits until the firehose delivers the latest commit, because a commit is readable before its
+// event arrives.
 func (c *commits) since(t *testing.T, d *testdev.Dev) (n int) {
 	t.Helper()
 	eventually(t, "the head commit on the firehose", func(ctx context.Context) (bool, error) {
@@ -85,8 +86,8 @@ func (c *commits) since(t *testing.T, d *testdev.Dev) (n int) {
 	return n
 }
 
-// inRecord returns the phases of the deployment web and of its contract, as published in the
-// record.
+// inRecord returns the phases of the deployment named "web" and of its contract, as published in
+// the record.
 func inRecord(ctx context.Context, d *testdev.Dev) (string, error) {
 	r, err := d.Repo.GetRecord(ctx, atproto.Key{Collection: "computer.socialweb.infra", RKey: "web"})
 	if err != nil {
@@ -101,8 +102,9 @@ func inRecord(ctx context.Context, d *testdev.Dev) (string, error) {
 	return fmt.Sprintf("%v %v", status["phase"], front["phase"]), nil
 }
 
-// A lifecycle causes one commit for each write of the declaration, and one for each final phase. A
-// brief transitional phase causes no commit.
+// This test counts the commits to the repository during a deployment's lifecycle. Each write of the
+// declaration causes one commit, and so does each final phase. A brief transitional phase causes no
+// commit.
 func TestCommitsOfALifecycle(t *testing.T) {
 	d := testdev.Start(t, testdev.Options{Controller: true})
 	l, c := lifecycle{t, d.Client.SocialwebV1alpha1()}, watchCommits(t, d)

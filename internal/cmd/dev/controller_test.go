@@ -20,7 +20,7 @@ import (
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 )
 
-// eventually polls until is returns true.
+// eventually polls until the given function returns true.
 func eventually(t *testing.T, what string, is func(ctx context.Context) (bool, error)) {
 	t.Helper()
 	testwait.Until(t, what, func() error {
@@ -32,8 +32,9 @@ func eventually(t *testing.T, what string, is func(ctx context.Context) (bool, e
 	})
 }
 
-// soon is like eventually, but advances the controller's clock slightly at each poll, because the
-// controller's retries use that clock. The steps are too small to reach a deadline.
+// soon is like the eventually helper, but it advances the controller's clock slightly at each poll,
+// because the controller's retries use that clock. The steps are too small to reach a deployment's
+// deadline.
 func soon(t *testing.T, clk *testclock.FakeClock, what string, is func(ctx context.Context) (bool, error)) {
 	t.Helper()
 	eventually(t, what, func(ctx context.Context) (bool, error) {
@@ -42,7 +43,8 @@ func soon(t *testing.T, clk *testclock.FakeClock, what string, is func(ctx conte
 	})
 }
 
-// lifecycle drives an Infra on the dev server. The test acts as the fulfiller.
+// lifecycle moves an Infra through its phases on the dev server. The test fulfills the
+// ComputeContracts itself, in place of a requester.
 type lifecycle struct {
 	*testing.T
 	api typed.SocialwebV1alpha1Interface
@@ -138,8 +140,9 @@ func TestLifecycle(t *testing.T) {
 	}
 }
 
-// With ObserveOnly, a requested contract waits. Changing the AtprotoRepo's policy requeues the
-// deployment. Setting ObserveOnly again does not release an existing request.
+// While the AtprotoRepo's policy is ObserveOnly, no guest is requested for a contract in the
+// Requested state. Changing the policy makes the controller reconcile the deployment again.
+// Changing it back to ObserveOnly does not release an existing request.
 func TestExecutionWaits(t *testing.T) {
 	data := t.TempDir()
 	d := testdev.Start(t, testdev.Options{DataDir: data})
@@ -179,8 +182,8 @@ func TestExecutionWaits(t *testing.T) {
 	}
 }
 
-// An EphemeralInfra is deleted when the controller's clock reaches its deadline. No fulfiller has
-// claimed its contract, so the contract is released immediately.
+// An EphemeralInfra is deleted when the controller's clock reaches the deadline. In this test, no
+// controller has claimed its ComputeContract, so the contract is released immediately.
 func TestEphemeralDeadline(t *testing.T) {
 	clk := testclock.NewFakeClock(time.Now())
 	d := testdev.Start(t, testdev.Options{Controller: true, Deadlines: clk})

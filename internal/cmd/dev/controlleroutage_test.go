@@ -18,12 +18,12 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// cached reads from the watch cache, without contacting the PDS.
+// cached makes a Get request read from the watch cache, without contacting the PDS.
 var cached = metav1.GetOptions{ResourceVersion: "0"}
 
-// If a deadline passes during a PDS outage, the controller records the end and releases the
-// contract immediately. The recorded end time does not change. The object and its record are
-// deleted when the PDS recovers.
+// If an EphemeralInfra reaches its deadline during a PDS outage, the controller immediately stores
+// the end time and releases the contract. The stored end time does not change later. The object and
+// its record are deleted when the PDS recovers.
 func TestDeadlineDuringPDSOutage(t *testing.T) {
 	clk := testclock.NewFakeClock(time.Now())
 	proxy, d := behindProxy(t, testdev.Options{Controller: true, Deadlines: clk})

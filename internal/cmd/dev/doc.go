@@ -1,7 +1,8 @@
-// Package dev implements infra-apiserver dev: an installation with an embedded PDS, unless you supply one, and an
-// optional second account that hosts the guests.
+// Package dev implements the command `infra-apiserver dev`, which runs an installation for
+// development. The installation uses an embedded PDS unless you supply an external one. An optional
+// second account hosts the guests.
 //
-// The data directory has the layout of package installation. It also contains:
+// The data directory has the layout that package installation describes. It also contains:
 //
 //	pds/      the embedded PDS's data
 //	pds.json  the PDS's URL and account

@@ -12,9 +12,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 )
 
-// A collection keeps its execute grant if its AtprotoRepo is recreated, even for another account.
-// Creating that AtprotoRepo therefore requires the execute permission, which no request through a
-// workspace endpoint has.
+// A collection that is allowed to run contracts keeps that permission if its AtprotoRepo is
+// recreated, even for another account. Creating that AtprotoRepo therefore requires the "execute"
+// permission too. A request through a workspace endpoint never has this permission.
 func TestGrantedCollectionsGetNoOtherRepo(t *testing.T) {
 	d := testdev.Start(t, testdev.Options{Workspaces: true})
 	workspace := rest.CopyConfig(d.Config)

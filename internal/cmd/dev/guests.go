@@ -25,15 +25,16 @@ import (
 const (
 	// bidderName is the name of the AtprotoRepo whose account hosts guests.
 	bidderName = "bidder"
-	// offerName is the name of that account's ComputeOffer, and localImage is the name of the local
-	// provider's only image.
+	// offerName is the name of the ComputeOffer of the account that hosts guests. localImage is the
+	// name of the local provider's only image.
 	offerName, localImage = "local", "this-machine"
 	// annotationSeeded records the image source that the dev server last wrote to the offer. It is
 	// empty or absent for local guests.
 	annotationSeeded = "socialweb.computer/dev-image"
 )
 
-// addGuests adds the market of --guests, in which a second account hosts the guests.
+// addGuests sets up the market for the --guests flag. In this market, a second account hosts the
+// guests.
 func (o *Options) addGuests(ctx context.Context, p *pds, c *installation.Components) error {
 	agent, err := supervisor.FindAgent(o.GuestAgent)
 	if err != nil {
@@ -53,7 +54,7 @@ func (o *Options) addGuests(ctx context.Context, p *pds, c *installation.Compone
 }
 
 // seedOffer creates the AtprotoRepo and the ComputeOffer of the account that hosts guests. It
-// preserves a user's changes to them, unless --guests or --qemu-guests-image has changed.
+// preserves a user's changes to these objects, unless --guests or --qemu-guests-image has changed.
 func seedOffer(ctx context.Context, server *rest.Config, p *pds, providerName string, image hostingv1alpha1.OfferedImage) error {
 	repo := v1alpha1.AtprotoRepoSpec{DID: p.bidder.did, Execution: v1alpha1.ExecutionObserveOnly}
 	if err := installation.EnsureRepo(ctx, server, bidderName, repo, func(spec *v1alpha1.AtprotoRepoSpec) { spec.PDS = p.bidder.url }); err != nil {
@@ -88,8 +89,9 @@ func seedOffer(ctx context.Context, server *rest.Config, p *pds, providerName st
 	return err
 }
 
-// addProviders creates the providers. It returns how new guests run, and their image. The local provider
-// always runs, so that --guests=qemu keeps the guests of earlier starts.
+// addProviders creates the providers. It returns a description of how new guests run, and the image
+// for new guests. The local provider always runs, so that local guests from earlier starts survive
+// a switch to --guests=qemu.
 func (o *Options) addProviders(ctx context.Context, providers manager.Providers, agent, tenant string) (how string, image hostingv1alpha1.OfferedImage, err error) {
 	here, err := local.New(supervisor.Config{Dir: filepath.Join(o.DataDir, "guests"), Agent: agent, StopGuestsOnExit: true}, tenant)
 	if err != nil {

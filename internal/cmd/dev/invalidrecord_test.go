@@ -14,8 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// An EphemeralInfra whose record is invalid at first gets its deadline when the record becomes
-// valid, so that it cannot run forever.
+// The record of an EphemeralInfra is created invalid and corrected later. The object must get its
+// deadline when the record becomes valid, so that it cannot run forever.
 func TestDeadlineOfARecordThatWasInvalid(t *testing.T) {
 	d := testdev.Start(t, testdev.Options{})
 	created := time.Now().UTC().Add(-time.Minute).Truncate(time.Second)

@@ -19,7 +19,8 @@ func TestRestartDoesNotLogIn(t *testing.T) {
 	require.NoError(t, err)
 	defer proxy.Close() //nolint:errcheck // the test is over
 	pds.URL = proxy.URL()
-	// With PDSUnavailable, the test itself does not log in.
+	// Setting PDSUnavailable keeps the test helper from logging in, so only the server's logins are
+	// counted.
 	o := testdev.Options{DataDir: t.TempDir(), PDS: &pds, PDSUnavailable: true}
 	startAndWrite := func(name string) (logins int) {
 		d := testdev.Start(t, o)

@@ -38,7 +38,8 @@ func (p *fillingProvider) Health(context.Context, []string) []provider.Problem {
 	return nil
 }
 
-// The bidder and the hosting controller share only the API server, as they do in separate processes.
+// In this test, the bidder and the hosting controller communicate only through the API server, as
+// they would in separate processes.
 func TestOfferFollowsItsProviderAndItsPDS(t *testing.T) {
 	proxy, d := behindProxy(t, testdev.Options{})
 	clk, p := testclock.NewFakeClock(time.Now()), &fillingProvider{Provider: &fake.Provider{}}

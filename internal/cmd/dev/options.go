@@ -35,9 +35,10 @@ type Options struct {
 	Workspaces bool
 	// KCP configures how the server serves kcp workspaces.
 	KCP *apiserver.KCPOptions
-	// Controller runs the controller in the same process. It requires ComputeContracts.
+	// Controller enables running the controller in the same process. It requires the
+	// ComputeContracts option.
 	Controller bool
-	// ComputeContracts serves the kind ComputeContract.
+	// ComputeContracts enables the API for the ComputeContract kind.
 	ComputeContracts bool
 
 	// Database, if set, is the address of a PostgreSQL database that replaces the embedded etcd. It
@@ -55,16 +56,18 @@ type Options struct {
 	// QEMUReach lists the networks (CIDR) that virtual machines may connect to in addition to the internet.
 	QEMUReach []string
 
-	// PDS is the base URL of a PDS to use in place of the embedded one.
+	// PDS is the base URL of a PDS to use in place of the embedded PDS.
 	PDS string
-	// Identifier is the handle or DID of the account at PDS.
+	// Identifier is the handle or DID of the account on the external PDS.
 	Identifier string
 	// PasswordFile holds the account's password, or an app password.
 	PasswordFile string
-	// PLC is the URL of the did:plc directory for the account at PDS. If it is empty, the public
-	// directory is used, except that a PDS on loopback is trusted to resolve its own accounts.
+	// PLC is the URL of the did:plc directory for the account on the external PDS. If it is empty,
+	// the public directory is used. As an exception, a PDS on a loopback address is then trusted to
+	// resolve its own accounts.
 	PLC string
-	// DisablePublicJetstream prevents the use of Bluesky's Jetstream for a busy PDS.
+	// DisablePublicJetstream disables the fallback to Bluesky's Jetstream, which is otherwise used
+	// if the external PDS is busy and has a public address.
 	DisablePublicJetstream bool
 
 	// Out receives the progress output of the startup steps.
@@ -73,8 +76,8 @@ type Options struct {
 	Clock clock.PassiveClock
 	// Deadlines is the controller's clock. If it is nil, the real clock is used.
 	Deadlines clock.WithTicker
-	// given reports whether a flag was set on the command line. It is nil if AddFlags was not
-	// called.
+	// The given function reports whether a flag was set on the command line. It is nil if AddFlags
+	// was not called.
 	given func(flag string) bool
 	// Ready, if set, is called once when the server is ready.
 	Ready func(Info)

@@ -45,8 +45,8 @@ type PDSInfo struct {
 type pds struct {
 	PDSInfo
 	creds atproto.Credentials
-	// plc is the URL of the account's did:plc directory, or empty for the public one. If ids and
-	// keys are set, they replace the directory.
+	// plc is the URL of the account's did:plc directory. If it is empty, the public directory is
+	// used. If the ids and keys fields are set, they replace the directory.
 	plc  string
 	ids  repomanager.Identities
 	keys atproto.KeyResolver
@@ -61,9 +61,9 @@ type account struct {
 	url, did, password string
 }
 
-// write saves the credentials of an AtprotoRepo for the server. They include the DID and the PDS's
-// URL, so that logging in requires no directory lookup. The directory may be unavailable, or may
-// not list the account.
+// write saves the credentials that the server uses for an AtprotoRepo. The credentials include the
+// DID and the PDS's URL, so that logging in requires no lookup in the did:plc directory. That
+// directory may be unavailable, or may not list the account.
 func (a account) write(dataDir, repo string) error {
 	dir := filepath.Join(installation.CredentialsDir(dataDir), workspaces.Default, repo)
 	return errors.Join(
@@ -144,8 +144,8 @@ func loginPDS(ctx context.Context, o *Options) (*pds, error) {
 	return p, nil
 }
 
-// findAccount sets the DID. It logs in only if the credentials differ from those of the previous start, because a
-// PDS allows few logins a day.
+// findAccount determines the account's DID and stores it in p. It logs in only if the credentials
+// have changed since the previous start, because a PDS allows only a few logins per day.
 func (p *pds) findAccount(ctx context.Context, o *Options, trust bool) error {
 	previous := previousPDS(o.DataDir, p.URL)
 	saved, err := credentials.NewDirectory(installation.CredentialsDir(o.DataDir)).Get(ctx, workspaces.Default, installation.RepoName)

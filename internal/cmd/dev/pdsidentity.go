@@ -13,8 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/server/repomanager"
 )
 
-// pdsIdentities trusts a PDS to resolve its own accounts. It is used for a PDS on loopback, whose
-// accounts are in no directory.
+// pdsIdentities trusts a PDS to resolve its own accounts. It is used for a PDS on a loopback
+// address, because no did:plc directory lists the accounts of such a PDS.
 type pdsIdentities struct{ *atproto.PDSIdentity }
 
 var _ repomanager.Identities = pdsIdentities{}

@@ -4,5 +4,5 @@ package dev_test
 
 import "testing"
 
-// The data of each release is still complete after a migration to PostgreSQL.
+// The data that each published version stored is still complete after a migration to PostgreSQL.
 func TestReleasedDataOnPostgres(t *testing.T) { testReleases(t, true) }

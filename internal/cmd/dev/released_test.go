@@ -21,12 +21,12 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 )
 
-// releases has a subdirectory for each release, with a dev server's data, its objects and its
-// OpenAPI documents.
+// releases is a directory with one subdirectory for each published version. Each contains the data,
+// the objects and the OpenAPI documents of a dev server of that version.
 const releases = "../../../test/released"
 
-// The data that each release stored is still fully readable, and the release's routes and fields
-// still exist.
+// The data that each published version stored is still fully readable, and that version's API
+// routes and fields still exist.
 func TestReleasedDataAndAPI(t *testing.T) { testReleases(t, false) }
 
 func testReleases(t *testing.T, postgres bool) {
@@ -108,8 +108,8 @@ func wantObject(t *testing.T, client dynamic.Interface, was *unstructured.Unstru
 	}
 }
 
-// wantWithin checks that every field in was has the same value in is. A later version may add
-// fields.
+// wantWithin checks that every field of the old value has the same value in the new one. A later
+// version may add fields.
 func wantWithin(t *testing.T, at string, was, is any) {
 	t.Helper()
 	switch was := was.(type) {

@@ -49,7 +49,8 @@ func Run(ctx context.Context, o *Options) (err error) {
 	return in.Serve(ctx, c)
 }
 
-// checkPDSPort reports a port in use before etcd starts. The embedded PDS opens the port itself later.
+// checkPDSPort returns an error if the embedded PDS's port is already in use, so that startup fails
+// before etcd starts. The embedded PDS opens the port itself later.
 func (o *Options) checkPDSPort(ctx context.Context) error {
 	if o.PDS != "" {
 		return nil
@@ -61,7 +62,8 @@ func (o *Options) checkPDSPort(ctx context.Context) error {
 	return free.Close()
 }
 
-// components describes everything except the guests. Unlike a service, the dev server allows private addresses.
+// components returns the configuration of the installation, except for the guests. Unlike a
+// production installation, the dev server allows private addresses.
 func (o *Options) components(p *pds) installation.Components {
 	return installation.Components{
 		DID:           p.DID,
@@ -81,7 +83,7 @@ func (o *Options) components(p *pds) installation.Components {
 	}
 }
 
-// configureRepo sets the fields of the AtprotoRepo that follow the options.
+// configureRepo sets the AtprotoRepo fields that depend on the options.
 func (o *Options) configureRepo(p *pds, spec *v1alpha1.AtprotoRepoSpec) {
 	spec.PDS = p.URL
 	if o.PDS != "" { // The embedded PDS has no other traffic, so its firehose is cheap.

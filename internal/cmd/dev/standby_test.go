@@ -18,7 +18,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testpostgres"
 )
 
-// While the synchronous standby is down, writes of each sort of object get 504 and reads continue.
+// While PostgreSQL's synchronous standby is down, writing any sort of object fails with status 504,
+// and reads still succeed.
 func TestWritesWithoutTheStandby(t *testing.T) {
 	primary, o := testpostgres.New(t), dev.NewOptions()
 	standby := primary.Standby(t, true)

@@ -13,8 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
 )
 
-// Validate returns all errors in the options, each with its flag, value and remedy. If there are
-// none, it creates the data directory.
+// Validate returns all errors in the options. Each error names the flag, its value and a remedy. If
+// there are no errors, Validate creates the data directory.
 func (o *Options) Validate() error {
 	errs := o.checkPorts()
 	if o.PDS+o.Identifier+o.PasswordFile == "" {
@@ -113,8 +113,8 @@ func readPassword(file string) (string, error) {
 	return password, nil
 }
 
-// withoutPassword removes any credentials from a URL, which may be malformed, so that it can be
-// printed.
+// withoutPassword removes any credentials from a URL so that the URL can be printed. It also
+// accepts a malformed URL.
 func withoutPassword(value string) string {
 	if at := strings.LastIndex(value, "@"); at >= 0 {
 		return "…" + value[at:]

@@ -73,7 +73,8 @@ func testCompletion(t *testing.T, p plugin) {
 	}
 }
 
-// TestTargetAcceptsEveryNameOfAKind checks that every name that kubectl accepts for a kind is accepted.
+// TestTargetAcceptsEveryNameOfAKind checks that the plugin accepts the same names for a kind as
+// kubectl does.
 func TestTargetAcceptsEveryNameOfAKind(t *testing.T) {
 	f := &factory{}
 	for arg, want := range map[string]client.Target{

@@ -14,8 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// testComputeContractGuests reaches guests by the names of their ComputeContracts. It requires the
-// Infra web of TestGuests.
+// testComputeContractGuests connects to guests by the names of their ComputeContracts. It requires
+// the Infra named "web" that TestGuests creates.
 func testComputeContractGuests(t *testing.T, p plugin) {
 	api := p.Client.SocialwebV1alpha1()
 	_, err := api.ComputeContracts().Create(t.Context(), &v1alpha1.ComputeContract{

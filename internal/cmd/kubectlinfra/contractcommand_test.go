@@ -65,7 +65,8 @@ func testStateCommands(t *testing.T, p plugin) {
 	}
 }
 
-// afterRead records the methods of all requests, and calls do before the first PATCH.
+// afterRead records the HTTP method of every request, and calls its do callback before the first
+// PATCH.
 type afterRead struct {
 	http.RoundTripper
 	once sync.Once

@@ -29,8 +29,9 @@ const diskHelp = "A contract's guest ends at once. Its host keeps the disk for a
 // endsGuests reports whether the verb can end a guest.
 func (v verb) endsGuests() bool { return v.name == "stage" || v.name == "release" }
 
-// confirm asks a user at a terminal before the change ends guests. confirmed contains the guests that the
-// user has already agreed to end, so that a retry asks only about new ones.
+// confirm asks for confirmation before a change ends guests, if the user is at a terminal. The
+// confirmed set contains the guests that the user has already agreed to end, so that a retry asks
+// only about additional guests.
 func (m *contractCommand) confirm(ctx context.Context, d *client.Deployment, changed []string, confirmed sets.Set[string]) error {
 	if !m.endsGuests() || m.yes || m.dryRun != "none" || !isTerminal(m.In) {
 		return nil
@@ -66,7 +67,8 @@ func (m *contractCommand) confirm(ctx context.Context, d *client.Deployment, cha
 	return nil
 }
 
-// unknownGuest reports whether the deployment is on hold because it does not manage a contract's guest.
+// unknownGuest reports whether the deployment is on hold because the contract has a guest that the
+// deployment does not manage.
 func unknownGuest(d *client.Deployment, contract string) bool {
 	hold := meta.FindStatusCondition(d.Status.Conditions, v1alpha1.ConditionOnHold)
 	return hold != nil && hold.Reason == v1alpha1.ReasonUnknownGuest &&

@@ -53,7 +53,7 @@ func (f *factory) rules() *clientcmd.ClientConfigLoadingRules {
 }
 
 // contracts returns a client for the cluster that serves ComputeContracts. Without
-// --contracts-kubeconfig, it returns main.
+// --contracts-kubeconfig, it returns the given client.
 func (f *factory) contracts(main *client.Client) (*client.Client, error) {
 	if f.contractsKubeconfig == "" {
 		return main, nil
@@ -81,8 +81,9 @@ func (f *factory) clientFor(config *rest.Config) (*client.Client, error) {
 	return client.New(config)
 }
 
-// identities returns the resolver for accounts. It connects to private addresses only if the user has chosen a
-// directory, because other accounts control the host names in handles and DIDs.
+// identities returns the resolver for accounts. Other people control the host names in handles and
+// DIDs, so the resolver connects to private addresses only if the user has chosen a did:plc
+// directory.
 func (f *factory) identities() *atproto.DIDResolver {
 	return &atproto.DIDResolver{PLCURL: f.plc, HTTP: pdsnet.NewHTTPClient(f.plc != ""), DialDNS: f.dialDNS}
 }

@@ -12,8 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
-// addLine inserts line at the top of a user's file, unless the file already contains it anywhere.
-// In an OpenSSH configuration, only the top is outside all Host and Match blocks.
+// addLine inserts a line at the top of a user's file, unless the file already contains that line.
+// In an OpenSSH configuration, the top is the only place that is outside all Host and Match blocks.
 func addLine(path, line string) error {
 	return editLines(path, func(lines []string) []string {
 		if slices.ContainsFunc(lines, isLine(line)) {

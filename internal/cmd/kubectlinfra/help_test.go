@@ -37,8 +37,8 @@ func TestHelpGroupsTheCommands(t *testing.T) {
 	}
 }
 
-// Only `options` lists the global flags. Every command accepts them, and none declares a flag that
-// would hide one.
+// Only the `options` command lists the global flags. Every command accepts the global flags, and no
+// command declares its own flag with the same name.
 func TestGlobalFlags(t *testing.T) {
 	root := newRoot(Streams{Out: io.Discard, Err: io.Discard})
 	options := runOffline(t, "options").out

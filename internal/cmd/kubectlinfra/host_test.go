@@ -18,8 +18,8 @@ import (
 	hostingv1alpha1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// If the API rejects the guest of an awarded rfp, the receipt reports a permanent failure, and does
-// not quote the requester's text.
+// A host wins an award, but its API server rejects the guest that the rfp describes. The receipt
+// must report a permanent failure, and must not quote the requester's text.
 func TestHostFailsAnInvalidRFP(t *testing.T) {
 	w, ctx := newHostWorld(t), t.Context()
 	now := time.Now().UTC().Format(time.RFC3339)
@@ -39,7 +39,7 @@ func TestHostFailsAnInvalidRFP(t *testing.T) {
 	}
 }
 
-// A contract without resources counts against a quota with the default size.
+// If a contract specifies no resources, the quota counts it as a guest of the default size.
 func TestHostCountsDefaultsAgainstQuota(t *testing.T) {
 	w := newHostWorld(t)
 	q := &hostingv1alpha1.TenantQuota{ObjectMeta: metav1.ObjectMeta{Name: w.Repo.DID()}}
@@ -52,7 +52,8 @@ func TestHostCountsDefaultsAgainstQuota(t *testing.T) {
 	}
 }
 
-// The deletion of an offer's AtprotoRepo waits until the release of its last guest is confirmed.
+// If the AtprotoRepo of an offer is deleted, it remains until the release of the offer's last guest
+// is confirmed.
 func TestHostKeepsItsAccountForItsGuests(t *testing.T) {
 	w, ctx := newHostWorld(t), t.Context()
 	w.rent()

@@ -16,7 +16,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testkubectl"
 )
 
-// k9sEntry contains the fields of a k9s 0.50 plugin that the file may use.
+// k9sEntry describes one plugin in the k9s plugin file. It has only those fields of k9s 0.50 that
+// the file may use.
 type k9sEntry struct {
 	ShortCut    string   `json:"shortCut"`
 	Description string   `json:"description"`
@@ -35,7 +36,8 @@ type k9s struct {
 	kubeconfig, context string
 }
 
-// newK9s selects a context that is not the current one, from a list of two kubeconfig files.
+// newK9s returns a simulated k9s. It uses a list of two kubeconfig files, and selects a context
+// other than the current context.
 func newK9s(t *testing.T, kubeconfig string) *k9s {
 	t.Helper()
 	root, err := testkubectl.ModuleRoot()
@@ -58,7 +60,8 @@ func newK9s(t *testing.T, kubeconfig string) *k9s {
 	return &k9s{w, file.Plugins, first + string(filepath.ListSeparator) + kubeconfig, config.CurrentContext}
 }
 
-// press runs the entry for a key on the selected object, and returns its output.
+// press simulates a key press on the selected object. It runs the plugin that is bound to the key,
+// and returns the output.
 func (k *k9s) press(t *testing.T, key, resource, name, input string) string {
 	t.Helper()
 	variables := map[string]string{
@@ -89,7 +92,8 @@ func (k *k9s) press(t *testing.T, key, resource, name, input string) string {
 	return ""
 }
 
-// testK9s requires the Infra web of TestGuests, and the objects of testComputeContractGuests.
+// testK9s requires the Infra named "web" that TestGuests creates, and the objects that
+// testComputeContractGuests creates.
 func testK9s(t *testing.T, p plugin) {
 	const pause = "\nPress Enter to return to k9s."
 	k := newK9s(t, p.Kubeconfig)

@@ -126,8 +126,8 @@ func printLiveLog(ctx context.Context, c *client.Client, s Streams, g client.Gue
 	return err
 }
 
-// prefix records the start of a stream. It keeps one byte more than a stored log can contain, so
-// that a longer stream never matches a stored log.
+// prefix is a writer that keeps the first bytes of a stream. It keeps one byte more than a stored
+// log can contain, so that a longer stream never matches a stored log.
 type prefix struct{ bytes []byte }
 
 // Write implements io.Writer.

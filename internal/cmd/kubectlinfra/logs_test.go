@@ -105,8 +105,8 @@ func TestLogsFollowWaitsForTheGuest(t *testing.T) {
 	})
 }
 
-// testFollowCanceledRequest checks the error of `logs -f` if a request is canceled and the status still
-// lists its ComputeContract, which no longer exists.
+// testFollowCanceledRequest checks the error that `logs -f` prints for a canceled request. The
+// request's ComputeContract no longer exists, but the deployment's status still lists it.
 func testFollowCanceledRequest(t *testing.T, p plugin) {
 	p.create(t, "withdrawn", v1alpha1.Contract{Name: "job", State: v1alpha1.ContractRequested})
 	p.observe(t, "withdrawn", func(s *v1alpha1.InfraStatus) {

@@ -32,8 +32,8 @@ func newOAuthClient(f *factory, s Streams) *cobra.Command {
 	return cmd
 }
 
-// addOAuthFlags adds the flags of an OAuth client. It does not add the client's --client-key, which
-// would hide kubectl's global flag of that name.
+// addOAuthFlags adds the flags of an OAuth client. It omits the OAuth flag --client-key, because
+// that flag would hide kubectl's global flag of the same name.
 func addOAuthFlags(cmd *cobra.Command, c *oauth.Client) {
 	var all pflag.FlagSet
 	c.AddFlags(&all)
@@ -42,8 +42,9 @@ func addOAuthFlags(cmd *cobra.Command, c *oauth.Client) {
 		"If you set --client-id without this flag, --client-key names this file instead of a TLS key.")
 }
 
-// takeOAuthKey keeps the earlier name of --oauth-client-key working. Unless the client already has
-// a key, it uses the global --client-key as the OAuth key instead of as the key for the cluster.
+// takeOAuthKey supports --client-key, which is the former name of --oauth-client-key. If the OAuth
+// client has no key yet, the value of the global --client-key flag becomes the OAuth key and is not
+// used to connect to the cluster.
 func (f *factory) takeOAuthKey(c *oauth.Client) {
 	if c.KeyFile == "" {
 		c.KeyFile, f.overrides.AuthInfo.ClientKey = f.overrides.AuthInfo.ClientKey, ""

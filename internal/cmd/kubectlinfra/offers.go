@@ -14,7 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client"
 )
 
-// defaultDirectory is the atproto relay that lists the accounts with an offering.
+// defaultDirectory is the atproto relay that is queried for the accounts that publish an offering
+// record.
 const defaultDirectory = "https://relay1.us-east.bsky.network"
 
 // offerSearch lists the offerings of several accounts.
@@ -26,8 +27,8 @@ type offerSearch struct {
 
 	// places maps the accounts that have an AtprotoRepo to their PDSes.
 	places map[string]string
-	// dids lists the accounts to show. The first known entries come from the arguments or the
-	// cluster, and the rest come from the directory.
+	// dids lists the accounts to show. It starts with the accounts from the arguments or the
+	// cluster, and the known field is their number. The remaining accounts come from the directory.
 	dids  []string
 	known int
 }

@@ -19,7 +19,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// deployWeb starts a server with guests, and deploys the contracts as the Infra web.
+// deployWeb starts a server with guests, and deploys the contracts in an Infra named "web".
 func deployWeb(t *testing.T, contracts ...v1alpha1.Contract) plugin {
 	t.Helper()
 	p := plugin{testdev.Start(t, testdev.Options{Controller: true, Guests: testguest.Program(t)})}
@@ -30,7 +30,7 @@ func deployWeb(t *testing.T, contracts ...v1alpha1.Contract) plugin {
 	return p
 }
 
-// awaitWeb waits until a condition of the Infra web has a reason.
+// awaitWeb waits until a condition of the Infra named "web" has the given reason.
 func (p plugin) awaitWeb(t *testing.T, kind, reason string) (web *v1alpha1.Infra) {
 	t.Helper()
 	testwait.Until(t, kind+" with reason "+reason, func() (err error) {

@@ -40,7 +40,7 @@ func (w *hostWorld) must(_ any, err error) {
 	}
 }
 
-// offline calls change while no controller runs.
+// offline calls the given function while the controllers are stopped.
 func (w *hostWorld) offline(change func()) {
 	w.Stop(w.t)
 	w.Dev = testdev.Start(w.t, testdev.Options{DataDir: w.options.DataDir})
@@ -72,7 +72,8 @@ func (w *hostWorld) account(repo string) market.Account {
 	return market.Account{API: w.Client.SocialwebV1alpha1().RESTClient(), Repo: repo}
 }
 
-// awaitRecord waits for a record of the bidder whose field has the given value.
+// awaitRecord waits until the bidder's repository has a record in which the given field has the
+// given value.
 func (w *hostWorld) awaitRecord(collection, rkey, field, value string) (r *atproto.Record) {
 	w.t.Helper()
 	testwait.Until(w.t, field+" "+value, func() (err error) {
@@ -96,9 +97,9 @@ func (w *hostWorld) rent() *hostingv1alpha1.ManagedDeployment {
 	return &list.Items[0]
 }
 
-// TestHostLosesItsStore checks that a rented guest keeps its disk in three cases: the host loses
-// the ManagedDeployment, it also loses the offer, or it also loses its records. A release must
-// still delete the guest while the ManagedDeployment is missing.
+// TestHostLosesItsStore checks that a rented guest keeps its disk if the host loses the guest's
+// ManagedDeployment. It also covers a host that additionally loses its offer or its records. A
+// release must still delete the guest while the ManagedDeployment is missing.
 func TestHostLosesItsStore(t *testing.T) {
 	w, ctx := newHostWorld(t), t.Context()
 	d := w.rent()
@@ -147,7 +148,7 @@ func TestHostLosesItsStore(t *testing.T) {
 	}
 }
 
-// An outdated manifest that is applied to an empty store removes no guest.
+// Applying an outdated manifest to an empty store must not remove any guest.
 func TestRebuildOutdatedDeployment(t *testing.T) {
 	w, ctx := newHostWorld(t), t.Context()
 	api := w.Hosting.ManagedDeployments()

@@ -31,7 +31,8 @@ type Streams struct {
 	dialDNS func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// raw returns streams that pass every byte through, for sessions and for manifests.
+// raw returns streams that do not escape their output. They are used for SSH sessions and for
+// manifests.
 func (s Streams) raw() Streams {
 	s.Out, s.Err = s.rawOut, s.rawErr
 	return s
@@ -43,7 +44,7 @@ func Run(ctx context.Context, args []string, s Streams) int {
 	if s.Clock == nil {
 		s.Clock = clock.RealClock{}
 	}
-	// Any output can contain text from other accounts or from guests.
+	// Escape all output, because any of it can contain text from other accounts or from guests.
 	out, errOut := &printable.Writer{To: s.Out}, &printable.Writer{To: s.Err}
 	defer func() { _, _ = out.Flush(), errOut.Flush() }()
 	s.rawOut, s.rawErr, s.Out, s.Err = s.Out, s.Err, out, errOut

@@ -20,7 +20,7 @@ import (
 const (
 	// interrupted is the exit code after Ctrl-C, as in a shell.
 	interrupted = 130
-	// releaseTimeout limits the deletion at the end of a run.
+	// releaseTimeout limits the time to delete the deployment at the end of a run.
 	releaseTimeout = 15 * time.Second
 )
 
@@ -103,7 +103,8 @@ func (o *runOptions) run(cmd *cobra.Command, f *factory, s Streams, command []st
 	if apierrors.IsAlreadyExists(err) || apierrors.IsInvalid(err) || apierrors.IsForbidden(err) {
 		return err
 	}
-	// After any other error, the object may exist.
+	// After any other error, the object may still have been created, so the cleanup below tries to
+	// delete it.
 	created := err == nil
 	session := &runSession{Streams: s, options: o, client: c, contracts: contracts, target: t, progress: p, command: command}
 	defer func() {

@@ -18,7 +18,8 @@ func (r *runSession) expiry() time.Time { return r.progress.started.Round(0).Add
 
 func (r *runSession) lifetime() string { return duration.HumanDuration(r.options.ttl) }
 
-// explainKept prints how to return to the guest and how to end it, even with --quiet.
+// explainKept prints how to reconnect to a guest that was not released, and how to end that guest.
+// It prints this even with --quiet.
 func (r *runSession) explainKept(flags *pflag.FlagSet) {
 	r.progress.show("")
 	fmt.Fprintf(r.Err, "The guest is kept until %s (--ttl %s).\n  To return to it: kubectl infra ssh %s%s%s\n  To end it now:   %s\n",
@@ -42,7 +43,8 @@ func (r *runSession) release(ctx context.Context, flags *pflag.FlagSet, created 
 	}
 }
 
-// serverFlags are kubectl's flags that select a server and an identity, except those that contain a secret.
+// serverFlags lists the kubectl flags that select a server and an identity. It omits the flags
+// whose values are secret.
 var serverFlags = []string{
 	"kubeconfig", "context", "cluster", "user", "server", "certificate-authority", "tls-server-name", "insecure-skip-tls-verify",
 	"client-certificate", "client-key", "as", "as-uid", "as-group",

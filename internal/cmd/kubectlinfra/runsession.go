@@ -34,8 +34,9 @@ type runSession struct {
 	progress          *progress
 	command           []string
 
-	// keep is true if the guest must not be released. That is the case if a session may have
-	// started, and it has neither exited nor been interrupted by the user.
+	// keep is true if the guest must not be released, because a session may still be running in it.
+	// That is the case if the session may have started, has not exited, and was not interrupted by
+	// the user.
 	keep bool
 }
 
@@ -49,21 +50,23 @@ const (
 	lost
 	// canceled means that the user has interrupted the session.
 	canceled
-	// unavailable and refused mean that no shell or command has started. Only unavailable is
-	// retried.
+	// The outcomes unavailable and refused both mean that no shell or command has started. The
+	// login is retried only if the outcome is unavailable.
 	unavailable
 	refused
 )
 
-// run runs the shell or command in the ready guest of d. It retries a login that failed before
-// anything started. After a lost connection, it reconnects only for an interactive shell.
+// run runs the shell or command in the deployment's guest, which must be ready. It retries a login
+// that failed before the shell or command started. After a lost connection, it reconnects only for
+// an interactive shell.
 func (r *runSession) run(ctx context.Context, d *client.Deployment) error {
 	interactive := len(r.command) == 0 && r.atTerminal()
 	deadline, delay := time.Now().Add(r.options.timeout), firstRetryDelay
 	for {
 		started := time.Now()
 		how, err := r.connect(ctx, d)
-		// A terminal that closes can make the shell exit, and a desktop that shuts down sends SIGTERM.
+		// Keep the guest if the user's terminal is gone, even if the shell has exited. Closing a
+		// terminal can make the shell exit, and a desktop sends SIGTERM when it shuts down.
 		detached := canceledBy(ctx, syscall.SIGHUP) || interactive && (!r.atTerminal() || canceledBy(ctx, syscall.SIGTERM))
 		switch {
 		case how == refused || how == unavailable:

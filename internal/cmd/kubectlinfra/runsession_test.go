@@ -68,7 +68,7 @@ func (p plugin) startRun(t *testing.T, setup string, command ...string) *runProc
 	return r
 }
 
-// shows waits for output that matches a regular expression, and returns the first match.
+// The shows method waits for output that matches a regular expression, and returns the first match.
 func (r *runProcess) shows(t *testing.T, pattern string) (match string) {
 	t.Helper()
 	testwait.Until(t, "the output "+pattern, func() error {
@@ -80,7 +80,7 @@ func (r *runProcess) shows(t *testing.T, pattern string) (match string) {
 	return match
 }
 
-// enter types a line after the prompt that follows a message.
+// enter waits for the given message and for the next prompt, and then types a line.
 func (r *runProcess) enter(t *testing.T, after, line string) {
 	t.Helper()
 	r.shows(t, `(?s)`+after+`.*[#$] `)
@@ -113,8 +113,8 @@ func TestRunOutlivesItsConnection(t *testing.T) {
 	options := testdev.Options{Controller: true, Guests: testguest.Program(t), DataDir: t.TempDir()}
 	p := plugin{testdev.Start(t, options)}
 	name := func(t *testing.T, r *runProcess) string { t.Helper(); return r.shows(t, `einf/run-\w{8}`) }
-	// kept checks that the plugin printed how to return to the guest, and that the command ran only
-	// once. It then deletes the guest.
+	// This helper checks that the plugin printed how to reconnect to the guest, and that the
+	// command ran only once. It then deletes the guest.
 	kept := func(t *testing.T, r *runProcess) {
 		t.Helper()
 		suffix := regexp.QuoteMeta(name(t, r) + " --kubeconfig='" + p.Kubeconfig + "'")

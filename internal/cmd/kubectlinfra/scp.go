@@ -77,8 +77,8 @@ func cutGuest(arg string) (guest, path string, ok bool) {
 }
 
 // scpGuest converts the guest part of an scp argument to the arguments of `kubectl infra ssh`. The
-// form cc/NAME usually means a ComputeContract. If a deployment named cc has a contract NAME, that
-// contract takes precedence.
+// form cc/NAME usually means a ComputeContract. However, if a deployment named "cc" has a contract
+// named NAME, that contract takes precedence.
 func (f *factory) scpGuest(ctx context.Context, guest string) ([]string, error) {
 	at := strings.LastIndexByte(guest, '/')
 	declared := []string{guest[:at], guest[at+1:]}

@@ -17,9 +17,9 @@ import (
 // explainTimeout limits the diagnostic login, which delays the error message.
 const explainTimeout = 3 * time.Second
 
-// explain adds a cause to an OpenSSH login failure if a wrong clock is to blame. OpenSSH prints
-// only "Permission denied", so explain logs in again with the guest agent's own client, which
-// learns the guest's time.
+// explain adds an explanation to the error of an OpenSSH login that failed because of a wrong
+// clock. OpenSSH prints only "Permission denied", so this method logs in again with the guest
+// agent's own client, which receives the guest's time.
 func (l *sshLogin) explain(ctx context.Context, failure error) error {
 	result, ok := errors.AsType[*exit](failure)
 	// A certificate normally expires during a long session, so a late failure does not indicate a

@@ -93,8 +93,9 @@ func sshConfigPath(file string) (string, error) {
 	return file, checkConfigurable(file)
 }
 
-// pluginPath returns the path of this program. It prefers the entry on the PATH, because package
-// managers link that entry to a directory that changes with every version.
+// pluginPath returns the path of this program. It prefers the path that is found through $PATH.
+// Package managers keep that path stable as a symbolic link, while the link's target changes with
+// every version.
 func pluginPath() (string, error) {
 	self, err := os.Executable()
 	if err != nil {

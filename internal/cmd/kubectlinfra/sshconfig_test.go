@@ -48,12 +48,14 @@ func newWorkstation(t *testing.T) *workstation {
 	self, err := os.Executable()
 	require.NoError(t, err)
 	require.NoError(t, os.Symlink(self, filepath.Join(bin, "kubectl-infra")))
-	// OpenSSH takes the home directory from the user database, so these scripts pass the configuration.
+	// OpenSSH reads the home directory from the user database and ignores $HOME, so these wrapper
+	// scripts pass the configuration file explicitly.
 	for _, name := range []string{"ssh", "scp", "sftp"} {
 		program, err := exec.LookPath(name)
 		require.NoError(t, err)
 		script := fmt.Sprintf("#!/bin/sh\nexec %s -F \"$HOME/.ssh/config\" \"$@\"\n", shellQuote(program))
-		// A child process writes the script, because a parallel test's fork could keep it open for writing.
+		// A child process writes the script. If this process wrote it, a fork in a parallel test
+		// could inherit the open file, and the script could not be executed.
 		write := exec.Command("sh", "-c", `printf %s "$1" >"$0" && chmod +x "$0"`, filepath.Join(bin, name), script)
 		require.NoError(t, write.Run())
 	}
@@ -83,7 +85,7 @@ func (w *workstation) run(t *testing.T, script string, args ...string) string {
 	return r.out
 }
 
-// fails checks the exit code and the error message of a script.
+// The fails method runs a script, and checks its exit code and its error message.
 func (w *workstation) fails(t *testing.T, code int, want, script string, args ...string) {
 	t.Helper()
 	if r := w.do(t.Context(), script, args...); r.code != code || !strings.Contains(r.err, want) {
@@ -98,7 +100,8 @@ func (w *workstation) write(t *testing.T, name, content string) {
 	require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
 }
 
-// editKubeconfig copies a kubeconfig to the file kubeconfig in the home directory, with changes.
+// editKubeconfig writes an edited copy of a kubeconfig to the file named "kubeconfig" in the home
+// directory.
 func (w *workstation) editKubeconfig(t *testing.T, from string, edit func(*clientcmdapi.Config)) {
 	t.Helper()
 	config, err := (&clientcmd.ClientConfigLoadingRules{ExplicitPath: from}).Load()
@@ -119,7 +122,8 @@ func (p plugin) awaitCondition(t *testing.T, name, condition string) {
 	})
 }
 
-// startWeb configures a workstation, and then creates the Infra web, whose guest front has the user app.
+// startWeb configures a workstation, and then creates an Infra named "web". The Infra's guest
+// "front" has a user named "app".
 func startWeb(t *testing.T) (plugin, *workstation) {
 	t.Helper()
 	p := plugin{testdev.Start(t, testdev.Options{Controller: true, Guests: testguest.Program(t)})}
@@ -186,7 +190,8 @@ func TestOrdinaryTools(t *testing.T) {
 		assert.Equal(t, "worker\n", w.run(t, "ssh job.nightly.batch.ephemeral-infra hostname"))
 	})
 	t.Run("another host key is refused", func(t *testing.T) {
-		// The first value wins, so this sends the connection for front to the guest of the previous test.
+		// ssh uses the first value of a setting, so this sends the connection for the guest "front"
+		// to the guest of the previous test.
 		port := strings.TrimSpace(w.run(t, "ssh -TG job.nightly.batch.ephemeral-infra | sed -n 's/^port //p'"))
 		w.fails(t, 255, "Host key verification failed", `ssh -p "$1" front.web.infra true`, port)
 	})

@@ -17,8 +17,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
-// ephemeralPrefix precedes the domain in the names of the guests of EphemeralInfras. It is not a
-// separate label, because the name of an Infra can contain dots.
+// ephemeralPrefix is prepended to the domain in the host name of an EphemeralInfra's guest. The
+// prefix is not a separate DNS label, because that would be ambiguous: the name of an Infra can
+// contain dots.
 const ephemeralPrefix = "ephemeral-"
 
 // domainConfig is the format string for a domain's OpenSSH configuration. Its arguments are the
@@ -35,7 +36,8 @@ Match originalhost "%[1]s"
   Include %[3]s
 `
 
-// sshDomain is the directory for the guests of one cluster or workspace. Its name is the domain.
+// sshDomain is the directory that holds the SSH files for the guests of one cluster or workspace.
+// The directory is named after the domain of the guests' host names.
 type sshDomain struct{ dir string }
 
 func (d sshDomain) name() string       { return filepath.Base(d.dir) }
@@ -47,7 +49,8 @@ func (d sshDomain) guestsDir() string  { return filepath.Join(d.dir, "guests") }
 // includeLine returns the line that includes the domain in the user's configuration.
 func (d sshDomain) includeLine() string { return "Include " + includePattern(d.dir, "config") }
 
-// locked calls do while no other process changes the files of this or a neighboring domain.
+// locked calls the given function while holding a lock, so that no other process changes the files
+// of this domain or of another domain in the same parent directory.
 func (d sshDomain) locked(do func() error) error {
 	lock, err := os.OpenFile(filepath.Join(filepath.Dir(d.dir), ".lock"), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
@@ -129,8 +132,8 @@ func (d sshDomain) publicKey() (ssh.PublicKey, error) {
 	return signer.PublicKey(), nil
 }
 
-// ensureKey creates the domain's key if it is missing or damaged. All connections share the key,
-// which grants no access without a current certificate.
+// ensureKey creates the domain's key if the key is missing or damaged. All connections share the
+// key, which grants no access without a valid certificate.
 func (d sshDomain) ensureKey() error {
 	public, err := d.publicKey()
 	if err != nil {
@@ -153,9 +156,9 @@ func checkQuotable(path, remedy string) error {
 	return nil
 }
 
-// includePattern returns the argument of an Include for the files in dir that match pattern. Only
-// some OpenSSH versions expand % in that argument, so % and the glob characters in dir are replaced
-// with the ? wildcard.
+// includePattern returns the argument for an Include directive that matches the given pattern in
+// the given directory. Only some OpenSSH versions expand % in that argument, so each % and each
+// glob character in the directory's path is replaced with the ? wildcard.
 func includePattern(dir, pattern string) string {
 	return `"` + strings.NewReplacer("%", "?", "*", "?", "[", "?").Replace(dir) + "/" + pattern + `"`
 }

@@ -26,7 +26,7 @@ func (l sshLog) exitedWith255() bool { return slices.Contains(l, "debug1: Exit s
 // interrupted reports whether ssh has received SIGINT.
 func (l sshLog) interrupted() bool { return slices.Contains(l, "Killed by signal 2.") }
 
-// neverLoggedIn reports whether ssh has certainly not sent the command.
+// neverLoggedIn reports whether it is certain that ssh did not send the command to the guest.
 func (l sshLog) neverLoggedIn() bool {
 	return len(l) > 0 && !l.has("Authenticated to ", "Authentication succeeded", "Entering interactive session")
 }
@@ -36,7 +36,7 @@ func (l sshLog) permanent() bool {
 	return l.has("Permission denied (", "Host key verification failed") || !l.has("Connecting to ", "Executing proxy ", "Could not resolve ")
 }
 
-// errors returns the messages that ssh prints at the level ERROR, approximately.
+// errors returns approximately the messages that ssh would print at the log level ERROR.
 func (l sshLog) errors() []string {
 	return slices.DeleteFunc(slices.Clone(l), func(line string) bool {
 		return slices.ContainsFunc([]string{"debug", "OpenSSH_", "Authenticated to ", "Transferred: ", "Bytes per second: ", "Killed by signal "},

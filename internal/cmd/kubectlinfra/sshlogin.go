@@ -67,8 +67,9 @@ func newSSHLogin(ctx context.Context, c *client.Client, g client.GuestRef) (*ssh
 
 func (l *sshLogin) close() error { return os.RemoveAll(l.dir) }
 
-// options returns the options for ssh, scp and sftp. The user's own configuration still applies to
-// the route, such as ProxyJump. Connections are not shared, because guests can have the same address.
+// options returns the options for ssh, scp and sftp. The user's own settings for reaching a host,
+// such as ProxyJump, still apply. Connection sharing is disabled, because different guests can have
+// the same address.
 func (l *sshLogin) options() []string {
 	settings := append(sshSettings(l.SSHAccess, loginAlias, l.files), "IdentitiesOnly=yes", "ControlPath=none", "LogLevel=ERROR")
 	if !l.useAgent {
@@ -90,7 +91,8 @@ func sshSettings(a *client.SSHAccess, alias string, files loginFiles) []string {
 		"PubkeyAuthentication=yes", "PreferredAuthentications=publickey", "AddKeysToAgent=no",
 		"HostKeyAlias=" + alias, "UserKnownHostsFile=" + configPath(files.knownHosts), "GlobalKnownHostsFile=/dev/null",
 		"StrictHostKeyChecking=yes", "CheckHostIP=no", "UpdateHostKeys=no", "VerifyHostKeyDNS=no",
-		// The guest may run on a stranger's machine, so a default for all hosts must not enable these.
+		// The guest may run on a stranger's machine, so forwarding must stay off even if the user's
+		// configuration enables it for all hosts.
 		"ForwardAgent=no", "ForwardX11=no",
 		// ConnectTimeout also covers the banner, which a frozen guest never sends.
 		"ConnectTimeout=" + strconv.Itoa(connectTimeoutSeconds), "ServerAliveInterval=15", "ServerAliveCountMax=4",
@@ -102,7 +104,8 @@ func configPath(path string) string {
 	return `"` + strings.NewReplacer("%", "%%", `"`, `\"`).Replace(path) + `"`
 }
 
-// withLogin calls do with a login to the guest that args refer to.
+// withLogin prepares a login to the guest that the arguments refer to, and passes the login to the
+// given function.
 func (f *factory) withLogin(ctx context.Context, args []string, do func(*sshLogin) error) error {
 	c, g, err := f.guest(ctx, args)
 	if err != nil {

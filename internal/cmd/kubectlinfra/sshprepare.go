@@ -22,12 +22,12 @@ import (
 // prepareTimeout limits the API requests before a connection. ssh waits for them without a timeout.
 const prepareTimeout = 30 * time.Second
 
-// guestFileRetention is how long the files of an unused guest are kept. It is much longer than a
-// certificate is valid, so no connection can still require them.
+// guestFileRetention is how long a guest's files are kept after their last use. The period is much
+// longer than the validity of a certificate, so no connection can still require the files.
 const guestFileRetention = time.Hour
 
 // newSSHPrepare returns the hidden command that ssh runs before it connects to a guest. Generated
-// configurations contain its name and arguments, so both must stay compatible.
+// configurations contain the command's name and arguments, so these must stay backward compatible.
 func newSSHPrepare(f *factory) *cobra.Command {
 	return &cobra.Command{
 		Use:    "ssh-prepare DIRECTORY HOST",
@@ -42,7 +42,8 @@ func newSSHPrepare(f *factory) *cobra.Command {
 	}
 }
 
-// prepare writes the settings, certificate and host keys for the guest that host names.
+// prepare writes the settings, the certificate and the host keys for the guest with the given host
+// name.
 func (d sshDomain) prepare(ctx context.Context, f *factory, host string) error {
 	t, contract, err := d.parseHost(host)
 	if err != nil {
@@ -76,7 +77,8 @@ func (d sshDomain) prepare(ctx context.Context, f *factory, host string) error {
 	})
 }
 
-// parseHost parses [CONTRACT.]NAME.DOMAIN. The contract is empty if host omits it.
+// parseHost parses a host name of the form [CONTRACT.]NAME.DOMAIN. The returned contract is empty
+// if the host name omits it.
 func (d sshDomain) parseHost(host string) (t client.Target, contract string, err error) {
 	t.Kind = client.Infras
 	name, ok := strings.CutSuffix(host, "."+d.name())
@@ -116,8 +118,9 @@ func (d sshDomain) guestPath(id []byte) string {
 	return filepath.Join(d.guestsDir(), hex.EncodeToString(sum[:16]))
 }
 
-// prune deletes the files of unused guests, because ssh parses all settings for every connection.
-// A failure must not prevent a login, and the next login tries again.
+// prune deletes the files of guests that have not been used recently, because ssh parses the
+// settings of all guests for every connection. It ignores errors, because they must not prevent a
+// login. The next login tries again.
 func (d sshDomain) prune() {
 	entries, _ := os.ReadDir(d.guestsDir())
 	for _, e := range entries {

@@ -16,7 +16,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// OpenSSH reads each kind of address unchanged, and only for the guest's own name.
+// For each kind of address, OpenSSH must read the guest's address unchanged from the generated
+// settings. The settings must apply only to that guest's host name.
 func TestGuestSettings(t *testing.T) {
 	t.Parallel()
 	w := newWorkstation(t)

@@ -88,9 +88,10 @@ func (s *guestSource) connect(f *factory) (deployments, contracts *client.Client
 	return deployments, contracts, err
 }
 
-// connect reads the context's current credentials. kcp's plugin switches workspaces by changing the
-// path of a context's URL, so the pinned path is kept. If the host has changed, the credentials
-// belong to another server and must not be sent to the pinned one.
+// connect returns a client that uses the context's current credentials. It keeps the pinned URL
+// path, because kcp's plugin switches workspaces by changing the path in a context's URL. If the
+// host in the URL has changed, the credentials belong to another server and must not be sent to the
+// pinned server.
 func (p pinnedContext) connect(f *factory) (*client.Client, error) {
 	rules := &clientcmd.ClientConfigLoadingRules{Precedence: p.Kubeconfigs}
 	config, err := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &p.Overrides).ClientConfig()

@@ -20,7 +20,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 )
 
-// treeShows waits until the tree of Infra web contains each text, or lacks those prefixed with "!".
+// treeShows waits until the tree of the Infra named "web" contains each of the texts. A text that
+// starts with "!" must be absent instead.
 func (p plugin) treeShows(t *testing.T, texts ...string) {
 	t.Helper()
 	testwait.Until(t, "the tree", func() error {

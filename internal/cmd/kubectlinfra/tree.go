@@ -97,7 +97,8 @@ func (f *forest) findContracts(ctx context.Context, d *client.Deployment) error 
 		return nil
 	}
 	o := metav1.ListOptions{}
-	// The label contains a hash if the name is too long, so only shorter names can be selected.
+	// If the name is too long for a label value, the label contains a hash instead. The label
+	// selector therefore works only for shorter names.
 	if d != nil && len(d.Name) <= validation.LabelValueMaxLength {
 		o.LabelSelector = labels.Set{v1alpha1.LabelName: d.Name}.String()
 	}

@@ -114,8 +114,8 @@ func (f *forest) contract(d *client.Deployment, name string, owned []*v1alpha1.C
 	return n
 }
 
-// absent explains why a ComputeContract that the deployment's status lists is missing from the
-// tree.
+// absent returns the reason why a ComputeContract is missing from the tree although the
+// deployment's status lists it.
 func (f *forest) absent(r *v1alpha1.ContractRequest) string {
 	switch {
 	case f.unserved != "":

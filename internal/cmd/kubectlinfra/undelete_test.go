@@ -17,7 +17,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// deployWithFile creates an Infra with the contract vm, writes the Infra's name to a file, and returns the award.
+// deployWithFile creates an Infra with a contract named "vm", writes the Infra's name to a file in
+// the guest, and returns the award.
 func (w *hostWorld) deployWithFile(name string, private bool, keepSeconds *int32) string {
 	w.t.Helper()
 	w.must(w.Client.SocialwebV1alpha1().Infras().Create(w.t.Context(), &v1alpha1.Infra{

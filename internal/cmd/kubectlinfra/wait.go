@@ -9,7 +9,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client"
 )
 
-// week replaces a negative timeout, as in kubectl.
+// week is the timeout that is used if the user passes a negative one, as in kubectl.
 const week = 168 * time.Hour
 
 // newWait returns `kubectl infra wait`.

@@ -71,7 +71,8 @@ func testWaitPhase(t *testing.T, p plugin) {
 	assertConditionMet(t, <-contract, name)
 	assertConditionMet(t, p.do(t.Context(), "wait", "waited", "--for=phase=Deployed", "--timeout=0"), name)
 
-	// After a change of the spec, the phase of the earlier generation is ignored.
+	// After the spec changes, `wait` must ignore the phase that was reported for the earlier
+	// generation.
 	p.run(t, "release", "waited", "a")
 	p.fails(t, 1, "error: condition not met for infras/waited", "wait", "waited", "--for=phase=Deployed", "--timeout=0")
 }

@@ -14,11 +14,12 @@ import (
 	"socialweb.computer/infra-apiserver/internal/installation"
 )
 
-// accounts resolves handles, and remembers them for the comments in the configuration.
+// accounts resolves handles to DIDs. It remembers the handles so that they can be written as
+// comments in the configuration file.
 type accounts struct {
 	ids     atproto.Identities
 	handles map[string]string // by DID
-	// verify rejects a DID that the directory does not know.
+	// If verify is true, a DID that does not exist in the directory is rejected.
 	verify bool
 }
 
@@ -63,7 +64,8 @@ func (a *accounts) format(document *yaml.Node) ([]byte, error) {
 	return data, err
 }
 
-// newAllow returns a command that edits the list of accounts at a key of a section.
+// newAllow returns a command that edits a list of accounts in the configuration file. The section
+// and key arguments locate the list.
 func (c *cli) newAllow(use, section, key, short string) *cobra.Command {
 	var remove bool
 	cmd := &cobra.Command{
@@ -121,7 +123,8 @@ func (c *cli) newAllow(use, section, key, short string) *cobra.Command {
 	return cmd
 }
 
-// child returns the value of a key in block style. It creates a value that is missing or null.
+// child returns the node for a key of a YAML mapping, and sets the node to block style. If the
+// value is missing or null, child creates it.
 func child(mapping *yaml.Node, key string, kind yaml.Kind) *yaml.Node {
 	for pair := range slices.Chunk(mapping.Content, 2) {
 		if value := pair[1]; pair[0].Value == key {

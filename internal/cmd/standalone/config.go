@@ -55,12 +55,12 @@ type Offer struct {
 	Relay                  *Relay                   `json:"relay,omitempty"`
 }
 
-// pinnedDefault is the prefix of the URL that the first release's setup command wrote for the
-// default image.
+// pinnedDefault is the start of the URL that the setup command of the first published version wrote
+// for the default image.
 const pinnedDefault = "https://cloud.debian.org/images/cloud/trixie/20261103-2651/debian-13-genericcloud-amd64-20261103-2651.qcow2#"
 
-// images returns the offered images. An entry with the default image's name and no source of its own gets the
-// default image, so that an upgrade replaces it.
+// images returns the offered images. If an image has the default image's name and no custom source,
+// it uses the current default image. An upgrade of this program therefore also upgrades that image.
 func (o *Offer) images(standard hosting.OfferedImage) []hosting.OfferedImage {
 	images := slices.Clone(o.Images)
 	for i, image := range images {
@@ -77,7 +77,8 @@ type Relay struct {
 	HostKey string `json:"hostKey"`
 }
 
-// defaultPaths returns the configuration file and the data directory: the system's for root, and otherwise the user's.
+// defaultPaths returns the paths of the configuration file and the data directory. It returns
+// system-wide paths for root, and per-user paths for other users.
 func defaultPaths() (config, data string) {
 	home, err := os.UserHomeDir()
 	if os.Geteuid() == 0 || err != nil {

@@ -1,5 +1,6 @@
-// Package standalone implements infra-apiserver standalone: a service for one machine that requests guests, offers
-// them, or both. It runs an installation with a real account, as one configuration file describes.
+// Package standalone implements the command `infra-apiserver standalone`, a service for one machine
+// that requests guests, offers them, or both. It runs an installation with a real account, and is
+// configured by a single file.
 //
 // The data directory has the layout of package installation. It also contains:
 //

@@ -175,7 +175,8 @@ func (s *setup) checkAddress(ctx context.Context) error {
 		if err != nil {
 			continue
 		}
-		// A failure is only a warning, because many routers do not forward connections from inside.
+		// A failed connection is only a warning, because many routers do not forward ports for
+		// connections from inside their own network.
 		conn, err := (&net.Dialer{Timeout: 3 * time.Second}).DialContext(ctx, "tcp4", net.JoinHostPort(o.Address, strconv.Itoa(port)))
 		if err == nil {
 			s.report("Address", "%s; open TCP ports %s in any firewall in front of it", o.Address, o.Ports)

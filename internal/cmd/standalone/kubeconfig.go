@@ -13,8 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/installation"
 )
 
-// installKubeconfig gives the user who runs the command access to the API, and returns any advice to print. It
-// never changes a kubeconfig that it did not write.
+// installKubeconfig installs a kubeconfig for the user who runs the command, and returns any advice
+// to print. It never changes a kubeconfig that it did not write.
 func (c *Config) installKubeconfig() (advice string) {
 	admin := c.path("admin.kubeconfig")
 	pki, err := installation.EnsurePKI(c.path("pki"))
@@ -34,8 +34,9 @@ func (c *Config) installKubeconfig() (advice string) {
 	return fmt.Sprintf("kubectl and the plugin use the service through %s, unless KUBECONFIG is set.\n", path)
 }
 
-// copyToHome copies a kubeconfig to ~/.kube/config, or next to it if that file exists. Under sudo, it uses the
-// home directory of the user who ran sudo.
+// copyToHome copies a kubeconfig to ~/.kube/config. If that file already exists, it writes the copy
+// to another file in the same directory. Under sudo, it uses the home directory of the user who ran
+// sudo.
 func copyToHome(source string) (path string, err error) {
 	content, err := os.ReadFile(source)
 	if err != nil {
@@ -54,7 +55,8 @@ func copyToHome(source string) (path string, err error) {
 	if err != nil {
 		return "", err
 	}
-	// The user controls the links in the home directory, so root must not follow them out of it.
+	// The user controls the symbolic links in the home directory, so root must not follow a link
+	// that leads outside that directory.
 	root, err := os.OpenRoot(home)
 	if err != nil {
 		return "", err

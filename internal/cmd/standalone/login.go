@@ -37,7 +37,7 @@ func (o *loginOptions) addFlags(cmd *cobra.Command) {
 	cmd.MarkFlagsMutuallyExclusive("password-file", "client-id")
 }
 
-// login returns working credentials as file names and contents.
+// login returns working credentials as a map from file name to content.
 func (o *loginOptions) login(cmd *cobra.Command, c *Config) (map[string][]byte, error) {
 	ctx, ids, out := cmd.Context(), c.identities(), cmd.OutOrStdout()
 	if o.oauth || o.client != (oauth.Client{}) {
@@ -72,7 +72,8 @@ func (o *loginOptions) login(cmd *cobra.Command, c *Config) (map[string][]byte, 
 	return map[string][]byte{credentials.IdentifierKey: []byte(c.Account), credentials.PasswordKey: []byte(password)}, err
 }
 
-// password reads the password from its file, from the terminal without an echo, or from the first line of in.
+// password reads the password from the password file, from the terminal without echoing it, or from
+// the first line of the given reader.
 func (o *loginOptions) password(ctx context.Context, in io.Reader, prompt io.Writer) (string, error) {
 	read := func() ([]byte, error) { return bufio.NewReader(in).ReadBytes('\n') }
 	if f, ok := in.(*os.File); o.passwordFile != "" {

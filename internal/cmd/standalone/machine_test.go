@@ -88,7 +88,7 @@ func (m *machine) setup(password string, args ...string) error {
 	}, args...)...)
 }
 
-// setUpWithLocalGuests makes the machine host its own account's guests.
+// setUpWithLocalGuests configures the machine to host guests for its own account.
 func (m *machine) setUpWithLocalGuests(args ...string) {
 	m.Helper()
 	require.NoError(m, m.setup(m.pds.Accounts[0].Password, args...))
@@ -134,7 +134,7 @@ func (m *machine) plugin(args ...string) string {
 	return out.String()
 }
 
-// request creates a private Infra with the contract main.
+// request creates a private Infra with one contract, named "main".
 func (m *machine) request(name string, change func(*v1alpha1.InfraSpec)) {
 	m.Helper()
 	infra := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: v1alpha1.InfraSpec{
@@ -147,7 +147,7 @@ func (m *machine) request(name string, change func(*v1alpha1.InfraSpec)) {
 	require.NoError(m, err)
 }
 
-// awaitTree waits until the state of an Infra contains a text.
+// awaitTree waits until the output of `kubectl infra tree` for an Infra contains the given text.
 func (m *machine) awaitTree(name, want string) {
 	m.Helper()
 	testwait.Until(m, want, func() error {
@@ -163,7 +163,7 @@ func (m *machine) awaitGuest(name string) {
 	m.plugin("wait", name, "--for=phase=Deployed", "--timeout="+testwait.Timeout.String())
 }
 
-// awaitRequesters waits until the offer allows a number of accounts.
+// awaitRequesters waits until the offer allows the given number of accounts.
 func (m *machine) awaitRequesters(want int) {
 	m.Helper()
 	testwait.Until(m, "the offer's requesters", func() error {

@@ -19,11 +19,13 @@ import (
 	hostingclient "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned/typed/hosting/v1alpha1"
 )
 
-// reloader applies changes of request.bidders and offer.requesters to the running service, because a restart ends
-// every connection through the relay. It only reports other changes, since the file may be half edited.
+// reloader applies changes of request.bidders and offer.requesters to the running service, because
+// a restart ends every connection through the relay. It reports other changes without applying
+// them, because the user may still be editing the file.
 type reloader struct {
 	path string
-	// applied is the configuration in effect. seen is the file's content when it was last handled.
+	// The applied field is the configuration in effect. The seen field is the content of the file
+	// when it was last handled.
 	applied *Config
 	seen    []byte
 }
@@ -33,7 +35,8 @@ func (r *reloader) run(ctx context.Context, running installation.Running) {
 	wasEmpty := false
 	wait.UntilWithContext(ctx, func(ctx context.Context) {
 		data, _ := os.ReadFile(r.path) // a missing file is reported as empty
-		// An editor may be replacing the file, so it must be empty twice in a row.
+		// The file can be empty briefly while an editor replaces it, so an empty file counts only
+		// if two checks in a row find it empty.
 		replacing := len(data) == 0 && !wasEmpty
 		if wasEmpty = len(data) == 0; replacing || r.seen != nil && bytes.Equal(data, r.seen) {
 			return
@@ -75,7 +78,8 @@ func (r *reloader) reload(ctx context.Context, running installation.Running, dat
 	return nil
 }
 
-// withAccountsOf returns a copy of c with the other configuration's lists of accounts, in the sections that both have.
+// withAccountsOf returns a copy of c whose account lists come from the other configuration. A list
+// is replaced only if both configurations have its section.
 func (c *Config) withAccountsOf(other *Config) *Config {
 	next := *c
 	if c.Request != nil && other.Request != nil {

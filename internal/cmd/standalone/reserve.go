@@ -16,17 +16,20 @@ import (
 )
 
 const (
-	// maxReserve is the size of the reserve in bytes. On a small disk, it is a sixteenth of the disk.
+	// maxReserve is the maximum size of the reserve in bytes. On a small disk, the reserve is a
+	// sixteenth of the disk's size instead.
 	maxReserve = 256 << 20
-	// databaseMargin is allocated beyond the end of the store's database. It lets the database grow between the
-	// moment at which the disk fills up and the next check.
+	// databaseMargin is the number of bytes that are preallocated beyond the end of the store's
+	// database file. If the disk fills up, the database can grow into this space until the next
+	// check.
 	databaseMargin = 16 << 20
 	// reasonDiskFull is the reason of the offer's Ready condition while the service is using its
 	// reserved disk space.
 	reasonDiskFull = "DataDiskFull"
 )
 
-// reserve keeps disk space for the store and the ledgers in two files, and releases it when the disk is full.
+// reserve uses two files to set aside disk space for the store and the ledgers. It frees that space
+// when the disk is full.
 type reserve struct {
 	dir string
 	// space returns the size and the free space of the directory's disk.
@@ -34,7 +37,7 @@ type reserve struct {
 	// problem is set when the reserve is released, and cleared when there is enough free space
 	// again.
 	problem atomic.Pointer[bidder.Warning]
-	// database is the size of the store's database at its last allocation.
+	// database is the size that the store's database had when space was last preallocated for it.
 	database int64
 }
 
@@ -48,9 +51,10 @@ func (r *reserve) run(ctx context.Context, running installation.Running) {
 	}, time.Second)
 }
 
-// adjust releases or restores the reserve. One half of the reserve is released only at startup,
-// because the store cannot open without free space, and other programs may have used the half that
-// was released earlier. There is no reserve on a file system that cannot preallocate space.
+// adjust frees or restores the reserved space. Half of the reserve is freed only at startup. The
+// store cannot open without free space, and by that time other programs may have used up the half
+// that was freed while the service ran. There is no reserve on a file system that cannot
+// preallocate space.
 func (r *reserve) adjust(ctx context.Context, starting bool) {
 	total, free, err := r.space(r.dir)
 	if err != nil || total == 0 {

@@ -36,12 +36,13 @@ import (
 // directory can move.
 const name = "standalone"
 
-// serve runs the service until ctx is canceled. Guests keep running.
+// serve runs the service until ctx is canceled. Guests keep running after it returns.
 func serve(ctx context.Context, c *Config, configPath string, out io.Writer) (err error) {
 	if _, err := os.Stat(c.path(credentialsDir)); err != nil {
 		return fmt.Errorf("dataDir %q contains no credentials: mount its volume, or run infra-apiserver standalone restore or login (%w)", c.DataDir, err)
 	}
-	// The API server would notify systemd before the controllers have started.
+	// Hide this variable from the API server, which would otherwise notify systemd before the
+	// controllers have started.
 	const notifyVariable = "NOTIFY_SOCKET"
 	socket := os.Getenv(notifyVariable)
 	if err := os.Unsetenv(notifyVariable); err != nil {
@@ -94,8 +95,8 @@ func notifyReady(ctx context.Context, socket string) error {
 	return errors.Join(err, conn.Close())
 }
 
-// checkNoRentedGuests returns an error if the installation rents guests. Without the requester's
-// heartbeats, their hosts would delete them.
+// checkNoRentedGuests returns an error if the installation currently rents guests. Without the
+// requester's heartbeats, the hosts would delete those guests.
 func checkNoRentedGuests(ctx context.Context, server *rest.Config) error {
 	client, err := typed.NewForConfig(server)
 	if err != nil {
@@ -116,7 +117,8 @@ func checkNoRentedGuests(ctx context.Context, server *rest.Config) error {
 
 func (c *Config) port() int { return cmp.Or(c.Port, installation.DefaultPort) }
 
-// components describes what the service runs, and creates the provider.
+// components returns the configuration of the components that the service runs. It also creates the
+// provider.
 func (c *Config) components() (installation.Components, error) {
 	components := installation.Components{DID: c.Account, ConfigureRepo: c.configureRepo, Apply: c.apply}
 	controllers := &components.Controllers
@@ -144,8 +146,9 @@ func (c *Config) components() (installation.Components, error) {
 	return components, nil
 }
 
-// configureRepo sets the fields of the AtprotoRepo that follow the configuration. A service that only offers guests
-// neither serves nor runs the account's deployments, which another installation may do.
+// configureRepo sets the AtprotoRepo fields that depend on the configuration. If the service only
+// offers guests, it neither serves nor runs the account's deployments, because another installation
+// may do that.
 func (c *Config) configureRepo(spec *v1alpha1.AtprotoRepoSpec) {
 	installation.ReplaceFirehose(spec)
 	requests := c.Request != nil
@@ -225,7 +228,8 @@ func (c *Config) newProvider(config qemu.Config) (*supervisor.Provider, error) {
 	return qemu.New(config)
 }
 
-// relayConfig combines the validated offer with a private key. The host key is nil until setup has pinned it.
+// relayConfig returns the relay's configuration for a validated offer and a private key. The
+// relay's host key is nil until the setup command has pinned it.
 func (o *Offer) relayConfig(key []byte) (c relay.Config, err error) {
 	c.Server, _ = relay.ParseServer(o.Relay.Server)
 	c.HostKey, _, _, _, _ = ssh.ParseAuthorizedKey([]byte(o.Relay.HostKey))
@@ -248,8 +252,8 @@ func (c *Config) computeOffer() *hosting.ComputeOffer {
 	}}
 }
 
-// applyOffer makes the ComputeOffer match the configuration, except for a drain. It refuses a change that would
-// leave guests without a controller.
+// applyOffer makes the ComputeOffer match the configuration, but leaves its drain setting
+// unchanged. It refuses a change that would leave guests without a controller.
 func (c *Config) applyOffer(ctx context.Context, server *rest.Config) error {
 	client, err := hostingclient.NewForConfig(server)
 	if err != nil {

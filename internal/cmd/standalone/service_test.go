@@ -74,7 +74,7 @@ func TestRestoreKeepsGuestsAndTheirLogins(t *testing.T) {
 	require.NoError(t, os.WriteFile(backup+".cut", whole[:len(whole)-4], 0o600))
 	m.fails("is damaged", "restore", backup+".cut")
 
-	// Everything is lost except the guests.
+	// Simulate the loss of everything except the guests.
 	for _, lost := range []string{"etcd", "credentials", "pki", "../etc", "../.kube"} {
 		require.NoError(t, os.RemoveAll(filepath.Join(m.data, lost)))
 	}
@@ -85,7 +85,8 @@ func TestRestoreKeepsGuestsAndTheirLogins(t *testing.T) {
 	require.Contains(t, m.plugin("orphans"), "No orphans")
 	require.Equal(t, "new\n", m.plugin("run", "-q", "--", "echo new"))
 
-	// A restart keeps an emergency stop, and refuses to abandon a rented guest.
+	// A restart must preserve the ObserveOnly policy that the user has set as an emergency stop.
+	// The service must also refuse to start with a configuration that would abandon a rented guest.
 	_, err = m.api.AtprotoRepos().Patch(t.Context(), installation.RepoName, types.MergePatchType, []byte(`{"spec":{"execution":"ObserveOnly"}}`), metav1.PatchOptions{})
 	require.NoError(t, err)
 	m.stop()
@@ -113,7 +114,8 @@ func TestVouches(t *testing.T) {
 	_, err := m.hosting.ComputeOffers().Patch(t.Context(), name, types.MergePatchType, []byte(`{"spec":{"requesters":["vouched"]}}`), metav1.PatchOptions{})
 	require.NoError(t, err)
 
-	// The first contract depends on the requester's vouch, and the second only on the bidder's.
+	// The Infra "any" names no bidder, so it needs the requester to vouch for the bidder. The Infra
+	// "named" only needs the bidder to vouch for the requester.
 	m.request("any", nil)
 	m.request("named", func(s *v1alpha1.InfraSpec) { s.Contracts[0].BidderDIDs = []string{m.did()} })
 	m.awaitTree("any", "no bidders are allowed")
@@ -138,7 +140,7 @@ func TestVouches(t *testing.T) {
 	})
 	require.Equal(t, "running\n", m.plugin("ssh", "any", "--", "echo running"))
 
-	// The bidder still processes a release from an account that it no longer allows.
+	// The bidder still processes a release from an account that is no longer allowed to rent.
 	require.NoError(t, m.api.Infras().Delete(t.Context(), "any", metav1.DeleteOptions{}))
 	m.plugin("wait", "any", "--for=delete", "--timeout="+testwait.Timeout.String())
 }

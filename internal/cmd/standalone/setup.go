@@ -136,7 +136,8 @@ func (s *setup) checkFlags() (err error) {
 	return err
 }
 
-// checkMachine checks what every service requires, so that a login is not wasted.
+// checkMachine checks the requirements that apply to every configuration. It runs before the login,
+// so that a failed setup does not use up a login.
 func (s *setup) checkMachine(ctx context.Context) error {
 	c := &s.config
 	for _, target := range [][2]string{{"--config", filepath.Dir(s.configPath())}, {"--data-dir", c.DataDir}} {
@@ -208,7 +209,8 @@ func (s *setup) resolveAccounts(ctx context.Context, names *accounts, account st
 	return nil
 }
 
-// write saves the results. The configuration comes last, and a failure removes a data directory that is new.
+// write saves the results of the setup. It writes the configuration file last. If it fails, it
+// removes the data directory, unless that directory already existed.
 func (s *setup) write(config []byte, secrets map[string][]byte) (err error) {
 	c := &s.config
 	if existingParent(c.DataDir) != c.DataDir {

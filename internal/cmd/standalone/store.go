@@ -25,7 +25,8 @@ const (
 	storeTimeout = 30 * time.Second
 )
 
-// withStore calls do with a client of the store, whether or not the service is running.
+// withStore passes a client of the store to the given function. It works whether or not the service
+// is running.
 func (c *Config) withStore(ctx context.Context, do func(*clientv3.Client) error) error {
 	if c.Database != "" {
 		server, err := pgetcd.Start(ctx, pgetcd.Config{Database: c.Database})
@@ -59,7 +60,7 @@ func (c *Config) withStore(ctx context.Context, do func(*clientv3.Client) error)
 	return do(client)
 }
 
-// withEtcd runs an embedded etcd for the duration of do.
+// withEtcd starts an embedded etcd, calls the given function, and stops etcd again.
 func withEtcd(ctx context.Context, dir string, do func(*clientv3.Client) error) error {
 	etcd, err := installation.StartEtcd(ctx, dir)
 	if err != nil {
@@ -71,8 +72,9 @@ func withEtcd(ctx context.Context, dir string, do func(*clientv3.Client) error) 
 	return errors.Join(err, etcd.Close())
 }
 
-// dumpStore returns the store's keys at one revision, without their prefix. It omits the keys that would be wrong
-// after a restore: locks, writes in flight, and sessions, whose tokens work only once.
+// dumpStore returns the store's keys and values at one revision, with the common prefix removed
+// from the keys. It omits the keys that would be wrong after a restore: locks, unfinished writes
+// and sessions. A session's tokens work only once.
 func dumpStore(ctx context.Context, client *clientv3.Client) (map[string][]byte, error) {
 	keys, revision := map[string][]byte{}, int64(0)
 	for next := storePrefix; ; {
@@ -95,8 +97,9 @@ func dumpStore(ctx context.Context, client *clientv3.Client) (map[string][]byte,
 	}
 }
 
-// loadStore replaces the store with keys. It returns the path to which it moved the previous embedded store, if
-// there was one. A database must be empty.
+// loadStore replaces the store's content with the given keys and values. If an embedded store
+// already exists, loadStore moves it aside and returns its new path. A PostgreSQL database must be
+// empty.
 func (c *Config) loadStore(ctx context.Context, keys map[string][]byte) (previous string, err error) {
 	dir, err := os.MkdirTemp(c.DataDir, ".restore-")
 	if err != nil {

@@ -24,7 +24,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
 
-// defaultPorts is the range of the qemu provider.
+// defaultPorts is the qemu provider's default port range.
 const defaultPorts = "20000-29999"
 
 // problems collects validation errors.
@@ -32,7 +32,7 @@ type problems []error
 
 func (p *problems) add(format string, args ...any) { *p = append(*p, fmt.Errorf(format, args...)) }
 
-// check adds err, if there is one, with a prefix.
+// check adds the error to the list with the given prefix, unless the error is nil.
 func (p *problems) check(prefix string, err error) {
 	if err != nil {
 		p.add("%s %w", prefix, err)

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// These constants limit the backoff for an unreadable requester. The maximum can be long, because
-// the requester's events also signal its recovery.
+// These constants limit the backoff while a requester's repository cannot be read. The maximum can
+// be long, because an event from the repository also shows that it has recovered.
 const retryFirst, retryLast = 100 * time.Millisecond, time.Hour
 
 // outageBackoff computes retry times from the duration of each key's outage.
@@ -20,7 +20,7 @@ func (s *outageBackoff) next(k Key, now time.Time) time.Time {
 	return s.between(k, now, retryFirst, retryLast)
 }
 
-// between is like next, but uses the given minimum and maximum delay.
+// The between method is like the next method, but uses the given minimum and maximum delay.
 func (s *outageBackoff) between(k Key, now time.Time, shortest, longest time.Duration) time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()

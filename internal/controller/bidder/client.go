@@ -21,7 +21,7 @@ import (
 // fieldManager is the field manager for this controller's writes.
 const fieldManager = "infra-bidder"
 
-// indexOffer finds deployments by workspace and offer.
+// indexOffer is the name of the index that finds ManagedDeployments by workspace and offer.
 const indexOffer = "offer"
 
 // apiClient implements API with the generated clients and informers.

@@ -42,8 +42,9 @@ type Config struct {
 	// Warnings maps the name of each provider in this process to its warning. The warnings become
 	// conditions of the offers.
 	Warnings map[string]Warning
-	// Unreachable, if set, returns why requesters cannot reach this host's guests, or nil. No offer
-	// bids while it returns an error. Call Controller.Refresh when the result changes.
+	// Unreachable, if set, returns the reason why requesters cannot reach this host's guests, or
+	// nil if they can. No offer places bids while the result is not nil. Call Controller.Refresh
+	// when the result changes.
 	Unreachable func() *Warning
 }
 
@@ -128,7 +129,7 @@ func (c *Controller) Run(ctx context.Context) error {
 	})
 }
 
-// Refresh enqueues all offers and the requests that they have declined.
+// Refresh enqueues all offers, and the requests that those offers have declined.
 func (c *Controller) Refresh() {
 	for _, o := range c.api.offers.GetStore().List() {
 		offer := o.(*v1alpha1.ComputeOffer)
@@ -171,7 +172,8 @@ func (c *Controller) added(o any) {
 	c.changed(o)
 }
 
-// changed enqueues an offer, or the offer and the request of a deployment.
+// changed handles a change to an object. For an offer, it enqueues the offer. For a deployment, it
+// enqueues the deployment's offer and request.
 func (c *Controller) changed(o any) {
 	if gone, ok := o.(cache.DeletedFinalStateUnknown); ok {
 		o = gone.Obj

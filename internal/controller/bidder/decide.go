@@ -9,8 +9,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// maxOpenAge is how long a bid, or a claim without a guest, is kept while the requester is unreadable.
-// It exceeds every requester's timeout.
+// maxOpenAge is how long the bidder keeps a bid while the requester's repository cannot be read.
+// The same limit applies to a claim that has no guest yet. It is longer than every requester's
+// timeout.
 const maxOpenAge = 48 * time.Hour
 
 // Decide returns the next action for a request.
@@ -85,8 +86,9 @@ func (s *Observed) decideByAward() Decision {
 	return s.bid()
 }
 
-// run updates the receipt of an existing guest, and then deletes the guest if it has failed or is due
-// to be drained. It returns nil if the next step depends on the requester.
+// run updates the receipt of an existing guest. Once the receipt is up to date, it deletes the
+// guest if the guest has failed or its drain time has come. It returns nil if the next step depends
+// on the requester.
 func (s *Observed) run() *Decision {
 	r, drain := s.Receipt.Value, s.drain()
 	if r.State == market.ReceiptHeld && s.Deployment.Status.DiagnosticCode == codeIdentityUsed {
@@ -101,11 +103,12 @@ func (s *Observed) run() *Decision {
 	return nil
 }
 
-// claimant identifies this installation by the offer's UID.
+// claimant returns the identifier of this installation in claims, which is the offer's UID.
 func claimant(o *v1alpha1.ComputeOffer) string { return string(o.UID) }
 
-// decideForeignClaim handles a request that another installation of the account has claimed. A local guest exists
-// only if a restore lost this installation's claim, and the requester may be using that guest.
+// decideForeignClaim handles a request that another installation of the same account has claimed.
+// This installation has a guest for such a request only if its own claim was lost in a restore from
+// a backup. The requester may be using that guest.
 func (s *Observed) decideForeignClaim() Decision {
 	switch {
 	case s.Deployment == nil && s.predatesOffer():
@@ -122,7 +125,8 @@ func (s *Observed) decideForeignClaim() Decision {
 	if award := s.Remote.Award; award != nil && award.Value.Release != nil {
 		return s.end(1)
 	}
-	// No notice can be given, because another installation owns the receipt.
+	// The bidder cannot publish a notice before it deletes the guest, because another installation
+	// owns the receipt.
 	why, timeout := s.livenessProblem(s.Remote)
 	switch {
 	case why == "":
@@ -224,7 +228,7 @@ func (s *Observed) restore() Decision {
 	return Decision{Receipt: r}
 }
 
-// old reports whether a timestamp is invalid or older than maxOpenAge.
+// The old method reports whether a timestamp is invalid or older than maxOpenAge.
 func (s *Observed) old(createdAt string) bool {
 	at, err := time.Parse(time.RFC3339, createdAt)
 	return err != nil || s.Now.Sub(at) > maxOpenAge

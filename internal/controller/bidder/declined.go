@@ -9,8 +9,9 @@ import (
 // maxDeclined limits the declined requests stored per offer, because any account can send requests.
 const maxDeclined = 256
 
-// declinedRequests stores the requests on which an offer did not bid. They are enqueued when the offer
-// changes or a guest is deleted. A restart resyncs all requests. The zero value is ready to use.
+// declinedRequests stores the requests on which an offer did not bid. These requests are enqueued
+// again when the offer changes or a guest is deleted. They are kept only in memory, because a
+// restart resyncs all requests. The zero value is ready to use.
 type declinedRequests struct {
 	mu sync.Mutex // guards of
 	of map[Key]*declinedByOffer
@@ -38,7 +39,8 @@ func (t *declinedRequests) lockedOf(k Key) *declinedByOffer {
 	return t.of[offer]
 }
 
-// version returns the offer's change counter. Read it before observing a request, and pass it to add.
+// version returns the offer's change counter. Read the counter before observing a request, and pass
+// it to the add method.
 func (t *declinedRequests) version(k Key) int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -56,15 +58,15 @@ func (t *declinedRequests) add(k Key, since int) bool {
 	return o.changes == since
 }
 
-// changed records a change to the offer, and returns the requests to enqueue.
+// The changed method increments the offer's change counter, and returns the requests to enqueue.
 func (t *declinedRequests) changed(k Key) []Key {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.lockedOf(k).take()
 }
 
-// observe returns the requests to enqueue if the offer has a new generation, has lost a guest, or its provider
-// has recovered.
+// observe returns the declined requests to enqueue if a bid may have become possible. That is the
+// case if the offer has a new generation, one of its guests is gone, or its provider has recovered.
 func (t *declinedRequests) observe(k Key, o *v1alpha1.ComputeOffer, guests []*v1alpha1.ManagedDeployment) []Key {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -16,23 +16,25 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// deletions remembers the requests whose deployment was deleted, until their receipt is final. It
-// distinguishes a deletion from a store that has lost the deployment. After a restart, the bidder
-// instead creates a placeholder deployment, which reads the same information from the provider's
-// ledger. The zero value is ready to use.
+// deletions remembers each request whose deployment was deleted, until the request's receipt is
+// final. This lets the bidder distinguish a deleted deployment from one that the store has lost.
+// After a restart, this memory is empty. The bidder then creates a placeholder deployment, through
+// which it gets the same information from the provider's ledger. The zero value is ready to use.
 type deletions struct {
 	mu sync.Mutex
 	of map[Key]deletion
 }
 
 type deletion struct {
-	// last is the first version of the deployment that was seen with a deletion timestamp. Only its
-	// status.keptUntil comes from later versions, because the hosting controller sets that field last.
+	// The last field is the version of the deployment in which a deletion timestamp was first seen.
+	// Only its status.keptUntil is updated from later versions, because the hosting controller sets
+	// that field at the end of the deletion.
 	last     *v1alpha1.ManagedDeployment
 	released bool
 }
 
-// add records a deletion, and whether its cause is known to be a release.
+// add remembers that a deployment was deleted, and whether a release is known to have caused the
+// deletion.
 func (d *deletions) add(k Key, deployment *v1alpha1.ManagedDeployment, byRelease bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -48,8 +50,9 @@ func (d *deletions) add(k Key, deployment *v1alpha1.ManagedDeployment, byRelease
 	d.of[k] = deletion{last, was.released || byRelease}
 }
 
-// DeploymentChanged must be called with the versions of a request's deployment that a watch delivers, including
-// the last one. A reconcile may never read the versions that exist only during the deletion.
+// DeploymentChanged must be called with each version of a request's deployment that a watch
+// delivers, including the final version. This is necessary because a reconcile can miss the
+// versions that exist only during the deletion.
 func (r *Reconciler) DeploymentChanged(k Key, d *v1alpha1.ManagedDeployment) {
 	if d.DeletionTimestamp != nil {
 		r.deletions.add(k, d, false)
@@ -63,7 +66,7 @@ func (d *deletions) get(k Key) (last *v1alpha1.ManagedDeployment, byRelease bool
 	return d.of[k].last, d.of[k].released
 }
 
-// forget reports whether a deletion was recorded.
+// forget removes the remembered deletion for a request, and reports whether there was one.
 func (d *deletions) forget(k Key) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -85,8 +88,8 @@ func (d *deletions) names(offer Key) map[string]bool {
 	return names
 }
 
-// countGuests counts an offer's guests, including those that still need a final receipt. The count
-// keeps the offer's AtprotoRepo from being deleted.
+// countGuests counts an offer's guests, including deleted guests that still need a final receipt.
+// The offer's AtprotoRepo cannot be deleted until the count is zero.
 func (r *offerReconciler) countGuests(offer Key) int32 {
 	names := r.deletions.names(offer)
 	for _, d := range r.API.Guests(offer) {
@@ -102,7 +105,8 @@ func (r *Environment) forgetDeletion(k Key) {
 	}
 }
 
-// deleteDeployment deletes the deployment of a request. keepSeconds is Decision.KeepSeconds.
+// deleteDeployment deletes the deployment of a request. The keepSeconds argument has the same
+// meaning as Decision.KeepSeconds.
 func (r *requestReconciler) deleteDeployment(ctx context.Context, k Key, d *v1alpha1.ManagedDeployment, keepSeconds *int64, byRelease bool) error {
 	d = d.DeepCopy()
 	if keepSeconds != nil {

@@ -20,8 +20,8 @@ const (
 	codeProviderFailed   = "ProviderFailed"
 )
 
-// causes explains diagnostic codes to requesters. The explanations are public, so they are fixed texts, and
-// never a provider's or a condition's message.
+// causes maps each diagnostic code to an explanation for requesters. The explanations are public,
+// so they are fixed texts. They never include the message of a provider or of a condition.
 var causes = map[string]string{
 	codeImageDownloading:    "the host is downloading the image",
 	codeHostDiskFull:        "the host's disk is full",
@@ -48,13 +48,15 @@ var retriedCodes = []string{codeProviderFailed, codeHostDiskFull, "HostDiskReadO
 // providerRetryTimeout is how long a provider may fail to start a new guest before the claim fails.
 const providerRetryTimeout = 30 * time.Second
 
-// maxDelayReason leaves space for an ellipsis in the 1024 bytes of a receipt's reason.
+// maxDelayReason limits the length of the reason for a delay. A receipt's reason can have 1024
+// bytes, and the limit leaves space for an ellipsis.
 const maxDelayReason = 1000
 
 // Warning explains why a provider's guests are not fully isolated from their host.
 type Warning struct{ Reason, Message string }
 
-// delayReason returns why a guest that was never handed over is not running yet, or "". The reason is public.
+// delayReason returns a public explanation of why a new guest is not running yet, or "". It applies
+// only to a guest that has not been handed over to the requester.
 func delayReason(d *v1alpha1.ManagedDeployment) string {
 	if cause := causes[d.Status.DiagnosticCode]; cause != "" {
 		return cause
@@ -78,8 +80,9 @@ func failureReason(d *v1alpha1.ManagedDeployment, held bool) string {
 	return why + " (" + causes[code] + ")"
 }
 
-// startDeadline returns when the bidder stops waiting for a guest that keeps failing to start, so that the
-// requester can turn to another host. It returns the zero time if the guest is not failing or may contain data.
+// startDeadline returns the time at which the bidder gives up on a guest that keeps failing to
+// start. Giving up lets the requester try another host. It returns the zero time if the guest is
+// not failing, or if the guest's disk may contain data.
 func (s *Observed) startDeadline() time.Time {
 	d := s.Deployment
 	if d == nil || s.Receipt == nil || s.Receipt.Value.State != market.ReceiptClaimed || s.mayHoldData(d) || d.DeletionTimestamp != nil ||
@@ -103,8 +106,8 @@ func isolationOf(d *v1alpha1.ManagedDeployment) Warning {
 	return Warning{}
 }
 
-// setIsolated sets the Isolated condition of an offer. If the provider runs in another process, only its
-// guests reveal a warning.
+// setIsolated sets the Isolated condition of an offer. If the provider runs in another process, its
+// warning is not available directly, and is read from the status of the offer's guests.
 func (r *Environment) setIsolated(k Key, o *v1alpha1.ComputeOffer, s *v1alpha1.ComputeOfferStatus) {
 	w, from := r.Warnings[o.Spec.Provider], ""
 	if w.Reason == "" {

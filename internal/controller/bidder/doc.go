@@ -1,11 +1,11 @@
 // Package bidder offers guests on the market. It publishes ComputeOffers, bids on requests, and
 // creates a ManagedDeployment for each award.
 //
-// Three reconcilers share one queue: one for offers (offer.go), one for requests (request.go), and one
-// that resyncs a requester after missed events (resync.go).
+// Three reconcilers share one queue: one for offers (offer.go), one for requests (request.go), and
+// one that resyncs a requester after missed events (resync.go).
 //
-// [Decide] chooses the next action for a request and does no I/O. All durable state is in the records
-// and the deployment. They are written one at a time, so the bidder can resume after a crash between
-// any two writes. The bidder reads its own records before the requester's, so a claim is always
-// persisted before the final check of the award.
+// [Decide] chooses the next action for a request and does no I/O. All durable state is in the
+// records and the deployment. The bidder writes one of these at a time, and can resume after a
+// crash between any two writes. It reads its own records before the requester's records, so a claim
+// is always persisted before the final check of the award.
 package bidder

@@ -11,10 +11,11 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// bidOnNew is a shortcut for the usual first step of a request: it bids after one round of reads.
-// It does not read the bidder's own records, because the bid's compare-and-swap write fails if a
-// bid exists, and a receipt cannot exist without a bid. It reports whether it has bid. If it has
-// not, the caller observes the full state.
+// bidOnNew is a shortcut that bids on a new request after a single round of reads. It reports
+// whether it has placed a bid. If it has not, the caller observes the full state.
+//
+// The shortcut does not need to read the bidder's own records. The compare-and-swap write of the
+// bid fails if a bid already exists, and a receipt cannot exist without a bid.
 func (r *requestReconciler) bidOnNew(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, own *market.CachedRecords) (bool, error) {
 	ours := market.BidKey(k.rfpURI())
 	if r.rfps.contains(k) || !serves(o, k.Requester) || named(r.API.Guests(k), ours) != nil || named(r.API.Guests(Key{Workspace: k.Workspace}), ours) != nil {

@@ -38,12 +38,12 @@ func Unfit(o *v1alpha1.ComputeOffer, did, requester string, rfp *socialweb.Marke
 	return market.TooLarge(sizeOf(new(v1alpha1.GuestSize(guestsize.Effective(o.Spec.Provider, requestedSize(rfp.Size))))), sizeOf(o.Spec.LargestGuest))
 }
 
-// serves reports whether an offer allows a requester.
+// The serves function reports whether an offer allows the given requester.
 func serves(o *v1alpha1.ComputeOffer, requester string) bool {
 	return slices.Contains(o.Spec.Requesters, requester) || slices.Contains(o.Spec.Requesters, Anyone)
 }
 
-// admits reports whether a request allows a bidder.
+// The admits function reports whether a request allows the given bidder.
 func admits(rfp *socialweb.MarketRfp, did string) bool {
 	return (len(rfp.BidderDids) == 0 || slices.Contains(rfp.BidderDids, did)) && !slices.Contains(rfp.DenyBidderDids, did)
 }
@@ -84,8 +84,8 @@ func priceOf(o *v1alpha1.ComputeOffer) *socialweb.MarketBid_Price {
 	return &socialweb.MarketBid_Price{Amount: "0", Currency: "XXX", Per: "month"}
 }
 
-// Deployment returns the ManagedDeployment for a claimed request. Its identity is derived from the
-// request, so a retry finds the same guest.
+// Deployment returns the ManagedDeployment for a claimed request. The deployment's identity is
+// derived from the request, so a retry finds the same guest.
 func Deployment(o *v1alpha1.ComputeOffer, requester string, rfp *socialweb.MarketRfp, claim *socialweb.MarketReceipt) *v1alpha1.ManagedDeployment {
 	id := market.BidKey(claim.Rfp.Uri)
 	w := v1alpha1.Workload{Name: workload, Image: imageOf(o, rfp).Source}

@@ -14,11 +14,12 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// recordRetention is how long a bid and its receipt are kept after the guest ends. They are the track record
-// of both parties.
+// recordRetention is how long a bid and its receipt are kept after the guest ends. These records
+// are the public rental history of the host and the requester.
 const recordRetention = 30 * 24 * time.Hour
 
-// gcSchedule stores when each offer's records are next checked, and for which generation.
+// gcSchedule stores the time of each offer's next garbage collection, and the offer's generation
+// for which that time was set.
 type gcSchedule struct {
 	mu sync.Mutex // guards of
 	of map[Key]gcEntry
@@ -26,13 +27,15 @@ type gcSchedule struct {
 
 type gcEntry struct {
 	generation int64
-	// keeps and unavailable are the parts of the offer's status that the offering depends on.
+	// The fields keeps and unavailable copy the parts of the offer's status that the offering
+	// record depends on.
 	keeps       bool
 	unavailable string
 	due         time.Time
 }
 
-// due returns the time of an offer's next garbage collection. Zero means now.
+// due returns the time of an offer's next garbage collection. The zero time means that it is due
+// immediately.
 func (u *gcSchedule) due(k Key, o *v1alpha1.ComputeOffer) time.Time {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -68,7 +71,8 @@ func (r *offerReconciler) collectGarbage(ctx context.Context, k Key, own market.
 	if err != nil {
 		return 0, err
 	}
-	// A guest whose receipt was lost in a restore gets no event, and the loops below do not find it.
+	// Enqueue the request of every guest too. If a guest's receipt was lost in a restore from a
+	// backup, no event arrives for that guest, and the loops below do not find it.
 	for _, d := range r.API.Guests(k) {
 		if did, key := market.SplitURI(d.Annotations[market.AnnotationRFP]); did != "" && receipts[d.Name] == nil {
 			r.Enqueue(Key{k.Workspace, k.Offer, did, key.RKey})
@@ -111,8 +115,8 @@ func (r *offerReconciler) collectGarbage(ctx context.Context, k Key, own market.
 	return open, writeErr
 }
 
-// expired reports whether a final receipt is older than recordRetention by the bidder's clock, and its disk
-// is no longer kept.
+// expired reports whether a final receipt can be deleted. The receipt must be older than
+// recordRetention by the bidder's clock, and the guest's disk must no longer be kept.
 func (r *offerReconciler) expired(v *socialweb.MarketReceipt) bool {
 	when := v.CreatedAt
 	if v.EndsAt != nil {

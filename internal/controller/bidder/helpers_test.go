@@ -80,8 +80,8 @@ func (s *Observed) withReceipt(t *testing.T) *Observed {
 	return s
 }
 
-// runningGuest returns the observed state of a claim whose guest is ready and whose receipt is in
-// the state held.
+// runningGuest returns the observed state of a claimed request. Its guest is ready, and its receipt
+// is in the state "held".
 func runningGuest(t *testing.T) *Observed {
 	s := request().withBid(t)
 	s.award(&s.Bid.Ref).withReceipt(t)

@@ -11,11 +11,13 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// This file decides how long the disk of an ended guest is kept. The period is fixed when the deployment is
-// created, so nothing that the requester writes later can shorten it. The provider starts counting at the
-// deletion, which is never earlier than the time from which a receipt's keptUntil is computed.
+// This file decides how long the disk of an ended guest is kept. This retention period is fixed
+// when the deployment is created, so nothing that the requester writes later can shorten it. The
+// provider's retention period starts when the guest is deleted. A receipt's keptUntil is computed
+// from that time or an earlier one, so it never promises too much.
 
-// absentFactor multiplies the period if a guest ends because its requester is gone.
+// absentFactor multiplies the disk's retention period if a guest ends because its requester is
+// gone.
 const absentFactor = 7
 
 // canKeep reports whether a hosting controller has confirmed that the offer's provider keeps disks.
@@ -28,14 +30,15 @@ func offersKeep(o *v1alpha1.ComputeOffer) bool {
 	return canKeep(o, o.Spec.Provider) && ptr.Deref(o.Spec.KeepEndedSeconds, 0) > 0
 }
 
-// agreedPeriod returns the period for a new guest, in seconds.
+// agreedPeriod returns the retention period for a new guest's disk, in seconds. It is the shorter
+// of the offered and the requested period.
 func agreedPeriod(o *v1alpha1.ComputeOffer, rfp *socialweb.MarketRfp) *int32 {
 	offered := int64(ptr.Deref(o.Spec.KeepEndedSeconds, 0))
 	return new(int32(min(offered, ptr.Deref(rfp.KeepSeconds, offered))))
 }
 
-// period returns how long the provider will keep a deployment's disk, in seconds. known is false if only the
-// ledger has the answer.
+// period returns how long the provider will keep a deployment's disk, in seconds. The second result
+// is false if the period is recorded only in the provider's ledger.
 func (s *Observed) period(d *v1alpha1.ManagedDeployment) (seconds int64, known bool) {
 	if n, err := strconv.ParseInt(d.Annotations[v1alpha1.AnnotationKeepSeconds], 10, 32); err == nil {
 		return n, true
@@ -48,14 +51,16 @@ func (s *Observed) period(d *v1alpha1.ManagedDeployment) (seconds int64, known b
 	case d.Annotations[v1alpha1.AnnotationRebuild] != "":
 		return 0, false
 	}
-	// An earlier release created the guest. A period of 0 is reported as unknown, because the guest
-	// may have been undeleted, and the disk must then be kept for as long as was promised before.
+	// An earlier version of the bidder created the guest and recorded no period, so use the
+	// offer's. If that is 0, report the period as unknown. The guest may have been undeleted, and
+	// in that case its disk must be kept for as long as was originally promised.
 	offered := int64(ptr.Deref(s.Offer.Spec.KeepEndedSeconds, 0))
 	return offered, offered > 0
 }
 
-// mayHoldData reports whether a deployment's disk may have been handed over. The status is evidence too,
-// because a restore of the bidder's account can reset a receipt.
+// mayHoldData reports whether a deployment's disk may have been handed over to the requester. It
+// checks the deployment's status as well as the receipt, because restoring the bidder's account
+// from a backup can reset the receipt.
 func (s *Observed) mayHoldData(d *v1alpha1.ManagedDeployment) bool {
 	switch d.Status.Phase {
 	case v1alpha1.DeploymentReady, v1alpha1.DeploymentDegraded, v1alpha1.DeploymentStopped, v1alpha1.DeploymentEnded:
@@ -64,7 +69,8 @@ func (s *Observed) mayHoldData(d *v1alpha1.ManagedDeployment) bool {
 	return d.Spec.KeptDisk != "" || s.Receipt == nil || len(s.Receipt.Value.SshHostKeys) > 0 || s.Receipt.Value.Disk != nil
 }
 
-// end returns a decision to delete the deployment and to keep its disk for factor times the period.
+// end returns a decision to delete the deployment. The disk is kept for its retention period
+// multiplied by the given factor.
 func (s *Observed) end(factor int64) Decision {
 	d := s.Deployment
 	seconds, known := s.period(d)
@@ -76,7 +82,8 @@ func (s *Observed) end(factor int64) Decision {
 	return Decision{Delete: true, KeepSeconds: &seconds}
 }
 
-// endFinished is like end for a guest that nobody can use anymore. It discards a disk that was never handed over.
+// endFinished returns a decision to delete the deployment of a guest that nobody can use anymore.
+// The disk is kept for its retention period, unless it was never handed over to the requester.
 func (s *Observed) endFinished() Decision {
 	if s.mayHoldData(s.Deployment) {
 		return s.end(1)
@@ -84,7 +91,8 @@ func (s *Observed) endFinished() Decision {
 	return s.end(0)
 }
 
-// keptUntil returns until when the disk of the request's ended guest is kept, or the zero time.
+// keptUntil returns the time until which the disk of the request's ended guest is kept. It returns
+// the zero time if the disk is not kept.
 func (s *Observed) keptUntil() time.Time {
 	d := cmp.Or(s.Deployment, s.LastDeployment)
 	if d == nil {
@@ -128,7 +136,8 @@ func (s *Observed) describeKept(r *socialweb.MarketReceipt) {
 	r.KeptUntil, r.Disk = new(until.UTC().Format(time.RFC3339)), &disk
 }
 
-// describePeriod states the period in a held receipt. The receipts of earlier releases are not rewritten for it.
+// describePeriod adds the disk's retention period to a held receipt. It adds nothing for a guest
+// that an earlier version created, so that the guest's receipt is not rewritten.
 func (s *Observed) describePeriod(r *socialweb.MarketReceipt) {
 	d := s.Deployment
 	if seconds := d.Spec.KeepSeconds; seconds != nil && (*seconds == 0 || canKeep(s.Offer, d.Spec.Provider)) {

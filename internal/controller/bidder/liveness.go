@@ -14,11 +14,12 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// downtimeThreshold is the age of an offering above which the bidder is assumed to have been down.
+// If the offering record is older than downtimeThreshold, the bidder assumes that it has been down.
 const downtimeThreshold = 2 * gcInterval
 
-// livenessTracker tracks how long each request has had the same liveness problem. A restart resets it, which only
-// keeps guests longer.
+// livenessTracker tracks how long each request has had the same liveness problem, such as an
+// expired heartbeat. A restart resets the tracker. This is safe, because it can only delay the
+// deletion of a guest.
 type livenessTracker struct {
 	mu      sync.Mutex // guards streaks
 	streaks map[Key]livenessStreak
@@ -29,8 +30,8 @@ type livenessStreak struct {
 	first, last time.Time
 }
 
-// record notes a problem and returns when it was first observed. A long gap between observations
-// restarts the count.
+// record stores an observation of a problem, and returns when the problem was first observed. After
+// a long gap between observations, the problem counts as new.
 func (e *livenessTracker) record(k Key, now time.Time, why string) time.Time {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -46,7 +47,7 @@ func (e *livenessTracker) record(k Key, now time.Time, why string) time.Time {
 	return l.first
 }
 
-// requestsOf returns the requests of an offer's requester that have a liveness problem.
+// requestsOf returns the requests that have a liveness problem, for one offer and requester.
 func (e *livenessTracker) requestsOf(requester Key) (requests []Key) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -58,7 +59,8 @@ func (e *livenessTracker) requestsOf(requester Key) (requests []Key) {
 	return requests
 }
 
-// heartbeatChanged enqueues the requests of an offer's requester whose notice a new heartbeat may cancel.
+// heartbeatChanged enqueues the requests for one offer and requester that have a liveness problem.
+// A new heartbeat may cancel the notice that their guests will be deleted.
 func (r *Reconciler) heartbeatChanged(requester Key) {
 	r.enqueueAll(r.requestReconciler.liveness.requestsOf(requester))
 }
@@ -69,8 +71,9 @@ func (e *livenessTracker) forget(k Key) {
 	delete(e.streaks, k)
 }
 
-// cancelNotices removes pending notices from the receipts. After downtime, the bidder cannot know whether a
-// requester was absent the whole time. A requester that is still absent gets a new notice.
+// cancelNotices removes the pending notices of deletion from the receipts. After its own downtime,
+// the bidder cannot know whether a requester was absent the whole time. A requester that is still
+// absent gets a new notice.
 func (r *offerReconciler) cancelNotices(ctx context.Context, o *v1alpha1.ComputeOffer, did string, own market.Own) error {
 	receipts, err := own.List(ctx, lexicons.MarketReceipt)
 	if err != nil {

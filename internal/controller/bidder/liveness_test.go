@@ -50,8 +50,8 @@ func TestNoticeOfEarlierReleaseKeepsItsDeadline(t *testing.T) {
 	}
 }
 
-// The notice expires while the host sleeps. The first read after the wake-up may fail only because the
-// host's network is not up yet.
+// The notice of a guest's deletion expires while the host sleeps. The guest must survive a failed
+// read right after the wake-up, because the host's network may not be up yet.
 func TestSleepDoesNotCountAsObservedAbsence(t *testing.T) {
 	in := newInstallation(t, false)
 	in.requester.readErr = errUnavailable

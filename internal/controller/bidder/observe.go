@@ -67,7 +67,7 @@ func (r *requestReconciler) observe(ctx context.Context, k Key, o *v1alpha1.Comp
 	return s, nil
 }
 
-// named returns the deployment with the given name, or nil.
+// The named function returns the deployment with the given name, or nil.
 func named(all []*v1alpha1.ManagedDeployment, name string) *v1alpha1.ManagedDeployment {
 	if i := slices.IndexFunc(all, func(d *v1alpha1.ManagedDeployment) bool { return d.Name == name }); i >= 0 {
 		return all[i]
@@ -75,8 +75,8 @@ func named(all []*v1alpha1.ManagedDeployment, name string) *v1alpha1.ManagedDepl
 	return nil
 }
 
-// tracksLiveness reports whether the duration of a liveness problem matters: the guest is under notice, or
-// another installation owns its receipt.
+// tracksLiveness reports whether the duration of a liveness problem matters. It matters if the
+// receipt announces the guest's deletion, or if another installation owns the receipt.
 func (s *Observed) tracksLiveness() bool {
 	return s.Receipt != nil && (s.Receipt.Value.EndsAt != nil || s.Receipt.Value.Claimant != claimant(s.Offer))
 }
@@ -112,8 +112,8 @@ func (r *requestReconciler) readRequester(ctx context.Context, k Key, s *Observe
 		return h
 	}
 	if h.Award != nil && h.Award.Value.Bid == nil && s.Deployment != nil && s.Receipt != nil && s.Receipt.Value.State == market.ReceiptHeld {
-		// The requester lost the guest's award, and then closed the rfp because it appeared to be
-		// abandoned. That is not a release.
+		// An award without a bid closes the rfp. The requester wrote this one because it had lost
+		// the guest's original award, so the rfp appeared to be abandoned. That is not a release.
 		h.Award = nil
 	}
 	switch {
@@ -148,7 +148,8 @@ func (r *requestReconciler) remote(k Key) getter {
 	}
 }
 
-// checkCapacity caches the rfp, and sets h.Full if the offer cannot host its guest.
+// checkCapacity caches the rfp, and sets h.Full if the offer has no capacity for the requested
+// guest.
 func (r *requestReconciler) checkCapacity(k Key, s *Observed, h *RequesterState) {
 	r.rfps.add(k, h.RFP)
 	guests := r.API.Guests(k)

@@ -20,15 +20,16 @@ type Observed struct {
 	Receipt *Record[socialweb.MarketReceipt]
 	// Deployment is the deployment for the award, or nil.
 	Deployment *v1alpha1.ManagedDeployment
-	// Unlinked is a deployment with the request's name that belongs to no offer, because an
-	// operator has recreated it. Deployment is then nil.
+	// Unlinked is set if a deployment has the request's name but belongs to no offer, because an
+	// operator has recreated it. In that case, the Deployment field is nil.
 	Unlinked *v1alpha1.ManagedDeployment
 	// Deleted is true if this process has seen the deployment being deleted. Released is true if
 	// this process deleted the deployment because the award was released.
 	Deleted, Released bool
 	// LastDeployment is the deployment at the time of its deletion. It is set if Deleted is true.
 	LastDeployment *v1alpha1.ManagedDeployment
-	// Refused is why the API server rejected the deployment, or empty.
+	// Refused is the reason why the API server rejected the deployment. It is empty if there was no
+	// rejection.
 	Refused string
 	// Remote holds the requester's records. It is nil until they are read.
 	Remote *RequesterState
@@ -39,19 +40,23 @@ type Observed struct {
 
 // RequesterState holds the requester's records for one request.
 type RequesterState struct {
-	// Err is set if the requester is unreadable. Otherwise, a record that was read and is nil is proven to
-	// be absent.
+	// Err is set if the requester's repository cannot be read. If Err is nil, a read that returned
+	// nil proves that the record does not exist.
 	Err   error
 	RFP   *Record[socialweb.MarketRfp]
 	Award *Record[socialweb.MarketAward]
-	// Heartbeat belongs to the award's holder. It is read only if a guest exists.
+	// Heartbeat is the heartbeat record of the installation that holds the award. It is read only
+	// if a guest exists.
 	Heartbeat *Record[socialweb.MarketRequester]
-	// Since is when the current liveness problem was first observed, or the last wake-up if that is later. It is
-	// valid only if tracksLiveness is true.
+	// Since is the time at which the current liveness problem was first observed. If the host has
+	// woken from sleep since then, it is the time of the wake-up. It is valid only if
+	// tracksLiveness returns true.
 	Since time.Time
-	// Disk is the kept disk that the rfp undeletes. It is nil if this installation has no such disk for the requester.
+	// Disk is the kept disk that the rfp asks to undelete. It is nil if this installation has no
+	// such disk for the requester.
 	Disk *socialweb.MarketReceipt_Disk
-	// Full is why the offer has no capacity for the guest, or empty.
+	// Full is the reason why the offer has no capacity for the guest. It is empty if there is
+	// enough capacity.
 	Full string
 }
 
@@ -65,19 +70,22 @@ type Record[T any] struct {
 type Decision struct {
 	// ReadRequester asks the caller to read the requester's records and decide again.
 	ReadRequester bool
-	// Bid or Receipt is a record to write in place of the current one.
+	// Bid and Receipt, if set, are records to write in place of the current ones.
 	Bid     *socialweb.MarketBid
 	Receipt *socialweb.MarketReceipt
 	// Withdraw deletes the bid.
 	Withdraw bool
-	// Create is a deployment to create. Delete deletes the existing one.
+	// Create, if set, is a deployment to create. If Delete is true, the existing deployment is
+	// deleted.
 	Create *v1alpha1.ManagedDeployment
 	Delete bool
-	// KeepSeconds, if set, replaces the deployment's period for keeping its disk before Delete.
+	// KeepSeconds, if set, is a new retention period for the disk. It is written to the deployment
+	// before the deployment is deleted.
 	KeepSeconds *int64
-	// Link is the Unlinked deployment with the labels and annotations to write.
+	// Link, if set, is a copy of Observed.Unlinked with the labels and annotations that attach it
+	// to the offer.
 	Link *v1alpha1.ManagedDeployment
-	// SetPower is the deployment with the power request to write.
+	// SetPower, if set, is a copy of the deployment with a new power request to write.
 	SetPower *v1alpha1.ManagedDeployment
 	// Problem is the reason to report on the offer. Empty means that there is none.
 	Problem string

@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	// gcInterval is how often an offer's records are checked and its offering is refreshed. The offering is
-	// the bidder's heartbeat.
+	// gcInterval is how often an offer's records are garbage collected and its offering record is
+	// refreshed. The offering record serves as the bidder's heartbeat.
 	gcInterval = 24 * time.Hour
 	// refreshAfter is the age at which an unchanged offering is rewritten.
 	refreshAfter = 20 * time.Hour
@@ -133,8 +133,9 @@ func (r *offerReconciler) sync(ctx context.Context, k Key, o *v1alpha1.ComputeOf
 	return requeueAt, err
 }
 
-// syncPublished publishes an active offer and collects its garbage when that is due. waits names a
-// deployment that no provider has picked up, or is empty.
+// syncPublished publishes an active offer, and deletes its expired records if a garbage collection
+// is due. The waits argument is the name of a deployment that no provider has picked up, or is
+// empty.
 func (r *offerReconciler) syncPublished(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, did string, own market.Own, waits string) (requeueAt time.Time, err error) {
 	now, ref := r.Clock.Now(), o.Status.Offering
 	due, collected := r.gc.due(k, o), false
@@ -144,7 +145,8 @@ func (r *offerReconciler) syncPublished(ctx context.Context, k Key, o *v1alpha1.
 			return time.Time{}, err
 		}
 		ref = &v1alpha1.RecordReference{URI: published.Uri, CID: published.Cid}
-		// Requests are dropped until the cache shows the DID. That update enqueues the offer.
+		// Requests are ignored until the cached offer has its DID in the status, so postpone the
+		// garbage collection, which enqueues requests. The status update enqueues the offer again.
 		if due, collected = now.Add(gcInterval), o.Status.DID != ""; collected {
 			if _, err := r.collectGarbage(ctx, k, own); err != nil {
 				return time.Time{}, err
@@ -174,8 +176,9 @@ func (r *Environment) followed(k Key, o *v1alpha1.ComputeOffer) []string {
 	return slices.Compact(dids)
 }
 
-// conflictingOffer returns another offer of the same account that takes precedence over o, or nil. An account has
-// only one offering, and one bid per request.
+// conflictingOffer returns another offer of the same account that takes precedence over o, or nil.
+// Only one offer can be active, because an account has only one offering record and one bid per
+// request.
 func (r *offerReconciler) conflictingOffer(k Key, o *v1alpha1.ComputeOffer) *v1alpha1.ComputeOffer {
 	if len(r.API.Guests(k)) > 0 {
 		return nil // an offer with guests never yields
@@ -192,7 +195,8 @@ func (r *offerReconciler) conflictingOffer(k Key, o *v1alpha1.ComputeOffer) *v1a
 	return nil
 }
 
-// yieldTo deactivates o in favor of first. It does not change the account's records.
+// yieldTo deactivates the offer o in favor of the other given offer. It does not change the
+// account's records.
 func (r *offerReconciler) yieldTo(ctx context.Context, k Key, o, first *v1alpha1.ComputeOffer) error {
 	r.deactivate(k)
 	if o.DeletionTimestamp != nil {
@@ -273,7 +277,8 @@ func offering(o *v1alpha1.ComputeOffer) *socialweb.MarketOffering {
 	return v
 }
 
-// finalize removes the offering and the finalizer of a deleted offer once it has no guests, claims or open bids.
+// finalize removes the offering record and the finalizer of a deleted offer, once the offer has no
+// guests, claims or open bids.
 func (r *offerReconciler) finalize(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, own market.Own, guests int) error {
 	open, err := r.collectGarbage(ctx, k, own)
 	if err != nil {
@@ -316,8 +321,9 @@ func (r *offerReconciler) updateStatus(ctx context.Context, k Key, o *v1alpha1.C
 // pickupTimeout is how long a hosting controller may take to pick up a new deployment.
 const pickupTimeout = time.Minute
 
-// stalledGuest returns the name of a deployment of the offer's provider that has exceeded pickupTimeout, or
-// "". soon is when to check again, or zero if no deployment is waiting.
+// stalledGuest returns the name of a deployment that the offer's provider has not picked up within
+// pickupTimeout, or "". The second result is the time at which to check again. It is zero if no
+// deployment is waiting.
 func stalledGuest(o *v1alpha1.ComputeOffer, guests []*v1alpha1.ManagedDeployment, now time.Time) (name string, soon time.Time) {
 	for _, g := range guests {
 		taken := meta.FindStatusCondition(g.Status.Conditions, v1alpha1.ConditionReady) != nil && g.Status.DiagnosticCode != codeProviderUnknown

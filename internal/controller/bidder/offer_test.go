@@ -136,7 +136,8 @@ func TestSecondOfferOfAnAccount(t *testing.T) {
 	reconcile("b-second")
 	want("b-second", reasonPublished)
 
-	// An offer that already has guests keeps the account, even if another offer is older.
+	// An offer that already has guests remains the account's active offer, even if another offer is
+	// older.
 	add("older", time.Hour)
 	p.guests["b-second"] = []*v1alpha1.ManagedDeployment{{}}
 	reconcile("older", "b-second")
@@ -170,8 +171,8 @@ func TestOfferWithoutAnAccount(t *testing.T) {
 	}
 }
 
-// An offer that admits anyone gets a condition if the bidder can only discover the requests of
-// named requesters.
+// If an offer admits anyone, but the bidder can discover only the requests of accounts that are
+// listed by DID, a condition of the offer reports this.
 func TestOpenOfferReportsMissingDiscovery(t *testing.T) {
 	for named, want := range map[bool]string{true: reasonUnheard, false: reasonPublished} {
 		o := anOffer()

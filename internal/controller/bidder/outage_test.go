@@ -39,7 +39,8 @@ func (a *flakyAccount) Put(ctx context.Context, key atproto.Key, value map[strin
 	return a.records.Put(ctx, key, value, was)
 }
 
-// installation is a freshly started bidder with one held guest, and that guest's requester.
+// installation simulates a freshly started bidder that hosts one guest with a held receipt. It also
+// simulates that guest's requester.
 type installation struct {
 	*provider
 	t                  *testing.T
@@ -92,7 +93,7 @@ func (in *installation) List(ctx context.Context, _, collection string) (map[str
 	return in.requester.List(ctx, collection)
 }
 
-// ready reconciles the given keys and then the offer, and returns its Ready condition.
+// ready reconciles the given keys and then the offer, and returns the offer's Ready condition.
 func (in *installation) ready(keys ...Key) metav1.Condition {
 	for _, k := range append(keys, guestKey.offerKey()) {
 		if _, err := in.r.Reconcile(in.t.Context(), k); err != nil && !apierrors.IsTooManyRequests(err) && !errors.Is(err, errUnavailable) {

@@ -24,21 +24,23 @@ func withPower(d *v1alpha1.ManagedDeployment, award *socialweb.MarketAward) *v1a
 	return d
 }
 
-// powerOutdated reports whether the guest's award has a power request that the deployment lacks. A
-// missing or unreadable award changes nothing, and a placeholder takes its spec from the ledger first.
+// powerOutdated reports whether the guest's award has a power request that the deployment lacks. It
+// returns false if the award is missing or unreadable. It also returns false for a placeholder
+// deployment, whose spec must first be rebuilt from the ledger.
 func (s *Observed) powerOutdated() bool {
 	award := s.Remote.Award
 	return award != nil && market.Same(award.Value.Bid, s.bidOf()) && s.Deployment.Annotations[v1alpha1.AnnotationRebuild] == "" &&
 		market.ReadPower(award.Value.Power) != powerOf(s.Deployment)
 }
 
-// powerMayDiffer is like powerOutdated for an award that was listed without a proof.
+// powerMayDiffer is like powerOutdated, but takes an award from a list response, which has no
+// cryptographic proof.
 func powerMayDiffer(record *atproto.Record, d *v1alpha1.ManagedDeployment) bool {
 	award, err := market.Decode[socialweb.MarketAward](lexicons.MarketAward, record)
 	return err == nil && market.ReadPower(award.Power) != powerOf(d)
 }
 
-// reasonPowerCut is provider.ReasonPowerCut.
+// reasonPowerCut has the same value as provider.ReasonPowerCut.
 const reasonPowerCut = "PowerCut"
 
 // stopCauses maps the reason of a Stopped guest to stop.cause in its receipt.
@@ -49,8 +51,9 @@ var stopCauses = map[string]string{
 	socialwebv1alpha1.ReasonSuspended:  market.StoppedByHost,
 }
 
-// describePower confirms the deployment's power request in the receipt. The guest must be Running or
-// Stopped. Until the provider has applied the request, the receipt keeps describing the previous one.
+// describePower confirms the deployment's power request in the receipt. The guest must be Running
+// or Stopped. Until the provider has applied the request, the receipt keeps describing the previous
+// power request.
 func describePower(r *socialweb.MarketReceipt, d *v1alpha1.ManagedDeployment) {
 	if d.Status.ObservedGeneration != d.Generation || d.Status.DiagnosticCode == codeLedgerAhead {
 		return

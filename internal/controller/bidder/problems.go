@@ -13,8 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// Requests report these reasons on their offer. The first two are reasons of the Ready condition,
-// and the others are reasons of RecoveryNeeded.
+// These are the reasons that a request can report in the status of its offer. The first two belong
+// to the Ready condition, and the others belong to the RecoveryNeeded condition.
 const (
 	reasonRateLimited       = "RateLimited"
 	reasonPrivatePDS        = "PrivatePDS"
@@ -25,14 +25,16 @@ const (
 
 const messageRateLimited = "the account's PDS is rate limiting the bidder, so bids and receipts are delayed until the limit resets; released guests are still stopped"
 
-// problems collects the reasons that block the requests of each offer. Every request is
-// reconciled again after a restart, so they need not be stored. The zero value is ready to use.
+// problems collects the reasons why the requests of each offer are blocked. The reasons are kept
+// only in memory, because every request is reconciled again after a restart. The zero value is
+// ready to use.
 type problems struct {
 	mu      sync.Mutex
 	reasons map[Key]string
 }
 
-// set records the reason for a key, or clears it if empty, and reports whether it changed.
+// set stores the reason for a key, and reports whether the reason changed. An empty reason removes
+// the key's entry.
 func (p *problems) set(k Key, reason string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -55,8 +57,8 @@ func (p *problems) get(k Key) string {
 	return p.reasons[k]
 }
 
-// of returns one affected key for each reason of an offer. It picks the smallest key, which keeps
-// the messages stable.
+// The of method maps each reason that an offer's requests have reported to one affected key. It
+// picks the smallest key, which keeps the messages stable.
 func (p *problems) of(offer Key) map[string]*Key {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -76,7 +78,7 @@ func (p *problems) forget(offer Key) {
 	maps.DeleteFunc(p.reasons, func(k Key, _ string) bool { return k.offerKey() == offer })
 }
 
-// report records what blocks a key, and enqueues the offer if that has changed.
+// report stores the reason why a key is blocked, and enqueues the offer if the reason has changed.
 func (r *Environment) report(k Key, reason string) {
 	if r.problems.set(k, reason) {
 		r.Enqueue(k.offerKey())

@@ -8,8 +8,9 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// overQuota returns the reason for a receipt if a TenantQuota has rejected the deployment, and ""
-// otherwise. Such a rejection usually outlasts the requester's timeout, so it is not retried.
+// overQuota returns the failure reason to put in the receipt if a TenantQuota has rejected the
+// deployment. Otherwise, it returns "". Such a rejection is not retried, because the quota usually
+// stays exhausted for longer than the requester waits.
 func overQuota(err error) string {
 	var status apierrors.APIStatus
 	if !apierrors.IsForbidden(err) || !errors.As(err, &status) || status.Status().Details == nil {
@@ -28,8 +29,9 @@ func overQuota(err error) string {
 	return reason
 }
 
-// refusal returns the reason for a receipt if the API has refused a deployment permanently, and ""
-// otherwise. It names only a field: the API's message repeats the requester's values.
+// refusal returns the failure reason to put in the receipt if the API server has rejected a
+// deployment permanently. Otherwise, it returns "". The reason names only the invalid field,
+// because the server's message would repeat the requester's values.
 func refusal(err error) string {
 	if !apierrors.IsInvalid(err) && !apierrors.IsBadRequest(err) && !apierrors.IsRequestEntityTooLargeError(err) {
 		return overQuota(err)

@@ -25,8 +25,8 @@ const (
 )
 
 const (
-	// accountInterval is how often the conditions of an offer's AtprotoRepo are read, and the maximum backoff while
-	// the host has no network.
+	// accountInterval is how often the conditions of an offer's AtprotoRepo are read. It is also
+	// the maximum backoff while the host has no network.
 	accountInterval = 30 * time.Second
 	// requesterGrace is how long a requester's PDS must be unreachable before that affects the offer.
 	requesterGrace = 15 * time.Second
@@ -58,8 +58,8 @@ func unavailableReason(o *v1alpha1.ComputeOffer) string {
 	return c.Reason + " (" + causes[c.Reason] + ")"
 }
 
-// setPublished sets the Ready condition of an offer whose offering is published. waits names a deployment that
-// no provider has picked up, or is empty.
+// setPublished sets the Ready condition of an offer whose offering record is published. The waits
+// argument is the name of a deployment that no provider has picked up, or is empty.
 func (r *offerReconciler) setPublished(s *v1alpha1.ComputeOfferStatus, o *v1alpha1.ComputeOffer, waits string) {
 	unreachable := r.unreachable()
 	switch provider, images := failing(o, v1alpha1.ConditionProviderReady), failing(o, v1alpha1.ConditionImagesReady); {
@@ -79,7 +79,8 @@ func (r *offerReconciler) setPublished(s *v1alpha1.ComputeOfferStatus, o *v1alph
 	}
 }
 
-// isOutage reports whether a call for the account's records has failed because its PDS did not respond.
+// isOutage reports whether a call for the account's records has failed because the account's PDS
+// did not respond.
 func isOutage(err error) bool {
 	return apierrors.IsServiceUnavailable(err) || apierrors.IsTimeout(err)
 }
@@ -94,7 +95,8 @@ func (r *offerReconciler) probeAccount(ctx context.Context, k Key, o *v1alpha1.C
 	return err
 }
 
-// reportOutage shows in an offer's status that its own PDS is unreachable, and returns when to retry.
+// reportOutage writes to an offer's status that the PDS of the offer's account is unreachable, and
+// returns when to retry.
 func (r *offerReconciler) reportOutage(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, cause error) (time.Time, error) {
 	klog.FromContext(ctx).V(1).Info("Failed to reach the offer's PDS, retrying", "err", cause)
 	return r.outages.between(k, r.Clock.Now(), retryFirst, accountInterval), r.updateStatus(ctx, k, o, func(s *v1alpha1.ComputeOfferStatus) {
@@ -112,7 +114,8 @@ func (r *offerReconciler) allRequestersUnreachable(k Key, o *v1alpha1.ComputeOff
 	})
 }
 
-// readinessLog logs each problem of an offer once, and its recovery. The zero value is ready to use.
+// readinessLog logs each problem of an offer once, and logs again when the offer recovers. The zero
+// value is ready to use.
 type readinessLog struct {
 	mu      sync.Mutex
 	reasons map[Key]string // the logged reason and message of offers that are not Ready

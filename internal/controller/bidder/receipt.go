@@ -13,24 +13,25 @@ const (
 	// noticePeriod is the grace period after a heartbeat expires. The bidder must also observe a problem
 	// continuously for this long before it deletes the guest.
 	noticePeriod = 24 * time.Hour
-	// noticeInterval is the requeue interval while a guest is under notice.
+	// noticeInterval is the requeue interval while a guest's receipt announces that the guest will
+	// be deleted.
 	noticeInterval = 6 * time.Hour
 	// livenessGrace is the age at which a guest becomes subject to liveness checks.
 	livenessGrace = time.Hour
-	// maxOutageBackoff is the maximum backoff while the requester of a guest is unreadable. The
-	// requester may have released the guest.
+	// maxOutageBackoff is the maximum backoff while the repository of a guest's requester cannot be
+	// read. It is short because the requester may have released the guest in the meantime.
 	maxOutageBackoff = 15 * time.Minute
 )
 
-// young reports whether the guest was claimed less than livenessGrace ago.
+// young reports whether the time since the guest was claimed is shorter than livenessGrace.
 func (s *Observed) young() bool {
 	at, err := time.Parse(time.RFC3339, s.Receipt.Value.CreatedAt)
 	return err == nil && s.Now.Sub(at).Abs() < livenessGrace
 }
 
-// checkLiveness gives notice when the requester appears to be gone, and deletes the guest when the notice
-// expires. The deadline is in the receipt, so it survives a restart. The requester can cancel the
-// notice by writing the missing record.
+// checkLiveness handles a requester that appears to be gone. It first publishes a notice in the
+// receipt, and deletes the guest when the notice expires. The deadline survives a restart because
+// it is in the receipt. The requester can cancel the notice by writing the missing record.
 func (s *Observed) checkLiveness() Decision {
 	why, timeout := s.livenessProblem(s.Remote)
 	if why == "" {
@@ -54,9 +55,9 @@ func (s *Observed) checkLiveness() Decision {
 	return Decision{RequeueAt: s.Now.Add(noticeInterval)}
 }
 
-// livenessProblem returns why the requester appears to be gone and how long to tolerate that, or "" if it is
-// alive. The requester's clock only determines when the notice starts. A new heartbeat restarts or
-// cancels the notice.
+// livenessProblem returns the reason why the requester appears to be gone, and how long to tolerate
+// the problem. The reason is empty if the requester is alive. The requester's clock determines only
+// when the notice starts. A new heartbeat restarts or cancels the notice.
 func (s *Observed) livenessProblem(h *RequesterState) (why string, timeout time.Duration) {
 	unheard := time.Duration(*s.Offer.Spec.KeepUnreachableSeconds) * time.Second
 	switch {
@@ -88,7 +89,8 @@ func (s *Observed) bidOf() *market.Ref {
 	return bid
 }
 
-// lost chooses the final receipt for a held guest whose deployment was deleted.
+// The lost method chooses the final receipt for a guest whose deployment was deleted while its
+// receipt was held.
 func (s *Observed) lost() Decision {
 	if s.Released {
 		return s.setState(market.ReceiptReleased, "")
@@ -111,8 +113,8 @@ func (s *Observed) lost() Decision {
 	return s.setState(market.ReceiptFailed, "the guest is lost")
 }
 
-// syncReceipt updates the receipt to match the guest. A notice from the provider takes precedence over the
-// bidder's notice.
+// syncReceipt updates the receipt to match the guest. If both the provider and the bidder have
+// announced the guest's end, the provider's notice takes precedence.
 func (s *Observed) syncReceipt(endsAt, reason *string) Decision {
 	r, d := *s.Receipt.Value, s.Deployment
 	r.EndsAt, r.Reason = endsAt, reason
@@ -193,8 +195,8 @@ func (s *Observed) setEnded(g *v1alpha1.GuestStatus) Decision {
 	return n
 }
 
-// legacyReasons translates the notice reasons that earlier releases wrote to receipts. A changed
-// reason restarts the notice, so add a pair here when you reword one in livenessProblem.
+// legacyReasons translates the notice reasons that earlier versions wrote to receipts. A changed
+// reason restarts the notice, so add a pair here when you reword a reason in livenessProblem.
 var legacyReasons = strings.NewReplacer(
 	"the requester can't be read", "the requester's repository is unreachable",
 	"the requester has no award for it", "the requester has no award for the guest",

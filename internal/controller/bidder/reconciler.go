@@ -38,8 +38,8 @@ func (k Key) GetName() string {
 
 func (k Key) offerKey() Key { return Key{Workspace: k.Workspace, Offer: k.Offer} }
 
-// wellFormed reports whether the account and record key are valid. They come from other parties'
-// servers and are written to records, annotations and logs.
+// wellFormed reports whether the key's account and record key are valid. These values come from
+// other parties' servers, and are written to records, annotations and logs.
 func (k Key) wellFormed() bool {
 	_, err := syntax.ParseDID(k.Requester)
 	if err == nil && k.RKey != "" {
@@ -81,8 +81,9 @@ type API interface {
 	SetPower(ctx context.Context, workspace string, d *v1alpha1.ManagedDeployment) error
 	// Delete deletes a deployment if its UID matches.
 	Delete(ctx context.Context, workspace string, d *v1alpha1.ManagedDeployment) error
-	// Account returns the DID of a writable AtprotoRepo, or the reason why it is not writable. If it returns
-	// both, the AtprotoRepo's conditions suggest that its PDS is unreachable.
+	// Account returns the DID of a writable AtprotoRepo, or the reason why the AtprotoRepo is not
+	// writable. It returns both a DID and a reason if the AtprotoRepo's conditions suggest that the
+	// PDS is unreachable.
 	Account(ctx context.Context, workspace, repo string) (did, reason string, err error)
 	// UpdateOffer writes an offer's status if the resourceVersion is current.
 	UpdateOffer(ctx context.Context, workspace string, o *v1alpha1.ComputeOffer) error
@@ -103,15 +104,16 @@ type Environment struct {
 	Follow func(offer Key, dids []string)
 	// NamedOnly is true if events arrive only from the requesters that an offer lists by DID.
 	NamedOnly bool
-	// Warnings is Config.Warnings.
+	// Warnings has the same meaning as Config.Warnings.
 	Warnings map[string]Warning
-	// Vouches returns the accounts for which an account has vouched. It is required for offers that admit them.
+	// Vouches returns the accounts for which the given account has vouched. It is required if an
+	// offer admits vouched accounts.
 	Vouches func(did string) (subjects []string, known bool)
-	// Unreachable is Config.Unreachable.
+	// Unreachable has the same meaning as Config.Unreachable.
 	Unreachable func() *Warning
 	// AccountInterval is how often an offer checks its AtprotoRepo. Zero disables the periodic check.
 	AccountInterval time.Duration
-	// Poller requeues a request while its award is imminent. It may be nil.
+	// Poller repeatedly requeues a request while an award for it is expected soon. It may be nil.
 	Poller *market.Poller[Key]
 	// AwakeSince returns when the bidder started or its machine last woke up. It may be nil.
 	AwakeSince func() time.Time
@@ -133,7 +135,8 @@ func (r *Environment) own(k Key, o *v1alpha1.ComputeOffer) (*market.CachedRecord
 	return r.records.Of(own, k.Workspace+"/"+o.Spec.RepoRef.Name, r.Clock), nil
 }
 
-// Reconciler routes each key to the reconciler for its job. The reconcilers share one queue.
+// Reconciler passes each key to the reconciler for offers, for requests or for resyncs. The three
+// reconcilers share one queue.
 type Reconciler struct {
 	*Environment
 
@@ -170,8 +173,8 @@ func (r *Reconciler) Reconcile(ctx context.Context, k Key) (time.Time, error) {
 	return r.requestReconciler.Reconcile(ctx, k, &admitting)
 }
 
-// requesters returns a copy of spec.requesters in which the vouched accounts are listed by DID. The
-// keyword remains only while they are unknown.
+// requesters returns a copy of spec.requesters in which the keyword "vouched" is replaced with the
+// DIDs of the vouched accounts. The keyword remains if those accounts are not known yet.
 func (r *Environment) requesters(o *v1alpha1.ComputeOffer) []string {
 	dids := slices.Clone(o.Spec.Requesters)
 	if i := slices.Index(dids, market.Vouched); i >= 0 {

@@ -32,14 +32,14 @@ func (s *Observed) recreate() Decision {
 	return Decision{Create: market.PlaceholderFor(s.Offer, s.Receipt.Value)}
 }
 
-// awaitsLedger reports whether d is a placeholder whose ledger has not been found yet.
+// awaitsLedger reports whether d is a placeholder deployment whose ledger has not been found yet.
 func awaitsLedger(d *v1alpha1.ManagedDeployment) bool {
 	return d.Annotations[v1alpha1.AnnotationRebuild] != "" && d.DeletionTimestamp == nil && d.Spec.KeptDisk == "" &&
 		len(d.Status.Guests) == 0 && d.Status.DiagnosticCode != codeIdentityUsed
 }
 
 // link attaches a recreated deployment to the offer, if a receipt or the award shows that the
-// offer's account hosts it.
+// offer's account hosts the deployment's guest.
 func (s *Observed) link() Decision {
 	d := s.Unlinked.DeepCopy()
 	switch r := s.Receipt; {
@@ -72,17 +72,19 @@ func (s *Observed) predatesOffer() bool {
 }
 
 // hostsReceiptGuest reports whether the deployment's guest is the one that the receipt describes.
-// The host keys prove it, even if a recreated offer has changed the claimant.
+// It compares the SSH host keys, which stay the same even if the offer was recreated and has a new
+// claimant ID.
 func (s *Observed) hostsReceiptGuest() bool {
 	r, guests := s.Receipt.Value, s.Deployment.Status.Guests
 	return r.State == market.ReceiptHeld && len(guests) > 0 && len(r.SshHostKeys) > 0 && slices.Equal(guests[0].SSHHostKeys, r.SshHostKeys)
 }
 
-// drainGrace is how late a drain may be announced and still be carried out.
+// drainGrace is how long after its scheduled time a drain can still be announced and carried out.
 const drainGrace = 15 * time.Minute
 
-// drainMissed reports whether the time of a drain has passed without an announcement in the
-// receipt. A restored offer can contain a drain that was cancelled after the backup.
+// drainMissed reports whether a drain is overdue and was never announced in the receipt. This can
+// happen if an offer is restored from a backup, and its drain was canceled after the backup was
+// made.
 func (s *Observed) drainMissed() bool {
 	drain, r := s.Offer.Spec.Drain, s.Receipt
 	if drain == nil || s.Deployment == nil || r == nil || market.IsFinal(r.Value.State) || s.Now.Sub(drain.At.Time) < drainGrace {

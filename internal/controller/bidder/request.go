@@ -88,8 +88,8 @@ func (r *requestReconciler) converge(ctx context.Context, k Key, o *v1alpha1.Com
 		case n.Retry:
 			return r.backoff.next(k, s.Now), nil
 		case s.Deployment != nil && s.Remote != nil && s.Remote.Err != nil:
-			// The event that caused this reconcile may have been the release. It is not delivered
-			// again, so retry soon.
+			// The event that caused this reconcile may have announced the guest's release. Events
+			// are not delivered twice, so retry soon.
 			if retry := r.backoff.between(k, s.Now, time.Second, maxOutageBackoff); n.RequeueAt.IsZero() || retry.Before(n.RequeueAt) {
 				return retry, nil
 			}

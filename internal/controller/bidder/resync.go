@@ -44,8 +44,12 @@ func (r *resyncReconciler) Reconcile(ctx context.Context, k Key, o *v1alpha1.Com
 	return r.backoff.next(k, now)
 }
 
-// enqueueMissed enqueues the requests that may have changed unnoticed: open rfps, awards without a guest, and
-// guests whose award was released or removed, or has a new power request. It skips the other guests.
+// enqueueMissed enqueues the requests whose changes the bidder may have missed:
+//   - open rfps
+//   - awards without a guest
+//   - guests whose award was released, was removed or has a new power request
+//
+// It skips all other guests.
 func (r *resyncReconciler) enqueueMissed(ctx context.Context, k Key) error {
 	rfps, err := r.Remote.List(ctx, k.Requester, lexicons.MarketRFP)
 	if err != nil {

@@ -37,8 +37,8 @@ func setSize(w *v1alpha1.Workload, providerName string, s *socialweb.MarketRfp_S
 	}
 }
 
-// exceedsCapacity reports whether an offer's guests and one more of the given size need more cpu,
-// memory or storage than the offer's capacity, which must not be nil.
+// exceedsCapacity reports whether adding a guest of the given size would exceed the offer's
+// capacity for cpu, memory or storage. The offer's capacity must not be nil.
 func exceedsCapacity(o *v1alpha1.ComputeOffer, size *socialweb.MarketRfp_Size, guests []*v1alpha1.ManagedDeployment) bool {
 	var cpu, memory, storage resource.Quantity
 	add := func(s guestsize.Size) {

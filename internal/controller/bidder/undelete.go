@@ -13,9 +13,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// This file handles a request that undeletes a kept disk. Its deployment starts as a placeholder, so the guest's
-// image, size, ports, keys and period come from the provider's ledger and never from the request. Only the
-// provider knows whether the disk still exists. The list in the offer's status can lag behind, and is a hint.
+// This file handles a request to undelete a kept disk. The request's deployment starts as a
+// placeholder, so the guest's image, size, ports, keys and retention period come from the
+// provider's ledger and never from the request. Only the provider knows whether the disk still
+// exists. The list of disks in the offer's status can be outdated, so it is only a hint.
 
 // observeKeptDisk sets h.Disk for a request that undeletes a disk, and gives the request that disk's size.
 func (r *requestReconciler) observeKeptDisk(ctx context.Context, k Key, s *Observed, h *RequesterState) (err error) {
@@ -33,7 +34,8 @@ func (r *requestReconciler) observeKeptDisk(ctx context.Context, k Key, s *Obser
 	return nil
 }
 
-// readKeptDisk returns the disk of a final receipt that this installation wrote for the requester, or nil.
+// readKeptDisk returns the kept disk that a receipt describes. It returns nil unless the receipt is
+// final and this installation wrote it for this requester.
 func (r *requestReconciler) readKeptDisk(ctx context.Context, k Key, s *Observed, receipt *market.Ref) (*socialweb.MarketReceipt_Disk, error) {
 	did, key := market.SplitURI(receipt.Uri)
 	if did != s.DID || key.Collection != lexicons.MarketReceipt || len(key.RKey) != len(market.BidKey("")) || !serves(s.Offer, k.Requester) {
@@ -52,8 +54,8 @@ func (r *requestReconciler) readKeptDisk(ctx context.Context, k Key, s *Observed
 	}
 	v := ended.Value
 	requester, _ := market.SplitURI(v.Rfp.Uri)
-	// A recreated offer has a different claimant ID, so a disk that its provider lists also counts
-	// as its own.
+	// A recreated offer has a different claimant ID, so a disk also belongs to the offer if the
+	// offer's status lists the disk.
 	ours := v.Claimant == claimant(s.Offer) || listedDisk(s.Offer, v.Disk) != nil
 	if requester != k.Requester || !market.IsFinal(v.State) || !ours {
 		return nil, nil
@@ -85,8 +87,9 @@ func (s *Observed) withdrawnReason() string {
 	return "the offer is being withdrawn"
 }
 
-// undeleteDeployment returns the ManagedDeployment for a claimed request that undeletes a disk. It has the
-// guest's size from the start, so that capacity and quotas count it.
+// undeleteDeployment returns the ManagedDeployment for a claimed request to undelete a disk. The
+// deployment has the guest's size from the start, so that the guest counts against capacity and
+// quotas.
 func undeleteDeployment(o *v1alpha1.ComputeOffer, rfp *socialweb.MarketRfp, claim *socialweb.MarketReceipt) *v1alpha1.ManagedDeployment {
 	d := market.PlaceholderFor(o, claim)
 	d.Spec.KeptDisk = claim.Disk.Id
@@ -99,8 +102,9 @@ func undeleteDeployment(o *v1alpha1.ComputeOffer, rfp *socialweb.MarketRfp, clai
 	return d
 }
 
-// statusIsCurrent reports whether the status of a deployment describes its own guest. Until the first
-// Apply call completes, the status of an undeleted guest describes how the disk was left.
+// statusIsCurrent reports whether a deployment's status describes the current guest. After an
+// undelete, the status describes the disk's previous guest until the provider's first Apply call
+// completes.
 func statusIsCurrent(d *v1alpha1.ManagedDeployment) bool {
 	return d.Spec.KeptDisk == "" || d.Status.ObservedGeneration > 0
 }

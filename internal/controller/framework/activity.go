@@ -10,13 +10,15 @@ import (
 const (
 	// activityWindow is how long a deployment counts as active after its last progress.
 	activityWindow = 10 * time.Second
-	// maxStretchedBatch limits how far Stretch extends a batch.
+	// maxStretchedBatch is the longest duration to which the Stretch method extends a batch
+	// interval.
 	maxStretchedBatch = time.Minute
 )
 
-// Activity tracks the deployments whose contracts are making progress. They share the controllers, so each one
-// takes longer if there are many. With batches of a fixed length, each would then need more batches, and the total
-// work would grow with the square of their number.
+// Activity tracks the deployments whose contracts are making progress. Active deployments share the
+// controllers, so each deployment takes longer if there are many. If their changes were batched at
+// a fixed interval, each deployment would need more batches, and the total work would grow with the
+// square of the number of deployments.
 type Activity struct {
 	// Clock is required.
 	Clock clock.PassiveClock
@@ -27,16 +29,17 @@ type Activity struct {
 
 type activityKey struct{ workspace, deployment string }
 
-// progress records the latest progress of a deployment. size is the deployment's number of
-// contracts.
+// progress stores the time of a deployment's latest progress. The size field is the deployment's
+// number of contracts.
 type progress struct {
 	size int
 	at   time.Time
 }
 
-// Stretch records that a deployment has made progress. size is the deployment's number of
-// contracts. It returns batch divided by the deployment's share of the workspace's active
-// contracts. Deployments that only wait do not count.
+// Stretch registers that a deployment has made progress, and returns the batch interval to use for
+// it. The size argument is the deployment's number of contracts. The result is the given interval
+// divided by the deployment's share of all active contracts in the workspace. Deployments that have
+// made no recent progress do not count as active.
 func (a *Activity) Stretch(workspace, deployment string, size int, batch time.Duration) time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()

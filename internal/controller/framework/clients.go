@@ -32,8 +32,8 @@ type Clients struct {
 // maxCachedClients limits how many workspaces have cached clients. An evicted client is cheap to recreate.
 const maxCachedClients = 4096
 
-// NewClients returns the clients for a server. If workspaces is true, they use the endpoints
-// /clusters/<workspace>, and informers watch all workspaces.
+// NewClients returns the clients for a server. If the workspaces argument is true, the clients use
+// the endpoints /clusters/<workspace>, and informers watch all workspaces.
 func NewClients(config *rest.Config, workspaces bool) (*Clients, error) {
 	c := &Clients{config: *config, workspaces: workspaces, byWorkspace: lru.New(maxCachedClients)}
 	if c.config.UserAgent == "" {
@@ -117,7 +117,8 @@ func (c *Clients) HostingInformerClient() (hostingversioned.Interface, error) {
 	}{Interface: hostingversioned.New(r)}, nil
 }
 
-// all returns the workspace that informers watch.
+// The all method returns the workspace that informers watch, which is the wildcard if the server
+// has workspaces.
 func (c *Clients) all() string {
 	if c.workspaces {
 		return allWorkspaces

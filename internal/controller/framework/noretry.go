@@ -5,8 +5,9 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// noRetry is a client that returns a response with Retry-After as an error. By default client-go
-// sleeps and retries ten times, which lets one rate-limited account occupy every worker.
+// noRetry is a client that returns an error immediately if a response has a Retry-After header. By
+// default, client-go sleeps and retries ten times, so one rate-limited account could occupy every
+// worker.
 type noRetry struct{ rest.Interface }
 
 // Verb implements rest.Interface.

@@ -6,8 +6,8 @@ import (
 )
 
 // IsGone reports whether the API server itself answered that an object does not exist. Other 404
-// responses can come from a proxy, from the aggregator, or from a server that does not serve the kind.
-// They do not prove that the object or its guest is gone.
+// responses can come from a proxy, from the aggregator, or from a server that does not serve the
+// kind. Such responses do not prove that the object or its guest is gone.
 func IsGone(err error) bool {
 	return apierrors.IsNotFound(err) && !apierrors.HasStatusCause(err, metav1.CauseTypeUnexpectedServerResponse)
 }

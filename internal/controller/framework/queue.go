@@ -35,7 +35,7 @@ type Key interface {
 // Queue holds the keys that are waiting to be reconciled. Its delays include time that the machine sleeps.
 type Queue[K Key] struct {
 	workqueue.TypedRateLimitingInterface[K]
-	// source is the reconcilers' clock, and clock measures the delays.
+	// The source field is the clock that the reconcilers use. The clock field measures the delays.
 	source, clock clock.WithTicker
 	schedule      schedule[K]
 	backoff       workqueue.TypedRateLimiter[K]
@@ -113,9 +113,9 @@ func (q *Queue[K]) work(ctx context.Context, k K, reconcile func(context.Context
 	}
 }
 
-// retryDelay counts a failure and returns the backoff, or the server's Retry-After if that is
-// longer. It only sets a timer: an event such as a release, or an earlier timer, still
-// reconciles the object on time.
+// retryDelay counts a failure and returns the backoff, or the server's Retry-After delay if that is
+// longer. The delay does not block the key. An event, such as a release, or an earlier timer still
+// causes a reconcile before the delay is over.
 func (q *Queue[K]) retryDelay(k K, err error) time.Duration {
 	seconds, _ := apierrors.SuggestsClientDelay(err)
 	return max(q.backoff.When(k), time.Duration(seconds)*time.Second)

@@ -2,8 +2,8 @@ package framework
 
 import "k8s.io/client-go/tools/events"
 
-// RecorderFor returns r for the default workspace and nil for the others. Events go to the host
-// cluster, where tenants cannot read them.
+// RecorderFor returns the given recorder for the default workspace, and nil for other workspaces.
+// Events are stored in the host cluster, where the users of other workspaces cannot read them.
 func RecorderFor(workspace string, r events.EventRecorder) events.EventRecorder {
 	if workspace != DefaultWorkspace {
 		return nil

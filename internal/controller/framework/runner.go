@@ -31,12 +31,12 @@ type Watch struct {
 
 // Loop describes the control loop of a controller.
 type Loop[K Key] struct {
-	// Factories own the informers of Watches.
+	// Factories lists the factories that own the informers in the Watches field.
 	Factories []InformerFactory
 	// Watches must all have synced before the first reconcile.
 	Watches []Watch
-	// Setup is optional. It runs after the caches have synced and before the first reconcile.
-	// The function that it returns runs after the last reconcile.
+	// Setup is optional. It runs after the caches have synced and before the first reconcile. It
+	// returns a cleanup function, which runs after the last reconcile.
 	Setup func() (cleanup func())
 	// Tasks run alongside the workers. They must return when their context is canceled.
 	Tasks []func(context.Context)
@@ -55,7 +55,8 @@ type Runner[K Key] struct {
 	ready   chan struct{}
 }
 
-// NewRunner returns a Runner whose queue metrics have the given name. Zero workers means DefaultWorkers.
+// NewRunner returns a Runner whose queue metrics have the given name. If the number of workers is
+// zero, DefaultWorkers is used.
 func NewRunner[K Key](name string, workers int, c clock.WithTicker) *Runner[K] {
 	return &Runner[K]{Queue: NewQueue[K](name, c), Awake: awake.NewTracker(c), workers: cmp.Or(workers, DefaultWorkers), ready: make(chan struct{})}
 }
@@ -104,8 +105,8 @@ func (r *Runner[K]) Run(ctx context.Context, loop *Loop[K]) error {
 	return nil
 }
 
-// OnChange returns a Watch that calls changed for every event. old is nil for an addition, and
-// current is nil for a deletion.
+// OnChange returns a Watch that calls the given function for every event. The function's first
+// argument is nil for an addition, and its second argument is nil for a deletion.
 func OnChange(informer cache.SharedIndexInformer, changed func(old, current any)) Watch {
 	return Watch{Informer: informer, Handler: cache.ResourceEventHandlerFuncs{
 		AddFunc:    func(o any) { changed(nil, o) },

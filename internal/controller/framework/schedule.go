@@ -9,7 +9,8 @@ import (
 // reconciles cannot be canceled, so the queue uses the schedule to ignore them.
 type schedule[K comparable] struct {
 	mu sync.Mutex // guards at
-	// at is zero during a reconcile. A key has no entry after an event, or if it has no requeue time.
+	// The at field maps each key to its requeue time, which is zero while the key is being
+	// reconciled. A key has no entry if it has no requeue time, or if an event has made it due.
 	at map[K]time.Time
 }
 
@@ -32,7 +33,8 @@ func (l *schedule[K]) markDueBy(k K, t time.Time) {
 	}
 }
 
-// begin starts a reconcile and returns zero. If the key is not due yet, it returns the due time instead.
+// begin marks the start of a reconcile and returns the zero time. If the key is not due yet, begin
+// changes nothing and returns the time at which the key is due.
 func (l *schedule[K]) begin(k K, now time.Time) (due time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -46,7 +48,8 @@ func (l *schedule[K]) begin(k K, now time.Time) (due time.Time) {
 	return time.Time{}
 }
 
-// end finishes a reconcile. If next is zero, the next event or retry is processed immediately.
+// end marks the end of a reconcile and stores the key's next requeue time. If that time is zero,
+// the next event or retry is processed immediately.
 func (l *schedule[K]) end(k K, next time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

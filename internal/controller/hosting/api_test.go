@@ -116,8 +116,8 @@ func TestDiscoveryTablesAndValidation(t *testing.T) {
 	}
 }
 
-// Each workspace serves its own ManagedDeployments at its own endpoint. They are independent even
-// if they have the same name and identity.
+// Each workspace serves its own ManagedDeployments at its own endpoint. Deployments in different
+// workspaces are independent even if they have the same name and identity.
 func TestWorkspacesHaveSeparateDeployments(t *testing.T) {
 	d := testdev.Start(t, testdev.Options{Workspaces: true})
 	p := &fake.Provider{}

@@ -20,7 +20,7 @@ import (
 )
 
 // childVariable is the environment variable that makes the test binary run as a controller. Its
-// value is a child in JSON.
+// value is the JSON encoding of the child struct.
 const childVariable = "HOSTING_TEST_CHILD"
 
 // These are the points at which a child process can halt.
@@ -34,7 +34,8 @@ const (
 // child configures a controller that runs in a separate process and uses the local provider.
 type child struct {
 	Kubeconfig, Dir, Agent string
-	// Point is where the child halts. The child first prints the point's name.
+	// Point is the point at which the child process halts. The process prints the point's name
+	// before it halts.
 	Point string
 }
 

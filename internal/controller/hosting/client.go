@@ -24,8 +24,8 @@ type API interface {
 	UpdateStatus(ctx context.Context, d *v1alpha1.ManagedDeployment) (*v1alpha1.ManagedDeployment, error)
 	// RemoveFinalizer removes the deployment's finalizer if the resourceVersion is current.
 	RemoveFinalizer(ctx context.Context, d *v1alpha1.ManagedDeployment) error
-	// Rebuild writes the fields of the spec that come from the ledger if the resourceVersion is current,
-	// and removes AnnotationRebuild.
+	// Rebuild writes the spec fields that were recovered from the ledger, and removes
+	// AnnotationRebuild. It fails if the resourceVersion is not current.
 	Rebuild(ctx context.Context, d *v1alpha1.ManagedDeployment) error
 }
 

@@ -42,8 +42,8 @@ func TestFaultCrashAfterApplyAdoptsTheGuest(t *testing.T) {
 	}
 }
 
-// A controller is killed after it wrote the intent and before it called the provider. The next
-// controller creates the guest without manual intervention.
+// A controller is killed after it recorded the plan in the status and before it called the
+// provider. The next controller creates the guest without manual intervention.
 func TestFaultCrashBeforeApplyStillCreatesTheGuest(t *testing.T) {
 	w, dir := newWorld(t), t.TempDir()
 	w.create(newDeployment("web"))

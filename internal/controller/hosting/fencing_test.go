@@ -17,8 +17,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// A controller stalls until another controller has taken over, and does not notice that it lost the
-// lease. The provider rejects its stale fencing token.
+// One controller stalls until a second controller has taken over. The first controller does not
+// notice that it lost the lease, and the provider rejects its stale fencing token.
 func TestFaultStaleLeaseHolderIsRefused(t *testing.T) {
 	w := newWorld(t)
 	held, resume := make(chan struct{}), make(chan struct{})
@@ -50,8 +50,8 @@ func TestFaultStaleLeaseHolderIsRefused(t *testing.T) {
 	}
 }
 
-// stalledProvider simulates a stalled controller. It blocks in hold before Apply, and then calls
-// Apply even if the context has been canceled.
+// stalledProvider simulates a stalled controller. Before Apply, it calls its hold function, which
+// blocks. It then calls Apply even if the context has been canceled.
 type stalledProvider struct {
 	*fake.Provider
 	hold func()

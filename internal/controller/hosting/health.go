@@ -26,10 +26,12 @@ const (
 	maxHealthMessage = 2000
 )
 
-// healthReconciler copies the problems that a provider reports to the conditions of its offers. The bidder reads
-// them there, so it can run in another process.
+// healthReconciler copies the problems that a provider reports to the conditions of the provider's
+// offers. The bidder reads the problems from those conditions, so the bidder can run in another
+// process.
 type healthReconciler struct {
-	// offer returns a cached offer, or nil. updateStatus writes its status if the resourceVersion is current.
+	// The offer function returns a cached offer, or nil. The updateStatus function writes an
+	// offer's status if the resourceVersion is current.
 	offer        func(poolKey) *v1alpha1.ComputeOffer
 	updateStatus func(context.Context, poolKey, *v1alpha1.ComputeOffer) error
 
@@ -55,7 +57,8 @@ func (r *healthReconciler) Reconcile(ctx context.Context, k poolKey) (requeueAt 
 	}
 	next := o.DeepCopy()
 	for _, kind := range []string{v1alpha1.ConditionProviderReady, v1alpha1.ConditionImagesReady} {
-		// Several hosts can have the provider. A report belongs to its host until the offer's spec changes.
+		// Several hosts can run the same provider. Only the host that reported a problem may change
+		// the report, until the offer's spec changes.
 		was := meta.FindStatusCondition(o.Status.Conditions, kind)
 		switch problem := problems[kind]; {
 		case was != nil && was.ObservedGeneration == o.Generation && (!checks || !strings.HasPrefix(was.Message, prefix)):

@@ -19,7 +19,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// keptInterval is how often kept disks are listed while there are any. Providers do not report evictions.
+// keptInterval is how often a provider's kept disks are listed, as long as it has any. Polling is
+// necessary because providers do not report when they evict a disk.
 const keptInterval = time.Minute
 
 // errKeptFailed replaces a provider's error, whose text may contain secrets.
@@ -37,10 +38,11 @@ func (KeptKey) GetNamespace() string { return "" }
 // GetName implements klog.KMetadata.
 func (k KeptKey) GetName() string { return string(k) }
 
-// KeptReconciler deletes a provider's kept disks when their time has passed or the host asks for it, and lists
-// the others in the status of the provider's offers.
+// KeptReconciler deletes a provider's kept disks when they expire or when the host requests their
+// deletion. It lists the remaining disks in the status of the provider's offers.
 //
-// It requires no lease, because a provider ignores the deletion of a disk that has since been undeleted.
+// It requires no lease, because a provider ignores a request to delete a disk that has been
+// undeleted in the meantime.
 type KeptReconciler struct {
 	// Offers returns the cached offers of all workspaces.
 	Offers func() []*v1alpha1.ComputeOffer
@@ -93,7 +95,8 @@ func (r *KeptReconciler) Reconcile(ctx context.Context, k KeptKey) (requeueAt ti
 	return requeueAt, err
 }
 
-// disksToDelete returns the workspaces and names of the disks that the offers' annotations list.
+// disksToDelete returns the workspaces and names of the disks that the offers' annotations mark for
+// deletion.
 func disksToDelete(offers []*v1alpha1.ComputeOffer) map[Key]bool {
 	names := map[Key]bool{}
 	for _, o := range offers {

@@ -11,7 +11,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// keptDelay lets one listing of the kept disks cover a burst of deletions.
+// keptDelay is the delay before the kept disks are listed again, so that a burst of deletions
+// causes only one call to the provider.
 const keptDelay = time.Second
 
 // keptController connects a KeptReconciler to the informers.
@@ -38,7 +39,8 @@ func newKeptController(c *Config, clients *framework.Clients, offers cache.Share
 	return k, nil
 }
 
-// offerChanged enqueues the provider of an offer that has no current report, or that names disks to delete.
+// offerChanged enqueues an offer's provider if the offer's status has no current list of kept
+// disks, or if the offer marks disks for deletion.
 func (k *keptController) offerChanged(was, is any) {
 	o, ok := is.(*v1alpha1.ComputeOffer)
 	if !ok {
@@ -51,7 +53,8 @@ func (k *keptController) offerChanged(was, is any) {
 	}
 }
 
-// deploymentChanged enqueues the provider of a deployment that has given up its disk or has taken a kept one.
+// deploymentChanged enqueues a deployment's provider if the deployment has given up its disk or has
+// taken over a kept disk.
 func (k *keptController) deploymentChanged(was, is any) {
 	before, ok := was.(*v1alpha1.ManagedDeployment)
 	if !ok {

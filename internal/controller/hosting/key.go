@@ -19,8 +19,8 @@ func (k Key) GetNamespace() string { return k.Workspace }
 // GetName implements klog.KMetadata.
 func (k Key) GetName() string { return k.Name }
 
-// changed enqueues a deployment after an informer event. Either argument may be nil. After a gap in
-// the watch, the two may be different objects with the same name.
+// The changed method enqueues a deployment after an informer event. Either argument may be nil.
+// After a gap in the watch, the arguments may be different objects with the same name.
 func (c *Controller) changed(was, is any) {
 	c.pools.changed(was, is)
 	c.kept.deploymentChanged(was, is)

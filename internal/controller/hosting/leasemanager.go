@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// trustMargin is how much earlier than the server the controller treats a lease as expired. It allows
-	// for clock drift.
+	// trustMargin is a safety margin for clock drift. The controller treats a lease as expired this
+	// long before the server does.
 	trustMargin = 3 * time.Second
 	// renewalsPerLease is the number of renewals within one lease duration.
 	renewalsPerLease = 3
@@ -51,8 +51,9 @@ type heldLease struct {
 	ended   chan struct{}
 }
 
-// acquire gets a lease whose token is greater than ledger, the highest token that the provider has seen.
-// Use the returned context for all work under the lease. It is canceled before the lease can expire.
+// acquire gets a lease whose fencing token is greater than the ledger argument, which is the
+// highest token that the provider has seen. Use the returned context for all work under the lease.
+// The context is canceled before the lease can expire.
 func (t *leaseManager) acquire(ctx context.Context, k Key, ledger int64) (context.Context, *heldLease, error) {
 	begun := time.Now()
 	got, err := t.api.Lease(ctx, k, v1alpha1.ManagedDeploymentLeaseSpec{Holder: t.holder, Host: t.host, LedgerToken: ledger})
@@ -69,9 +70,9 @@ func (t *leaseManager) acquire(ctx context.Context, k Key, ledger int64) (contex
 	return trusted, m, nil
 }
 
-// renew renews the lease until ctx is canceled. It measures the lease's duration from the time of
-// each request, not of the response. Even if a renewal hangs, it calls the lose function before the
-// lease expires.
+// renew renews the lease until ctx is canceled. It measures the lease's duration from the time at
+// which each request was sent, not from the response. It calls the lose function before the lease
+// expires, even if a renewal hangs.
 func (m *heldLease) renew(ctx context.Context, begun time.Time, lasts time.Duration, lose context.CancelCauseFunc) {
 	lost := time.AfterFunc(time.Until(begun.Add(lasts-trustMargin)), func() { lose(errLeaseLost) })
 	defer lost.Stop()

@@ -55,9 +55,10 @@ func (r *Reconciler) observe(ctx context.Context, k Key, d *v1alpha1.ManagedDepl
 	return o, nil
 }
 
-// checkStorage returns ErrStorageUnavailable if the store lists guests on this host and the
-// provider has a ledger for none of them. A provider cannot distinguish a new directory from an
-// empty mount point, where the mount would later hide any disk that it creates.
+// checkStorage detects a volume that is not mounted. It returns ErrStorageUnavailable if the store
+// lists guests on this host, but the provider has no ledger for any of them. The provider itself
+// cannot distinguish a new directory from an empty mount point. If it created a disk in the mount
+// point, mounting the volume would later hide that disk.
 func (r *Reconciler) checkStorage(ctx context.Context, name string, p provider.Provider) error {
 	var missing error
 	for k := range r.keys {

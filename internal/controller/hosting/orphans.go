@@ -25,8 +25,8 @@ var orphanCount = metrics.NewGauge(&metrics.GaugeOpts{
 // alerts always have a series to evaluate.
 var RegisterMetrics = sync.OnceFunc(func() { legacyregistry.MustRegister(orphanCount) })
 
-// hostedKey identifies a deployment's guests at their provider. Several can share a Key, because the name
-// of a deleted ManagedDeployment can be reused.
+// hostedKey identifies a deployment's guests at their provider. Several hostedKeys can have the
+// same Key, because the name of a deleted ManagedDeployment can be reused.
 type hostedKey struct {
 	Key
 	provider string
@@ -47,8 +47,8 @@ func (h hostedKey) rebuildCommand() string {
 }
 
 // orphanReconciler reports guests that have no ManagedDeployment, for example after a restore or
-// the manual removal of a finalizer. It never deletes them, because a missing object does not mean
-// that a user wants them deleted.
+// the manual removal of a finalizer. It never deletes these guests, because a missing object does
+// not mean that a user wants its guests deleted.
 type orphanReconciler struct {
 	cached    func(Key) *v1alpha1.ManagedDeployment
 	providers map[string]provider.Provider

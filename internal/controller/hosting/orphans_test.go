@@ -40,8 +40,9 @@ func (w world) force(name string) {
 	w.gone(name)
 }
 
-// Guests whose ManagedDeployment is lost keep running and are reported as orphans, even if another
-// deployment has the same name. A new deployment with their identity adopts them unchanged.
+// If a ManagedDeployment is lost, its guests keep running and are reported as orphans, even if
+// another deployment has the same name. A new deployment with the lost deployment's identity adopts
+// the guests without changing them.
 func TestOrphans(t *testing.T) {
 	var log testbinary.Buffer
 	w, p := newWorld(t), &fake.Provider{}

@@ -36,7 +36,8 @@ func (poolKey) GetKind() string { return "ComputeOffer" }
 // It requires no lease, because pooled guests contain no data. A pooled guest is assigned to a
 // deployment during an Apply call.
 type poolReconciler struct {
-	// offer and deployments read caches. offer returns nil if the offer does not exist.
+	// The offer and deployments functions read from caches. The offer function returns nil if the
+	// offer does not exist.
 	offer       func(poolKey) *v1alpha1.ComputeOffer
 	deployments func(poolKey) []*v1alpha1.ManagedDeployment
 	// updateStatus writes an offer's status if the resourceVersion is current.
@@ -58,14 +59,14 @@ func (r *poolReconciler) Reconcile(ctx context.Context, k poolKey) (time.Time, e
 	var requeueAt time.Time
 	switch p, pool := r.providers[name], o.Status.WarmPool; {
 	case p != nil && p.OwnDisk() && (pool == nil || pool.Host == ""):
-		// Several hosts can have the provider. The first host that writes its name to the status
-		// runs the pool.
+		// Several hosts can run the same provider. The first host that writes its name to the
+		// status runs the pool.
 		next.Status.WarmPool = &v1alpha1.WarmPoolStatus{Host: r.host}
 	case p != nil:
 		requeueAt = r.setPool(ctx, k, p, next)
 	case len(o.Spec.WarmPool) == 0, pool != nil && pool.Host == r.host && o.Generation > poolGeneration(o):
-		// Either the offer has no pool, or this host ran the pool and the offer has changed to a
-		// provider that this host does not have.
+		// Either the offer has no pool, or its provider has changed. In the second case, this host
+		// ran the pool but does not have the new provider.
 		next.Status.WarmPool = nil
 		meta.RemoveStatusCondition(&next.Status.Conditions, v1alpha1.ConditionWarmPoolReady)
 	}
@@ -75,8 +76,8 @@ func (r *poolReconciler) Reconcile(ctx context.Context, k poolKey) (time.Time, e
 	return requeueAt, framework.IgnoreGone(r.updateStatus(ctx, k, next))
 }
 
-// poolGeneration returns the generation that the status of an offer's pool describes. It is the current one
-// while the pool has no condition.
+// poolGeneration returns the generation of the offer that the pool's status describes. If the pool
+// has no condition yet, it returns the offer's current generation.
 func poolGeneration(o *v1alpha1.ComputeOffer) int64 {
 	if c := meta.FindStatusCondition(o.Status.Conditions, v1alpha1.ConditionWarmPoolReady); c != nil {
 		return c.ObservedGeneration
@@ -84,7 +85,8 @@ func poolGeneration(o *v1alpha1.ComputeOffer) int64 {
 	return o.Generation
 }
 
-// providerOf returns the name of the provider with which this controller runs an offer's pool, or "".
+// providerOf returns the name of the provider that this controller uses for an offer's pool, or ""
+// if this controller does not run the pool.
 func (r *poolReconciler) providerOf(o *v1alpha1.ComputeOffer) string {
 	if o == nil || len(o.Spec.WarmPool) == 0 || r.providers[o.Spec.Provider] == nil {
 		return ""
@@ -108,7 +110,8 @@ func (r *poolReconciler) deletePoolsExcept(ctx context.Context, k poolKey, keep 
 	return nil
 }
 
-// setPool calls the provider, puts the result in the status of o, and returns when to call it again.
+// setPool calls the provider and stores the result in the offer's status. It returns the time at
+// which to call the provider again.
 func (r *poolReconciler) setPool(ctx context.Context, k poolKey, p provider.Provider, o *v1alpha1.ComputeOffer) time.Time {
 	guests := decision.PoolGuests(o, r.deployments(k))
 	seen, err := provider.PoolStatus{}, provider.ErrPoolUnsupported

@@ -54,7 +54,8 @@ func (w world) awaitPools(p *instantPools, want int) {
 	})
 }
 
-// createPooledOffer creates a published offer that has a pool of two guests and the capacity for two.
+// createPooledOffer creates a published offer that has capacity for two guests and a warm pool of
+// two guests.
 func (w world) createPooledOffer() {
 	w.Helper()
 	_, err := w.dev.Hosting.ComputeOffers().Create(w.Context(), &v1alpha1.ComputeOffer{ObjectMeta: metav1.ObjectMeta{Name: "offer"}, Spec: v1alpha1.ComputeOfferSpec{
@@ -71,7 +72,8 @@ func (w world) patchOffer(patch string, subresources ...string) {
 	require.NoError(w, err)
 }
 
-// awaitPool waits for a status in the form "host ready/desired reason", or for none if want is empty.
+// awaitPool waits until the pool's status matches a string of the form "host ready/desired reason".
+// If the string is empty, it waits until the pool has no status.
 func (w world) awaitPool(want string) {
 	w.Helper()
 	testwait.Until(w, "the status of the pool", func() error {

@@ -15,7 +15,8 @@ import (
 // indexOffer indexes deployments by the workspace and the name of their offer.
 const indexOffer = "offer"
 
-// poolController connects a poolReconciler to the informers. Deployments do not wait for its cache of offers.
+// poolController connects a poolReconciler to the informers. Deployments are reconciled without
+// waiting for its cache of offers to sync.
 type poolController struct {
 	offers     cache.SharedIndexInformer
 	queue      *framework.Queue[poolKey]
@@ -59,7 +60,9 @@ func (p *poolController) cached(k poolKey) *v1alpha1.ComputeOffer {
 	return framework.Get[*v1alpha1.ComputeOffer](p.offers, k.cacheKey())
 }
 
-// changed enqueues an offer, or the offer of a deployment if that offer has a pool. Either argument may be nil.
+// The changed method handles an informer event. For an offer, it enqueues the offer. For a
+// deployment, it enqueues the deployment's offer if that offer has a pool. Either argument may be
+// nil.
 func (p *poolController) changed(was, is any) {
 	for _, o := range []any{was, is} {
 		switch o := o.(type) {

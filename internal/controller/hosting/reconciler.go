@@ -17,11 +17,12 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// maxRounds limits the iterations under one lease. A provider call takes two: one to make the call and
-// one to observe the result.
+// maxRounds limits the iterations under one lease. Each provider call takes two iterations: one to
+// make the call and one to observe the result.
 const maxRounds = 10
 
-// Reconciler reconciles ManagedDeployments. All durable state is in their status and in the ledgers.
+// Reconciler reconciles ManagedDeployments. All durable state is in the deployments' status and in
+// the providers' ledgers.
 type Reconciler struct {
 	api       API
 	cached    func(Key) *v1alpha1.ManagedDeployment
@@ -33,8 +34,9 @@ type Reconciler struct {
 	retries   *retryTracker
 }
 
-// NewReconciler returns the Reconciler of a host. cached and keys read a cache of the
-// deployments, which may be stale; cached returns nil for a deployment that does not exist.
+// NewReconciler returns the Reconciler of a host. The arguments named cached and keys read a cache
+// of the deployments, which may be stale. The cached function returns nil for a deployment that
+// does not exist.
 func NewReconciler(api API, cached func(Key) *v1alpha1.ManagedDeployment, keys iter.Seq[Key], providers map[string]provider.Provider, host string, c clock.PassiveClock) *Reconciler {
 	return &Reconciler{
 		api: api, cached: cached, keys: keys, providers: providers, host: host, clock: c,
@@ -59,7 +61,8 @@ func (r *Reconciler) Reconcile(ctx context.Context, k Key) (time.Time, error) {
 		return time.Time{}, err
 	}
 	if decision.StoreBehind(o) {
-		// A stale cache looks like a restored store. The informer delivers the newer object.
+		// A stale cache looks the same as a store that was restored from a backup, so read the live
+		// object. If the cache is stale, the informer will deliver the newer object.
 		live, err := r.api.Get(ctx, k)
 		if err != nil || live.ResourceVersion != d.ResourceVersion {
 			return time.Time{}, framework.IgnoreGone(err)
@@ -98,7 +101,7 @@ func (r *Reconciler) finish(ctx context.Context, d *v1alpha1.ManagedDeployment, 
 	return next.RequeueAt, nil
 }
 
-// rebuild replaces the spec of a deployment with the one that produces the ledger's plan.
+// rebuild replaces a deployment's spec with a spec that matches the plan in the ledger.
 func (r *Reconciler) rebuild(ctx context.Context, d *v1alpha1.ManagedDeployment, l *provider.Ledger) error {
 	d, plan := d.DeepCopy(), l.Plan
 	d.Spec.KeepSeconds, d.Spec.KeptDisk = l.KeepSeconds, l.KeptDisk

@@ -9,7 +9,8 @@ import (
 )
 
 // The store is restored from a backup that has one guest, while the provider runs three. No guest
-// is removed, however often the spec is edited. After a rebuild, edits are applied again.
+// must be removed, no matter how often the spec is edited. After a rebuild, edits of the spec take
+// effect again.
 func TestRestoredStoreRemovesNothing(t *testing.T) {
 	s, p := newStore(), &fake.Provider{}
 	r := newReconciler(s, s, p)

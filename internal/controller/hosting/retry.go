@@ -34,7 +34,8 @@ type retryState struct {
 	deleting   bool
 	since      time.Time
 
-	// err is the provider's last error. The call is not retried before until.
+	// err is the provider's last error. The until field is the earliest time at which the call is
+	// retried.
 	err   error
 	pause time.Duration
 	until time.Time
@@ -42,7 +43,7 @@ type retryState struct {
 
 func newRetryTracker() *retryTracker { return &retryTracker{states: map[Key]retryState{}} }
 
-// of returns the state for a deployment. The caller must hold the lock.
+// The of method returns the retry state for a deployment. The caller must hold the lock.
 func (m *retryTracker) of(k Key, d *v1alpha1.ManagedDeployment) retryState {
 	f := m.states[k]
 	if f.uid == d.UID && f.generation == d.Generation && f.deleting == (d.DeletionTimestamp != nil) {
@@ -51,7 +52,8 @@ func (m *retryTracker) of(k Key, d *v1alpha1.ManagedDeployment) retryState {
 	return retryState{uid: d.UID, generation: d.Generation, deleting: d.DeletionTimestamp != nil}
 }
 
-// since returns when the controller first saw the current generation or the deletion of d.
+// The since method returns the time at which the controller first saw d's current generation, or
+// first saw that d is being deleted.
 func (m *retryTracker) since(k Key, d *v1alpha1.ManagedDeployment, now time.Time) time.Time {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -63,7 +65,7 @@ func (m *retryTracker) since(k Key, d *v1alpha1.ManagedDeployment, now time.Time
 	return f.since
 }
 
-// failed returns the last error that applies to d, and the earliest time for a retry.
+// The failed method returns the last error that applies to d, and the earliest time for a retry.
 func (m *retryTracker) failed(k Key, d *v1alpha1.ManagedDeployment) (error, time.Time) { //nolint:revive,staticcheck // the error is a stored value
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -21,8 +21,8 @@ func (w world) code(name, code string) *v1alpha1.ManagedDeployment {
 	return w.until(name, code, func(d *v1alpha1.ManagedDeployment) bool { return d.Status.DiagnosticCode == code })
 }
 
-// Without the guests' volume nothing fails, and nothing is created or reported as deleted. All
-// work resumes when the volume appears.
+// While the volume that stores the guests is not mounted, no deployment fails, and no guest is
+// created or reported as deleted. All work resumes when the volume is mounted.
 func TestUnmountedVolume(t *testing.T) {
 	for name, restart := range map[string]bool{"at the start": true, "while running": false} {
 		t.Run(name, func(t *testing.T) {

@@ -31,8 +31,8 @@ type API interface {
 	Contract(ctx context.Context, workspace, name string) (*v1alpha1.ComputeContract, error)
 	// ContractsOf lists the ComputeContracts with a deployment's labels. Some may belong to another owner.
 	ContractsOf(ctx context.Context, d *lifecycle.Deployment) ([]*v1alpha1.ComputeContract, error)
-	// Create applies a ComputeContract without forcing. It returns Conflict or Invalid if another owner
-	// uses the name.
+	// Create creates a ComputeContract with a server-side apply that does not force conflicts. It
+	// returns a Conflict or Invalid error if another owner uses the name.
 	Create(ctx context.Context, d *lifecycle.Deployment, a *lifecycle.Action) error
 	// Release sets spec.release on a ComputeContract if its UID matches.
 	Release(ctx context.Context, workspace, name string, uid types.UID) error
@@ -46,7 +46,8 @@ type API interface {
 	Withdraw(ctx context.Context, c *v1alpha1.ComputeContract) error
 	// SetConditions writes a ComputeContract's conditions if the resourceVersion is current.
 	SetConditions(ctx context.Context, c *v1alpha1.ComputeContract, conditions []metav1.Condition) error
-	// Disown replaces an owner reference to another server with an annotation, and reports whether it did so.
+	// Disown replaces an owner reference with an annotation if the owner is on another server. It
+	// reports whether it has changed the ComputeContract.
 	Disown(ctx context.Context, c *v1alpha1.ComputeContract) (bool, error)
 	// RemoveContractFinalizer removes a ComputeContract's finalizer if the resourceVersion is current.
 	RemoveContractFinalizer(ctx context.Context, c *v1alpha1.ComputeContract) error

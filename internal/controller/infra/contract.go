@@ -10,9 +10,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// reconcileContract handles the end of a ComputeContract's life. It withdraws an unwanted contract
-// that no fulfiller has claimed, releases a contract before its deletion, and deletes a finished one
-// after its TTL.
+// reconcileContract handles the end of a ComputeContract's life:
+//   - It withdraws an unwanted ComputeContract that no controller has claimed.
+//   - It releases a ComputeContract that is being deleted.
+//   - It deletes a finished ComputeContract after its TTL.
 func (r *reconciler) reconcileContract(ctx context.Context, k Key) (time.Time, error) {
 	cc := r.cache.Contract(k)
 	if cc == nil {

@@ -25,8 +25,9 @@ func (c *apiClient) Contract(ctx context.Context, workspace, name string) (*v1al
 // elsewhere reports whether the contracts and the deployments are on different servers.
 func (c *apiClient) elsewhere() bool { return c.contracts != c.deployments }
 
-// Disown implements API. Earlier versions set owner references across servers. The other server's
-// garbage collector could fail to find the owner and delete the contract.
+// Disown implements API. Earlier versions set an owner reference even if the owner was on another
+// server. The garbage collector of the ComputeContract's server could fail to find that owner, and
+// would then delete the ComputeContract.
 func (c *apiClient) Disown(ctx context.Context, cc *v1alpha1.ComputeContract) (bool, error) {
 	ref := metav1.GetControllerOfNoCopy(cc)
 	if !c.elsewhere() || ref == nil || lifecycle.OwnerOf(cc) == nil {
@@ -73,8 +74,8 @@ func (c *apiClient) Create(ctx context.Context, d *lifecycle.Deployment, a *life
 	return err
 }
 
-// Release implements API with a patch of one field. An apply would have to repeat all managed fields,
-// and a delayed apply without the field would undo the release.
+// Release implements API by patching a single field. A server-side apply would have to repeat all
+// managed fields, and a delayed apply that lacks the field would undo the release.
 func (c *apiClient) Release(ctx context.Context, workspace, name string, uid types.UID) error {
 	p := metaPatch{Spec: map[string]any{"release": true}}
 	p.Metadata.UID = uid

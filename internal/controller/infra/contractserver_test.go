@@ -47,7 +47,7 @@ func TestContractsOnAnotherServer(t *testing.T) {
 		return err == nil, ignoreNotFound(err)
 	})
 	// The ComputeContract has no owner reference, because the other cluster's garbage collector
-	// would not find the owner. The controller also removes a reference that an earlier release
+	// would not find the owner. The controller also removes a reference that an earlier version
 	// added.
 	made, err := contracts.Get(t.Context(), "infra-web-front", metav1.GetOptions{})
 	if err != nil || len(made.OwnerReferences) > 0 {

@@ -26,9 +26,9 @@ type Config struct {
 	Contracts *rest.Config
 	// Workspaces makes the controller manage all workspaces, through the endpoints /clusters/<workspace>.
 	Workspaces bool
-	// KCP is the client for the APIExport, or nil without kcp. It requires Workspaces. A workspace that no
-	// longer binds the export keeps its objects but gets no new guests. A workspace whose deletion waits
-	// for the controller is released.
+	// KCP is the client for the APIExport, or nil without kcp. It requires the Workspaces option. A
+	// workspace that no longer binds the APIExport keeps its objects but gets no new guests. If the
+	// deletion of a workspace waits for this controller, the workspace's guests are released.
 	KCP *export.Client
 	// Workers is the number of workers. It defaults to framework.DefaultWorkers.
 	Workers int

@@ -27,7 +27,8 @@ func (r *reconciler) reconcileDeployment(ctx context.Context, k Key) (time.Time,
 	}
 	decision := lifecycle.Decide(o)
 	if query := lifecycle.EvidenceQuery(o, &decision); query != nil {
-		// A failure blocks new requests, but not releases.
+		// If this call fails, new guests are not requested, but existing guests can still be
+		// released.
 		o.Evidence, o.EvidenceErr = r.api.Evidence(ctx, k.Workspace, d.Spec.Record.RepoRef.Name, *query)
 		decision = lifecycle.Decide(o)
 	}
@@ -44,8 +45,9 @@ func (r *reconciler) reconcileDeployment(ctx context.Context, k Key) (time.Time,
 	return decision.RequeueAt, nil
 }
 
-// applyAll applies the actions and reports refusals in the status. A failed action, such as one that
-// exceeds a quota, does not block other contracts. It blocks only the deletion of the deployment.
+// applyAll applies the actions, and reports in the status which of them the API server has refused.
+// A failed action, such as one that exceeds a quota, does not block the actions for other
+// contracts. The failure blocks only the deletion of the deployment.
 func (r *reconciler) applyAll(ctx context.Context, k Key, d *lifecycle.Deployment, actions []lifecycle.Action) error {
 	var errs []error
 	var refusals []lifecycle.Refusal
@@ -62,7 +64,8 @@ func (r *reconciler) applyAll(ctx context.Context, k Key, d *lifecycle.Deploymen
 	return errors.Join(append(errs, r.reportRefusals(ctx, k, d, refusals))...)
 }
 
-// reportRefusals writes refusals to the status unless it already contains them.
+// reportRefusals writes the refusals to the deployment's status, unless the status already contains
+// them.
 func (r *reconciler) reportRefusals(ctx context.Context, k Key, d *lifecycle.Deployment, refusals []lifecycle.Refusal) error {
 	status, changed := lifecycle.Refuse(d, refusals, r.clock.Now())
 	if !changed {
@@ -133,9 +136,9 @@ func (r *reconciler) apply(ctx context.Context, k Key, d *lifecycle.Deployment, 
 	return fmt.Errorf("unknown action %q", a.Do)
 }
 
-// end deletes a deployment that has ended. If its record belongs to another party, the deployment
-// remains until the record or its collection is deleted. A change in the AtprotoRepo's access triggers
-// a retry.
+// end deletes a deployment that has ended. If the deployment's record belongs to another party, the
+// deployment remains until that record or the collection that follows it is deleted. The deletion
+// is retried when the AtprotoRepo's access changes.
 func (r *reconciler) end(ctx context.Context, k Key, d *lifecycle.Deployment) error {
 	err := r.api.DeleteDeployment(ctx, d)
 	if d.Spec.Record != nil && apierrors.IsForbidden(err) {

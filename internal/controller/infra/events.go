@@ -24,8 +24,8 @@ const actionReconcile = "Reconcile"
 // changeReporter reports the changes that a status write made.
 type changeReporter func(ctx context.Context, k Key, was, is *lifecycle.Deployment)
 
-// newChangeReporter returns a reporter that logs phase changes and refusals, and emits Events if there is a
-// recorder. The recorder aggregates Events with the same reason and object.
+// newChangeReporter returns a reporter that logs phase changes and refused requests. It also emits
+// Events if there is a recorder. The recorder aggregates Events with the same reason and object.
 func newChangeReporter(all events.EventRecorder) changeReporter {
 	return func(ctx context.Context, k Key, was, is *lifecycle.Deployment) {
 		recorder := framework.RecorderFor(k.Workspace, all)
@@ -54,7 +54,8 @@ func newChangeReporter(all events.EventRecorder) changeReporter {
 	}
 }
 
-// refused returns the ContractsAdmitted condition if it is False, and nil otherwise.
+// The refused function returns the ContractsAdmitted condition if that condition is False, and nil
+// otherwise.
 func refused(d *lifecycle.Deployment) *metav1.Condition {
 	c := meta.FindStatusCondition(d.Status.Conditions, v1alpha1.ConditionContractsAdmitted)
 	if c == nil || c.Status != metav1.ConditionFalse {
@@ -63,7 +64,8 @@ func refused(d *lifecycle.Deployment) *metav1.Condition {
 	return c
 }
 
-// withRecord appends the record's URI to a note, and truncates the note to fit.
+// withRecord appends the record's URI to an Event's note, and truncates the note so that the result
+// fits the size limit.
 func withRecord(note, uri string) string {
 	if uri != "" {
 		uri = " (" + uri + ")"
@@ -77,7 +79,8 @@ type phaseChange struct{ contract, from, to, message string }
 // maxNote is the API's size limit for the note of an Event, in bytes.
 const maxNote = 1024
 
-// note describes the transition. It truncates the message to fit maxNote.
+// note returns the text of the Event for the transition. It truncates the message so that the text
+// fits in maxNote bytes.
 func (c phaseChange) note(uri string) string {
 	out := "deployment"
 	if c.contract != "" {
@@ -120,7 +123,8 @@ func phaseChanges(was, is *lifecycle.Deployment) []phaseChange {
 	return out
 }
 
-// recordURI returns the URI of a deployment's record, or "" if it is unbound.
+// recordURI returns the URI of a deployment's record, or "" if the deployment is not bound to a
+// record.
 func recordURI(d *lifecycle.Deployment) string {
 	if d.Status.Record == nil {
 		return ""
@@ -128,8 +132,9 @@ func recordURI(d *lifecycle.Deployment) string {
 	return d.Status.Record.URI
 }
 
-// regarding returns the subject of an Event. A field path identifies a contract, as it does a
-// container in a Pod, so that the Events of different contracts are not aggregated.
+// regarding returns the object that an Event refers to. For a contract, the reference includes a
+// field path, as it does for a container in a Pod. This keeps the Events of different contracts
+// from being aggregated.
 func regarding(d *lifecycle.Deployment, contract string) runtime.Object {
 	var obj runtime.Object = d.Infra()
 	if d.Kind == lifecycle.KindEphemeralInfra {

@@ -27,8 +27,8 @@ func TestEventsOfContractsDiffer(t *testing.T) {
 	}
 }
 
-// A fulfiller's message can be as long as an Event's note. The note then truncates the message and
-// still includes the record's URI.
+// A ComputeContract's status message can be as long as the size limit of an Event's note. In that
+// case, the note truncates the message and still includes the record's URI.
 func TestNote(t *testing.T) {
 	const uri = "at://did:web:a.example/computer.socialweb.infra/web"
 	for _, c := range []struct {

@@ -26,11 +26,13 @@ const (
 	// batchAbove is the number of contracts above which a deployment's progress is handled in batches. Each
 	// reconcile writes the status of all contracts, so one write per event would take quadratic time.
 	batchAbove = 8
-	// batchPerContract is the length of a batch for each contract.
+	// batchPerContract determines the batch interval of a deployment, which is this duration
+	// multiplied by the number of contracts.
 	batchPerContract = 10 * time.Millisecond
 )
 
-// progressed enqueues a deployment after a change that its user did not make. d is nil if it is not cached.
+// The progressed method enqueues a deployment after a change that the user did not make, such as a
+// status update. d is nil if the deployment is not cached.
 func (w eventHandlers) progressed(k Key, d *lifecycle.Deployment) {
 	if d == nil || len(d.Spec.Contracts) <= batchAbove {
 		w.enqueue(k)
@@ -43,7 +45,8 @@ func (w eventHandlers) progressed(k Key, d *lifecycle.Deployment) {
 	w.enqueueWithin(k, batch)
 }
 
-// inProgress reports whether a ComputeContract is waiting for a guest or for its release.
+// inProgress reports whether a ComputeContract is waiting to get a guest or to have its guest
+// released.
 func inProgress(cc *v1alpha1.ComputeContract) bool {
 	return !cc.Status.Phase.Finished() && (cc.Status.Phase != v1alpha1.ComputeHeld || cc.Spec.Release)
 }
@@ -60,8 +63,9 @@ func (w eventHandlers) watches() []framework.Watch {
 	}
 }
 
-// deployment enqueues a deployment, and the ComputeContracts that may be waiting for it to record
-// their outcome or to be deleted.
+// deployment handles an event for a deployment. It enqueues the deployment, and those of its
+// ComputeContracts that are being deleted, because they may be waiting for the deployment to store
+// their outcome. If the deployment is gone, it enqueues all of its ComputeContracts.
 func (w eventHandlers) deployment(was, is any) {
 	o := is
 	if is == nil {
@@ -80,8 +84,9 @@ func (w eventHandlers) deployment(was, is any) {
 	}
 }
 
-// contract enqueues a ComputeContract and its deployment. Without an owner reference it uses the
-// labels, which works if the deployment's name fits in a label.
+// contract enqueues a ComputeContract and its deployment. If the ComputeContract has no owner
+// reference, the deployment is found through the labels. That works only if the deployment's name
+// fits in a label.
 func (w eventHandlers) contract(was, is any) {
 	for _, o := range []any{was, is} {
 		cc, ok := o.(*v1alpha1.ComputeContract)
@@ -100,8 +105,8 @@ func (w eventHandlers) contract(was, is any) {
 	}
 }
 
-// repo enqueues the deployments of an AtprotoRepo when a change can affect whether they run. It
-// ignores the frequent updates that only report commits.
+// repo enqueues the deployments of an AtprotoRepo when a change can affect whether those
+// deployments may run guests. It ignores the frequent updates that only report new commits.
 func (w eventHandlers) repo(was, is any) {
 	a, _ := was.(*v1alpha1.AtprotoRepo)
 	b, _ := is.(*v1alpha1.AtprotoRepo)
@@ -117,7 +122,7 @@ func (w eventHandlers) repo(was, is any) {
 }
 
 // orphansOf returns the message of an AtprotoRepo's Orphans condition. The message changes when an
-// orphan is released, which can end a hold.
+// orphan is released, and a deployment that is on hold may then be able to resume.
 func orphansOf(repo *v1alpha1.AtprotoRepo) string {
 	return ptr.Deref(meta.FindStatusCondition(repo.Status.Conditions, v1alpha1.ConditionOrphans), metav1.Condition{}).Message
 }
@@ -135,7 +140,8 @@ func (w eventHandlers) collection(was, is any) {
 	w.boundTo(o.(metav1.Object), c.repo)
 }
 
-// gateInputs holds the fields of a collection that affect execution.
+// gateInputs holds the fields of a collection that determine whether its deployments may request
+// guests.
 type gateInputs struct {
 	repo      string
 	execution v1alpha1.ExecutionPolicy

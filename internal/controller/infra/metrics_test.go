@@ -8,7 +8,8 @@ import (
 	"k8s.io/component-base/metrics/testutil"
 )
 
-// The metrics report bound and gone workspaces, and count incomplete rounds.
+// The metrics report the workspaces that are bound and those that are gone. They also count the
+// rounds of workspace checks that did not complete.
 func TestWorkspaceMetrics(t *testing.T) {
 	registerMetrics()
 	registerMetrics() // A second controller registers them again.

@@ -30,8 +30,8 @@ const (
 	denied      // The API server denies the call.
 )
 
-// steppedAPI is one controller's client for the world. It pauses before each call until the
-// schedule resumes it.
+// steppedAPI is one controller's client for the simulated API server. It pauses before each call
+// until the test resumes it.
 type steppedAPI struct {
 	*world
 	// pause reports the next call and blocks. It returns false if the controller has crashed.
@@ -41,7 +41,7 @@ type steppedAPI struct {
 	dead bool
 	// proven is the deployment's resourceVersion as of the latest successful status write.
 	proven string
-	// saw is the workspace state that the decision used.
+	// The saw field is the workspace state that the controller's decision was based on.
 	saw lifecycle.Workspace
 	// wasRefused is true if the API has refused any call.
 	wasRefused bool
@@ -55,7 +55,8 @@ func (a *steppedAPI) denial(name string) error {
 	return apierrors.NewForbidden(contractsResource, name, fmt.Errorf("a policy denied the request: n%s", strings.Repeat("o", a.refusals%9)))
 }
 
-// call pauses, and then runs do according to the call's fate. If do fails, it must change nothing.
+// call pauses, and then simulates the outcome that the test has chosen, which may include running
+// the given function. If that function fails, it must change nothing.
 func (a *steppedAPI) call(name string, do func() error) error {
 	if a.dead || !a.pause(name) {
 		a.dead = true
@@ -87,7 +88,8 @@ func (a *steppedAPI) Deployment(_ context.Context, k Key) (out *lifecycle.Deploy
 	return out, err
 }
 
-// current returns the stored deployment, or an error if it was deleted or changed after d was read.
+// current returns the stored version of d. It returns an error if the deployment was deleted or
+// changed after d was read.
 func (a *steppedAPI) current(d *lifecycle.Deployment) (*lifecycle.Deployment, error) {
 	is := a.at().deployments[keyOfDeployment(d)]
 	switch {
@@ -315,7 +317,8 @@ func (c *laggingCache) keys() []Key {
 	return out
 }
 
-// Evidence reports a repository without awards. The simulation of the whole chain covers others.
+// Evidence reports a repository without awards. Repositories with awards are covered by the
+// simulation that runs all controllers together.
 func (*steppedAPI) Evidence(context.Context, string, string, recovery.Query) (*recovery.Evidence, error) {
 	return &recovery.Evidence{}, nil
 }

@@ -46,8 +46,8 @@ func (m *model) converge() {
 	m.settle()
 }
 
-// stageUnknownGuests follows the remedy in the OnHold condition for the case that there is no guest
-// to adopt.
+// stageUnknownGuests stages the contracts whose guests are unknown. The OnHold condition recommends
+// this if there is no guest to adopt.
 func (m *model) stageUnknownGuests() {
 	for _, d := range m.at().deployments {
 		if !meta.IsStatusConditionTrue(d.Status.Conditions, v1alpha1.ConditionOnHold) {
@@ -77,7 +77,7 @@ func (m *model) settle() {
 }
 
 // toggleWorkspace unbinds and rebinds the workspace. It checks that the WorkspaceBound condition
-// follows, and that no ComputeContract changes.
+// reflects each step, and that no ComputeContract changes.
 func (m *model) toggleWorkspace() {
 	runs := func() (out []string) {
 		for _, name := range m.at().names() {

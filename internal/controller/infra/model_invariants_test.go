@@ -43,12 +43,12 @@ type invariants struct {
 	fail     func(string, ...any)
 	attempts map[owned][]*attempt
 	late     map[types.UID]bool
-	// forced contains the contracts whose ComputeContract was force-deleted or whose status entry
-	// was lost.
+	// The forced set contains each contract whose ComputeContract was force-deleted, or whose
+	// status entry was lost.
 	forced map[owned]bool
 }
 
-// owned identifies a contract of a deployment.
+// The owned type identifies a contract of a deployment.
 type owned struct {
 	owner    types.UID
 	contract string
@@ -58,10 +58,10 @@ type owned struct {
 type attempt struct {
 	name    string
 	created int
-	// asked is true if a release was requested at any time after the attempt started.
+	// The asked field is true if a release was requested at any time after the attempt started.
 	asked bool
-	// ends is true if the deployment's deletion ended the attempt. The deployment must then record
-	// the outcome.
+	// The ends field is true if deleting the deployment ended the attempt. In that case, the
+	// deployment must store the outcome in its status.
 	ends bool
 }
 
@@ -193,8 +193,8 @@ func (l *invariants) entryWritten(was, is *lifecycle.Deployment, r *v1alpha1.Con
 	}
 }
 
-// begun reports whether an entry without a UID is new, rather than a pending entry from
-// status.replacements.
+// The begun function reports whether a status entry without a UID starts a new attempt. It returns
+// false if the entry was moved from status.replacements while it was still pending.
 func begun(was *lifecycle.Deployment, r *v1alpha1.ContractRequest) bool {
 	o := replacementOf(was, r.Contract)
 	return o == nil || o.UID != "" || o.ComputeContract != r.ComputeContract

@@ -18,8 +18,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// These names collide on purpose. Contract b-c of deployment a and contract c of deployment a-b
-// have the same ComputeContract name.
+// These names collide on purpose. Contract "b-c" of deployment "a" and contract "c" of deployment
+// "a-b" have the same ComputeContract name.
 var (
 	modelKeys = []Key{
 		{lifecycle.KindInfra, framework.DefaultWorkspace, "a"}, {lifecycle.KindInfra, framework.DefaultWorkspace, "a-b"},
@@ -33,8 +33,8 @@ type model struct {
 	*world
 	controllers [2]*modelController
 	history     []string
-	// keys and contracts are the deployments and contracts that the user edits. Some runs use only
-	// one of each, so that it receives more operations.
+	// The fields keys and contracts list the deployments and contracts that the user edits. Some
+	// runs use only one deployment and one contract, so that these receive more operations.
 	keys      []Key
 	contracts []string
 }
@@ -43,7 +43,7 @@ type model struct {
 type modelController struct {
 	cache *laggingCache
 	runs  []*modelRun
-	// sees is the workspace state that this controller observes.
+	// The sees field is the workspace state that this controller observes.
 	sees lifecycle.Workspace
 }
 
@@ -80,7 +80,8 @@ type modelClock struct{ *world }
 func (c modelClock) Now() time.Time                  { return c.now }
 func (c modelClock) Since(t time.Time) time.Duration { return c.now.Sub(t) }
 
-// begin prepares a reconcile. The first advance runs it up to its first API call.
+// begin prepares a reconcile. The first call of the advance method runs the reconcile up to its
+// first API call.
 func (m *model) begin(c *modelController, k Key) *modelRun {
 	r := &modelRun{key: k, api: &steppedAPI{world: m.world}}
 	r.next, r.stop = iter.Pull(func(yield func(string) bool) {
@@ -109,8 +110,8 @@ func (m *model) advance(who string, r *modelRun, f fate) bool {
 	return more
 }
 
-// actions returns the model's actions. An action that has nothing to act on calls Skip. rapid then
-// draws another action, so no check is omitted.
+// actions returns the model's actions. An action that has nothing to act on calls Skip. The rapid
+// library then draws another action, so no check is omitted.
 func (m *model) actions() map[string]func(*rapid.T) {
 	return map[string]func(*rapid.T){
 		"user":      m.user,
@@ -244,8 +245,8 @@ func (m *model) fulfil(cc *v1alpha1.ComputeContract) {
 	m.putContract(cc)
 }
 
-// change changes the environment. It advances the time, changes the access to the repository, takes
-// a ComputeContract's name, or rebuilds a deployment from its record.
+// change makes one change to the environment. It advances the time, changes the access to the
+// repository, occupies a ComputeContract's name, or rebuilds a deployment from its record.
 func (m *model) change(t *rapid.T) {
 	switch how := rapid.IntRange(0, 9).Draw(t, "how"); {
 	case how < 5:
@@ -279,7 +280,8 @@ func (m *model) workspace(t *rapid.T) {
 	m.controllers[i].sees = sees
 }
 
-// rebuild recreates a deployment from its record, which loses the fields that only the store has.
+// rebuild recreates a deployment from its record. The deployment loses the fields that exist only
+// in the store.
 func (m *model) rebuild(t *rapid.T) {
 	d := m.at().deployments[pick(t, "key", m.keys)]
 	if d == nil || d.DeletionTimestamp != nil || d.Status.EndedAt != nil {

@@ -25,8 +25,8 @@ type world struct {
 	versions   []version
 	uids       int
 	invariants *invariants
-	// If full is set, creating a ComputeContract exceeds the quota. refusals is a counter that
-	// makes the error messages differ.
+	// If the full field is true, creating a ComputeContract exceeds the quota. The refusals field
+	// is a counter that makes each error message different.
 	full     bool
 	refusals int
 }
@@ -111,7 +111,7 @@ func (w *world) time() *metav1.Time {
 	return &t
 }
 
-// putContract is putDeployment for a ComputeContract.
+// putContract is like putDeployment, but for a ComputeContract.
 func (w *world) putContract(cc *v1alpha1.ComputeContract) {
 	v := w.at()
 	v.contracts = maps.Clone(v.contracts)
@@ -139,7 +139,8 @@ func (w *world) deleteContract(cc *v1alpha1.ComputeContract) {
 	w.putContract(cc)
 }
 
-// apply creates a ComputeContract as server-side apply does without force.
+// apply creates a ComputeContract in the same way as a server-side apply that does not force
+// conflicts.
 func (w *world) apply(d *lifecycle.Deployment, a *lifecycle.Action) error {
 	cc := w.at().contracts[a.Name]
 	switch {

@@ -45,9 +45,10 @@ func (r *reconciler) observe(ctx context.Context, k Key, d *lifecycle.Deployment
 // listThreshold is the number of ComputeContracts at which one list replaces individual reads.
 const listThreshold = 5
 
-// findMany lists a deployment's ComputeContracts by name if many were just created. The status does
-// not contain their UIDs yet, so the cache cannot be trusted. A contract that the list omits must
-// still be read individually.
+// findMany fetches a deployment's ComputeContracts with one list request if many of them were just
+// created, and returns a map from name to object. The deployment's status does not contain their
+// UIDs yet, so the cache cannot be trusted. The caller must still read a ComputeContract
+// individually if the result omits it.
 func (r *reconciler) findMany(ctx context.Context, d *lifecycle.Deployment, questions []lifecycle.Lookup, cached []*v1alpha1.ComputeContract) (map[string]*v1alpha1.ComputeContract, error) {
 	seen := make(map[string]bool, len(cached))
 	for _, cc := range cached {
@@ -73,7 +74,7 @@ func (r *reconciler) findMany(ctx context.Context, d *lifecycle.Deployment, ques
 	return live, nil
 }
 
-// find performs a lookup. It uses the cache if the UID is known.
+// find returns the ComputeContract that a lookup specifies. It uses the cache if the UID is known.
 func (r *reconciler) find(ctx context.Context, workspace string, q lifecycle.Lookup, cached []*v1alpha1.ComputeContract) (*v1alpha1.ComputeContract, error) {
 	if q.UID != "" {
 		for _, cc := range cached {
@@ -141,8 +142,8 @@ func (r *reconciler) gate(k Key, d *lifecycle.Deployment, w lifecycle.Workspace)
 	return lifecycle.Gate(d, w, r.cache.Repo(k.Workspace, d.Spec.Record.RepoRef.Name), collection)
 }
 
-// collectionOf returns the name of the collection that serves a deployment, or "". It prefers the
-// owner reference, because the label may contain a hash.
+// collectionOf returns the name of the collection that a deployment belongs to, or "". It prefers
+// the owner reference to the label, because the label may contain a hash instead of the name.
 func collectionOf(d *lifecycle.Deployment) string {
 	label := d.Labels[v1alpha1.LabelCollection]
 	if label == "" {

@@ -36,8 +36,9 @@ func (a *countingAPI) ContractsOf(context.Context, *lifecycle.Deployment) ([]*v1
 	return a.contracts, nil
 }
 
-// The controller fetches many newly requested ComputeContracts with one list request. It uses
-// individual get requests if there are few, and for those that the list lacks.
+// If many ComputeContracts were just requested, the controller fetches them with one list request.
+// It uses individual get requests if there are only a few, and for any ComputeContract that the
+// list omits.
 func TestManyContractsAreListed(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ requested, gone, reads, lists int }{

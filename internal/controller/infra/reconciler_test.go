@@ -105,9 +105,9 @@ func TestForeignEphemeralInfraStaysEnded(t *testing.T) {
 	}
 }
 
-// A ComputeContract whose creation keeps being refused does not block the release of another. The
-// condition and the Event are written once for all retries, and the condition is cleared when the
-// creation succeeds.
+// If the creation of one ComputeContract keeps being refused, another ComputeContract can still be
+// released. The condition and the Event are written only once, however many retries there are. The
+// condition is cleared when the creation succeeds.
 func TestRefusedContractDoesNotBlockReleases(t *testing.T) {
 	yes := true
 	d := &lifecycle.Deployment{Kind: lifecycle.KindInfra, ObjectMeta: metav1.ObjectMeta{Name: "web", UID: "1", Finalizers: []string{v1alpha1.FinalizerRelease}}}
@@ -209,7 +209,8 @@ func TestErrorHidesSecrets(t *testing.T) {
 	}
 }
 
-// Evidence reports a repository without awards. The simulation of the whole chain covers others.
+// Evidence reports a repository without awards. Repositories with awards are covered by the
+// simulation that runs all controllers together.
 func (*refusing) Evidence(context.Context, string, string, recovery.Query) (*recovery.Evidence, error) {
 	return &recovery.Evidence{}, nil
 }

@@ -17,7 +17,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The test takes the place of the requester, and checks the writes that precede a replacement on a real server.
+// This test uses a real API server and acts as the requester. It checks the writes that must happen
+// before a guest is replaced.
 func TestGuestIsReplacedOnlyAfterAConfirmedFailure(t *testing.T) {
 	check := func(err error) {
 		t.Helper()
@@ -62,7 +63,7 @@ func TestGuestIsReplacedOnlyAfterAConfirmedFailure(t *testing.T) {
 		return errUnless(err == nil && got.Status.Phase == v1alpha1.PhaseDeployed, err)
 	})
 
-	// An earlier release stored only the fingerprint when it adopted a guest.
+	// An earlier version of the controller stored only the fingerprint when it adopted a guest.
 	web, err = infras.Patch(ctx, "web", types.JSONPatchType, []byte(`[{"op":"add","path":"/spec/contracts/0/vmReadyTimeoutSec","value":900}]`), metav1.PatchOptions{})
 	check(err)
 	adoption, err := lifecycle.AdoptionMeta(lifecycle.FromInfra(web), "front", nil)

@@ -14,8 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// watchWorkspaces sets up the detection of unbound workspaces, and the release of workspaces that
-// are being deleted.
+// watchWorkspaces sets up two tasks. One detects workspaces that no longer bind the APIExport, and
+// the other releases the guests of workspaces that are being deleted.
 func (c *Controller) watchWorkspaces(of *Config) error {
 	server, err := release.NewServer(of.Server)
 	if err != nil {
@@ -57,8 +57,9 @@ func (i *informers) workspaces() []string {
 	return slices.DeleteFunc(slices.Compact(out), func(ws string) bool { return ws == framework.DefaultWorkspace })
 }
 
-// workspace enqueues all deployments and ComputeContracts of a workspace that is gone. For any other
-// state, it enqueues those with a WorkspaceBound condition.
+// workspace handles a change of a workspace's state. If the workspace is gone, it enqueues all
+// deployments and ComputeContracts in the workspace. Otherwise, it enqueues only those that have a
+// WorkspaceBound condition.
 func (w eventHandlers) workspace(ws string, is bindings.State) {
 	for _, informer := range []cache.SharedIndexInformer{w.infras, w.ephemerals, w.computeContracts} {
 		objs, err := informer.GetIndexer().ByIndex(cache.NamespaceIndex, ws)

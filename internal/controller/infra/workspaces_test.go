@@ -51,7 +51,7 @@ func (s tenants) eventually(what string, is func(ctx context.Context) (bool, err
 	})
 }
 
-// web returns the Infra named web in a workspace.
+// web returns the Infra named "web" in a workspace.
 func (s tenants) web(ws string) *v1alpha1.Infra {
 	s.Helper()
 	o, err := s.in(ws).Infras().Get(s.Context(), "web", metav1.GetOptions{})
@@ -61,7 +61,7 @@ func (s tenants) web(ws string) *v1alpha1.Infra {
 	return o
 }
 
-// bound returns the status of the WorkspaceBound condition of the Infra named web.
+// bound returns the status of the WorkspaceBound condition of the Infra named "web".
 func (s tenants) bound(ws string) metav1.ConditionStatus {
 	s.Helper()
 	if c := meta.FindStatusCondition(s.web(ws).Status.Conditions, v1alpha1.ConditionWorkspaceBound); c != nil {
@@ -92,15 +92,16 @@ func (s tenants) deploy(ws string, ttl int32) {
 		})
 		s.phase(ws, name, v1alpha1.ComputeHeld)
 	}
-	// Wait until both are Deployed, because the workspace's objects are stable only then.
+	// Wait until both deployments are Deployed, because the workspace's objects keep changing until
+	// they are.
 	s.eventually("deployed", func(ctx context.Context) (bool, error) {
 		job, err := client.EphemeralInfras().Get(ctx, "job", metav1.GetOptions{})
 		return err == nil && job.Status.Phase == v1alpha1.PhaseDeployed && s.web(ws).Status.Phase == v1alpha1.PhaseDeployed, err
 	})
 }
 
-// contractCondition returns a poll function that compares the WorkspaceBound condition of web's
-// ComputeContract with want, which has the form "status reason".
+// contractCondition returns a poll function that checks the WorkspaceBound condition on the
+// ComputeContract of the Infra named "web". The expected value has the form "status reason".
 func (s tenants) contractCondition(ws, want string) func(ctx context.Context) (bool, error) {
 	return func(ctx context.Context) (bool, error) {
 		cc, err := s.in(ws).ComputeContracts().Get(ctx, "infra-web-front", metav1.GetOptions{})
@@ -149,7 +150,7 @@ func (s tenants) versions(ws string) string {
 	return strings.Join(out, " ")
 }
 
-// startController runs a controller until the test ends or end is called.
+// startController runs a controller until the test ends or the returned function is called.
 func (s tenants) startController(e *export.Client, c clock.WithTicker) (end func()) {
 	s.Helper()
 	made, err := infra.New(infra.Config{Server: s.dev.Config, Workspaces: true, KCP: e, Clock: c})
@@ -168,9 +169,9 @@ func (s tenants) startController(e *export.Client, c clock.WithTicker) (end func
 }
 
 // Two workspaces on different shards have objects with the same names. When one workspace is
-// unbound, its objects get a condition and are kept, its guests keep running, its deadlines still
-// apply, and no new guest is requested. The other workspace is not modified. Work resumes when the
-// workspace is bound again.
+// unbound, its objects are kept and get a condition. Its guests keep running and its deadlines
+// still apply, but no new guest is requested. The other workspace is not modified. Work resumes
+// when the first workspace is bound again.
 func TestUnboundWorkspaceKeepsItsGuests(t *testing.T) {
 	t.Parallel()
 	kcp := testkcp.Start(t, 2)

@@ -27,7 +27,8 @@ type Config struct {
 	Server, Contracts *rest.Config
 	// Workspaces makes the controllers reconcile all workspaces.
 	Workspaces bool
-	// Workers is the number of objects that each controller reconciles concurrently. Zero selects its default.
+	// Workers is the number of objects that each controller reconciles concurrently. If it is zero,
+	// each controller uses its own default.
 	Workers int
 	// Recorder receives Events. If it is nil, changes are only logged.
 	Recorder events.EventRecorder
@@ -50,10 +51,12 @@ type Config struct {
 	Bidder bool
 	// Relay, if set, publishes the guests' ports. The bidder does not bid while the relay is unavailable.
 	Relay *relay.Tunnel
-	// Unavailable, if set, returns another reason why the bidder must not bid now, or nil.
+	// Unavailable, if set, returns a reason why the bidder must not bid now, or nil. It covers
+	// problems other than an unavailable relay.
 	Unavailable func() *bidder.Warning
 
-	// Providers enables the hosting controller. The caller closes them after Run has returned.
+	// Providers, if set, enables the hosting controller. The caller must close the providers after
+	// Run has returned.
 	Providers Providers
 	// Host is the name of the machine that has the providers' disks.
 	Host string

@@ -12,12 +12,13 @@ type Network struct {
 	AllowPrivate bool
 	// PLCURL is the did:plc directory. It defaults to the public one.
 	PLCURL string
-	// Identities and Keys, if set, replace the directory.
+	// Identities and Keys, if set, are used instead of the did:plc directory.
 	Identities atproto.Identities
 	Keys       atproto.KeyResolver
 	// Jetstream is the URL of a Jetstream, or empty.
 	Jetstream string
-	// DisablePublicJetstream prevents the use of Bluesky's Jetstream for a busy PDS.
+	// DisablePublicJetstream disables the fallback to Bluesky's Jetstream, which is otherwise used
+	// to follow accounts on a busy PDS.
 	DisablePublicJetstream bool
 }
 

@@ -16,8 +16,9 @@ import (
 )
 
 const (
-	// recordRetention is how long an rfp and its award are kept after the release, as the bidder's track record.
-	// They are kept for up to maxRetention if the bidder has not confirmed the release.
+	// recordRetention is how long an rfp and its award are kept after the release. The records are
+	// public evidence of how the bidder has performed. If the bidder has not confirmed the release,
+	// they are kept for up to maxRetention.
 	recordRetention, maxRetention = 30 * 24 * time.Hour, 365 * 24 * time.Hour
 	// maxOpenAge is how long an rfp may stay open. It exceeds the timeout of every attempt.
 	maxOpenAge = 48 * time.Hour
@@ -59,8 +60,9 @@ func (r *accountReconciler) Reconcile(ctx context.Context, k Key) (requeueAt tim
 	if a.awards, err = a.own.List(ctx, lexicons.MarketAward); err != nil {
 		return time.Time{}, err
 	}
-	// List the contracts after the records. A contract's status is written before its records, so
-	// every listed record whose contract still exists has that contract in the list.
+	// List the contracts after listing the records. A contract's status is written before its
+	// records, so this order guarantees that the list includes the contract of every listed record,
+	// unless that contract was deleted.
 	contracts, err := r.API.Contracts(ctx, k.Workspace)
 	if err != nil {
 		return time.Time{}, err
@@ -118,8 +120,9 @@ func (a *accountPass) recordsMatch(c *v1alpha1.ComputeContract) bool {
 	return err == nil
 }
 
-// closeAbandonedRFP closes an old rfp that has no award, whichever installation wrote it. Such an rfp remains
-// when a contract is deleted by force or a restore loses the award.
+// closeAbandonedRFP closes an old rfp that has no award, regardless of which installation wrote the
+// rfp. Such an rfp is left behind if a contract is force-deleted, or if a restore from a backup
+// loses the award.
 func (a *accountPass) closeAbandonedRFP(ctx context.Context, rkey string) error {
 	rfp, err := market.Decode[socialweb.MarketRfp](lexicons.MarketRFP, a.rfps[rkey])
 	if err != nil {
@@ -154,7 +157,8 @@ func (a *accountPass) deleteExpired(ctx context.Context, rkey string) error {
 	return a.own.Delete(ctx, atproto.Key{Collection: lexicons.MarketAward, RKey: rkey}, a.awards[rkey].CID)
 }
 
-// confirmed reports whether the bidder's repository shows that an award has neither a running guest nor a kept disk.
+// The confirmed method reports whether the bidder's repository shows that an award's guest has
+// ended and that its disk is no longer kept.
 func (a *accountPass) confirmed(ctx context.Context, award *socialweb.MarketAward) bool {
 	if award.Bid == nil {
 		return true

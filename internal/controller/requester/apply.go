@@ -14,23 +14,26 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// recordState is what one reconcile knows about a contract's own records.
+// recordState holds what one reconcile has learned about the records that the requester publishes
+// for a contract.
 type recordState struct {
 	// cids has an entry for each record that was read or written. An absent record has the empty
 	// CID. The map is nil before the first read.
 	cids map[atproto.Key]string
-	// wrote is true if a record was written. replaced is true if that record had different content
-	// before.
+	// The wrote field is true if a record was written. The replaced field is true if that write
+	// changed the content of an existing record.
 	wrote, replaced bool
 	// diverged is set if the repository contradicts the status.
 	diverged *Divergence
-	// awardRev is set if the award was rewritten with this revision in its subject.
+	// awardRev is set if the award was rewritten. It is the revision that was written to the
+	// award's subject field.
 	awardRev string
 }
 
-// applyRecords writes the records that the contract's status implies. It first reads the records
-// that an earlier reconcile decided on. Records that this reconcile decides on are new and are not
-// read, because the compare-and-swap write fails if they exist.
+// applyRecords writes the records that the contract's status implies. If an earlier reconcile
+// decided on a record, the record may already exist, so it is read first. A record that this
+// reconcile has decided on is new and is not read. If it does exist, the compare-and-swap write
+// fails.
 func (r *contractReconciler) applyRecords(ctx context.Context, k Key, c *v1alpha1.ComputeContract, s *recordState) error {
 	a := c.Status.Attempt
 	records, err := RecordsOf(c)
@@ -47,8 +50,8 @@ func (r *contractReconciler) applyRecords(ctx context.Context, k Key, c *v1alpha
 			return err
 		}
 		if a.Bid == nil && a.ClosedAt == nil && r.Clock.Since(a.StartedAt.Time) > bidWindow {
-			// Check for an existing award. If the rfp was awarded after the store's backup was
-			// taken, no bid will arrive.
+			// Check for an existing award. The store may have been restored from a backup that was
+			// taken before the rfp was awarded, and in that case no bid will arrive.
 			if _, s.diverged, err = compareAward(ctx, own, c, nil); err != nil || s.diverged != nil {
 				return err
 			}
@@ -89,7 +92,8 @@ func (r *contractReconciler) applyRecords(ctx context.Context, k Key, c *v1alpha
 // maxPolledBidders limits the reads that one poll for bids causes.
 const maxPolledBidders = 3
 
-// startPolling begins to poll for the answer to a record whose write began at the given time.
+// startPolling starts to poll for a bidder's answer to a record. The begun argument is the time at
+// which the write of that record started.
 func (r *contractReconciler) startPolling(k Key, c *v1alpha1.ComputeContract, begun time.Time) {
 	d := decider{Rules: r.rules(), Observed: &Observed{Contract: c}, a: c.Status.Attempt}
 	r.observeVouches(d.Observed)
@@ -103,8 +107,9 @@ func (r *contractReconciler) startPolling(k Key, c *v1alpha1.ComputeContract, be
 	}
 }
 
-// unlessUnpublished ignores a rate limit on closing an rfp that was never written. No bidder has
-// seen that rfp, and no rate limit budget was reserved for closing it.
+// unlessUnpublished returns the given error, with one exception. It ignores a rate limit error from
+// closing an rfp that was never written. No bidder has seen that rfp, and no rate limit budget was
+// reserved for closing it.
 func unlessUnpublished(ctx context.Context, own market.Own, c *v1alpha1.ComputeContract, err error) error {
 	a := c.Status.Attempt
 	if !apierrors.IsTooManyRequests(err) || a.ClosedAt == nil && !releaseRequested(c) || a.Bid != nil {

@@ -29,7 +29,7 @@ const (
 	PolicyPrefer = "prefer"
 )
 
-// Anybody admits every bidder.
+// Anybody is the entry in a list of bidders that admits every account.
 const Anybody = market.Everybody
 
 // claim starts the first attempt if this requester can fulfill the contract.
@@ -72,7 +72,7 @@ func (d *decider) refuse(reason, message string) {
 	d.setCondition(v1alpha1.ConditionBidderFound, metav1.ConditionFalse, reason, message)
 }
 
-// begin starts an attempt. Its records are written after the status is persisted.
+// begin starts an attempt. The attempt's records are written later, after the status is persisted.
 func (d *decider) begin(number int32, failed []string) {
 	who := d.Account
 	if was := d.a; was != nil { // the contract stays with its account
@@ -101,7 +101,8 @@ func (d *decider) begin(number int32, failed []string) {
 	d.setProgress(v1alpha1.ReasonAsking, "")
 }
 
-// namedBidders returns the eligible bidders that the contract or the installation lists by DID, or that are vouched for.
+// namedBidders returns the eligible bidders that are known in advance. These are the bidders that
+// the contract or the installation lists by DID, and those that the account has vouched for.
 func (d *decider) namedBidders() []string {
 	from := d.Contract.Spec.BidderDIDs
 	if len(from) == 0 {
@@ -133,11 +134,13 @@ func (d *decider) excluded(did string) string {
 	return ""
 }
 
-// failedEarlier is why a bidder in status.attempt.failedBidders is excluded.
+// failedEarlier is the reason that is given for excluding a bidder that
+// status.attempt.failedBidders lists.
 const failedEarlier = "it failed an earlier attempt of this contract"
 
-// earlierFailures returns the entries of status.attempt.bids that state why bidders have failed. Later attempts
-// inherit them, so that the cause remains visible while the contract waits for another bidder.
+// earlierFailures returns the entries of status.attempt.bids that state why bidders have failed.
+// Later attempts inherit these entries, so that the cause remains visible while the contract waits
+// for another bidder.
 func (d *decider) earlierFailures() (failures []v1alpha1.ConsideredBid) {
 	for _, b := range d.a.Bids {
 		switch {

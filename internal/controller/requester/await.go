@@ -67,13 +67,14 @@ func (d *decider) endedBeforeAcceptance(r *socialweb.MarketReceipt) {
 	}
 }
 
-// ours reports whether a receipt refers to the awarded rfp and bid.
+// The ours method reports whether a receipt refers to the awarded rfp and bid.
 func (d *decider) ours(r *Receipt) bool {
 	return market.Same(r.Value.Rfp, refOf(&d.a.RFP)) && market.Same(r.Value.Bid, refOf(d.a.Bid))
 }
 
 // accept pins the guest's endpoints and host keys in the status, so that later edits to the receipt
-// have no effect. It returns why they are unusable, or "".
+// have no effect. If the endpoints or keys are unusable, it returns the reason. Otherwise, it
+// returns "".
 func (d *decider) accept(r *Receipt) string {
 	endpoints, bad := d.endpoints(r.Value)
 	switch {
@@ -97,7 +98,8 @@ func (d *decider) accept(r *Receipt) string {
 	return ""
 }
 
-// endpoints returns the endpoints for SSH and every requested port, or why one is missing or not allowed.
+// endpoints returns the endpoints for SSH and for every requested port. If an endpoint is missing
+// or not allowed, it returns the reason instead.
 func (d *decider) endpoints(r *socialweb.MarketReceipt) (out []v1alpha1.ContractEndpoint, bad string) {
 	wanted := []string{portSSH}
 	for _, p := range d.Contract.Spec.Ports {
@@ -117,7 +119,8 @@ func (d *decider) endpoints(r *socialweb.MarketReceipt) (out []v1alpha1.Contract
 	return out, ""
 }
 
-// compare sets conditions if the receipt has changed since it was accepted, or contains a notice.
+// compare sets conditions if the receipt has changed since it was accepted, or if the receipt
+// announces that the guest will end.
 func (d *decider) compare() {
 	endpoints, bad := d.endpoints(d.Receipt.Value)
 	same := bad == "" && slices.Equal(endpoints, d.status.Endpoints) && slices.Equal(d.Receipt.Value.SshHostKeys, d.status.SSHHostKeys) && d.ours(d.Receipt)

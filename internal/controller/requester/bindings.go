@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// bindingTTL is how long a deployment's AtprotoRepo name is cached. Without the cache, each contract
-	// in a burst would read the whole deployment. A stale entry has the same effect as a request that was
-	// made a moment earlier.
+	// bindingTTL is how long the name of a deployment's AtprotoRepo is cached. Without the cache,
+	// each contract in a burst would read the whole deployment. A stale entry is harmless, because
+	// the result is the same as if the guest had been requested a moment earlier.
 	bindingTTL = time.Second
 	// maxCachedBindings limits the size of the cache.
 	maxCachedBindings = 256
@@ -34,7 +34,8 @@ func newBindingCache(c clock.PassiveClock) *bindingCache {
 	return &bindingCache{clock: c, seen: lru.New(maxCachedBindings)}
 }
 
-// of returns the name of a deployment's AtprotoRepo. It calls read on a cache miss.
+// The of method returns the name of a deployment's AtprotoRepo. On a cache miss, it calls the given
+// function.
 func (b *bindingCache) of(uid types.UID, read func() (string, error)) (string, error) {
 	repo, err, _ := b.flight.Do(string(uid), func() (any, error) {
 		now := b.clock.Now()

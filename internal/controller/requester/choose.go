@@ -14,7 +14,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// bidWindow is how long a policy that compares bids waits for them.
+// bidWindow is how long the requester waits for more bids if the contract's policy compares bids.
 const bidWindow = 3 * time.Second
 
 // candidate is an eligible bid.
@@ -76,7 +76,8 @@ func (d *decider) choose() {
 	}
 }
 
-// evaluate returns a bid's price, and why the bid is not eligible or "".
+// evaluate returns a bid's price and the reason why the bid is not eligible. The reason is empty
+// for an eligible bid.
 func (d *decider) evaluate(b Bid) (price market.Price, lost string) {
 	price, err := market.ReadPrice(b.Value.Price)
 	switch {
@@ -129,7 +130,8 @@ func (d *decider) pick(open []candidate) *candidate {
 	return &open[0]
 }
 
-// explainNoBid describes why there is no eligible bid. hopeless is true if waiting would not help.
+// explainNoBid describes why there is no eligible bid. The second result is true if waiting would
+// not help.
 func (d *decider) explainNoBid() (message string, hopeless bool) {
 	var reasons []string
 	hopeless = !d.admitsAnyBidder() && !d.VouchesPending

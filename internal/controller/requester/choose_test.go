@@ -163,7 +163,7 @@ func TestNobodyBids(t *testing.T) {
 	}
 }
 
-// If the installation admits any bidder, a bidder that is not listed by name can win.
+// If the installation admits any bidder, a bidder can win even if no list names it.
 func TestUnlistedBidderCanWin(t *testing.T) {
 	s := newScenario(t, &v1alpha1.ComputeContractSpec{}, Anybody)
 	s.decide()

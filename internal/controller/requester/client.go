@@ -34,12 +34,12 @@ type apiClient struct {
 	enqueue func(Key)
 }
 
-// cached reads from the server's cache, which avoids a call to the PDS.
+// cached makes a Get request read from the server's cache, which avoids a call to the PDS.
 var cached = metav1.GetOptions{ResourceVersion: "0"}
 
-// Contract implements API. It uses the cache if that contains this controller's last write, or if the
-// contract has no attempt yet. In the second case, a stale object causes a Conflict on the first
-// status write.
+// Contract implements API. It uses the cache if the cache contains this controller's last write, or
+// if the contract has no attempt yet. In the second case, a stale object causes a Conflict on the
+// first status write.
 func (c *apiClient) Contract(ctx context.Context, k Key) (*v1alpha1.ComputeContract, error) {
 	if seen := framework.Get[*v1alpha1.ComputeContract](c.contractInformer, k.Workspace+"/"+k.Name); seen != nil && (seen.Status.Attempt == nil || c.written.is(k, seen.ResourceVersion)) {
 		out := *seen
@@ -84,8 +84,9 @@ func (c *apiClient) UpdateStatus(ctx context.Context, cc *v1alpha1.ComputeContra
 	return written, err
 }
 
-// Account implements API. It returns the account of the deployment's record. If there is no record, or
-// the record belongs to another party, it uses the workspace's default AtprotoRepo.
+// Account implements API. It returns the account that stores the deployment's record. If there is
+// no record, or the record belongs to another party, it returns the account of the workspace's
+// default AtprotoRepo.
 func (c *apiClient) Account(ctx context.Context, cc *v1alpha1.ComputeContract) (*Account, string, error) {
 	client, err := c.repos.Socialweb(framework.WorkspaceOf(cc))
 	if err != nil {
@@ -117,8 +118,9 @@ func (c *apiClient) Account(ctx context.Context, cc *v1alpha1.ComputeContract) (
 	return accountOf(by), "", nil
 }
 
-// requestingRepo returns the named AtprotoRepo if it is configured for writing, and otherwise the default
-// one or nil. found is false if name is set and no such AtprotoRepo exists.
+// requestingRepo returns the AtprotoRepo with the given name if it is configured for writing.
+// Otherwise, it returns the default AtprotoRepo, or nil if there is none. The second result is
+// false if a name is given and no AtprotoRepo has that name.
 func requestingRepo(repos []any, name string) (by *v1alpha1.AtprotoRepo, found bool) {
 	found = name == ""
 	for _, o := range repos {
@@ -131,7 +133,8 @@ func requestingRepo(repos []any, name string) (by *v1alpha1.AtprotoRepo, found b
 	return by, found
 }
 
-// ours reports whether an AtprotoRepo is configured for writing, even if it is currently unavailable.
+// The ours function reports whether an AtprotoRepo is configured for writing, even if it is
+// currently unavailable.
 func ours(r *v1alpha1.AtprotoRepo) bool {
 	return r.Spec.CredentialsRef != nil && r.Spec.Access != v1alpha1.AccessRead && r.Spec.Access != v1alpha1.AccessNone
 }
@@ -152,8 +155,8 @@ func (c *apiClient) AccountOf(workspace, repo string) *Account {
 // errOwnerGone means that a contract's deployment was deleted, or was restored with another UID.
 var errOwnerGone = errors.New("the deployment that created this ComputeContract no longer exists")
 
-// repoOf returns the name of the AtprotoRepo to which a deployment is bound, or "". It confirms
-// errOwnerGone with a live read.
+// repoOf returns the name of the AtprotoRepo to which a deployment is bound, or "". It returns
+// errOwnerGone only after a read that bypasses the cache has confirmed that the deployment is gone.
 func repoOf(ctx context.Context, client typed.SocialwebV1alpha1Interface, owner *metav1.OwnerReference) (string, error) {
 	for _, options := range []metav1.GetOptions{cached, {}} {
 		var uid types.UID
@@ -192,7 +195,8 @@ func (c *apiClient) Authority(ctx context.Context, cc *v1alpha1.ComputeContract)
 	return answer.Status.Authority, nil
 }
 
-// sign requests an SSH certificate for a contract's guest. With an empty key, it returns only the authority.
+// sign requests an SSH certificate for a contract's guest. If the key is empty, the result contains
+// only the certificate authority's public key.
 func (c *apiClient) sign(ctx context.Context, cc *v1alpha1.ComputeContract, key string) (*v1alpha1.SSHCertificateRequest, error) {
 	client, err := c.contracts.Socialweb(framework.WorkspaceOf(cc))
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// setProgress sets the BidderFound condition and status.message, which is public.
+// setProgress sets the BidderFound condition and status.message. The message is public.
 func (d *decider) setProgress(reason, message string) {
 	d.status.Message = clip(message)
 	status := metav1.ConditionFalse
@@ -29,8 +29,9 @@ func condition(all []metav1.Condition, kind string) *metav1.Condition {
 	return meta.FindStatusCondition(all, kind)
 }
 
-// sameStatus reports whether two statuses are equal, ignoring the conditions' generations. PowerApplied is the
-// exception, because its generation shows which request it answers.
+// sameStatus reports whether two statuses are equal, ignoring the observedGeneration of each
+// condition. It does compare that field for the PowerApplied condition, where the generation
+// identifies the power request that was applied.
 func sameStatus(a, b *v1alpha1.ComputeContractStatus) bool {
 	x, y := a.DeepCopy(), b.DeepCopy()
 	for _, s := range []*v1alpha1.ComputeContractStatus{x, y} {

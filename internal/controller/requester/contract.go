@@ -51,8 +51,9 @@ func (r *contractReconciler) advance(ctx context.Context, k Key, c *v1alpha1.Com
 		if err := r.applyRecords(ctx, k, c, records); err != nil {
 			return time.Time{}, r.writeFailed(ctx, k, c, err)
 		}
-		// Observe again after a write that bidders may already have responded to. A new record has no
-		// responses yet, and a later response enqueues the contract.
+		// After a write, observe the bidders again if they may already have responded. That is
+		// unnecessary for a new record: it has no responses yet, and a later response enqueues the
+		// contract.
 		if observed == nil || records.wrote && (records.replaced || !notified) {
 			if observed, err = r.observe(ctx, c); err != nil {
 				return time.Time{}, err
@@ -102,7 +103,8 @@ func (r *contractReconciler) advance(ctx context.Context, k Key, c *v1alpha1.Com
 	return r.Clock.Now(), nil
 }
 
-// nextPoll returns when to poll for the bidder's answer, or requeueAt if that is earlier or the bidder has answered.
+// nextPoll returns the time at which to poll for the bidder's answer. It returns requeueAt instead
+// if that time is earlier, or if the bidder has already answered.
 func (r *contractReconciler) nextPoll(k Key, s *Observed, requeueAt time.Time) time.Time {
 	if s.Receipt != nil && s.Receipt.Value.State != market.ReceiptClaimed {
 		r.Poller.Stop(k)
@@ -130,8 +132,8 @@ func noticeOf(c *v1alpha1.ComputeContract) string {
 	return ""
 }
 
-// observePeers adds the guest's list of peers to s. It does no I/O. A list stays the same for the rest of the
-// reconcile, because each later change enqueues the contract.
+// observePeers adds the guest's list of peers to s. It does no I/O. Once computed, the list is
+// reused for the rest of the reconcile, because any later change enqueues the contract again.
 func (r *contractReconciler) observePeers(k Key, s *Observed) {
 	s.PeersDelivered = false
 	if r.Peers != nil && (s.Peers == nil || !isPeer(s.Contract)) {
@@ -139,8 +141,9 @@ func (r *contractReconciler) observePeers(k Key, s *Observed) {
 	}
 }
 
-// callGuest makes the decided calls to the guest and adds their results to s. The list of peers comes
-// first, so that user data can read it. It returns the guest's status if it was read.
+// callGuest makes the calls to the guest that the decision requires, and adds their results to s.
+// It delivers the list of peers before the user data, so that the user data can read the list. It
+// returns the guest's status if that was read.
 func (r *contractReconciler) callGuest(ctx context.Context, k Key, s *Observed, next Decision) *guest.Status {
 	if next.DeliverPeers {
 		s.PeersErr = r.Peers.Deliver(ctx, s.Contract, s.Peers)

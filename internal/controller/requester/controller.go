@@ -52,7 +52,7 @@ type Controller struct {
 	activity   *framework.Activity
 }
 
-// Key identifies a ComputeContract by Name, or an AtprotoRepo by Repo.
+// Key identifies a ComputeContract if Name is set, or an AtprotoRepo if Repo is set.
 type Key struct{ Workspace, Name, Repo string }
 
 // GetKind returns the kind of the object, for logging.
@@ -185,8 +185,8 @@ func (c *Controller) contractChanged(_, is any) {
 	}
 }
 
-// contractDeleted enqueues a deleted ComputeContract. A forced deletion leaves an award behind, so it also
-// enqueues the account.
+// contractDeleted enqueues a deleted ComputeContract. It also enqueues the contract's account,
+// because a forced deletion leaves an award behind.
 func (c *Controller) contractDeleted(o any) {
 	if last, ok := o.(cache.DeletedFinalStateUnknown); ok {
 		o = last.Obj
@@ -197,8 +197,8 @@ func (c *Controller) contractDeleted(o any) {
 	}
 }
 
-// repoChanged enqueues an AtprotoRepo that needs an audit or has become writable, and the Pending contracts
-// that may be waiting for it.
+// repoChanged enqueues an AtprotoRepo if it has become writable or its records must be checked (see
+// NeedsAudit). It also enqueues the Pending contracts that may be waiting for the AtprotoRepo.
 func (c *Controller) repoChanged(was, is any) {
 	r := is.(*v1alpha1.AtprotoRepo)
 	before, _ := was.(*v1alpha1.AtprotoRepo)

@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	// defaultReady is the default timeout for bids, and then for the guest.
+	// defaultReady is the default timeout for two separate waits: the wait for bids, and the wait
+	// for the winner's guest.
 	defaultReady = 10 * time.Minute
 	// releaseWait is how long to wait for a bidder to confirm that a guest has ended.
 	releaseWait = 10 * time.Minute
@@ -30,8 +31,8 @@ const (
 	outageWait = 5 * time.Second
 	// maxAttempts limits the attempts of one contract.
 	maxAttempts = 10
-	// releasedOnRequest is the public reason for a release that the user asked for. outcomeOf compares it
-	// with stored statuses, so do not reword it.
+	// releasedOnRequest is the public reason for a release that the user asked for. Do not reword
+	// it, because outcomeOf compares this text with stored statuses.
 	releasedOnRequest = "released by its requester"
 )
 
@@ -97,7 +98,7 @@ type decider struct {
 	requeueAt    time.Time
 }
 
-// next returns the Decision. It includes the status only if that has changed.
+// next returns the Decision. The Decision includes the status only if the status has changed.
 func (d *decider) next() Decision {
 	n := Decision{SyncGuest: d.syncGuest && !d.guestUnreachable() && !guestStopped(d.status), DeliverPeers: d.deliverPeers, RequeueAt: d.requeueAt}
 	if !sameStatus(d.status, &d.Contract.Status) {
@@ -121,7 +122,8 @@ func (d *decider) retryUnreadReceipt() {
 
 func (d *decider) now() *metav1.Time { return new(metav1.NewTime(d.Now).Rfc3339Copy()) }
 
-// readyTimeout returns the timeout for bids, and then for the guest.
+// readyTimeout returns the timeout that applies to the wait for bids, and again to the wait for the
+// winner's guest.
 func (d *decider) readyTimeout() time.Duration {
 	if s := d.Contract.Spec.VMReadyTimeoutSec; s != nil {
 		return time.Duration(*s) * time.Second
@@ -129,7 +131,7 @@ func (d *decider) readyTimeout() time.Duration {
 	return defaultReady
 }
 
-// close closes the attempt. If outcome is set, the contract ends in that phase.
+// close closes the attempt. If the outcome argument is not empty, the contract ends in that phase.
 func (d *decider) close(why string, outcome v1alpha1.ComputeContractPhase) {
 	d.a.ClosedAt, d.a.ClosedBecause, d.a.Outcome = d.now(), clip(why), outcome
 	d.setProgress(v1alpha1.ReasonClosing, why)
@@ -146,11 +148,12 @@ func (d *decider) fail(why string) {
 // maxFailed limits the lists of bidders in an attempt.
 const maxFailed = 64
 
-// closed starts the next attempt or ends the contract. The release was written before the receipt was
-// read, so the bidder cannot start a guest whose claim was not observed.
+// The closed method handles a closed attempt. It starts the next attempt or ends the contract. The
+// requester wrote the release before it read the receipt. If the receipt showed no claim, the
+// bidder will therefore see the release and cannot start a guest.
 //
-// A guest whose receipt was never accepted has no data, so the next attempt does not wait for it to
-// end. An accepted guest may have run its user data, which must not run twice.
+// A guest whose receipt was never accepted has no data, so the next attempt does not wait for that
+// guest to end. An accepted guest may have run its user data, which must not run twice.
 func (d *decider) closed() {
 	accepted := mayHoldData(d.Contract)
 	ended := d.a.Bid == nil || d.Receipt == nil && d.ReceiptRead && !accepted ||
@@ -194,7 +197,7 @@ func (d *decider) end(phase v1alpha1.ComputeContractPhase, why string) {
 	}
 }
 
-// held monitors a running guest.
+// The held method monitors the running guest of a Held contract.
 func (d *decider) held() {
 	d.requeueBy(d.Now.Add(resyncInterval))
 	d.recordGuestStatus()
@@ -236,7 +239,8 @@ func (d *decider) followReceipt() {
 	}
 }
 
-// recordGuestStatus records the progress of the user data, and keeps polling until it has finished.
+// recordGuestStatus stores the progress of the user data in the status, and keeps polling until the
+// user data has finished.
 func (d *decider) recordGuestStatus() {
 	if userDataFinished(d.status) {
 		return
@@ -278,7 +282,8 @@ func (d *decider) recordGuestStatus() {
 	}
 }
 
-// pollInterval returns a delay that grows with the time that has elapsed.
+// pollInterval returns the delay until the next poll. The delay grows with the time that has
+// elapsed since the given start time.
 func pollInterval(since *metav1.Time, now time.Time) time.Duration {
 	if since == nil {
 		return 200 * time.Millisecond

@@ -152,7 +152,8 @@ func TestMissingSecret(t *testing.T) {
 	}
 }
 
-// The name of a missing Secret stays out of the message and the award, which are public.
+// The name of a missing Secret must not appear in the status message or in the award, because both
+// are public.
 func TestNameOfAMissingSecretStaysPrivate(t *testing.T) {
 	s := awarded(t)
 	s.receipt(market.ReceiptHeld)

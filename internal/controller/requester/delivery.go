@@ -14,20 +14,21 @@ import (
 )
 
 // User data is delivered to at most one guest per contract. Accepting the receipt is the commit
-// point: status.receipt is persisted before anything is sent, so any guest with an accepted
-// receipt may be running the user data. From then on no timeout releases the guest and no
-// other attempt begins. To be able to move on from a bidder whose guest is unusable, the
-// requester logs in to the guest before it accepts the receipt.
+// point: status.receipt is persisted before anything is sent to the guest, so any guest with an
+// accepted receipt may be running the user data. After that point, no timeout releases the guest
+// and no other attempt begins. The requester therefore tests a login before it accepts the receipt.
+// If the guest is unusable, the requester can still try another bidder.
 
 // errNoCertificate means that the API server did not sign a login key. The bidder is not at fault.
 var errNoCertificate = errors.New("failed to get an SSH certificate from the API server")
 
-// acceptsReceipt reports whether next is the status that accepts the contract's receipt.
+// acceptsReceipt reports whether writing the given status would accept the contract's receipt.
 func acceptsReceipt(c *v1alpha1.ComputeContract, next *v1alpha1.ComputeContractStatus) bool {
 	return next != nil && next.Receipt != nil && c.Status.Receipt == nil
 }
 
-// decide calls Decide, and lets it accept a receipt only after a successful login to the guest.
+// decide calls Decide. If the decision accepts a receipt, it takes effect only after a successful
+// login to the guest.
 func (r *contractReconciler) decide(ctx context.Context, s *Observed) (Decision, error) {
 	s.LoginErr = nil
 	next := Decide(r.rules(), s)
@@ -61,7 +62,8 @@ func (d *decider) awaitLogin(timedOut bool) {
 	d.retryGuest()
 }
 
-// configure delivers the configuration. The contract is Held once the guest confirms it.
+// configure delivers the configuration to the guest. The contract becomes Held once the guest
+// confirms the configuration.
 func (d *decider) configure() {
 	if d.followReceipt(); d.a.ClosedAt != nil {
 		return

@@ -9,8 +9,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The requester stopped before it wrote the phase Held, and the guest ended in the meantime. The
-// contract finishes with the guest's outcome, and no second attempt starts.
+// The requester stops before it has written the phase Held, and the guest ends while the requester
+// is down. The contract must finish with the guest's outcome, and no second attempt must start.
 func TestGuestEndsBeforeHeld(t *testing.T) {
 	for name, c := range map[string]struct {
 		accepted bool
@@ -43,8 +43,8 @@ func TestGuestEndsBeforeHeld(t *testing.T) {
 	}
 }
 
-// An earlier release could close an attempt without an outcome after it had accepted the receipt.
-// Such a contract fails instead of starting another attempt.
+// An earlier version of the requester could accept a receipt and then close the attempt without an
+// outcome. Such a contract must fail instead of starting another attempt.
 func TestNoAttemptFollowsAnAcceptedReceipt(t *testing.T) {
 	s := awarded(t)
 	s.receipt(market.ReceiptHeld)

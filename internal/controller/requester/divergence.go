@@ -17,15 +17,16 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A ComputeContract from a restored store can be behind the awards that it wrote. The requester
-// does not guess what happened since. It ends the contract without releasing anything, which turns
-// a running guest into an orphan that can be adopted.
+// After the store is restored from a backup, a ComputeContract's status can be older than the
+// awards that were published for it. The requester does not guess what happened after the backup.
+// It ends the contract without releasing anything, so a running guest becomes an orphan that can be
+// adopted.
 
 // Divergence describes why a ComputeContract cannot continue.
 type Divergence struct {
 	// Reason is the reason of the condition Diverged.
 	Reason string
-	// Message may be published.
+	// Message explains the divergence. It may be published.
 	Message string
 }
 
@@ -39,7 +40,7 @@ func releaseRequested(c *v1alpha1.ComputeContract) bool {
 
 func adopted(c *v1alpha1.ComputeContract) bool { return c.Status.AuthorityID != "" }
 
-// keyUID returns the UID with which the record keys of a contract's awards begin.
+// keyUID returns the UID that is the prefix of the record keys of a contract's awards.
 func keyUID(c *v1alpha1.ComputeContract) types.UID {
 	return cmp.Or(types.UID(c.Status.AuthorityID), c.UID)
 }
@@ -55,8 +56,9 @@ func (d *decider) diverge() {
 	d.end(v1alpha1.ComputeFailed, d.Diverged.Message)
 }
 
-// compareAward decides what to write over an award that differs from want. It never overwrites a
-// release or another holder's award.
+// compareAward handles an existing award that differs from the wanted record. It returns the record
+// to write instead, if any, or a divergence. It never overwrites a release, or an award that
+// another installation holds.
 func compareAward(ctx context.Context, own market.Own, c *v1alpha1.ComputeContract, want *Record) (*Record, *Divergence, error) {
 	a := c.Status.Attempt
 	current, err := own.Get(ctx, recovery.AwardKey(recovery.KeyOf(a)))
@@ -77,7 +79,8 @@ func compareAward(ctx context.Context, own market.Own, c *v1alpha1.ComputeContra
 	case award.Holder != a.Holder:
 		return nil, unknownGuest("another installation holds the award"), nil
 	case (!adopted(c) || undeleting(c)) && award.Subject != nil && a.Subject != nil && !recovery.SameSubject(recovery.SubjectIn(current), a.Subject):
-		// Only an adoption changes the subject. The guest may now serve another deployment.
+		// Only an adoption changes an award's subject, so the guest may now belong to another
+		// deployment.
 		return nil, unknownGuest("the guest was adopted without this store's knowledge"), nil
 	case ourBid || mayHoldData(c):
 		return want, nil, nil
@@ -91,9 +94,9 @@ func compareAward(ctx context.Context, own market.Own, c *v1alpha1.ComputeContra
 	return &released, nil, err
 }
 
-// prepareAward runs the checks that precede creating an award, and returns the award to write.
-// earlier is true if an earlier reconcile decided on the award, so that a rollback may have
-// removed it.
+// prepareAward runs the checks that are required before an award is created, and returns the award
+// to write. The last argument is true if an earlier reconcile decided on the award. In that case,
+// the award may have been written and then lost in a rollback of the repository.
 func (r *contractReconciler) prepareAward(ctx context.Context, k Key, own market.Own, c *v1alpha1.ComputeContract, want *Record, earlier bool) (*Record, *Divergence, error) {
 	a := c.Status.Attempt
 	if mayHoldData(c) {
@@ -118,8 +121,9 @@ func (r *contractReconciler) prepareAward(ctx context.Context, k Key, own market
 	return &closed, diverged, err
 }
 
-// markRewrite returns the record that replaces a running guest's missing or changed award, and
-// the revision in its subject. It returns any other record unchanged. See [recovery.RewrittenRev].
+// markRewrite handles a running guest whose award is missing or was changed. It returns the award
+// to write, and the revision that it has set in the award's subject (see [recovery.RewrittenRev]).
+// In all other cases, it returns the given record unchanged.
 func (r *contractReconciler) markRewrite(ctx context.Context, k Key, own market.Own, c *v1alpha1.ComputeContract, want *Record) (*Record, string, error) {
 	a := c.Status.Attempt
 	if c.Status.Receipt == nil || a.ClosedAt != nil || a.Subject == nil || a.Subject.Rev == "" {
@@ -145,7 +149,8 @@ func (r *contractReconciler) markRewrite(ctx context.Context, k Key, own market.
 	return &marked, rev, err
 }
 
-// restoreRFP writes a running guest's lost rfp again, because an adoption would need it.
+// restoreRFP writes the rfp of a running guest again if the rfp was lost, because adopting the
+// guest would require the rfp.
 func restoreRFP(ctx context.Context, own market.Own, c *v1alpha1.ComputeContract) error {
 	a := c.Status.Attempt
 	rfp, err := record(lexicons.MarketRFP, recovery.KeyOf(a), recovery.RequestOf(c, a))
@@ -158,7 +163,8 @@ func restoreRFP(ctx context.Context, own market.Own, c *v1alpha1.ComputeContract
 	return nil
 }
 
-// checkAttempt returns why attempt a must not get a guest, or nil if it may.
+// checkAttempt returns the reason why the given attempt must not get a guest, or nil if it may get
+// one.
 func (r *contractReconciler) checkAttempt(ctx context.Context, k Key, c *v1alpha1.ComputeContract, a *v1alpha1.ContractAttempt, query recovery.Query) (*Divergence, error) {
 	subject := ptr.Deref(a.Subject, v1alpha1.AwardSubject{})
 	query.UID, query.Record, query.Contract = keyUID(c), subject.Record, subject.Contract
@@ -168,8 +174,8 @@ func (r *contractReconciler) checkAttempt(ctx context.Context, k Key, c *v1alpha
 	}
 	var contracts []v1alpha1.ComputeContract
 	if slices.ContainsFunc(evidence.Awards, recovery.Award.Live) {
-		// The award may belong to the guest that this one replaces. Read it again after the
-		// contracts, because it is released before its contract finishes.
+		// A live award may belong to the guest that this contract replaces. Read the awards again
+		// after listing the contracts, because an award is released before its contract finishes.
 		if contracts, err = r.API.Contracts(ctx, k.Workspace); err != nil {
 			return nil, err
 		}
@@ -195,8 +201,8 @@ func (r *contractReconciler) checkAttempt(ctx context.Context, k Key, c *v1alpha
 	return r.checkEarlier(ctx, k, c, a, evidence.Awards)
 }
 
-// decideChecked decides the next status, and ends the contract instead if the repository shows
-// that the decision rests on an outdated status.
+// decideChecked decides the next status. If the repository shows that the decision is based on an
+// outdated status, it ends the contract instead.
 func (r *contractReconciler) decideChecked(ctx context.Context, k Key, s *Observed) (Decision, error) {
 	next, err := r.decide(ctx, s)
 	if err != nil || s.Diverged != nil {
@@ -208,7 +214,8 @@ func (r *contractReconciler) decideChecked(ctx context.Context, k Key, s *Observ
 	return next, err
 }
 
-// checkTransition returns why the next status must not be written, or nil if it may.
+// checkTransition returns the reason why the next status must not be written, or nil if it may be
+// written.
 func (r *contractReconciler) checkTransition(ctx context.Context, k Key, s *Observed, next *v1alpha1.ComputeContractStatus) (*Divergence, error) {
 	c, last := s.Contract, s.Contract.Status.Attempt
 	if next == nil || next.Attempt == nil {
@@ -216,7 +223,8 @@ func (r *contractReconciler) checkTransition(ctx context.Context, k Key, s *Obse
 	}
 	a := next.Attempt
 	if last == nil || a.Number != last.Number {
-		// The deployment controller confirmed the claim just before it created the contract.
+		// A new contract needs no check that this installation is the executor. The deployment
+		// controller checked that just before it created the contract.
 		claim := recovery.NeedsClaim(a.Subject, a.DID) && s.Now.Sub(c.CreationTimestamp.Time) > bidWindow
 		diverged, _ := r.checkAttempt(ctx, k, c, a, recovery.Query{Claim: claim}) // prepareAward repeats the check and reports errors.
 		return diverged, nil
@@ -227,8 +235,8 @@ func (r *contractReconciler) checkTransition(ctx context.Context, k Key, s *Obse
 	if !givesUp || neverReachable {
 		return nil, nil
 	}
-	// The status says that the guest is unused. That is only certain if the store cannot have been
-	// restored since the award.
+	// According to the status, the guest has never been used. That is certain only if the store
+	// cannot have been restored from a backup since the award was written.
 	evidence, err := r.API.Evidence(ctx, k.Workspace, a.Repo, recovery.Query{UID: keyUID(c)})
 	if err != nil || !slices.Contains(evidence.Preexisting, recovery.KeyOf(a)) {
 		return nil, err
@@ -236,8 +244,8 @@ func (r *contractReconciler) checkTransition(ctx context.Context, k Key, s *Obse
 	return unknownGuest("the guest cannot be reached, and may have been used before the server was restarted"), nil
 }
 
-// awaitAdopted accepts the receipt of an adopted guest. No timeout applies, because the guest
-// holds data.
+// awaitAdopted accepts the receipt of an adopted guest. It waits without a timeout, because the
+// guest contains data.
 func (d *decider) awaitAdopted() {
 	why := "waiting for the receipt of the adopted guest"
 	switch r := d.Receipt; {

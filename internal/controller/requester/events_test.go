@@ -10,8 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Each step of the search for a guest produces one Event. If the user must act, the Event is a
-// warning with the reason. An unchanged status produces no Event.
+// Each step in finding a guest produces one Event. If the user must act, the Event is a warning
+// that includes the reason. An unchanged status produces no Event.
 func TestEvents(t *testing.T) {
 	t.Parallel()
 	state := func(conditions ...metav1.Condition) *v1alpha1.ComputeContract {

@@ -24,7 +24,8 @@ type scenarioEnv struct {
 	clock  *testingclock.FakePassiveClock
 	r      *Reconciler
 	writes int
-	// acceptErr is returned for a status that accepts a receipt, and checkErr for a login.
+	// acceptErr is returned when a status that accepts a receipt is written. checkErr is returned
+	// for a login.
 	acceptErr, checkErr error
 }
 

@@ -14,8 +14,8 @@ const (
 	noOffering          = "it has no offering"
 )
 
-// missingFeature returns why a host with the given features cannot run a contract, or "". A restartToken
-// requires none, because it has no effect on a new guest.
+// missingFeature returns the reason why a host with the given features cannot run a contract, or
+// "". A restartToken requires no feature, because it has no effect on a new guest.
 func missingFeature(spec *v1alpha1.ComputeContractSpec, features []string) string {
 	const lacks = "its offering lacks the feature %q, which %s requires: ask the host to upgrade, or choose another host"
 	switch {
@@ -28,10 +28,12 @@ func missingFeature(spec *v1alpha1.ComputeContractSpec, features []string) strin
 	return ""
 }
 
-// requiresFeature reports whether a bid can win only after the bidder's offering has been read.
+// requiresFeature reports whether the contract requires any feature. If it does, a bid can win only
+// after the bidder's offering record has been read.
 func requiresFeature(spec *v1alpha1.ComputeContractSpec) bool { return missingFeature(spec, nil) != "" }
 
-// lacksFeature returns why a bidder is not known to have the features that the contract requires, or "".
+// lacksFeature returns "" if a bidder is known to have the features that the contract requires.
+// Otherwise, it returns an explanation.
 func (d *decider) lacksFeature(did string) string {
 	switch offering, read := d.Offerings[did]; {
 	case !requiresFeature(&d.Contract.Spec):

@@ -32,16 +32,17 @@ func (r *contractReconciler) observeHealth(k Key, s *Observed) {
 	}
 }
 
-// observeTime adds the current time to s. It reads the clock first, so that a wake-up between the two
-// readings cannot make the sleep look like observed time.
+// observeTime adds the current time to s. It reads the clock before it reads the time of the last
+// wake-up. In the opposite order, a sleep between the two reads would count as time in which the
+// requester was running.
 func (r *contractReconciler) observeTime(s *Observed) {
 	if s.Now = r.Clock.Now(); r.AwakeSince != nil {
 		s.AwakeSince = r.AwakeSince()
 	}
 }
 
-// writeFailed reports a failure to write the contract's records in its status. It returns
-// writeErr unchanged, so that the queue sees any suggested delay.
+// writeFailed reports in a contract's status that its records could not be written. It returns
+// writeErr unchanged, so that the queue can use any retry delay that the error suggests.
 func (r *contractReconciler) writeFailed(ctx context.Context, k Key, c *v1alpha1.ComputeContract, writeErr error) error {
 	if ctx.Err() != nil || apierrors.IsConflict(writeErr) {
 		return writeErr
@@ -61,8 +62,8 @@ func (r *contractReconciler) writeFailed(ctx context.Context, k Key, c *v1alpha1
 	return writeErr
 }
 
-// reportHealth sets GuestReachable and RecordsWritable. Both are absent until the first fault.
-// The messages are constant, so a lasting fault causes only one write.
+// reportHealth sets the conditions GuestReachable and RecordsWritable. Each is absent until its
+// first fault. The messages are constant, so a lasting fault causes only one write.
 func (d *decider) reportHealth() {
 	if d.a == nil {
 		return
@@ -101,8 +102,8 @@ func (d *decider) reportHealth() {
 // maintenanceReasons are the reasons for GuestBooted=False.
 var maintenanceReasons = map[guest.Maintenance]string{guest.Emergency: v1alpha1.ReasonEmergencyMode, guest.Rescue: v1alpha1.ReasonRescueMode}
 
-// reportBoot sets GuestBooted. The condition is removed while the guest is unreachable, because its remedy
-// requires a login.
+// reportBoot sets the GuestBooted condition. The condition is removed while the guest is
+// unreachable, because the remedy that it suggests requires a login.
 func (d *decider) reportBoot() {
 	switch {
 	case d.Reachable == nil:
@@ -116,8 +117,10 @@ func (d *decider) reportBoot() {
 	}
 }
 
-// confirmFailure answers the deployment controller, which replaces an unreachable guest only after a fresh
-// probe has failed too. If the requester has not observed the whole failure, the period starts again instead.
+// confirmFailure answers the deployment controller's request to confirm that a guest is
+// unreachable. That controller replaces the guest only after a new probe has also failed. If the
+// requester has not observed the whole unreachable period itself, confirmFailure restarts the
+// period instead of confirming it.
 func (d *decider) confirmFailure() {
 	const kind = v1alpha1.ConditionFailureConfirmed
 	if !d.guestUnreachable() {
@@ -147,16 +150,20 @@ func later(a, b time.Time) time.Time {
 	return a
 }
 
-// recovered sets a condition to True if it is False.
+// The recovered method sets a condition to True if the condition is currently False.
 func (d *decider) recovered(kind, reason string) {
 	if meta.IsStatusConditionFalse(d.status.Conditions, kind) {
 		d.setCondition(kind, metav1.ConditionTrue, reason, "")
 	}
 }
 
-// timeoutStart returns the latest of t, the requester's start or wake-up, and the time when the records became
-// writable again. A bidder cannot answer a record that has not been written, and a requester that is not
-// running cannot see the answer.
+// timeoutStart returns the time from which a timeout is measured. That is the latest of:
+//   - the given time
+//   - the time at which the requester started or woke up
+//   - the time at which the records became writable again
+//
+// A bidder cannot answer a record that has not been written, and a requester that is not running
+// cannot see the answer.
 func (d *decider) timeoutStart(t time.Time) time.Time {
 	if c := condition(d.status.Conditions, v1alpha1.ConditionRecordsWritable); c != nil && c.Status == metav1.ConditionTrue {
 		t = later(t, c.LastTransitionTime.Time)
@@ -170,7 +177,8 @@ func (d *decider) awardDelayed() bool {
 	return c != nil && !c.LastTransitionTime.Before(d.a.AwardedAt)
 }
 
-// guestUnreachable reports whether probes fail. A login would then only block a worker.
+// guestUnreachable reports whether the probes of the guest are failing. In that case, trying to log
+// in would only block a worker.
 func (d *decider) guestUnreachable() bool {
 	return meta.IsStatusConditionFalse(d.status.Conditions, v1alpha1.ConditionGuestReachable)
 }

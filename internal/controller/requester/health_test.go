@@ -22,8 +22,8 @@ func requesting(t *testing.T) *scenario {
 	return s
 }
 
-// Timeouts pause while the requester cannot write its records. The failure ends just before the
-// timeout would expire, and the bidder still gets its full time.
+// Timeouts pause while the requester cannot write its records. In this test, writes succeed again
+// just before the timeout would expire, and the bidder must still get the full time to respond.
 func TestUnwritableRecordsPauseTimeouts(t *testing.T) {
 	releasing := func(t *testing.T) *scenario {
 		s := held(t)

@@ -20,7 +20,8 @@ const (
 	refreshAfter = 20 * time.Hour
 )
 
-// heartbeatTimes stores when each heartbeat was written. One heartbeat covers all guests of a holder.
+// heartbeatTimes stores when each heartbeat was written. One heartbeat covers all guests whose
+// awards have the same holder (see Account.Holder).
 type heartbeatTimes struct {
 	mu sync.Mutex // guards at
 	at map[heartbeatKey]time.Time
@@ -47,7 +48,7 @@ func (s *heartbeatTimes) set(k heartbeatKey, at time.Time) {
 	s.at[k] = at
 }
 
-// any reports whether an account has needed a heartbeat.
+// The any method reports whether a heartbeat time is stored for the account.
 func (s *heartbeatTimes) any(account Key) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -59,8 +60,9 @@ func (s *heartbeatTimes) any(account Key) bool {
 	return false
 }
 
-// nextPass returns when to reconcile an account again: after gcInterval, or earlier if one of its
-// heartbeats reaches that age first. The result has no monotonic reading, so that sleep counts.
+// nextPass returns the time of an account's next reconcile. That is gcInterval from the current
+// time, or earlier if one of the account's heartbeats becomes gcInterval old before then. The
+// result has no monotonic clock reading, so that time in which the machine sleeps also counts.
 func (s *heartbeatTimes) nextPass(account Key, now time.Time) time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -73,8 +75,9 @@ func (s *heartbeatTimes) nextPass(account Key, now time.Time) time.Time {
 	return next
 }
 
-// refreshHeartbeat writes the heartbeat of an attempt's holder if it is missing or old. The heartbeat must exist
-// before the first award. If trust is true, a heartbeat that is known to be fresh is not read again.
+// refreshHeartbeat writes the heartbeat of an attempt's holder if the heartbeat is missing or old.
+// The heartbeat must exist before the first award is written. If the trust argument is true, a
+// heartbeat that is known to be fresh is not read again.
 func (r *Environment) refreshHeartbeat(ctx context.Context, own market.Own, workspace string, a *v1alpha1.ContractAttempt, trust bool) error {
 	k, now := heartbeatKey{Key{Workspace: workspace, Repo: a.Repo}, a.Holder}, r.Clock.Now().Round(0) // a heartbeat also ages during sleep
 	fresh := func(at time.Time) bool { return now.Sub(at).Abs() < heartbeatTerm/2 }
@@ -106,8 +109,8 @@ func (r *Environment) refreshHeartbeat(ctx context.Context, own market.Own, work
 	return nil
 }
 
-// recordHeartbeat stores the time of a heartbeat. If first is true, it enqueues the account, whose reconciler
-// keeps the heartbeat fresh.
+// recordHeartbeat stores the time of a heartbeat. If the last argument is true, it also enqueues
+// the account, so that the account's reconciler keeps the heartbeat fresh.
 func (r *Environment) recordHeartbeat(k heartbeatKey, at time.Time, first bool) {
 	r.heartbeats.set(k, at)
 	if first {

@@ -69,7 +69,7 @@ func (s *scenario) bid(did, amount, currency string) {
 	s.Bids = append(s.Bids, Bid{market.Ref{Uri: market.URI(did, key), Cid: bidCID}, did, v})
 }
 
-// lost returns the reason that the status gives for rejecting a bidder's bid.
+// The lost method returns the reason that the status gives for rejecting a bidder's bid.
 func (s *scenario) lost(did string) string {
 	for _, b := range s.Contract.Status.Attempt.Bids {
 		if b.Bidder == did {
@@ -79,7 +79,7 @@ func (s *scenario) lost(did string) string {
 	return "it wasn't considered"
 }
 
-// awarded returns a scenario in which ann's bid has won.
+// awarded returns a scenario in which the bidder "ann" has won.
 func awarded(t *testing.T) *scenario {
 	s := newScenario(t, &v1alpha1.ComputeContractSpec{}, ann, ben)
 	s.decide()
@@ -90,7 +90,8 @@ func awarded(t *testing.T) *scenario {
 	return s
 }
 
-// receipt adds a receipt from ann with the given state, an SSH endpoint and a host key.
+// receipt adds a receipt from the bidder "ann" with the given state, an SSH endpoint and a host
+// key.
 func (s *scenario) receipt(state string) *Receipt {
 	a := s.Contract.Status.Attempt
 	s.Receipt = &Receipt{market.Ref{Uri: "at://" + ann + "/" + lexicons.MarketReceipt + "/x", Cid: bidCID}, &socialweb.MarketReceipt{
@@ -100,7 +101,7 @@ func (s *scenario) receipt(state string) *Receipt {
 	return s.Receipt
 }
 
-// held returns a scenario in which ann runs the guest and the contract is Held.
+// held returns a scenario in which the bidder "ann" runs the guest and the contract is Held.
 func held(t *testing.T) *scenario {
 	s := awarded(t)
 	s.receipt(market.ReceiptHeld)

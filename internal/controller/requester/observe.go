@@ -13,8 +13,8 @@ import (
 )
 
 // follow subscribes to the records that the attempt waits for. Call it before writing a record that
-// bidders respond to. It reports whether every change since the last observation enqueues the
-// contract, which is not guaranteed for an unlisted winner.
+// bidders respond to. It returns true if every change since the last observation is certain to
+// enqueue the contract. That is not certain if the winner is not one of the named bidders.
 func (r *contractReconciler) follow(k Key, c *v1alpha1.ComputeContract) (notified bool) {
 	a := c.Status.Attempt
 	if a == nil {
@@ -69,12 +69,14 @@ func (r *contractReconciler) observe(ctx context.Context, c *v1alpha1.ComputeCon
 	return s, ctx.Err()
 }
 
-// startsRelease reports whether the next decision closes the attempt of an accepted guest, whatever its receipt says.
+// startsRelease reports whether the next decision will close the attempt of an accepted guest,
+// regardless of the content of the receipt.
 func startsRelease(c *v1alpha1.ComputeContract) bool {
 	return releaseRequested(c) && c.Status.Receipt != nil && c.Status.Attempt != nil && c.Status.Attempt.ClosedAt == nil
 }
 
-// observeVouches adds the bidders for which the contract's account has vouched. Secrets never go to them.
+// observeVouches adds the bidders for which the contract's account has vouched. A vouch does not
+// admit a bidder to a contract that has a Secret.
 func (r *contractReconciler) observeVouches(s *Observed) {
 	c := s.Contract
 	if !slices.Contains(r.rules().Bidders, market.Vouched) || len(c.Spec.BidderDIDs) > 0 || c.Spec.SecretsRef != nil {
@@ -90,8 +92,8 @@ func (r *contractReconciler) observeVouches(s *Observed) {
 	s.VouchesPending = !known
 }
 
-// observeWinner reads the winner's receipt and bid. For a closed attempt it resolves the winner's DID
-// again, because the next attempt depends on the result.
+// observeWinner reads the winner's receipt and bid. If the attempt is closed, it resolves the
+// winner's DID again, because the next attempt depends on what it reads.
 func (r *contractReconciler) observeWinner(ctx context.Context, c *v1alpha1.ComputeContract, s *Observed) error {
 	a, did := c.Status.Attempt, c.Status.Winner
 	read := r.Remote.Read
@@ -121,8 +123,9 @@ func (r *contractReconciler) observeWinner(ctx context.Context, c *v1alpha1.Comp
 	return ctx.Err()
 }
 
-// observeBids reads the bids of the known bidders, and their offerings if the contract requires a feature.
-// After bidWindow, it also reads the offerings of those that have not bid, to explain why.
+// observeBids reads the bids of the known bidders. If the contract requires a feature, it also
+// reads their offering records. Once bidWindow has passed, it also reads the offering records of
+// the bidders that have not bid, so that the status can explain why they have not.
 func (r *contractReconciler) observeBids(ctx context.Context, c *v1alpha1.ComputeContract, s *Observed) {
 	a := c.Status.Attempt
 	d := decider{Rules: r.rules(), Observed: s, a: a}

@@ -11,9 +11,9 @@ import (
 
 // Rules defines the bidders, prices and addresses that the installation allows.
 type Rules struct {
-	// Bidders lists the DIDs that may bid on contracts that name no bidders. "*" admits any account,
-	// and market.Vouched the accounts for which the contract's account has vouched. Neither applies to
-	// contracts with a Secret.
+	// Bidders lists the DIDs that may bid on a contract that names no bidders. The entry "*" admits
+	// any account. The entry market.Vouched admits the accounts for which the contract's account
+	// has vouched. Neither of these entries applies to a contract with a Secret.
 	Bidders []string
 	// MaxPrice is the price limit for one guest.
 	MaxPrice market.Price
@@ -21,27 +21,31 @@ type Rules struct {
 	AllowPrivate bool
 }
 
-// Observed contains the inputs of a decision about one contract. They are read after the contract's
-// records are written.
+// Observed contains the inputs of a decision about one contract. The inputs are read after the
+// contract's records are written.
 type Observed struct {
 	Contract *v1alpha1.ComputeContract
 	Now      time.Time
 	// AwakeSince is when the requester started or its machine last woke up. No timeout starts earlier.
 	AwakeSince time.Time
-	// Account publishes the contract's request. If it is nil, NoAccount is the reason.
+	// Account is the account that publishes the contract's request. If it is nil, NoAccount
+	// contains the reason.
 	Account   *Account
 	NoAccount string
 	// Authority is the public key of the contract's SSH certificate authority.
 	Authority string
-	// Vouched lists the accounts that may bid because of a vouch. VouchesPending is true if they are not known yet.
+	// Vouched lists the accounts that may bid because the contract's account has vouched for them.
+	// VouchesPending is true if that list is not known yet.
 	Vouched        []string
 	VouchesPending bool
 	// Bids are the bids on the open rfp.
 	Bids []Bid
-	// Offerings maps the DID of a bidder to its offering, or to nil if it has none. It covers the bidders
-	// that have not bid, and the others if the contract requires a feature.
+	// Offerings maps the DID of a bidder to its offering record, or to nil if the bidder has none.
+	// It includes the bidders that have not bid. If the contract requires a feature, it also
+	// includes the bidders that have bid.
 	Offerings map[string]*socialweb.MarketOffering
-	// Receipt is the winner's receipt. If it is nil, check ReceiptRead.
+	// Receipt is the winner's receipt. If it is nil, ReceiptRead shows whether the receipt is
+	// absent or could not be read.
 	Receipt *Receipt
 	// ReceiptRead is true if the bidder's PDS returned a valid receipt or proved that there is none.
 	ReceiptRead bool
@@ -49,7 +53,8 @@ type Observed struct {
 	Late bool
 	// Diverged is set if the repository contradicts the contract's status.
 	Diverged *Divergence
-	// AwardRev is set if the award was rewritten with this revision in its subject.
+	// AwardRev is set if the award was rewritten. It is the revision that was written to the
+	// award's subject field.
 	AwardRev string
 	// Withdrawn is true if the awarded bid was deleted or changed.
 	Withdrawn bool
@@ -72,30 +77,33 @@ type Observed struct {
 	ReadOnly bool
 	// SecretErr is why the Secret of a Pending contract cannot be read.
 	SecretErr error
-	// PowerSupported is whether the winner applies power requests, or nil if that is unknown.
+	// PowerSupported reports whether the winning bidder supports power requests. It is nil if that
+	// is unknown.
 	PowerSupported *bool
 	// Peers is the content of the guest's list of peers. It is nil if the guest needs none.
 	Peers []byte
 	// PeersDelivered is true if Peers was just written to the guest. PeersErr is set if that failed.
 	PeersDelivered bool
 	PeersErr       error
-	// PrivateBidders cannot be read because their accounts are at private addresses.
+	// PrivateBidders lists the bidders whose records cannot be read because their accounts are at
+	// private addresses.
 	PrivateBidders []string
 }
 
 // Failure is a period in which a guest has failed every probe.
 type Failure struct {
-	// Since is when the guest was first found to be unreachable, and Last when the latest probe failed.
+	// Since is when the guest was first found to be unreachable. Last is when the latest probe
+	// failed.
 	Since, Last time.Time
 }
 
 // Account describes a writable AtprotoRepo.
 type Account struct {
-	// Repo is the name of the AtprotoRepo, and DID its account.
+	// Repo is the name of the AtprotoRepo, and DID identifies its account.
 	Repo, DID string
 	// Holder is the record key of the requester's heartbeat. It is the UID of the AtprotoRepo.
 	Holder string
-	// HasExecutor is true if any installation has claimed the account.
+	// HasExecutor is true if any installation has registered as the account's executor.
 	HasExecutor bool
 }
 

@@ -25,7 +25,7 @@ import (
 // orphanReceiptEvery is the minimum time between two reads of an orphan's receipt.
 const orphanReceiptEvery = time.Hour
 
-// orphanCensus is what the last reconcile of an account found.
+// orphanCensus describes the orphans that the last reconcile of an account found.
 type orphanCensus struct {
 	// checked maps each orphan's key to the time at which its receipt was last read.
 	checked map[string]time.Time
@@ -33,13 +33,15 @@ type orphanCensus struct {
 	abandoned int
 }
 
-// keepOrphans sends the heartbeats of the live awards that have no ComputeContract, and reports
-// them. It releases an orphan only when the bidder's receipt shows that the guest no longer exists.
+// keepOrphans sends heartbeats for the live awards that have no ComputeContract, and reports their
+// guests as orphans. It releases an orphan only when the bidder's receipt shows that the guest no
+// longer exists.
 func (a *accountPass) keepOrphans(ctx context.Context, k Key) error {
 	account := recovery.Account{Records: a.own, DID: a.DID, Holder: a.Holder}
 	var guests []recovery.Guest
 	if slices.ContainsFunc(recovery.Summarize(a.awards), recovery.Award.Live) {
-		// The second listing excludes awards that were released while the contracts were read.
+		// List the awards again, to exclude those that were released while the contracts were being
+		// read.
 		var err error
 		if guests, err = account.Guests(ctx); err != nil {
 			return err
@@ -59,8 +61,9 @@ func (a *accountPass) keepOrphans(ctx context.Context, k Key) error {
 		checked, known := previous.checked[guest.Key]
 		if awake.Elapsed(checked, a.now) >= orphanReceiptEvery {
 			if checked = a.now; a.guestEnded(ctx, guest.Award) {
-				// The orphan stays in the condition until the next reconcile. Its removal from the
-				// condition then ends the hold of its deployment.
+				// The Orphans condition lists this orphan until the next reconcile. When that
+				// reconcile removes the orphan from the condition, the orphan's deployment is no
+				// longer on hold.
 				census.checked[guest.Key] = time.Time{}
 				if err := account.Release(ctx, guest.Key, "the bidder reports that the guest has ended", a.now); err != nil {
 					errs = append(errs, err)
@@ -132,7 +135,8 @@ func (r *accountReconciler) setCensus(k Key, census orphanCensus) {
 }
 
 // NeedsAudit reports whether a change to an AtprotoRepo suggests that its records no longer match
-// the contracts: after a takeover, an outage or a rollback, or after a commit while it has orphans.
+// the contracts. That is the case after a takeover, an outage or a rollback. If the account has
+// orphans, it is also the case after every commit.
 func NeedsAudit(old, repo *v1alpha1.AtprotoRepo) bool {
 	reachable := func(r *v1alpha1.AtprotoRepo) bool {
 		return meta.IsStatusConditionTrue(r.Status.Conditions, v1alpha1.ConditionReachable)

@@ -20,12 +20,13 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The guests of one deployment are peers. The requester derives the list of their endpoints from the
-// deployment's ComputeContracts, writes it to each guest, and records its digest in the attempt.
+// The guests of one deployment are peers. The requester builds a list of their endpoints from the
+// deployment's ComputeContracts. It writes the list to each guest, and stores the list's digest in
+// the contract's status.attempt.
 
 // Peers maintains the guests' lists of peers.
 type Peers interface {
-	// Siblings returns the cached ComputeContracts that have the same owner as the contract of a key.
+	// Siblings returns the cached ComputeContracts that have the same owner as the given contract.
 	Siblings(k Key, c *v1alpha1.ComputeContract) []*v1alpha1.ComputeContract
 	// Deliver writes the list to the contract's guest.
 	Deliver(ctx context.Context, c *v1alpha1.ComputeContract, list []byte) error
@@ -35,10 +36,12 @@ type Peers interface {
 var errDigestDropped = errors.New("the API server dropped status.attempt.peersDigest: upgrade the server or its ComputeContract CRD")
 
 const (
-	// peersWithin batches the updates for guests that start at about the same time.
+	// peersWithin is the batch interval for updating the lists of peers, so that one update covers
+	// guests that start at about the same time.
 	peersWithin = 500 * time.Millisecond
-	// peersPerPending extends a batch for each sibling that is still being requested. Otherwise, the number
-	// of deliveries would grow with the square of a deployment's size.
+	// peersPerPending is added to the batch interval for each sibling contract that is still being
+	// requested. Otherwise, the number of deliveries would grow with the square of a deployment's
+	// size.
 	peersPerPending = 200 * time.Millisecond
 )
 
@@ -157,7 +160,8 @@ func (c *Controller) peersHandler() cache.ResourceEventHandler {
 			within = c.activity.Stretch(framework.WorkspaceOf(cc), string(owner.UID), len(siblings), within)
 		}
 		for _, s := range siblings {
-			// The contract itself may have computed its list before the cache had an earlier sibling.
+			// Enqueue the changed contract too. It may have computed its list before an earlier
+			// sibling appeared in the cache.
 			if isPeer(s) && (s.UID != cc.UID || len(siblings) > 1) {
 				c.runner.Queue.AddWithin(keyOfContract(s), within)
 			}

@@ -22,8 +22,8 @@ func powerOf(a *v1alpha1.ContractAttempt) v1alpha1.AwardPower {
 	return ptr.Deref(a.Power, v1alpha1.AwardPower{})
 }
 
-// syncPower copies the spec's power request to the attempt, from where it reaches the award, and reports
-// the bidder's answer.
+// syncPower copies the spec's power request to the attempt, from which the award is derived. It
+// also reports the bidder's answer in the status.
 func (d *decider) syncPower() {
 	if d.a == nil || d.a.ClosedAt != nil || d.status.Phase.Finished() {
 		meta.RemoveStatusCondition(&d.status.Conditions, v1alpha1.ConditionPowerApplied)
@@ -44,8 +44,9 @@ func (d *decider) syncPower() {
 	}
 }
 
-// requestPower sets the attempt's power request. A guest must run to be configured, so a stop that
-// precedes its configuration waits for the user data, or until the guest is unreachable.
+// requestPower sets the attempt's power request. A guest must be running to be configured. A stop
+// that is requested before the guest is configured is therefore deferred until the user data has
+// finished or the guest is unreachable.
 func (d *decider) requestPower() {
 	want := d.Contract.Spec.Power()
 	configuring := d.status.Phase == v1alpha1.ComputeRequesting || d.a.StopDeferred && !userDataFinished(d.status)
@@ -86,7 +87,8 @@ func (d *decider) reportStop(receipt *socialweb.MarketReceipt) {
 	}
 }
 
-// reportPowerApplied sets the PowerApplied condition. receipt is nil if there is no held receipt.
+// reportPowerApplied sets the PowerApplied condition. The argument is nil if there is no receipt in
+// the state "held".
 func (d *decider) reportPowerApplied(receipt *socialweb.MarketReceipt) {
 	want, last := d.Contract.Spec.Power(), condition(d.status.Conditions, v1alpha1.ConditionPowerApplied)
 	if last == nil && want == (v1alpha1.AwardPower{}) && (receipt == nil || receipt.Power == nil) {
@@ -122,19 +124,22 @@ func guestStopped(s *v1alpha1.ComputeContractStatus) bool {
 	return meta.IsStatusConditionTrue(s.Conditions, v1alpha1.ConditionGuestStopped)
 }
 
-// adoptedAndStopped reports whether an adoption must complete without a login.
+// adoptedAndStopped reports whether the contract adopts a stopped guest. Such an adoption must
+// complete without a login.
 func adoptedAndStopped(c *v1alpha1.ComputeContract, s *v1alpha1.ComputeContractStatus) bool {
 	return adopted(c) && guestStopped(s)
 }
 
-// expectedDown reports whether the guest is stopped or changing its power state, so that it is not probed.
+// expectedDown reports whether the guest is stopped or is changing its power state. Such a guest is
+// not probed.
 func expectedDown(s *v1alpha1.ComputeContractStatus) bool {
 	c := condition(s.Conditions, v1alpha1.ConditionPowerApplied)
 	return guestStopped(s) || c != nil && c.Reason == v1alpha1.ReasonPowerPending
 }
 
-// observePowerSupport reads the winner's offering if the contract has a power request, unless the
-// receipt already shows that the bidder supports it.
+// observePowerSupport reads the winner's offering record to find out whether the winner supports
+// power requests. It does nothing if the contract has no power request, or if the receipt already
+// shows that support.
 func (r *contractReconciler) observePowerSupport(ctx context.Context, c *v1alpha1.ComputeContract, s *Observed) {
 	if s.Receipt != nil && s.Receipt.Value.Power != nil {
 		s.PowerSupported = new(true)

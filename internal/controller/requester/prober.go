@@ -18,11 +18,12 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A dead guest is detected after at most one interval, three timeouts and two retries, which
-// is under 100 seconds with jitter.
+// A dead guest is detected after at most one probe interval, three timeouts and two retry delays.
+// Including jitter, this takes less than 100 seconds.
 //
-// By default, OpenSSH's PerSourcePenalties charges one second for a connection that does not
-// authenticate. Each delay is longer than that, so the penalties expire instead of adding up.
+// By default, OpenSSH's PerSourcePenalties setting adds a penalty of one second for each connection
+// that does not authenticate. Every delay between probes is longer than a second, so the penalties
+// expire instead of adding up.
 const (
 	probeInterval = 45 * time.Second
 	probeRetry    = 5 * time.Second
@@ -30,9 +31,10 @@ const (
 	probeFailures = 3
 )
 
-// prober reads the SSH banner of each guest periodically. Each guest has its own goroutine, so
-// guests that hang delay neither other probes nor the reconcile workers. A contract is enqueued
-// only when its status disagrees with the result, or waits for the confirmation of a failure.
+// prober reads the SSH banner of each guest periodically. Each guest has its own goroutine, so a
+// guest that hangs delays neither other probes nor the reconcile workers. The prober enqueues a
+// contract only if the contract's status disagrees with the result, or if the contract is waiting
+// for a failure to be confirmed.
 type prober struct {
 	clock   clock.Clock
 	probe   func(ctx context.Context, endpoint string) (guest.Maintenance, error)
@@ -71,8 +73,8 @@ func newProber(c clock.Clock, dialer pdsnet.Dialer, enqueue func(Key)) *prober {
 	}}
 }
 
-// track starts or stops probing to match the contract, which is nil if it was deleted. Probing
-// also stops when ctx ends.
+// track starts or stops probing a contract's guest, depending on the contract's state. The contract
+// is nil if it was deleted. Probing also stops when ctx ends.
 func (p *prober) track(ctx context.Context, k Key, c *v1alpha1.ComputeContract) {
 	wanted := c != nil && hasGuest(&c.Status) && !expectedDown(&c.Status)
 	p.mu.Lock()
@@ -183,7 +185,8 @@ func (p *prober) record(k Key, t *probeTarget, reachable bool, mode guest.Mainte
 	return changed
 }
 
-// handler keeps the targets in step with an informer of ComputeContracts.
+// handler returns an event handler that updates the set of probed guests when ComputeContracts
+// change.
 func (p *prober) handler(ctx context.Context) cache.ResourceEventHandler {
 	track := func(o any) {
 		c := o.(*v1alpha1.ComputeContract)

@@ -14,8 +14,9 @@ import (
 
 const privateRemedy = "start the controller with --allow-private-guests (standalone: allowPrivateAddresses) to allow it"
 
-// checkAddress returns why an endpoint's address is unusable, or "". The address ends up on
-// the command line of ssh. The dialer checks what a host name resolves to.
+// checkAddress returns the reason why an endpoint's address is unusable, or "". The check matters
+// because the address is later passed to ssh on the command line. It does not resolve a host name,
+// because the dialer checks the resolved addresses.
 func checkAddress(name, address string, allowPrivate bool) string {
 	ip, err := netip.ParseAddr(address)
 	switch {

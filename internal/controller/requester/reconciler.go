@@ -29,7 +29,7 @@ type API interface {
 	Account(ctx context.Context, c *v1alpha1.ComputeContract) (a *Account, reason string, err error)
 	// AccountOf returns the account of an AtprotoRepo, or nil if it is not writable.
 	AccountOf(workspace, repo string) *Account
-	// Authority is the public key of the contract's SSH certificate authority.
+	// Authority returns the public key of the contract's SSH certificate authority.
 	Authority(ctx context.Context, c *v1alpha1.ComputeContract) (string, error)
 	// Own returns a client for the market records of an AtprotoRepo.
 	Own(workspace, repo string) (market.Own, error)
@@ -58,16 +58,16 @@ type Guests interface {
 	Sync(ctx context.Context, k Key, c *v1alpha1.ComputeContract) (*guest.Status, error)
 }
 
-// Environment holds the dependencies and the state that the reconcilers share.
-// Recorder and the fields after it are optional.
+// Environment holds the dependencies and the state that the reconcilers share. The Recorder field
+// and all fields below it are optional.
 type Environment struct {
 	API    API
 	Remote RemoteRecords
 	Guests Guests
 	Rules  *Rules
 	Clock  clock.PassiveClock
-	// Follow subscribes k to a record key in the given accounts, replacing its previous subscription. The
-	// list may include Anybody.
+	// Follow subscribes the key k to changes of one record key in the given accounts, and replaces
+	// k's previous subscription. The list of accounts may include Anybody.
 	Follow func(k Key, rkey string, dids []string)
 	// Enqueue schedules a reconcile of a key.
 	Enqueue func(Key)
@@ -89,14 +89,15 @@ type Environment struct {
 	Peers Peers
 	// AddressRefused reports whether an account is unreadable because it is at a private address.
 	AddressRefused func(did string) bool
-	// Vouches returns the accounts for which an account has vouched. It is required if Rules admits them.
+	// Vouches returns the accounts for which the given account has vouched. It is required if Rules
+	// admits vouched accounts.
 	Vouches func(did string) (subjects []string, known bool)
-	// Poller requeues a contract while a bidder's answer is imminent.
+	// Poller repeatedly requeues a contract while a bidder's answer is expected soon.
 	Poller *market.Poller[Key]
 
 	heartbeats heartbeatTimes
 	records    market.RecordCache
-	// changedRules replaces Rules after Controller.SetBidders.
+	// changedRules is used instead of Rules once Controller.SetBidders has been called.
 	changedRules atomic.Pointer[Rules]
 }
 
@@ -111,7 +112,8 @@ func (r *Environment) own(workspace, repo string) (market.Own, error) {
 	return r.records.Of(own, workspace+"/"+repo, r.Clock), nil
 }
 
-// Reconciler routes each key to the reconciler for its job. The reconcilers share one queue.
+// Reconciler passes each key to the reconciler for contracts or to the reconciler for accounts.
+// Both reconcilers share one queue.
 type Reconciler struct {
 	*Environment
 

@@ -79,8 +79,8 @@ func awardOf(c *v1alpha1.ComputeContract) *socialweb.MarketAward {
 	return r
 }
 
-// outcomeOf returns how the contract of a closed attempt finished, if its guest may have run and
-// was not released on request.
+// outcomeOf returns the outcome to publish in the award of a closed attempt. There is an outcome
+// only if the guest may have run and the user did not request the release.
 func outcomeOf(c *v1alpha1.ComputeContract) string {
 	switch a := c.Status.Attempt; {
 	case !mayHoldData(c) && !undeleting(c) && c.Status.ExitCode == nil || a.ClosedBecause == releasedOnRequest:

@@ -16,8 +16,9 @@ import (
 // This file prevents an object that was recreated from an export or a manifest from requesting a
 // second guest.
 
-// copied returns a divergence if the contract is a copy of another one. The API server fails most copies when they
-// are created, but a status can be restored later, and another server may store the contracts.
+// The copied function returns a divergence if the contract is a copy of another contract. The API
+// server marks most copies as failed when they are created. This check is still needed, because a
+// status can be restored later, and because another server may store the contracts.
 func copied(c *v1alpha1.ComputeContract) *Divergence {
 	message := ""
 	if a := c.Status.Attempt; a != nil {
@@ -34,7 +35,7 @@ func copied(c *v1alpha1.ComputeContract) *Divergence {
 	return &Divergence{origin.ReasonRestored, message}
 }
 
-// endCopy fails a copied contract without writing a record.
+// endCopy marks a copied contract as failed, without writing any record.
 func (r *contractReconciler) endCopy(ctx context.Context, k Key, c *v1alpha1.ComputeContract, why *Divergence) error {
 	d := decider{Rules: r.rules(), Observed: &Observed{Contract: c, Now: r.Clock.Now(), Diverged: why}, status: c.Status.DeepCopy()}
 	d.status.ObservedGeneration = c.Generation
@@ -48,8 +49,8 @@ func (r *contractReconciler) endCopy(ctx context.Context, k Key, c *v1alpha1.Com
 	return err
 }
 
-// checkEarlier runs the checks that [recovery.AnnotationChecks] lists. awards contains the awards
-// for the attempt's subject.
+// checkEarlier runs the checks that [recovery.AnnotationChecks] lists. The awards argument contains
+// the awards that have the same subject as the attempt.
 func (r *contractReconciler) checkEarlier(ctx context.Context, k Key, c *v1alpha1.ComputeContract, a *v1alpha1.ContractAttempt, awards []recovery.Award) (*Divergence, error) {
 	owner := v1alpha1.ControllerOf(c)
 	if owner == nil || a.Subject == nil {
@@ -91,13 +92,15 @@ func (r *contractReconciler) checkEarlier(ctx context.Context, k Key, c *v1alpha
 	return &Divergence{reason, "the repository shows that this contract ran before its deployment was restored"}, nil
 }
 
-// hidesGuest reports whether the evidence shows a record in use, or a live award without a ComputeContract.
+// hidesGuest reports whether the evidence suggests a guest that this store does not know. That is
+// the case if evidence.RecordInUse is true, or if a live award has no ComputeContract.
 func (r *contractReconciler) hidesGuest(ctx context.Context, k Key, evidence *recovery.Evidence) (bool, error) {
 	if evidence.RecordInUse || !slices.ContainsFunc(evidence.Awards, recovery.Award.Live) {
 		return evidence.RecordInUse, nil
 	}
 	contracts, err := r.API.Contracts(ctx, k.Workspace)
-	// A finished contract that released its award since the evidence was read still accounts for it.
+	// Finished contracts count too, because a contract may have released its award after the
+	// evidence was read.
 	return slices.ContainsFunc(evidence.Awards, func(award recovery.Award) bool {
 		return award.Live() && !slices.ContainsFunc(contracts, func(c v1alpha1.ComputeContract) bool {
 			a := c.Status.Attempt

@@ -26,8 +26,8 @@ type Secrets interface {
 // ErrNoSecret means that a Secret is missing or unreadable. It is reported in the contract's conditions.
 var ErrNoSecret = errors.New("cannot read the Secret")
 
-// ClusterSecrets reads Secrets from the host cluster for the default workspace, and from the workspace
-// itself for all others.
+// ClusterSecrets is a source of Secrets. For the default workspace, it reads them from the host
+// cluster. For any other workspace, it reads them from that workspace.
 type ClusterSecrets struct {
 	// Cluster is the client for the host cluster.
 	Cluster corev1.SecretsGetter

@@ -9,13 +9,15 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A ComputeContract that undeletes a disk has one attempt, with one bidder. It accepts only a guest that has the
-// kept disk. If the attempt fails, the contract ends as Released, because Failed could trigger a replacement.
+// A ComputeContract that undeletes a disk has one attempt, with one bidder. It accepts only a guest
+// that has the kept disk. If the attempt fails, the contract ends in the phase Released, because
+// the phase Failed could trigger a replacement.
 
 func undeleting(c *v1alpha1.ComputeContract) bool { return recovery.Undeleting(&c.Status) }
 
-// offersOtherDisk returns why a bid does not promise the kept disk that the attempt asks for, or "". A bidder
-// of an earlier release ignores the reference, and would create a new disk.
+// offersOtherDisk returns "" if a bid promises the kept disk that the attempt asks for. Otherwise,
+// it returns the reason for rejecting the bid. A bidder that runs an earlier version ignores the
+// reference to the kept disk, and would create a new disk.
 func (d *decider) offersOtherDisk(b Bid) string {
 	if u := d.a.Undelete; u != nil && !market.Same(b.Value.Undeletes, refOf(&u.Receipt)) {
 		return "it offers a new disk instead of the kept one: ask the host to upgrade"
@@ -28,7 +30,7 @@ func (d *decider) hasOtherDisk(r *socialweb.MarketReceipt) bool {
 	return undeleting(d.Contract) && !slices.Equal(r.SshHostKeys, d.a.Undelete.SSHHostKeys)
 }
 
-// recordKeepPeriod copies the bidder's promise to keep the disk from the guest's receipt.
+// recordKeepPeriod copies the disk's retention period from the guest's receipt to the status.
 func (d *decider) recordKeepPeriod(r *socialweb.MarketReceipt) {
 	if r.KeepSeconds != nil {
 		d.status.KeepSeconds = new(int32(*r.KeepSeconds))

@@ -9,8 +9,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Hosts of earlier releases ignore the reference to the kept disk. The requester must not accept a
-// new disk from such a host instead of the kept disk.
+// A host that runs an earlier version ignores the reference to the kept disk and offers a new disk.
+// The requester must not accept that disk.
 func TestUndeleteAcceptsOnlyTheKeptDisk(t *testing.T) {
 	s := newScenario(t, &v1alpha1.ComputeContractSpec{}, ann, ben)
 	s.decide()

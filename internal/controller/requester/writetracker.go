@@ -31,8 +31,9 @@ func (w *writeTracker) begin(k Key) {
 	w.inFlight[k] = ""
 }
 
-// end records the resourceVersion of a write, which is empty if the write failed. It reports whether
-// another writer changed the contract in the meantime.
+// end marks the end of a status write, and stores the resulting resourceVersion. The version is
+// empty if the write failed. It reports whether another writer changed the contract during the
+// write.
 func (w *writeTracker) end(k Key, version string) (changed bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -44,7 +45,8 @@ func (w *writeTracker) end(k Key, version string) (changed bool) {
 	return notified != "" && notified != version
 }
 
-// is reports whether version is the result of this controller's last write.
+// The is method reports whether the given resourceVersion is the result of this controller's last
+// write.
 func (w *writeTracker) is(k Key, version string) bool {
 	last, ok := w.versions.Get(k)
 	return ok && last == version

@@ -2,8 +2,8 @@ package requester
 
 import "testing"
 
-// An informer event triggers a reconcile unless it is for the controller's own latest write. This
-// holds whether the event or the write's response arrives first.
+// An informer event triggers a reconcile unless it was caused by the controller's own latest write.
+// This must hold regardless of whether the event arrives before or after the response to the write.
 func TestWriteTracker(t *testing.T) {
 	t.Parallel()
 	k := Key{Workspace: "default", Name: "c"}

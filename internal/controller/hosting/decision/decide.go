@@ -42,12 +42,14 @@ type Observed struct {
 	OwnDisk bool
 	// Keeper is true if the provider can keep disks.
 	Keeper bool
-	// Fingerprint identifies the plan for the spec. Refused is set if the provider cannot make a plan.
+	// Fingerprint identifies the provider's plan for the spec. Refused is set if the provider
+	// cannot make a plan for the spec.
 	Fingerprint string
 	Refused     error
 	// Seen is the provider's report on the guests.
 	Seen *provider.Observed
-	// StorageUnavailable means that the provider cannot reach its ledgers. Seen is then empty.
+	// StorageUnavailable means that the provider cannot reach its ledgers. In that case, the Seen
+	// field is empty.
 	StorageUnavailable bool
 	// Failed is the error of the last provider call for this generation, or nil. The call is not retried
 	// before NotBefore.
@@ -66,7 +68,7 @@ type Decision struct {
 	// Status is the next status. It is written only if Changed is true.
 	Status  v1alpha1.ManagedDeploymentStatus
 	Changed bool
-	// KeepUntil is the argument of Keep.
+	// KeepUntil is the time until which the disk is kept if the action is Keep.
 	KeepUntil time.Time
 	// RequeueAt is the time of the next reconcile. Zero means no requeue.
 	RequeueAt time.Time
@@ -108,7 +110,8 @@ func Decide(observed *Observed) Decision {
 	return out
 }
 
-// startupStatusDelay delays progress updates while guests start. Most guests are running sooner, which saves a write.
+// startupStatusDelay is how long the controller waits before it reports that guests are starting.
+// Most guests are running before the delay is over, which saves a status write.
 const startupStatusDelay = time.Second
 
 // stillProvisioning reports whether the next status would only repeat that the guests are starting.
@@ -126,7 +129,8 @@ func OnOtherHost(d *v1alpha1.ManagedDeployment, host string) bool {
 // hostTimeout is how long another host may take to apply a change before it is reported as lost.
 const hostTimeout = 5 * time.Minute
 
-// decideOnOtherHost never acts for the other host. It only reports when that host exceeds hostTimeout.
+// decideOnOtherHost handles a deployment whose guests are on another host. It never changes those
+// guests. It only reports a problem if the other host has not applied a change within hostTimeout.
 func (out *Decision) decideOnOtherHost(o *Observed) {
 	d := o.Deployment
 	if d.DeletionTimestamp == nil && (d.Status.ObservedGeneration == d.Generation || d.Spec.Paused || d.Status.DiagnosticCode != "") {
@@ -141,8 +145,8 @@ func (out *Decision) decideOnOtherHost(o *Observed) {
 	out.Changed = !equality.Semantic.DeepEqual(out.Status, d.Status)
 }
 
-// decideDeletion handles a deployment that is being deleted. It calls the provider even if there are no
-// guests, because a delayed call could still create them.
+// decideDeletion handles a deployment that is being deleted. It decides to call the provider even
+// if there are no guests, because a delayed provider call could still create guests.
 func (out *Decision) decideDeletion(o *Observed) {
 	switch {
 	case !slices.Contains(o.Deployment.Finalizers, v1alpha1.FinalizerGuests):
@@ -156,8 +160,8 @@ func (out *Decision) decideDeletion(o *Observed) {
 	}
 }
 
-// isTaken reports whether the identity belongs to another deployment. In that case, this deployment
-// never had guests.
+// isTaken reports whether the error means that the deployment's identity belongs to another
+// deployment. In that case, this deployment never had guests.
 func isTaken(failed error) bool {
 	code, _ := provider.CodeOf(failed)
 	return code == provider.CodeIdentityTaken
@@ -194,8 +198,9 @@ func (out *Decision) decideWork(o *Observed) {
 	}
 }
 
-// recordIntent records the plan and the host before the provider is called. If the controller crashes during
-// the call, its successor uses them to find the same guests.
+// recordIntent writes the plan and the host to the status before the provider is called. If the
+// controller crashes during the call, the next controller uses these values to find the same
+// guests.
 func (out *Decision) recordIntent(o *Observed) {
 	out.Status.PlanFingerprint = o.Fingerprint
 	if o.OwnDisk {

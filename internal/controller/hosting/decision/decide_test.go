@@ -28,7 +28,8 @@ func observed(change ...func(*Observed)) *Observed {
 	return o
 }
 
-// ledger returns a change that adds the ledger of a provider that has applied a plan.
+// ledger returns a function that changes the observed state as if the provider had applied the
+// given plan.
 func ledger(generation int64, fingerprint string, guests ...provider.Guest) func(*Observed) {
 	return func(o *Observed) {
 		o.Deployment.Status.FencingToken = 1

@@ -13,8 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// keepUntil returns until when the provider must keep the disk of a deployment that is being deleted. It
-// returns the zero time if the disk is deleted.
+// keepUntil returns the time until which the provider must keep the disk of a deployment that is
+// being deleted. It returns the zero time if the disk is to be deleted immediately.
 func keepUntil(o *Observed) time.Time {
 	if !o.Keeper {
 		return time.Time{}
@@ -52,9 +52,9 @@ func neverUndeleted(o *Observed) bool {
 		!slices.ContainsFunc(o.Seen.Guests, func(g provider.Guest) bool { return g.Phase == v1alpha1.GuestRunning })
 }
 
-// recordKeptUntil records in the status until when a deleted guest's disk is kept. The bidder
-// requires that time after its own restart, and after a restore has brought back a deployment whose
-// guest was deleted long ago.
+// recordKeptUntil sets the status field that shows how long a deleted guest's disk is kept. The
+// bidder needs that time after it restarts. It also needs it if a restore from a backup brings back
+// a deployment whose guest was deleted long ago.
 func (out *Decision) recordKeptUntil(o *Observed) {
 	switch l, deleted := o.Seen.Ledger, o.Deployment.DeletionTimestamp; {
 	case l == nil || !l.Deleting:

@@ -7,14 +7,14 @@ import (
 )
 
 // This file detects disagreements between the store and the provider's ledger. A disagreement does
-// not express a user's intent. It therefore never causes a provider call or the phase Failed, which
-// would make the bidder delete the guests.
+// not mean that a user wants a change, so it never causes a provider call. It also never causes the
+// phase Failed, because that phase would make the bidder delete the guests.
 
 // ExpectsLedger reports whether the provider should already have a ledger for the deployment.
 func ExpectsLedger(d *v1alpha1.ManagedDeployment) bool {
-	// A recreated deployment expects a ledger unless it is being deleted, so that a user can
-	// abandon a rebuild or a restore that never finds one. A new deployment for a kept disk expects
-	// no ledger, because it takes over the ledger of that disk.
+	// A recreated deployment should have a ledger. The exception is one that is being deleted, so
+	// that a user can abandon a rebuild or a restore if no ledger is ever found. A new deployment
+	// for a kept disk has no ledger yet, because it takes over the ledger of that disk.
 	recreated := origin.Restored(d) || rebuildRequested(d) && d.Spec.KeptDisk == ""
 	return d.Status.ObservedGeneration > 0 || len(d.Status.Guests) > 0 || recreated && d.DeletionTimestamp == nil
 }
@@ -29,16 +29,18 @@ func ledgerMissing(o *Observed) bool {
 	return o.StorageUnavailable || o.Seen.Ledger == nil && ExpectsLedger(o.Deployment)
 }
 
-// StoreBehind reports whether the ledger has guests and records a lease or a generation that the
-// deployment has not reached, as after the object was restored or recreated.
+// StoreBehind reports whether the ledger is newer than the deployment, as happens after the
+// deployment was restored or recreated. That is the case if the ledger has guests, and its fencing
+// token or generation is higher than the deployment's.
 func StoreBehind(o *Observed) bool {
 	l, d := o.Seen.Ledger, o.Deployment
 	return l != nil && !l.Deleting && (l.Token > d.Status.FencingToken || l.Generation > d.Generation)
 }
 
 // ledgerAhead reports whether applying the spec could undo changes that the store has lost. Once
-// reported, it stays true until the spec matches the ledger's plan. An edit raises the generation,
-// but does not prove that the user knows what the ledger contains.
+// the status reports this problem, the result stays true until the spec matches the ledger's plan.
+// An edit of the spec is not enough: it raises the generation, but does not prove that the user
+// knows what the ledger contains.
 func ledgerAhead(o *Observed) bool {
 	l, d := o.Seen.Ledger, o.Deployment
 	switch {

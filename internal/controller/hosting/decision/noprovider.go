@@ -10,12 +10,13 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// providerTimeout is how long a new deployment is left to other hosting controllers before its
-// provider is reported as unknown. A controller that has the provider overwrites the report.
+// providerTimeout is how long a controller that lacks a new deployment's provider waits for another
+// hosting controller to pick up the deployment. After that time, it reports the provider as
+// unknown. A controller that has the provider overwrites the report.
 const providerTimeout = 5 * time.Second
 
-// WithoutProvider decides for a controller that does not have the deployment's provider. It uses
-// only Deployment, Since and Now.
+// WithoutProvider returns the decision of a controller that does not have the deployment's
+// provider. It uses only the fields Deployment, Since and Now of its argument.
 func WithoutProvider(o *Observed) Decision {
 	d := o.Deployment
 	out := Decision{Do: Wait, Status: *d.Status.DeepCopy()}

@@ -25,8 +25,8 @@ const (
 	ReasonPoolBootFailed  = "BootFailed"
 )
 
-// PoolGuests returns the guests of an offer's warm pool that fit in the capacity that the offer's deployments
-// leave free.
+// PoolGuests returns the guests that an offer's warm pool should contain. It includes only as many
+// as fit in the capacity that the offer's deployments leave free.
 func PoolGuests(o *v1alpha1.ComputeOffer, deployments []*v1alpha1.ManagedDeployment) []provider.PooledGuest {
 	if inactiveBecause(o) != "" {
 		return nil
@@ -47,8 +47,9 @@ func PoolGuests(o *v1alpha1.ComputeOffer, deployments []*v1alpha1.ManagedDeploym
 		for i := range d.Spec.Workloads {
 			w := &d.Spec.Workloads[i]
 			g := sized(d.Spec.Provider, w.Image, guestsize.Size{CPU: w.CPU, Memory: w.Memory, Storage: w.Storage})
-			// A new deployment that can use a pooled guest is not counted yet. Otherwise the pool
-			// could shrink and delete that guest first.
+			// A new deployment that can use a pooled guest does not count against the capacity yet.
+			// Otherwise, the pool could shrink and delete that guest before the deployment takes
+			// it.
 			if hasGuests(d) || !slices.Contains(configured, g) {
 				free = free.without(g)
 			}
