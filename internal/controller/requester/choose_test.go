@@ -88,8 +88,8 @@ func TestBidsThatLose(t *testing.T) {
 		bid  func(*scenario)
 		want string
 	}{
-		"too expensive":     {func(s *scenario) { s.bid(ann, "0.06", "EUR") }, "it costs 0.06 EUR/hour, but the limit is 0.05 EUR/hour"},
-		"another currency":  {func(s *scenario) { s.bid(ann, "0.01", "USD") }, "its price is in USD, but the price limit is in EUR"},
+		"too expensive":     {func(s *scenario) { s.bid(ann, "0.06", "EUR") }, "it costs 0.06 EUR/hour, but the limit is 0.05 EUR/hour (--max-price; standalone: request.maxPrice)"},
+		"another currency":  {func(s *scenario) { s.bid(ann, "0.01", "USD") }, "its price is in USD, but the price limit is in EUR (--max-price; standalone: request.maxPrice)"},
 		"a malformed price": {func(s *scenario) { s.bid(ann, "cheap", "EUR") }, `its price is invalid: amount "cheap": not a number like 0.05`},
 		"for another request": {func(s *scenario) {
 			s.bid(ann, "", "")
@@ -135,7 +135,7 @@ func TestNobodyBids(t *testing.T) {
 		"too large": {spec, &socialweb.MarketOffering{Images: debian, LargestGuest: &socialweb.MarketRfp_Size{CpuMillis: new(int64(2000))}},
 			"its largest guest has cpu 2, but 8 was requested", true},
 		"too expensive": {spec, &socialweb.MarketOffering{Images: debian, Price: &socialweb.MarketBid_Price{Amount: "1", Currency: "EUR", Per: "hour"}},
-			"it costs 1 EUR/hour, but the limit is 0.05 EUR/hour", true},
+			"it costs 1 EUR/hour, but the limit is 0.05 EUR/hour (--max-price; standalone: request.maxPrice)", true},
 		"unavailable": {spec, &socialweb.MarketOffering{Images: debian, Unavailable: new("full\u009b")}, `it cannot start guests now: "full\u009b"`, false},
 		"ephemeral":   {spec, &socialweb.MarketOffering{Images: debian, Unavailable: new("full")}, `it cannot start guests now: full`, true},
 		"no capacity": {spec, &socialweb.MarketOffering{Images: debian}, "it has not bid: it may be out of capacity, or may not accept requests from " + us, false},
