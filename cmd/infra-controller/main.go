@@ -25,7 +25,7 @@ func newRoot(ctx context.Context) *cobra.Command {
 	o := controller.NewOptions()
 	cmd := &cobra.Command{
 		Use:   "infra-controller",
-		Short: "Request and release the contracts of Infras and EphemeralInfras",
+		Short: "Run the controllers that request, offer and host guests",
 		Args:  cobra.NoArgs,
 		// The usage text does not help with a runtime error.
 		SilenceUsage: true,

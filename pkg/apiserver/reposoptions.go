@@ -20,7 +20,7 @@ import (
 // RepoOptions configures access to atproto repositories.
 type RepoOptions struct {
 	// CredentialsDir is a directory that holds credentials in the files
-	// <workspace>/<name>/identifier and <workspace>/<name>/password.
+	// the files identifier and password, or oauth, in <workspace>/<name>.
 	CredentialsDir string
 	// CredentialsNamespace is a namespace of the host cluster that holds credentials in Secrets
 	// named <workspace>.<name>.
@@ -64,9 +64,9 @@ type RepoOptions struct {
 // AddFlags binds the options to flags.
 func (o *RepoOptions) AddFlags(fs *pflag.FlagSet) {
 	fs.StringVar(&o.CredentialsDir, "credentials-dir", o.CredentialsDir,
-		"Directory that contains account credentials: <workspace>/<name>/identifier and <workspace>/<name>/password.")
+		"Directory that contains account credentials: the files identifier and password, or oauth, in <workspace>/<name>.")
 	fs.StringVar(&o.CredentialsNamespace, "credentials-namespace", o.CredentialsNamespace,
-		"Namespace of the host cluster that contains account credentials: Secrets <workspace>.<name> with the keys identifier and password.")
+		"Namespace of the host cluster that contains account credentials: Secrets <workspace>.<name> with the keys identifier and password, or oauth.")
 	o.KCPCredentials.AddFlags(fs)
 	fs.BoolVar(&o.AllowPrivate, "allow-private-addresses", o.AllowPrivate,
 		"Allow connections to a PDS at a private or loopback address. Anyone who can create an AtprotoRepo can then make the "+
