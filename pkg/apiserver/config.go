@@ -104,8 +104,8 @@ func (c *Config) Complete() CompletedConfig {
 	}
 	generic := c.GenericConfig.Complete()
 	// Wrap the authenticator so that the inner handlers do not log a rejected request a second
-	// time. Do it here, so that the wrapper includes the loopback authenticator that Complete has
-	// just added.
+	// time. Wrap it after the call to GenericConfig.Complete above, so that the wrapper includes
+	// the loopback authenticator that this call adds.
 	if inner := generic.Authentication.Authenticator; inner != nil {
 		generic.Authentication.Authenticator = filters.Authenticator{Request: inner}
 	}
@@ -124,8 +124,9 @@ func (c completedConfig) New() (*Server, error) {
 		return nil, fmt.Errorf("API server: %w", err)
 	}
 	begun, done := make(chan struct{}), make(chan struct{})
-	// Register this function before InstallAPIGroups registers the resources' destroy functions.
-	// The storage still needs the resources for its last operations, such as a put.
+	// Destroy functions run in the order of their registration. Register this one before
+	// InstallAPIGroups registers those that destroy the resources, because the storage's background
+	// work needs the resources until it has finished.
 	s.RegisterDestroyFunc(func() { waitIfStarted(begun, done) })
 	hosted, count, err := c.hostingResources()
 	if err != nil {
@@ -178,8 +179,9 @@ func apiGroup(gv schema.GroupVersion, resources map[string]rest.Storage) *generi
 func (c completedConfig) runStorage(ctx context.Context, loopback *restclient.Config) {
 	err := c.extra.Storage.Run(ctx, loopback)
 	if err != nil && ctx.Err() == nil {
-		// Objects are no longer synchronized with their records. The liveness check reports the
-		// failure, so the process is restarted.
+		// The storage no longer synchronizes objects with their records. Logging the error is
+		// enough here, because the liveness check also fails, and that causes a restart of the
+		// process.
 		klog.FromContext(ctx).Error(err, "The storage stopped")
 	}
 }

@@ -22,8 +22,8 @@ const (
 	// pipeBufferBytes is the buffer size of the in-memory connection between the upstream etcd
 	// client and pgetcd.
 	pipeBufferBytes = 1 << 20
-	// usageTimeout limits the usage query of a metrics scrape. A scrape typically times out after
-	// ten seconds.
+	// usageTimeout limits the query that reads the database's usage during a metrics scrape. It is
+	// well below the typical scrape timeout of ten seconds.
 	usageTimeout = time.Second
 )
 

@@ -44,7 +44,8 @@ func TestFaultLateStatusIsRefused(t *testing.T) {
 	})
 	late := make(chan error, 1)
 	go func() {
-		// Send a patch, because it has no resourceVersion.
+		// Send a patch, because a patch has no resourceVersion. Only the fencing token can then
+		// cause a rejection.
 		patch := func(_ context.Context, _, is runtime.Object) (runtime.Object, error) {
 			d := is.DeepCopyObject().(*hosting.ManagedDeployment)
 			d.Status.Phase, d.Status.FencingToken = hosting.DeploymentReady, old

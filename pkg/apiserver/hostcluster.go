@@ -45,9 +45,9 @@ func (o *Options) hostCluster() (*restclient.Config, error) {
 	return c, nil
 }
 
-// preflight returns the checks that the host cluster must pass for these options. It omits features
-// that use a separate kubeconfig, because that kubeconfig has its own permissions and may point to
-// another cluster.
+// preflight returns the checks that the host cluster must pass for these options. It omits the
+// checks for features that use a separate kubeconfig, because such a kubeconfig has its own
+// permissions and may point to another cluster.
 func (o *Options) preflight(host *restclient.Config) preflight.Config {
 	r := o.Recommended
 	core := func(file string) bool { return r.CoreAPI != nil && file == r.CoreAPI.CoreAPIKubeconfigPath }
@@ -123,9 +123,9 @@ func (o *Options) warn(ctx context.Context, warnings []preflight.Finding) {
 	o.warned = warnings
 }
 
-// clientCATimeout limits how long readiness waits for the server to load the client CAs that the
-// host cluster had before startup. A limit is needed because the cluster may have replaced those
-// CAs.
+// clientCATimeout limits how long the server stays unready while it loads the host cluster's client
+// CAs. The server waits for the CAs that it saw before startup. If the cluster has replaced those
+// CAs since, they are never loaded, so the wait needs a limit.
 const clientCATimeout = 30 * time.Second
 
 // clientCAsLoaded returns a readiness check that fails until the server has loaded the cluster's

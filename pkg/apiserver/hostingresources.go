@@ -12,8 +12,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry/hosting/tenantquota"
 )
 
-// hostingResources returns the resources of the group hosting.socialweb.computer by name. They are
-// stored only in etcd. The returned run function keeps the tenants' usage up to date.
+// hostingResources returns the resources of the group hosting.socialweb.computer, keyed by resource
+// name. Their objects are stored only in etcd, and never in records. The returned run function
+// keeps status.used of each TenantQuota up to date.
 func (c completedConfig) hostingResources() (resources map[string]rest.Storage, run func(context.Context), err error) {
 	deployments, deploymentStatus, err := registry.NewREST(c.withHandles(manageddeployment.Kind()), Scheme, c.generic.RESTOptionsGetter)
 	if err != nil {

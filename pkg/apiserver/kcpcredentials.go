@@ -14,8 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/server/credentials"
 )
 
-// KCPCredentials configures how the server reads the Secrets of kcp workspaces and detects whether
-// the workspaces still exist. The zero value disables both.
+// KCPCredentials configures two features: reading the Secrets of kcp workspaces, and detecting that
+// a workspace was deleted. The zero value disables both features.
 type KCPCredentials struct {
 	// Namespace is the namespace that contains the credential Secrets of AtprotoRepos. It is the
 	// same in every workspace. If it is empty, workspaces have no credentials of their own.
@@ -89,8 +89,8 @@ func (o *KCPCredentials) client() (*export.Client, error) {
 	return client, nil
 }
 
-// provider returns the credentials provider for all workspaces. The default workspace uses the
-// provider that is passed as own.
+// provider returns the credentials provider for all workspaces. The argument named "own" provides
+// the credentials of the default workspace.
 func (o *KCPCredentials) provider(own credentials.Provider, kcp *export.Client) credentials.Provider {
 	if kcp == nil || o.Namespace == "" {
 		return own
@@ -108,7 +108,7 @@ func (o *KCPCredentials) watcher(kcp *export.Client, workspaces func() []string)
 	if o.Clock != nil {
 		c = o.Clock
 	}
-	// No change notification is needed, because statuses are continually compared with the
-	// watcher's state.
+	// The Changed callback does nothing, because the repository manager continually compares the
+	// statuses that it reports with the watcher's state.
 	return bindings.New(bindings.Config{Export: kcp, Clock: c, Workspaces: workspaces, Changed: func(string) {}})
 }

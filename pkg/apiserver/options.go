@@ -54,8 +54,8 @@ type Options struct {
 	Serving *ServingOptions
 	// Shutdown configures graceful shutdown. With the zero value, the server stops immediately.
 	Shutdown ShutdownOptions
-	// AlternateDNS lists DNS names that the self-signed certificate gets in addition to localhost.
-	// The server generates that certificate if none is configured.
+	// AlternateDNS lists the DNS names of the self-signed certificate, in addition to localhost.
+	// The server generates a self-signed certificate if no serving certificate is configured.
 	AlternateDNS []string
 	// Modify, if it is not nil, changes the generic config after the options are applied. The dev
 	// command uses it to install its own authentication.

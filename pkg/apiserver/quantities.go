@@ -16,8 +16,8 @@ import (
 // hasQuantities matches the bodies that may contain a quantity and therefore need parsing.
 var hasQuantities = regexp.MustCompile(`\b(cpu|memory|storage)["']?\s*:`)
 
-// mayHaveQuantities is a fast check that lets most bodies skip the hasQuantities regexp, which is
-// as slow as decoding.
+// mayHaveQuantities is a fast check that rules out most bodies. It avoids running the hasQuantities
+// regexp on them, because that regexp is as slow as decoding the body.
 func mayHaveQuantities(body []byte) bool {
 	return bytes.Contains(body, []byte("cpu")) || bytes.Contains(body, []byte("memory")) || bytes.Contains(body, []byte("storage"))
 }

@@ -13,14 +13,15 @@ import (
 // checkQuantities refuses a JSON or YAML document with a quantity that would hang the decoder.
 func checkQuantities(data []byte) error {
 	if !json.Valid(data) {
-		// The decoder reports malformed input.
+		// Ignore a conversion error here, because the decoder reports malformed input later.
 		data, _ = yaml.YAMLToJSON(data)
 	}
 	return quantity.CheckJSON(data)
 }
 
-// checkedSerializer checks quantities before it decodes. Unlike readBodies, it sees the result
-// of a JSON patch and the bodies of all subresources.
+// checkedSerializer checks the quantities in a document before it decodes the document. It covers
+// two inputs that readBodies does not check: the result of applying a JSON patch, and the request
+// bodies of all subresources.
 type checkedSerializer struct{ runtime.Serializer }
 
 // Decode implements runtime.Decoder.

@@ -77,8 +77,9 @@ func newHookedStorage(t *testing.T, limits quota.Limits) (*quotaStorage, *hooked
 	return &quotaStorage{Interface: inner, usage: u, codec: Codecs.LegacyCodec(v1alpha1.SchemeGroupVersion), resource: socialweb.Resource("infras")}, inner, clock
 }
 
-// TestConcurrentWritesShareTheByteQuota checks that in-flight writes count toward the quota
-// together, even if usage is far below the limit when they start.
+// TestConcurrentWritesShareTheByteQuota checks that the quota applies to the combined size of all
+// writes that are in progress. This must hold even if usage is far below the limit when the writes
+// start.
 func TestConcurrentWritesShareTheByteQuota(t *testing.T) {
 	t.Parallel()
 	infra := func(version, description string) *socialweb.Infra {

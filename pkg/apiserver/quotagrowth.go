@@ -15,8 +15,8 @@ import (
 )
 
 // growth returns a function that computes how many bytes an update adds to the old object. Only
-// updates of the spec or metadata count. The old object is measured immediately, because the update
-// function may modify it.
+// updates of the spec or metadata count. growth measures the old object before it returns, because
+// the caller's update function may modify that object.
 func (s *quotaStorage) growth(ctx context.Context, old runtime.Object) (func(obj runtime.Object) (int, error), error) {
 	nothing := func(runtime.Object) (int, error) { return 0, nil }
 	info, ok := genericapirequest.RequestInfoFrom(ctx)
@@ -49,12 +49,13 @@ func (s *quotaStorage) growth(ctx context.Context, old runtime.Object) (func(obj
 }
 
 // finalizerAllowance is the number of bytes that an update may add to a terminating object if the
-// update removes a finalizer. Such an update adds a field manager entry, and the quota must not
-// block the update.
+// update removes a finalizer. Removing a finalizer can enlarge the object, because the update adds
+// an entry to the managed fields. The quota must not block that removal.
 const finalizerAllowance = 1 << 10
 
-// freeManagerBytes is how many bytes of an object's managed fields are exempt from the quota,
-// because even a write that removes data can add a field manager.
+// freeManagerBytes is how many bytes of an object's managed fields are exempt from the quota. Even
+// a write that removes data can add a field manager, and without the exemption the quota could
+// reject that write.
 const freeManagerBytes = 16 << 10
 
 // chargedSize returns the size of obj that the quota compares before and after an update. It
@@ -80,12 +81,13 @@ func (s *quotaStorage) chargedSize(obj runtime.Object) (int, error) {
 }
 
 // asShutDown returns a copy of obj in which everything is stopped: the contracts are released, the
-// record is retained, and repository access is turned off. The copy also omits one occurrence of
-// the release finalizer, the annotations of "infra-apiserver kcp release", the resourceVersion and
-// the generation.
+// deletion policy retains the record, and repository access is turned off. The copy also omits one
+// occurrence of the release finalizer, the annotations of "infra-apiserver kcp release", the
+// resourceVersion and the generation.
 //
-// The quota measures this copy, so a workspace that has used up its quota can still make these
-// changes. Each of them adds only a few bytes.
+// The quota measures this copy instead of obj. A change to any of these fields therefore does not
+// change the measured size, and is allowed even if the workspace has used up its quota. Each such
+// change adds only a few bytes to the stored object.
 func asShutDown(obj runtime.Object) (runtime.Object, error) {
 	obj = obj.DeepCopyObject()
 	m, err := meta.Accessor(obj)

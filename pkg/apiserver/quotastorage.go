@@ -48,8 +48,8 @@ type quotaStorage struct {
 	resource schema.GroupResource
 }
 
-// errUnfinished is the initial value of a write's result. It is replaced when the write returns,
-// and so remains only if the write panics.
+// errUnfinished is assigned to err just before a write, and the write's result overwrites it. The
+// deferred call to finishReservation therefore sees errUnfinished only if the write panics.
 var errUnfinished = errors.New("the write has not finished")
 
 // Create implements storage.Interface.

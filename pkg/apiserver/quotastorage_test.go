@@ -42,8 +42,8 @@ func (c *fakeStorage) Delete(context.Context, string, runtime.Object, *storage.P
 	return nil
 }
 
-// newQuotaStorage returns a fakeStorage wrapped in a quota with no usage. If counted is false, the
-// tracker never becomes ready.
+// newQuotaStorage returns a fakeStorage wrapped in a quota with no usage. If the argument named
+// "counted" is false, the quota tracker never finishes its initial count of the usage.
 func newQuotaStorage(limits quota.Limits, counted bool) (*quotaStorage, *fakeStorage, *testclock.FakeClock) {
 	c, clock := &fakeStorage{}, testclock.NewFakeClock(time.Now())
 	u := quota.New(quota.Config{Prefix: "/test", Limits: limits, Exempt: workspaces.Default, Clock: clock})

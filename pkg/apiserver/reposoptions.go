@@ -45,9 +45,9 @@ type RepoOptions struct {
 	// RequestRate is the maximum number of requests per second from this process to each PDS host.
 	// If it is zero, only the PDS's own limit applies.
 	RequestRate float64
-	// LookRate limits how often a replica polls the latest commit of repositories that have had no
-	// recent events. It is the number of polls per second for each PDS host. Zero disables this
-	// polling.
+	// LookRate is the maximum number of polls per second that a replica sends to each PDS host to
+	// check on quiet repositories. A repository is quiet if it has had no recent events, and a poll
+	// reads its latest commit. Zero disables this polling.
 	LookRate float64
 
 	// Identities and Keys replace the did:plc directory. They have no flags. The dev command sets
@@ -113,8 +113,8 @@ func (o *RepoOptions) Validate() []error {
 	return errs
 }
 
-// checkRate checks that a rate per second is finite and not negative. The zero argument explains,
-// for the error message, what a rate of 0 means.
+// checkRate checks that a rate per second is finite and not negative. The argument named "zero" is
+// the text that explains, in the error message, what a rate of 0 means.
 func checkRate(flag string, rate float64, zero string) []error {
 	if rate >= 0 && !math.IsInf(rate, 0) {
 		return nil
@@ -122,8 +122,8 @@ func checkRate(flag string, rate float64, zero string) []error {
 	return []error{fmt.Errorf("%s %v: must be a non-negative rate per second: use a positive number, or %s", flag, rate, zero)}
 }
 
-// client returns the client from o.Etcd if that is set, and otherwise a client for the --etcd-…
-// flags.
+// client returns an etcd client. It calls o.Etcd if that field is set, and otherwise creates a
+// client from the --etcd-… flags.
 func (o *RepoOptions) client(c storagebackend.TransportConfig) (*clientv3.Client, error) {
 	if o.Etcd != nil {
 		return o.Etcd(), nil

@@ -23,8 +23,8 @@ const (
 	// etcdProbeTimeout limits the check that etcd is reachable. A healthy etcd responds much
 	// sooner.
 	etcdProbeTimeout = 3 * time.Second
-	// handOverTimeout is how long the temporary startup server may take to finish its last
-	// requests.
+	// handOverTimeout is how long the temporary server may take to finish its last requests. That
+	// server responds to health probes until the real server is ready.
 	handOverTimeout = 2 * time.Second
 )
 
@@ -127,8 +127,8 @@ func (o *Options) start(ctx context.Context, host *restclient.Config, keepCertif
 	return s, nil
 }
 
-// wait waits for the dependencies and then creates the server. If that fails because a dependency
-// became unavailable, it waits again.
+// wait waits for the dependencies and then creates the server. If the creation fails because a
+// dependency has become unavailable, it waits for the dependencies again.
 func (o *Options) wait(ctx context.Context, gate *startup.Gate, host *restclient.Config, keepCertificate func()) (*Server, error) {
 	dependencies := []startup.Dependency{{Name: "etcd", Check: o.probeEtcd}}
 	if o.Database != "" {

@@ -49,8 +49,8 @@ func (o *ServingOptions) AddFlags(fs *pflag.FlagSet) {
 	fs.StringVar(&o.ClusterDomain, "cluster-domain", o.ClusterDomain, "The DNS domain of the cluster's Services.")
 }
 
-// complete sets the default Secret if the server runs in a pod. files is true if the certificate is
-// provided as files.
+// complete sets the default Secret if the server runs in a pod. The argument is true if the
+// certificate is provided as files.
 func (o *ServingOptions) complete(files bool) {
 	if o.Secret != "" || files {
 		return

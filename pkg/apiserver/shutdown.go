@@ -19,8 +19,9 @@ type ShutdownOptions struct {
 	// WatchGrace is the period over which watches are closed gradually, so that their clients do
 	// not all reconnect to another replica at once.
 	WatchGrace time.Duration
-	// Drain lets in-flight requests finish before the server stops listening, and tells new
-	// requests to retry on another replica. If it is false, the server stops listening first.
+	// Drain makes the server keep listening until its in-flight requests have finished. Meanwhile,
+	// clients that send new requests are told to retry on another replica. If Drain is false, the
+	// server stops listening before it waits for those requests.
 	Drain bool
 }
 

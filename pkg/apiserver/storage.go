@@ -54,9 +54,9 @@ func (g optionsGetter) GetRESTOptions(resource schema.GroupResource, example run
 }
 
 // byWorkspace makes the watch cache include the workspace in its keys. The cache has no request
-// context, so it reads the workspace from the object. Package repostore does not need this wrapper,
-// because it builds its own keys. Another Storage implementation needs it if it uses the upstream
-// decorator.
+// context, so it reads the workspace from the object. A Storage implementation needs this wrapper
+// if it uses the upstream storage decorator. Package repostore does not need the wrapper, because
+// it builds its own keys.
 func byWorkspace(inner generic.StorageDecorator) generic.StorageDecorator {
 	return func(
 		config *storagebackend.ConfigForResource,

@@ -48,8 +48,8 @@ func withQuotas(inner generic.StorageDecorator, etcd *clientv3.Client) generic.S
 	}
 }
 
-// quotaWrites is a storage that sends creates and updates to a separate storage, because they may
-// depend on a quota.
+// quotaWrites is a storage that sends creates and updates to a second storage, which can include a
+// TenantQuota in the write's transaction. All other calls go to the embedded storage.
 type quotaWrites struct {
 	storage.Interface
 	writes storage.Interface
@@ -71,8 +71,9 @@ type quotaTxnKV struct {
 	prefix string
 }
 
-// OptimisticPut implements kubernetes.Interface. It rewrites the quota with its current value. That
-// changes the quota's revision, so a concurrent transaction fails its comparison.
+// OptimisticPut implements kubernetes.Interface. If the write depends on a quota, the same
+// transaction rewrites the quota with its current value, which changes the quota's revision. A
+// concurrent write that was checked against the old revision therefore fails.
 func (t quotaTxnKV) OptimisticPut(ctx context.Context, key string, value []byte, expected int64, o kubernetes.PutOptions) (kubernetes.PutResponse, error) {
 	seen := tenantquota.SeenFrom(ctx)
 	if seen == nil {

@@ -55,10 +55,12 @@ func (o etcdOptions) withCommitHook(commit func(do func() (*clientv3.TxnResponse
 	return o
 }
 
-// The connection to the store fails after a commit, so the server does not learn the outcome. If
-// the lost commit was part of a lease request, the next request must get a higher token than the
-// stored one, so that the lost token is never used. If it was a status update, a retry must fail
-// until the client reads the object again.
+// A transaction commits, but its response is lost, so the server does not learn the outcome. The
+// test covers two cases:
+//   - The transaction belongs to a lease request. The next lease request must get a higher token
+//     than the stored one, so that the token of the failed request is never used.
+//   - The transaction is a status update. A retry must fail until the client reads the object
+//     again.
 func TestFaultLostCommitResponseReusesNoToken(t *testing.T) {
 	const never = -1
 	left := never // the number of transactions before the response is lost

@@ -35,8 +35,8 @@ func registerComponents() basecompatibility.ComponentGlobalsRegistry {
 	return r
 }
 
-// effectiveVersion is this server's version, except that /version reports the Kubernetes version,
-// as clients expect.
+// effectiveVersion describes this server's version. However, its Info method, which serves
+// /version, returns the Kubernetes version, because clients expect that.
 type effectiveVersion struct {
 	basecompatibility.EffectiveVersion
 	kube basecompatibility.EffectiveVersion

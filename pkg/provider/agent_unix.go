@@ -6,7 +6,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest"
 )
 
-// AgentState is what infra-guest has reported in its state directory.
+// AgentState is what the guest agent, infra-guest, has reported in its state directory.
 type AgentState struct {
 	// HostKey is the guest's public host key in authorized_keys format. It is empty until the agent starts.
 	HostKey string

@@ -20,9 +20,10 @@ var (
 const (
 	// CodeFailed is the code of every error that has no other code. The call is retried.
 	CodeFailed = "ProviderFailed"
-	// CodeIdentityUsed means that the guests of this identity were deleted. An identity cannot be reused.
+	// CodeIdentityUsed means that the guests with the deployment's spec.identity were already
+	// deleted. An identity cannot be reused.
 	CodeIdentityUsed = "IdentityUsed"
-	// CodeIdentityTaken means that the identity belongs to another deployment.
+	// CodeIdentityTaken means that the deployment's spec.identity belongs to another deployment.
 	CodeIdentityTaken = "IdentityTaken"
 	// CodeDiskLost means that the disk of an existing guest is missing.
 	CodeDiskLost = "DiskLost"

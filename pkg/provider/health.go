@@ -6,11 +6,11 @@ import "context"
 // Implementing it is optional.
 type HealthChecker interface {
 	// Health returns the problems that prevent new guests from starting. The images argument lists
-	// the source of each offered image, and an empty source means the provider's default image.
+	// the source of each offered image. An empty source means the provider's default image.
 	// Problems that affect the whole host come first in the result.
 	//
-	// Health is polled every few seconds, so it must not wait for the network. It stops returning a
-	// problem once the cause is removed.
+	// The controller calls Health every few seconds, so Health must not wait for the network. A
+	// problem disappears from the result once its cause is removed.
 	Health(ctx context.Context, images []string) []Problem
 }
 
@@ -22,7 +22,8 @@ type Problem struct { //nolint:errname // Health returns it as a value, not as a
 	// Message names the cause and the remedy for the host's administrator. It contains no secrets, but can
 	// contain paths and URLs, so it must not be published. It does not change while the cause stays the same.
 	Message string
-	// Image is the source of the only image that is affected. It is empty if all guests are affected.
+	// Image is the source of the affected image if the problem concerns only one image. It is empty
+	// if all guests are affected.
 	Image string
 }
 

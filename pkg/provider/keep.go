@@ -14,13 +14,13 @@ import (
 // space is low, a Keeper may delete kept disks early. It starts with the tenant that has the most
 // kept bytes, and deletes that tenant's oldest disk.
 type Keeper interface {
-	// Keep ends a deployment as Delete does, but keeps the guest's disk until the given time, or until the
-	// ledger's KeptUntil if that is later. The guest is stopped, and its ports are closed. If the deployment has
-	// no disk, Keep is the same as Delete.
+	// Keep ends a deployment as Delete does, but keeps the guest's disk until the given time, or
+	// until the ledger's KeptUntil if that is later. The guest is stopped, and its ports are
+	// closed. If the deployment has no disk, Keep is the same as Delete.
 	//
 	// The first Keep or Delete call decides whether the disk is kept. A later call to either method
-	// only completes that decision. It does not change the expiry time, or a disk that no longer
-	// belongs to the deployment.
+	// only finishes the work of the first call. The later call does not change the expiry time, and
+	// does not touch a disk that no longer belongs to the deployment.
 	Keep(ctx context.Context, r Ref, token int64, until time.Time) error
 
 	// Undelete assigns the kept disk d.Spec.KeptDisk to a deployment that has no guest, and copies
@@ -40,8 +40,9 @@ type Keeper interface {
 	// Kept lists the kept disks of all workspaces, including those that have expired.
 	Kept(ctx context.Context) ([]KeptDisk, error)
 
-	// DeleteKept deletes a disk that Kept has returned. It does nothing if the disk has since been deleted or
-	// undeleted, even if the disk is now kept again.
+	// DeleteKept deletes a disk that Kept has returned. It does nothing if the disk was deleted or
+	// undeleted after that call to Kept. This holds even if the undeleted guest has ended and its
+	// disk is kept again.
 	DeleteKept(ctx context.Context, disk *KeptDisk) error
 }
 

@@ -38,8 +38,9 @@ func errIdentityUsed() error {
 // has already begun.
 func (l *Ledger) BeginDelete() { l.BeginKeep(time.Time{}, false) }
 
-// BeginKeep notes in the ledger that a Keep call has begun. hasDisk is true if the guest that
-// [Ledger.OnlyGuest] returns has a disk. BeginKeep changes nothing if a deletion has already begun.
+// BeginKeep stores in the ledger that a Keep call has begun. Pass true for hasDisk if the
+// deployment's only guest (see [Ledger.OnlyGuest]) has a disk. BeginKeep changes nothing if a
+// deletion has already begun.
 func (l *Ledger) BeginKeep(until time.Time, hasDisk bool) {
 	switch {
 	case l.Deleting:
@@ -102,8 +103,8 @@ func (l *Ledger) CheckKept(disk *KeptDisk) error {
 
 // Inherit completes an undelete after the disk was assigned to the deployment. It copies the disk's
 // plan and retention period to the ledger, and begins a new boot. The power request comes from d,
-// except that a suspension in the disk's plan stays in effect. d is nil if a Keep call completes
-// the undelete.
+// except that a suspension in the disk's plan stays in effect. Pass nil for d when a Keep call
+// finishes an interrupted undelete. In that case the disk's plan is copied unchanged.
 func (l *Ledger) Inherit(disk *KeptDisk, d *Deployment) error {
 	if err := l.CheckKept(disk); err != nil {
 		return err

@@ -54,7 +54,7 @@ func PooledGuestFor(g *PlannedGuest) PooledGuest {
 type PoolStatus struct {
 	// Ready is the number of guests that can be handed over.
 	Ready int
-	// BootProblem describes a symptom of a guest that has not become ready, like the field of the
-	// same name in [Guest]. It may be empty.
+	// BootProblem describes a symptom of a pooled guest that has not become ready, such as "its
+	// console is empty". It is empty if there is no known symptom.
 	BootProblem string
 }

@@ -10,7 +10,8 @@ const (
 	ReasonStopped    = "Stopped"
 	ReasonSuspended  = "Suspended"
 	ReasonPoweredOff = "PoweredOff"
-	// ReasonPowerCut replaces ReasonStopped if the guest did not shut down in time and was powered off.
+	// ReasonPowerCut replaces ReasonStopped if the guest did not shut down in time, so that the
+	// provider had to force it off.
 	ReasonPowerCut = "PowerCut"
 )
 
@@ -61,16 +62,18 @@ func (p Power) Reason() string {
 	return ReasonStopped
 }
 
-// boots reports whether changing the power request from last to p begins a new boot.
+// boots reports whether a new boot begins when p replaces the given previous power request.
 func (p Power) boots(last Power) bool { return !p.Off() && (last.Off() || p.restarts(last)) }
 
 func (p Power) restarts(last Power) bool {
 	return p.RestartToken != "" && p.RestartToken != last.RestartToken
 }
 
-// DropsPrecaution reports whether a plan turns off the StopOnPowerOff setting that an undeleted
-// guest received as a precaution. If the result is true and the guest has not powered itself off,
-// clear l.StopOnPowerOff before you call [Ledger.SetPlan]. The change then takes effect at once.
+// DropsPrecaution reports whether a plan turns off a precautionary StopOnPowerOff. An undeleted
+// guest gets that setting for its first boot, so that powering off does not end the guest again.
+//
+// If the result is true and the guest has not powered itself off, clear l.StopOnPowerOff before you
+// call [Ledger.SetPlan]. The setting is then off at once, instead of from the next boot.
 func (l *Ledger) DropsPrecaution(plan *Plan) bool {
 	next := plan.Power
 	return l.StopIsPrecaution && l.Plan != nil && !next.StopOnPowerOff && !next.Off() && !next.boots(l.Plan.Power)
@@ -86,10 +89,10 @@ func (l *Ledger) SetPlan(generation int64, plan *Plan) error {
 		return err
 	}
 	if l.Plan != nil && plan.Power.boots(l.Plan.Power) {
-		// Clear StopOnPowerOff only if the previous plan had already turned it off. A restored
-		// backup can turn it off and start the guests in a single plan, which must not clear it.
-		// The end of a suspension does not count as a start, because the tenant did not request
-		// that.
+		// A guest is starting. Clear StopOnPowerOff only if the previous plan had already turned
+		// the setting off. A spec from a restored backup can turn the setting off and start the
+		// guests in a single plan, and such a plan must not clear the setting. The end of a
+		// suspension does not clear it either, because the tenant did not request that start.
 		if last := l.Plan.Power; !last.StopOnPowerOff && (last.Stopped || plan.Power.restarts(last)) {
 			l.StopOnPowerOff = false
 		}

@@ -15,8 +15,8 @@ import (
 // Error messages appear only in the controller's log. Use [Refuse] for an error that a retry cannot
 // fix.
 type Provider interface {
-	// OwnDisk reports whether the guests are stored on the controller's host. If so, only the
-	// controller of that host manages them.
+	// OwnDisk reports whether the guests are stored on the machine on which the controller runs. If
+	// so, only the controller on that machine manages them.
 	OwnDisk() bool
 	// Plan derives the plan from a spec, usually with [NewPlan]. It must be deterministic and do no I/O.
 	Plan(d *Deployment) (*Plan, error)
@@ -83,20 +83,22 @@ type Ledger struct {
 	Plan        *Plan  `json:"plan,omitempty"`
 	// Applied is true if an Apply call has completed for this plan.
 	Applied bool `json:"applied,omitempty"`
-	// Boot counts how often the guests were explicitly started or restarted. Store the current
-	// value whenever you start a guest. If a guest was started with a lower value, restart it, and
-	// ignore any power-off from that earlier run.
+	// Boot counts how often the guests were explicitly started or restarted. Whenever you start a
+	// guest, store the current value with that guest. If a guest's stored value is lower than Boot,
+	// restart the guest, even if it powered itself off in that earlier run.
 	Boot int64 `json:"boot,omitempty"`
 	// StopOnPowerOff becomes true when a plan sets Power.StopOnPowerOff. Clearing it takes two
-	// plans: one that turns the setting off, and a later one that starts or restarts the guests. No
-	// single plan can therefore end a guest.
+	// plans: one that turns the setting off, and a later one that starts or restarts the guests. A
+	// single plan, such as one from a restored backup, therefore cannot end a guest that has
+	// powered itself off and is Stopped.
 	StopOnPowerOff bool `json:"stopOnPowerOff,omitempty"`
 	// KeepSeconds is the most recent spec.keepSeconds that was set. Only a [Keeper] stores it.
 	KeepSeconds *int32 `json:"keepSeconds,omitempty"`
 	// KeptDisk is the ID of the kept disk that was assigned to the deployment, or empty.
 	KeptDisk string `json:"keptDisk,omitempty"`
-	// KeptUntil is when the kept disk expires, if Deleting is true. If Deleting is false, it is the
-	// expiry time that the disk had when it was undeleted. It is zero if the disk is not kept.
+	// KeptUntil is the expiry time of a kept disk, or zero if no disk is kept. If Deleting is true,
+	// it is when the deployment's disk expires. If Deleting is false, the disk was undeleted, and
+	// KeptUntil is the expiry time that the disk had before the undelete.
 	KeptUntil time.Time `json:"keptUntil,omitzero"`
 	// StopIsPrecaution is true if StopOnPowerOff was set as a precaution for the first boot of an
 	// undeleted guest. It becomes false on the next boot, or when a plan turns StopOnPowerOff off.
@@ -132,7 +134,7 @@ type Guest struct {
 	// DiskLost is true if the guest's disk no longer exists. Apply must not create a new one.
 	DiskLost bool
 	// BootProblem describes a symptom of a guest that has never responded, such as "its console is
-	// empty". The bidder publishes the text, so it must be empty once a tenant could have logged
-	// in.
+	// empty". It must be empty once a tenant could have logged in, because the bidder publishes the
+	// text, which might then reveal the tenant's data.
 	BootProblem string
 }

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Steady is how long a guest must run before a crash no longer counts toward the backoff.
+// Steady is the minimum duration of a healthy run. Only a guest that crashes sooner than this is
+// restarted with a growing delay.
 const Steady = time.Minute
 
 // minBackoff and maxBackoff limit the delay before a crashed guest is restarted.
@@ -15,7 +16,7 @@ const (
 )
 
 // NotBefore returns the earliest time at which a guest may be restarted, or the zero time if there
-// is no delay. The short argument is the number of consecutive runs that were shorter than
+// is no delay. The argument named "short" is the number of consecutive runs that were shorter than
 // [Steady].
 func NotBefore(started time.Time, short int) time.Time {
 	if short == 0 {
@@ -24,7 +25,8 @@ func NotBefore(started time.Time, short int) time.Time {
 	return started.Add(min(minBackoff<<min(short-1, 20), maxBackoff))
 }
 
-// StopReason returns the reason of a guest that is down after the given number of consecutive short runs.
+// StopReason returns the reason to report for a guest that is down. The argument is the number of
+// consecutive runs that were shorter than [Steady].
 func StopReason(short int) string {
 	if short > 1 {
 		return CodeStopsAtOnce

@@ -17,8 +17,8 @@ type admissionResult struct{ err error }
 
 type admissionResultKey struct{}
 
-// withAdmission returns a context that carries a new admissionResult, and that admissionResult. The
-// admissionResult is nil if the kind has no Admit function.
+// withAdmission creates an admissionResult, and returns it together with a context that carries it.
+// The admissionResult is nil if the kind has no Admit function.
 func (k Kind) withAdmission(ctx context.Context) (context.Context, *admissionResult) {
 	if k.Admit == nil {
 		return ctx, nil
@@ -35,8 +35,8 @@ func (k Kind) admit(ctx context.Context, obj, old runtime.Object) {
 	}
 }
 
-// beforeCreate returns a validation function that returns the error from Admit if there was one,
-// and otherwise calls next.
+// beforeCreate wraps a validation function. The wrapper returns the error from Kind.Admit if there
+// was one, and otherwise calls next().
 func (v *admissionResult) beforeCreate(next rest.ValidateObjectFunc) rest.ValidateObjectFunc {
 	if v == nil {
 		return next

@@ -43,8 +43,8 @@ func (r *REST) keyOf(ctx context.Context, obj runtime.Object) (string, error) {
 	return r.Store.KeyFunc(ctx, name)
 }
 
-// completeDryRun fills in the fields that the storage would set in a real create of obj. It writes
-// them to out, which is the response to the dry run.
+// completeDryRun fills in the fields that the storage would set in a real create of obj. It sets
+// these fields in the argument "out", which is the response to the dry run.
 func (r *REST) completeDryRun(ctx context.Context, obj, out runtime.Object, dryRun []string) error {
 	s, ok := r.Store.Storage.Storage.(repostore.DryRunner)
 	if !ok || !dryrun.IsDryRun(dryRun) {

@@ -26,12 +26,14 @@ type Change struct {
 	Deletion *metav1.DeleteOptions
 }
 
-// maxGuestWarningBytes limits the warnings about ended guests in one response. If all warnings
-// exceed 4096 characters, the generic API server truncates each of them, which would break commands.
+// maxGuestWarningBytes limits the total size of the warnings about ended guests in one response. If
+// the warnings together exceed 4096 characters, the generic API server truncates each of them,
+// which would break the commands that the warnings suggest.
 const maxGuestWarningBytes = 3000
 
 // addGuestWarnings adds warnings to the response until they reach maxGuestWarningBytes. It never
-// truncates a warning, and reports only the number of those that do not fit.
+// truncates a warning. If some warnings do not fit, it replaces them with one warning that states
+// the total number of ended guests.
 func addGuestWarnings(ctx context.Context, warnings []string) {
 	size := 0
 	for _, text := range warnings {
@@ -110,8 +112,9 @@ func (r REST) DeleteCollection(ctx context.Context, validate rest.ValidateObject
 	return r.Store.DeleteCollection(ctx, d.validate, o, list)
 }
 
-// deletion collects the warnings of a delete request. It computes them while each object is
-// validated, because the object's dependents may already be terminating once the object is deleted.
+// deletion collects the warnings of a delete request. It computes an object's warnings in the
+// validation step, just before the object is deleted. After the deletion, the object's dependents
+// may already be terminating.
 type deletion struct {
 	kind    *Kind
 	options *metav1.DeleteOptions

@@ -12,8 +12,9 @@ import (
 )
 
 // useWorkspaceKeys makes the store keep its objects at /<resource>/<workspace>/<name>, using the
-// workspace from the request's context. A list never includes another workspace's objects, because
-// the storage appends a slash to the list's key and workspace names contain no slash.
+// workspace from the request's context. A list reads the keys with the prefix
+// /<resource>/<workspace>/, where the storage adds the final slash. Workspace names contain no
+// slash, so a list never includes another workspace's objects.
 func useWorkspaceKeys(s *genericregistry.Store) {
 	prefix := "/" + s.DefaultQualifiedResource.Resource
 	s.KeyRootFunc = func(ctx context.Context) string { return rootKey(ctx, prefix) }

@@ -9,8 +9,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
-// Kind describes one API kind to the strategy that all kinds share. Its functions receive only
-// internal objects of that kind.
+// Kind contains the settings and functions that are specific to one API kind. All kinds share one
+// strategy, which calls these functions. The functions receive only objects of the kind's internal
+// type.
 type Kind struct {
 	// Resource and Singular are the group-qualified plural and singular resource names.
 	Resource, Singular schema.GroupResource
@@ -40,8 +41,8 @@ type Kind struct {
 	// Conditions returns a pointer to the object's conditions. The function is nil if no controller
 	// reconciles the kind. If it is not nil, new objects get the condition Reconciling.
 	Conditions func(obj runtime.Object) *[]metav1.Condition
-	// ObserveSpec is called when the spec changes. If no controller will observe the new spec, it
-	// marks the spec as observed and returns true. ObserveSpec may be nil.
+	// ObserveSpec is called when the spec changes. If no controller will process the new spec,
+	// ObserveSpec marks the spec as observed and returns true. ObserveSpec may be nil.
 	ObserveSpec func(obj runtime.Object) bool
 	// Complete fills in fields that a create or update omits. old is nil for a create. Complete may
 	// be nil.
@@ -59,8 +60,8 @@ type Kind struct {
 	// may be nil.
 	Warnings func(obj, old runtime.Object) []string
 
-	// Created returns the API warnings for a completed create, given the object as sent and as
-	// stored. It may be nil.
+	// Created returns the API warnings for a completed create. Its arguments are the object that
+	// the client sent and the object that was stored. Created may be nil.
 	Created func(sent, is runtime.Object) []string
 
 	// EndedGuests returns a warning for each guest that an update or a deletion ends. It is also called

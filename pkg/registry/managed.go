@@ -10,8 +10,8 @@ import (
 )
 
 // keepManagedFields restores the old object's managed fields if an update changes only their
-// timestamps. Reapplying the same values is then a no-op. The generic handlers do this too, but
-// only if the new timestamps do not reorder the managers.
+// timestamps. This makes reapplying the same values a no-op. The generic handlers have a similar
+// check, but it misses the case in which the new timestamps change the order of the managers.
 func keepManagedFields(obj, old runtime.Object) {
 	m, o := mustMeta(obj), mustMeta(old)
 	if !apiequality.Semantic.DeepEqual(withoutTimes(m.GetManagedFields()), withoutTimes(o.GetManagedFields())) {

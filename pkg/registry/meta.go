@@ -40,8 +40,8 @@ func IsManifest(obj runtime.Object) bool { return mustMeta(obj).GetUID() == "" }
 // and its controllers set.
 const systemDomain = "socialweb.computer/"
 
-// keepSystemMeta copies the finalizers, owner references, labels and annotations that contain
-// systemDomain from old to m, if m lacks them.
+// keepSystemMeta copies the system's finalizers, owner references, labels and annotations from the
+// old metadata to m, if m lacks them. An item belongs to the system if it contains systemDomain.
 func keepSystemMeta(m, old metav1.Object) {
 	for _, f := range old.GetFinalizers() {
 		if strings.Contains(f, systemDomain) && !slices.Contains(m.GetFinalizers(), f) {

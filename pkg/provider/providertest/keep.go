@@ -41,8 +41,8 @@ func RunKeep(t *testing.T, harness func(t *testing.T) Harness) {
 	}
 }
 
-// tomorrow is the expiry time of the suite's kept disks. A provider never expires a disk, so the
-// date does not matter.
+// tomorrow is the expiry time of the suite's kept disks. The date does not matter, because the
+// controller deletes expired disks, and a provider never does so by itself.
 var tomorrow = time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)
 
 type keepSuite struct {
@@ -88,7 +88,7 @@ func (s *keepSuite) keep(d *provider.Deployment, until time.Time) *provider.Kept
 	return disk
 }
 
-// entry returns the KeptDisk that last belonged to a deployment, or nil if there is none.
+// entry returns the KeptDisk entry for the disk that last belonged to d, or nil if there is none.
 func (s *keepSuite) entry(d *provider.Deployment) *provider.KeptDisk {
 	s.Helper()
 	disks, err := s.k.Kept(s.Context())

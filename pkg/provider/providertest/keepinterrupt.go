@@ -6,9 +6,11 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// atEachStep runs try once for each combination of a crash point and a method name in following.
-// The try function must pass the provider call that should be interrupted to crash, and then call
-// the method that next names. It must delete all disks and guests before it returns.
+// atEachStep calls try() once for each combination of a crash point and one of the given method
+// names. Each call of try() must do three things:
+//   - Pass a provider call to crash(), which interrupts that call.
+//   - Call the provider method whose name is in the argument "next".
+//   - Delete all disks and guests.
 func (s *keepSuite) atEachStep(following []string, try func(crash func(func(provider.Keeper) error), next, when string)) {
 	if s.Interrupt == nil {
 		s.Skip("provider calls are atomic, so there is nothing to interrupt")

@@ -19,8 +19,9 @@ import (
 const connectTimeout = 3 * time.Second
 
 // RunNetwork checks the network isolation of guests. A guest must reach the addresses in the
-// internet argument, and other guests of the same tenant. It must not reach the addresses in the
-// closed argument, or another tenant's guests. A server must listen at each address.
+// argument "internet", and the other guests of the same tenant. It must not reach the addresses in
+// the argument "closed", or another tenant's guests. The caller must run a server at each of the
+// given addresses.
 func RunNetwork(t *testing.T, h Harness, internet, closed []string) {
 	t.Helper()
 	if len(internet) == 0 || len(closed) == 0 {

@@ -9,8 +9,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// orphans checks that a controller without any ManagedDeployments can clean up existing guests.
-// Notify must report their deployment, and the reported Ref must be enough to delete all of the
+// orphans checks that a controller can clean up existing guests whose ManagedDeployment is missing.
+// Notify must report the Ref of those guests, and that Ref must be enough to delete all of the
 // deployment's resources.
 func (s *suite) orphans() {
 	d := s.deployment(s.idle)

@@ -28,7 +28,7 @@ func (s *suite) newPowered(change ...func(*provider.Deployment)) *powered {
 	return g
 }
 
-// set applies a power request with a new token.
+// set calls Apply with the given power request and a new fencing token.
 func (g *powered) set(power provider.Power) {
 	g.Helper()
 	power.CopyTo(g.d.Spec)
@@ -125,7 +125,8 @@ func (s *suite) powerOff() {
 	g.set(provider.Power{})
 	g.expect(v1alpha1.GuestStopped, provider.ReasonPoweredOff)
 
-	// Turning StopOnPowerOff off takes effect only when the guest is next started.
+	// The previous plan turned StopOnPowerOff off. That change takes effect only now, when the
+	// guest is started again.
 	g.set(provider.Power{RestartToken: "1"})
 	g.expect(v1alpha1.GuestRunning, "")
 	g.powerOffFromInside()

@@ -24,7 +24,7 @@ type Harness struct {
 	// controller, so the new provider must find the existing guests. The harness must free the
 	// provider's resources when the test ends.
 	Provider func() provider.Provider
-	// Stop kills a guest without the provider, as a crash of its host would.
+	// Stop kills a guest without calling the provider, to simulate a crash of the guest's host.
 	Stop func(r provider.Ref, guest string)
 	// PowerOff makes a guest power itself off. It is required only for InMemory guests. For other guests,
 	// the suite runs poweroff over SSH.

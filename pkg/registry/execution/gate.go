@@ -15,8 +15,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Verb is the RBAC verb that lets a user set spec.execution to Follow. It is required only if the
-// server cannot write to the repository.
+// Verb is the RBAC verb that lets a user set spec.execution to Follow. A user needs this verb only
+// if the server cannot write to the repository.
 const Verb = "execute"
 
 // Subject contains the fields of an object that a Gate uses.
@@ -98,8 +98,8 @@ func (g Gate) Admit(ctx context.Context, obj, old runtime.Object) error {
 		Verb, g.Resource, now.Name, why))
 }
 
-// may reports whether the user has the execute verb. If not, it also returns the authorizer's
-// reason.
+// may reports whether the user has the execute verb. If the user lacks the verb, the second result
+// is the authorizer's reason.
 func (g Gate) may(ctx context.Context, name string) (may bool, why string, err error) {
 	user, ok := request.UserFrom(ctx)
 	if !ok {

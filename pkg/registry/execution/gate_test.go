@@ -19,7 +19,7 @@ import (
 
 const follow, observe = socialweb.ExecutionFollow, socialweb.ExecutionObserveOnly
 
-// fakeAuthorizer allows the user "may", and returns an error for the user "broken".
+// fakeAuthorizer allows the user named "may", and returns an error for the user named "broken".
 type fakeAuthorizer struct {
 	authorizer.Authorizer
 	asked []authorizer.Attributes

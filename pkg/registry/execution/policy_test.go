@@ -111,8 +111,9 @@ func TestPolicyOfCollections(t *testing.T) {
 	}
 }
 
-// A collection has an execute grant, and its AtprotoRepo is created again. The creation succeeds
-// only if the policy allows the new AtprotoRepo's account.
+// A collection is authorized to run the contracts of an AtprotoRepo, and a user creates a new
+// AtprotoRepo with the same name. The creation must succeed only if the policy allows the new
+// AtprotoRepo's account.
 func TestPolicyOfSuccessors(t *testing.T) {
 	for name, c := range map[string]struct {
 		repo *socialweb.AtprotoRepo

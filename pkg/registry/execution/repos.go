@@ -48,8 +48,8 @@ func ForEphemeralInfraCollections(repos rest.Getter) Gate {
 }
 
 func forCollections(resource string, repos rest.Getter, parts func(runtime.Object) (string, *socialweb.InfraCollectionSpec, *socialweb.InfraCollectionStatus)) Gate {
-	// repoOf returns nil if the AtprotoRepo does not exist yet. It could later be created for any
-	// account.
+	// repoOf returns nil if the AtprotoRepo does not exist yet. The account is unknown in that
+	// case, because the AtprotoRepo could later be created for any account.
 	repoOf := func(ctx context.Context, obj runtime.Object) (*socialweb.AtprotoRepo, error) {
 		_, spec, _ := parts(obj)
 		repo, err := repos.Get(ctx, spec.RepoRef.Name, &metav1.GetOptions{})
@@ -81,7 +81,8 @@ func forCollections(resource string, repos rest.Getter, parts func(runtime.Objec
 	}
 }
 
-// account returns the DID of the repository's account, or its handle until the handle is resolved.
+// account returns the DID of the repository's account. If the DID is not known yet, it returns the
+// account's handle.
 func account(r *socialweb.AtprotoRepo) string {
 	return cmp.Or(did(r), r.Spec.Handle)
 }

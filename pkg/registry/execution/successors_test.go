@@ -24,8 +24,9 @@ func (l fakeLister) List(context.Context, *internalversion.ListOptions) (runtime
 	return &socialweb.InfraCollectionList{Items: l.items}, nil
 }
 
-// A user without the verb execute cannot move a collection's grant to another account by recreating
-// the AtprotoRepo.
+// A collection is authorized to run the contracts of an AtprotoRepo. A user without the verb
+// "execute" must not be able to recreate that AtprotoRepo, because the collection could then run
+// another account's contracts.
 func TestAdmitSuccessors(t *testing.T) {
 	collection := func(repo string, granted bool) socialweb.InfraCollection {
 		c := socialweb.InfraCollection{ObjectMeta: metav1.ObjectMeta{Name: "theirs"}}

@@ -39,8 +39,8 @@ func ClampJSON(data []byte) []byte {
 	return append(out, data[copied:]...)
 }
 
-// suspect quickly checks whether a document may contain an excessive quantity. It returns false for
-// most documents. It does not decode JSON escapes.
+// suspect is a fast check that reports whether a document may contain an excessive quantity. It
+// returns false for most documents. It does not decode JSON escapes.
 func suspect(data []byte) bool {
 	named := bytes.Contains(data, []byte(`"cpu"`)) || bytes.Contains(data, []byte(`"memory"`)) || bytes.Contains(data, []byte(`"storage"`))
 	return named && Excessive(data)
@@ -72,8 +72,8 @@ type scanner struct {
 	found   []occurrence
 }
 
-// value consumes the value of the named field. It checks only quantities below spec and status,
-// because labels and annotations may have any key.
+// value consumes the next JSON value, which belongs to the named field. It checks quantities only
+// below spec and status, because a label or annotation may also have a key such as "cpu".
 func (s *scanner) value(path *field.Path, name string, checked bool) {
 	start := s.decoder.InputOffset()
 	token, _ := s.decoder.Token()

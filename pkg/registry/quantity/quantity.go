@@ -51,8 +51,8 @@ func Excessive[T string | []byte](text T) bool {
 	return digits > limit
 }
 
-// continuesWord reports whether c shows that the preceding digits are part of a word, such as a
-// hash or a UID. In a quantity, nothing follows the exponent.
+// continuesWord reports whether c, the character after an apparent exponent, shows that the text is
+// part of a word such as a hash or a UID. In a real quantity, nothing follows the exponent.
 func continuesWord(c byte) bool { return c == '-' || c >= 'a' && c <= 'z' }
 
 // nearest returns a harmless quantity that is close to an excessive one.

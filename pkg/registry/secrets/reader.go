@@ -13,13 +13,14 @@ import (
 type Reader struct {
 	// Authorizer is the authorizer of the cluster that stores the Secrets.
 	Authorizer authorizer.Authorizer
-	// Elsewhere reports whether a request belongs to a workspace that has its own Secrets. The
-	// server cannot identify the users of such a workspace, so it skips the access check. A Secret
-	// reference cannot point outside that workspace.
+	// Elsewhere reports whether a request belongs to a workspace that stores its own Secrets. The
+	// server cannot identify the users of such a workspace, so it skips the access check. That is
+	// safe, because a Secret reference cannot point outside the workspace.
 	Elsewhere func(ctx context.Context) bool
 }
 
-// may reports whether the requesting user can read a Secret. If not, it also returns the reason.
+// may reports whether the requesting user can read a Secret. If the user cannot, the second result
+// is the reason.
 func (r Reader) may(ctx context.Context, ref socialweb.SecretReference) (may bool, why string) {
 	if r.Elsewhere != nil && r.Elsewhere(ctx) {
 		return true, ""

@@ -30,7 +30,7 @@ func as(name string) context.Context {
 	return request.WithUser(context.Background(), &user.DefaultInfo{Name: name})
 }
 
-// bound returns a deployment whose contract receives a Secret.
+// bound returns a deployment with one contract, to which a Secret is attached.
 func bound(secret, bidder, recipient string) *socialweb.Infra {
 	o := &socialweb.Infra{ObjectMeta: metav1.ObjectMeta{Name: "web"}}
 	o.Spec.Contracts = []socialweb.Contract{{Name: "front", BidderDIDs: []string{bidder}}}

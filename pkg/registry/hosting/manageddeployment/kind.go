@@ -46,8 +46,9 @@ func Kind() registry.Kind {
 		},
 		Complete: func(_ context.Context, o, old runtime.Object) {
 			if d := deployment(o); old == nil && origin.Restored(d) {
-				// A restored object starts again at generation 1. An annotation from the backup
-				// could therefore approve the deletion of a spec that nobody has reviewed.
+				// Remove the annotation that approves the deletion of one generation. An object
+				// that is restored from a backup starts again at generation 1, so the old
+				// annotation could come to match a spec that nobody has reviewed.
 				delete(d.Annotations, hosting.AnnotationDeleteGeneration)
 			}
 		},

@@ -95,8 +95,8 @@ func (r *LeaseREST) Create(ctx context.Context, name string, obj runtime.Object,
 
 // acquire takes the lease, increments the object's fencing token, and confirms the lease with that
 // token. If the server stalls between these steps and the lease expires, the confirmation fails and
-// the new token belongs to nobody. If another controller holds the lease by then, it sees the newer
-// token in the object and acquires a new lease.
+// the new token belongs to nobody. Another controller may hold the lease by then. That controller
+// sees that the object's token is newer than its own, and acquires a new lease.
 func (r *LeaseREST) acquire(ctx context.Context, key, name string, l *hosting.ManagedDeploymentLease) (int64, error) {
 	d, err := r.main.Get(ctx, name, &metav1.GetOptions{})
 	if err != nil {
@@ -138,8 +138,8 @@ func (r *LeaseREST) incrementToken(ctx context.Context, key string, l *hosting.M
 	return out.Status.FencingToken, nil
 }
 
-// admitHost returns Forbidden unless the request comes from the host that has the guests, or no
-// host is set yet.
+// admitHost returns Forbidden if the deployment is assigned to a host and the lease request comes
+// from a different host.
 func admitHost(d *hosting.ManagedDeployment, l *hosting.ManagedDeploymentLease) error {
 	if d.Status.Host == "" || d.Status.Host == l.Spec.Host {
 		return nil

@@ -14,8 +14,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry"
 )
 
-// StatusREST serves the status subresource. It refuses a patch that does not name the fencing
-// token: such a patch would inherit the current token and bypass the fence.
+// StatusREST serves the status subresource. It refuses a patch that does not mention the fencing
+// token. The result of such a patch would keep the object's current token, so it would pass the
+// token check even if its sender had lost the lease.
 type StatusREST struct{ *registry.StatusREST }
 
 // Update implements rest.Updater.

@@ -28,7 +28,8 @@ type Bounded struct {
 
 var _ registry.Rehearser = (*Bounded)(nil)
 
-// NewBounded combines the two storages. The storage of the deployments must honor [Seen].
+// NewBounded returns a Bounded for the given storages of ManagedDeployments and TenantQuotas. The
+// storage of the deployments must meet the requirements that [Seen] describes.
 func NewBounded(deployments, quotas storage.Interface) *Bounded {
 	return &Bounded{deployments, quotas}
 }
@@ -116,9 +117,10 @@ func quotaKey(key string, d *hosting.ManagedDeployment) string {
 	return "/tenantquotas/" + path.Base(path.Dir(key)) + "/" + d.Spec.Tenant
 }
 
-// count sums the usage of a tenant's deployments below the key root. It skips the deployment whose
-// name is passed as except. If version is empty, the read is consistent, and so at least as new as
-// the quota. If version is "0", count reads from the cache.
+// count sums the usage of the tenant's deployments under the given key prefix, except for the one
+// deployment that the argument "except" names. The version argument is the resourceVersion of the
+// list. If it is empty, the read is consistent, and so is at least as new as an earlier read of the
+// quota. If it is "0", count reads from the cache.
 func (b *Bounded) count(ctx context.Context, root, tenant, except, version string) (resourceUsages, error) {
 	var list hosting.ManagedDeploymentList
 	if err := b.GetList(ctx, root, storage.ListOptions{ResourceVersion: version, Recursive: true, Predicate: storage.Everything}, &list); err != nil {

@@ -29,8 +29,8 @@ const (
 
 // Run keeps status.used of every quota up to date until ctx is canceled. It starts by processing
 // all existing objects, so it misses no change that happened while it was not running. Every
-// replica runs it, and writes only if the status differs. Quota enforcement does not depend on this
-// status.
+// replica calls Run, and a replica writes a status only if the stored value is out of date. Quota
+// enforcement does not depend on this status.
 func (b *Bounded) Run(ctx context.Context) {
 	queue := workqueue.NewTypedRateLimitingQueue(workqueue.NewTypedItemExponentialFailureRateLimiter[string](minRetryDelay, maxRetryDelay))
 	var working sync.WaitGroup

@@ -11,15 +11,16 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// causes maps the reasons of the Ready condition to the conditions that explain them.
+// causes maps a reason of the Ready condition to the type of the condition that has the details.
 var causes = map[string]string{
 	"NotReachable":     socialweb.ConditionReachable,
 	"NotAuthorized":    socialweb.ConditionAuthorized,
 	"SwapNotSupported": socialweb.ConditionSwapSupported,
 }
 
-// permanentCauses lists the condition reasons for problems that a retry does not fix. Rejected
-// credentials are not listed, because they are fixed by changing a Secret and not the AtprotoRepo.
+// permanentCauses lists the condition reasons that make an AtprotoRepo Stalled, because a retry
+// does not fix the problem. Rejected credentials are not listed: after the Secret is corrected, a
+// retry succeeds without any change to the AtprotoRepo.
 var permanentCauses = []string{"AccountInactive", "NotFound", "AddressRefused", "NoCredentials", "Ignored"}
 
 // completeHealth derives Reconciling and Stalled from the other conditions.

@@ -53,8 +53,9 @@ func Kind(serverHasJetstream bool) registry.Kind {
 
 func repo(o runtime.Object) *socialweb.AtprotoRepo { return o.(*socialweb.AtprotoRepo) }
 
-// keepStatus protects the execute grant and the resolved DID from status updates. A handle is
-// resolved only once, so that a grant for one account cannot pass to another.
+// keepStatus prevents a status update from changing the execute grant or the DID that was resolved
+// from the handle. A handle can move to another account, so the DID must stay fixed. Otherwise, a
+// grant for one account could pass to another account.
 func keepStatus(to, from runtime.Object) {
 	now, was := &repo(to).Status, &repo(from).Status
 	now.ExecuteGranted = was.ExecuteGranted

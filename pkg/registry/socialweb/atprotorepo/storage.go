@@ -23,7 +23,7 @@ type Locker interface {
 	Lock(ctx context.Context, name string) (unlock func(), err error)
 }
 
-// REST serves AtprotoRepos, and ensures that each workspace has at most one default.
+// REST serves AtprotoRepos, and ensures that each workspace has at most one default AtprotoRepo.
 type REST struct {
 	*registry.REST
 	locker Locker

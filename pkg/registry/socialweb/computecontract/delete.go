@@ -16,9 +16,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry"
 )
 
-// REST serves ComputeContracts. If a user deletes a contract that no deployment owns, REST itself
-// starts releasing the contract, so the deletion does not depend on a controller. The controller
-// also starts the release, because older servers do not.
+// REST serves ComputeContracts. If a user deletes a contract that no deployment owns, the server
+// itself starts releasing the contract, so the deletion does not depend on a controller. The
+// controller has the same logic, because it may run against an older server that lacks it.
 type REST struct {
 	*registry.REST
 	status *registry.StatusREST
@@ -45,9 +45,11 @@ func (r *REST) DeleteCollection(ctx context.Context, validate rest.ValidateObjec
 	return deleted, meta.EachListItem(deleted, func(one runtime.Object) error { return r.startRelease(ctx, one) })
 }
 
-// startRelease starts releasing a contract that is being deleted. It moves a pending contract to
-// the phase Released, and sets spec.release on an active contract. For a finished contract, it
-// writes the status, which removes the finalizer (see removeFinalizerIfFinished).
+// startRelease starts releasing a contract that is being deleted:
+//   - A pending contract moves to the phase Released.
+//   - An active contract gets spec.release.
+//   - A finished contract gets a status update that changes nothing, because such an update removes
+//     the finalizer (see removeFinalizerIfFinished).
 func (r *REST) startRelease(ctx context.Context, deleted runtime.Object) error {
 	c := contract(deleted)
 	if owned(c) {
@@ -93,8 +95,8 @@ func updateLatest(ctx context.Context, store rest.Updater, c *socialweb.ComputeC
 // responsible for recording how the contract ends.
 func owned(c *socialweb.ComputeContract) bool { return v1alpha1.ControllerOf(c) != nil }
 
-// pending reports whether the contract is still waiting for a fulfiller, which may claim it at any
-// time.
+// pending reports whether the contract is still waiting for a controller to claim it, which can
+// happen at any time.
 func pending(c *socialweb.ComputeContract) bool {
 	return c.Status.Phase == socialweb.ComputePending || c.Status.Phase == ""
 }

@@ -44,7 +44,8 @@ func healthOf(c *socialweb.ComputeContract) health.Verdict {
 	return v
 }
 
-// observeFinished marks an edit of a finished contract as observed, because no fulfiller writes its status again.
+// observeFinished marks the new spec of a finished contract as observed. The server has to do this,
+// because no controller writes the status of a finished contract.
 func observeFinished(obj runtime.Object) bool {
 	c := contract(obj)
 	if !c.Status.Phase.Finished() {

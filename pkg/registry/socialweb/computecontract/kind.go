@@ -14,10 +14,10 @@ import (
 )
 
 // Kind returns the registry definition of ComputeContract. clk supplies the time of a phase change
-// if the fulfiller omits it.
+// if the controller's status update omits that time.
 //
-// The finalizer is added at creation, because a fulfiller may already have claimed a contract that
-// is deleted immediately.
+// The finalizer is added at creation. Even if a contract is deleted immediately after its creation,
+// a controller may already have claimed it.
 func Kind(clk clock.PassiveClock) registry.Kind {
 	return registry.Kind{
 		Resource:   socialweb.Resource("computecontracts"),

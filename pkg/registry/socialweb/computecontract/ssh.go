@@ -29,7 +29,8 @@ import (
 
 const (
 	// sshCertLifetime is how long a certificate is valid after it is signed. A certificate has no
-	// start time, because a guest whose clock is behind the server's would reject it.
+	// start time. With a start time, a guest whose clock is behind the server's clock would reject
+	// the certificate as not yet valid.
 	sshCertLifetime = 10 * time.Minute
 	// sshUser is the login user on every guest.
 	sshUser = "root"
@@ -137,10 +138,10 @@ func (r *SSHREST) sign(ctx context.Context, out *socialweb.SSHCertificateRequest
 	return nil
 }
 
-// principal returns the SSH principal that an attempt's guest accepts. It prefers the principal in
-// the attempt's authorizedKey, because an undeleted guest trusts the principal of an earlier rfp.
-// If another controller wrote an authorizedKey without a principal, it falls back to the record key
-// of the attempt's rfp.
+// principal returns the SSH principal that an attempt's guest accepts. A principal is normally the
+// record key of the attempt's rfp, but an undeleted guest still trusts the principal of an earlier
+// rfp. The function therefore reads the principal from the attempt's authorizedKey. It uses the
+// rfp's record key only if another controller wrote an authorizedKey without a principal.
 func principal(a *socialweb.ContractAttempt) string {
 	return cmp.Or(authorizedkey.Principal(a.AuthorizedKey), a.RFP.URI[strings.LastIndexByte(a.RFP.URI, '/')+1:])
 }

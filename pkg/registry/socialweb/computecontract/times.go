@@ -8,8 +8,9 @@ import (
 )
 
 // completeTimes preserves the timestamps that an update omits. If the update moves the contract to
-// a new phase, it sets that phase's timestamp. A contract that finishes without being claimed gets
-// no requestedAt, and a Releasing contract may have no heldAt.
+// a new phase, completeTimes sets that phase's timestamp. A contract can skip phases, so some
+// timestamps may stay unset. A contract that finishes without being claimed has no requestedAt, and
+// a contract that was never Held has no heldAt.
 func completeTimes(now, was *socialweb.ComputeContractStatus, clk clock.PassiveClock) {
 	rank := now.Phase.Rank()
 	taken := rank >= socialweb.ComputeRequesting.Rank() && !now.Phase.Finished()

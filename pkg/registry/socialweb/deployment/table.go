@@ -61,7 +61,7 @@ func columns(p parts) registry.Columns {
 	}
 }
 
-// hiddenProblem returns why a deployment in the phase Deployed needs attention, or "".
+// hiddenProblem returns a problem that the phase Deployed does not reveal, or "" if there is none.
 func hiddenProblem(status *socialweb.InfraStatus) string {
 	switch {
 	case status.Phase != socialweb.PhaseDeployed:

@@ -18,7 +18,8 @@ import (
 type parts func(obj runtime.Object) (*socialweb.InfraCollectionSpec, *socialweb.InfraCollectionStatus)
 
 // common returns the part of the registry definition that both kinds share. The finalizer is added
-// at creation, because a collection that is deleted immediately may already have children.
+// at creation, because a collection may already own deployments even if it is deleted immediately
+// after its creation.
 func common(resource, singular, short string, p parts) registry.Kind {
 	return registry.Kind{
 		Resource:   socialweb.Resource(resource),

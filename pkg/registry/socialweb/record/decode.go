@@ -35,7 +35,8 @@ func lower[T ~string](values ...T) map[string]T {
 const defaultTTL = 3600
 
 // decodeDeclaration reads the declaration of a record, and applies the API's defaults and
-// validation. A value of the wrong type is read as empty, and shapeFaults reports it.
+// validation. It treats a value of the wrong type as empty. The function shapeFaults reports such
+// values separately.
 func decodeDeclaration(record map[string]any, ephemeral bool) (*socialweb.EphemeralInfraSpec, field.ErrorList) {
 	d := &socialweb.EphemeralInfraSpec{}
 	d.Description = text(record, "description")
@@ -119,8 +120,8 @@ func texts(m map[string]any, key string) []string {
 	return out
 }
 
-// number reads an integer, or returns nil if there is none. A value outside the int32 range is
-// clamped, and still fails validation.
+// number reads an integer, or returns nil if there is none. It clamps a value that is outside the
+// int32 range. The clamped value is still out of range for the API, so validation rejects it.
 func number(m map[string]any, key string) *int32 {
 	v, ok := m[key].(int64)
 	if !ok {

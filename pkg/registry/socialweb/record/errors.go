@@ -22,9 +22,9 @@ const (
 	maxFault, maxValue = 400, 80
 )
 
-// mergeFaults combines type errors (shape) with API validation errors (rules), sorted by field
-// path. It drops a validation error at or below a field with a type error, because validation saw
-// an empty value there.
+// mergeFaults combines a record's type errors with its API validation errors, and sorts them by
+// field path. If a field has a type error, the validation errors for that field and its descendants
+// are dropped. They would be misleading, because the field was decoded as empty.
 func mergeFaults(shape, rules field.ErrorList) field.ErrorList {
 	out := slices.Clone(shape)
 	for _, e := range rules {
@@ -36,7 +36,7 @@ func mergeFaults(shape, rules field.ErrorList) field.ErrorList {
 	return out
 }
 
-// covers reports whether path is field or one of its descendants.
+// covers reports whether the second path equals the first path or is one of its descendants.
 func covers(field, path string) bool {
 	rest, ok := strings.CutPrefix(path, field)
 	return ok && (rest == "" || rest[0] == '.' || rest[0] == '[')

@@ -12,7 +12,8 @@ import (
 )
 
 // TestExpiredAtFirstSight checks that the ExpiredAtFirstSight condition is set only if the record
-// had already expired when the server first saw it. The same must hold after the view is rebuilt.
+// had already expired when the server first saw it. The same must hold after the object is rebuilt
+// from its record.
 func TestExpiredAtFirstSight(t *testing.T) {
 	created := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	before, after := created.Add(time.Hour-time.Second), created.Add(time.Hour)

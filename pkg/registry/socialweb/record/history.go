@@ -14,9 +14,11 @@ import (
 var _ recordmap.StatusFollower = mapper{}
 
 // FollowStatus implements recordmap.StatusFollower. If this installation only observes the
-// deployment, FollowStatus copies the whole status from the record. If it is the executor,
-// FollowStatus copies a contract's status only if the contract is requested and has run, or is
-// running, without this installation's knowledge.
+// deployment, FollowStatus copies the whole status from the record. If this installation is the
+// executor, FollowStatus copies the status of a contract only if both of these are true:
+//   - The contract is requested.
+//   - The record shows that the contract has run, or is running, without this installation's
+//     knowledge.
 func (m mapper) FollowStatus(record map[string]any, obj runtime.Object, observer, unseen bool) bool {
 	p := m.parts(obj)
 	if endedStatus(record) != nil {
@@ -25,7 +27,9 @@ func (m mapper) FollowStatus(record map[string]any, obj runtime.Object, observer
 	if unseen {
 		extendIfRecreated(record, p)
 	}
-	// A client that edits a record can write back an old copy of this installation's status.
+	// If this installation has already run contracts of the deployment, the record's status may be
+	// outdated. A client that edits the record can write back an old copy of the status that this
+	// installation published.
 	ranHere := slices.Contains(p.meta.Finalizers, socialweb.FinalizerRelease)
 	status, _ := record["status"].(map[string]any)
 	followed := false

@@ -79,9 +79,9 @@ func (m mapper) Declaration(obj runtime.Object) (map[string]any, error) {
 	return declaration(m.parts(obj), nil), nil
 }
 
-// Encode implements recordmap.Mapper. It returns atproto.ErrInvalidRecord unless the record is
-// valid for this project's lexicon, or for the lexicon that the owner of the socialweb.computer
-// domain publishes.
+// Encode implements recordmap.Mapper. The record must be valid for at least one of two lexicons:
+// this project's lexicon, or the lexicon that the owner of the socialweb.computer domain publishes.
+// Otherwise, Encode returns atproto.ErrInvalidRecord.
 func (m mapper) Encode(obj runtime.Object, rest map[string]any) (map[string]any, error) {
 	p, r := m.parts(obj), readRemainder(rest)
 	out := declaration(p, r.contracts)

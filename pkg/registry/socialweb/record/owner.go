@@ -18,11 +18,11 @@ import (
 // A dialect identifies the lexicons that a record follows. The empty dialect means that only this
 // project's lexicons allow the record.
 const (
-	// dialectShared means that the record is also valid for the owner's lexicons. Any client may
-	// have written it.
+	// dialectShared means that the record is valid both for this project's lexicons and for those
+	// of the socialweb.computer domain's owner. Any client may have written the record.
 	dialectShared = "shared"
-	// dialectOwner means that the record uses a field that only the owner's lexicons define. The
-	// owner's limits apply to it.
+	// dialectOwner means that the record uses a field that only the lexicons of the
+	// socialweb.computer domain's owner define. The limits of those lexicons apply to the record.
 	dialectOwner = "owner"
 )
 
@@ -58,12 +58,13 @@ func contractsOf(m map[string]any) []map[string]any {
 	return out
 }
 
-// normalize rewrites a record to this project's form in place, and returns the values that it
-// replaced. A nil value means that the field was absent.
+// normalize rewrites a record to this project's form in place, and returns the original values of
+// the fields that it changed. A nil value in the result means that the field was absent.
 func normalize(record map[string]any) map[string]any {
-	// The owner's lexicons require createdAt, so a record without that field cannot be valid for
-	// them. In such a record, a value that breaks this project's rules is reported and not
-	// converted.
+	// The owner of the socialweb.computer domain publishes lexicons that allow some values that
+	// this project does not. Convert such values to valid ones only if the record has createdAt,
+	// which those lexicons require. Without createdAt, the values stay unchanged, so validation
+	// rejects the record.
 	lenient := record["createdAt"] != nil
 	original, contracts := map[string]any{}, map[string]any{}
 	if ttl, _ := record["ttlSeconds"].(int64); lenient && record["$type"] == schemas.EphemeralInfra && ttl > validation.MaxTTLSeconds {
@@ -105,7 +106,8 @@ func (r remainder) restore(record map[string]any) {
 	for _, c := range contractsOf(record) {
 		original, _ := originals[text(c, "name")].(map[string]any)
 		for _, key := range slices.Sorted(maps.Keys(original)) {
-			// Restore the original value only if it still normalizes to the current value.
+			// Restore the original value only if normalizing it gives the current value. Otherwise,
+			// the field was changed through the API, and the change must be kept.
 			trial := maps.Clone(c)
 			setOrDelete(trial, key, original[key])
 			normalizeContract(trial, true)

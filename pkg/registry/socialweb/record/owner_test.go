@@ -19,8 +19,8 @@ import (
 
 func bothKinds() []mapper { return []mapper{Infra().(mapper), EphemeralInfra().(mapper)} }
 
-// ownerRecord returns a record in the domain owner's form. It has one contract with the given
-// fields, and a TTL above this project's limit.
+// ownerRecord returns a record that follows the lexicons of the socialweb.computer domain's owner.
+// The record has one contract with the given fields, and a TTL above this project's limit.
 func ownerRecord(t *testing.T, m mapper, fields string) map[string]any {
 	t.Helper()
 	if fields != "" {
@@ -30,7 +30,7 @@ func ownerRecord(t *testing.T, m mapper, fields string) map[string]any {
 		"contracts":[{"name":"a","state":"requested"%s}]}`, m.collection, fields))
 }
 
-// read decodes a record and passes the remainder through JSON, as the storage does.
+// read decodes a record. It also converts the remainder to JSON and back, as the storage does.
 func read(t *testing.T, m mapper, record map[string]any) (obj runtime.Object, rest map[string]any) {
 	t.Helper()
 	obj = m.New()

@@ -61,7 +61,8 @@ func normalizeBidders(c map[string]any) {
 			seen[did] = true
 			return repeated
 		})
-		// An empty result is not written: an empty bidderDids would allow every bidder.
+		// If no DID is left, keep the original list, because an empty bidderDids would allow every
+		// bidder.
 		putStrings(c, key, dids)
 	}
 }

@@ -105,7 +105,7 @@ func TestUnknownFieldsSurvive(t *testing.T) {
 	}
 	obj.Spec.Description = "ours"
 	obj.Spec.Contracts[0], obj.Spec.Contracts[1] = obj.Spec.Contracts[1], obj.Spec.Contracts[0]
-	// Pass the remainder through JSON, as the storage does.
+	// Convert the remainder to JSON and back, as the storage does.
 	b, err := json.Marshal(rest)
 	if err != nil {
 		t.Fatal(err)
@@ -148,7 +148,8 @@ func TestPrivacy(t *testing.T) {
 	}
 }
 
-// TestStatusRoundTrip checks that a rebuilt view recovers the status that the server published.
+// TestStatusRoundTrip checks that an object that is rebuilt from its record gets back the status
+// that the server published in that record.
 func TestStatusRoundTrip(t *testing.T) {
 	m := EphemeralInfra()
 	ttl := int32(120)

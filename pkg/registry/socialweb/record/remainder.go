@@ -9,7 +9,8 @@ import (
 type remainder struct {
 	fields    map[string]any            // unknown top-level fields
 	contracts map[string]map[string]any // unknown fields of each contract, by contract name
-	// original contains the values that normalize replaced, with contracts keyed by name.
+	// original contains the values that fields had before normalize replaced them. Its contracts
+	// are keyed by name.
 	original map[string]any
 	// endedStatus is the status of an ended record, which is written back unchanged.
 	endedStatus map[string]any
