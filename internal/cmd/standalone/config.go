@@ -55,12 +55,13 @@ type Offer struct {
 	Relay                  *Relay                   `json:"relay,omitempty"`
 }
 
-// pinnedDefault is the start of the URL that the setup command of the first published version wrote
-// for the default image.
+// pinnedDefault is the prefix of a URL of the default image. The setup command of this program's
+// first published version wrote that URL to the configuration file.
 const pinnedDefault = "https://cloud.debian.org/images/cloud/trixie/20261103-2651/debian-13-genericcloud-amd64-20261103-2651.qcow2#"
 
-// images returns the offered images. If an image has the default image's name and no custom source,
-// it uses the current default image. An upgrade of this program therefore also upgrades that image.
+// images returns the offered images. An image that has the default image's name and no custom
+// source gets the source of the current default image. Upgrading this program therefore also
+// upgrades that image.
 func (o *Offer) images(standard hosting.OfferedImage) []hosting.OfferedImage {
 	images := slices.Clone(o.Images)
 	for i, image := range images {

@@ -65,7 +65,8 @@ func decodeNode(node *yaml.Node, out reflect.Value, path *field.Path) (errs []er
 		out.Set(reflect.New(out.Type().Elem()))
 		return decodeNode(node, out.Elem(), path)
 	case isQuantity:
-		// A large exponent would take long to compare.
+		// Reject exponents, because comparing a quantity that has a large exponent takes a long
+		// time.
 		parsed, err := resource.ParseQuantity(node.Value)
 		if *quantity = parsed; err != nil || len(node.Value) > 32 || strings.ContainsAny(node.Value, "eE") {
 			return invalid("a quantity, such as 4 or 8Gi")

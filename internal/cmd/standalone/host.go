@@ -94,7 +94,7 @@ func checkImage(path string) error {
 	return nil
 }
 
-// checkQEMU boots a test machine as the service would.
+// checkQEMU boots a test machine in the same way that the service boots a guest.
 func (s *setup) checkQEMU(ctx context.Context) error {
 	dir, err := os.MkdirTemp("", "infra-setup-")
 	if err != nil {
@@ -119,8 +119,9 @@ func (s *setup) checkQEMU(ctx context.Context) error {
 	return nil
 }
 
-// capacityFor offers all cores, and half of the memory and the free disk space. The rest is for the host, the
-// images and QEMU's own overhead. A guest has 1 GiB of memory and a 10 GiB disk by default.
+// capacityFor returns the capacity to offer: all cores, half of the memory, and half of the free
+// disk space. The rest is for the host, the images and QEMU's own overhead. A guest has 1 GiB of
+// memory and a 10 GiB disk by default.
 func capacityFor(cores int, memory, freeDisk int64) (*hosting.OfferedCapacity, error) {
 	const gib = 1 << 30
 	switch {

@@ -34,9 +34,9 @@ func (c *Config) installKubeconfig() (advice string) {
 	return fmt.Sprintf("kubectl and the plugin use the service through %s, unless KUBECONFIG is set.\n", path)
 }
 
-// copyToHome copies a kubeconfig to ~/.kube/config. If that file already exists, it writes the copy
-// to another file in the same directory. Under sudo, it uses the home directory of the user who ran
-// sudo.
+// copyToHome copies a kubeconfig to ~/.kube/config. If that file already exists, the copy gets
+// another name in the same directory. Under sudo, copyToHome uses the home directory of the user
+// who ran sudo.
 func copyToHome(source string) (path string, err error) {
 	content, err := os.ReadFile(source)
 	if err != nil {

@@ -19,9 +19,9 @@ import (
 	hostingclient "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned/typed/hosting/v1alpha1"
 )
 
-// reloader applies changes of request.bidders and offer.requesters to the running service, because
-// a restart ends every connection through the relay. It reports other changes without applying
-// them, because the user may still be editing the file.
+// reloader applies changes of request.bidders and offer.requesters to the running service. This
+// avoids a restart, which would end every connection through the relay. Changes to other keys are
+// reported but not applied, because the user may still be editing the file.
 type reloader struct {
 	path string
 	// The applied field is the configuration in effect. The seen field is the content of the file
@@ -78,8 +78,8 @@ func (r *reloader) reload(ctx context.Context, running installation.Running, dat
 	return nil
 }
 
-// withAccountsOf returns a copy of c whose account lists come from the other configuration. A list
-// is replaced only if both configurations have its section.
+// withAccountsOf returns a copy of c whose account lists come from the given configuration. A list
+// is replaced only if the section that contains the list exists in both configurations.
 func (c *Config) withAccountsOf(other *Config) *Config {
 	next := *c
 	if c.Request != nil && other.Request != nil {

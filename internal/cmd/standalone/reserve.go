@@ -51,10 +51,11 @@ func (r *reserve) run(ctx context.Context, running installation.Running) {
 	}, time.Second)
 }
 
-// adjust frees or restores the reserved space. Half of the reserve is freed only at startup. The
-// store cannot open without free space, and by that time other programs may have used up the half
-// that was freed while the service ran. There is no reserve on a file system that cannot
-// preallocate space.
+// adjust frees or restores the reserved space. If the disk fills up while the service runs, adjust
+// frees only half of the reserve. The other half is kept for the next startup, because the store
+// cannot open without free space, and other programs may have used up the first half by that time.
+//
+// There is no reserve on a file system that cannot preallocate space.
 func (r *reserve) adjust(ctx context.Context, starting bool) {
 	total, free, err := r.space(r.dir)
 	if err != nil || total == 0 {

@@ -41,8 +41,8 @@ func serve(ctx context.Context, c *Config, configPath string, out io.Writer) (er
 	if _, err := os.Stat(c.path(credentialsDir)); err != nil {
 		return fmt.Errorf("dataDir %q contains no credentials: mount its volume, or run infra-apiserver standalone restore or login (%w)", c.DataDir, err)
 	}
-	// Hide this variable from the API server, which would otherwise notify systemd before the
-	// controllers have started.
+	// Hide this variable from the API server. Otherwise, the API server would tell systemd that the
+	// service is ready before the controllers have started.
 	const notifyVariable = "NOTIFY_SOCKET"
 	socket := os.Getenv(notifyVariable)
 	if err := os.Unsetenv(notifyVariable); err != nil {
@@ -146,9 +146,9 @@ func (c *Config) components() (installation.Components, error) {
 	return components, nil
 }
 
-// configureRepo sets the AtprotoRepo fields that depend on the configuration. If the service only
-// offers guests, it neither serves nor runs the account's deployments, because another installation
-// may do that.
+// configureRepo sets the AtprotoRepo fields that depend on the configuration. A service that only
+// offers guests does not show the account's deployments as objects, and does not request guests for
+// them. Another installation of the same account may be responsible for those deployments.
 func (c *Config) configureRepo(spec *v1alpha1.AtprotoRepoSpec) {
 	installation.ReplaceFirehose(spec)
 	requests := c.Request != nil

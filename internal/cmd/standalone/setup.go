@@ -86,7 +86,8 @@ func (s *setup) run(cmd *cobra.Command, account string) error {
 	if err := s.resolveAccounts(ctx, names, account); err != nil {
 		return err
 	}
-	// The data directory may remain from an earlier setup.
+	// An earlier setup may have left the data directory behind. Reject the directory if it contains
+	// the credentials of another account.
 	if old, err := credentials.NewDirectory(c.path("credentials")).Get(ctx, "default", installation.RepoName); err == nil && old.Identifier != c.Account {
 		return fmt.Errorf("--data-dir %q belongs to the account %s: choose another directory", c.DataDir, old.Identifier)
 	}
@@ -137,7 +138,7 @@ func (s *setup) checkFlags() (err error) {
 }
 
 // checkMachine checks the requirements that apply to every configuration. It runs before the login,
-// so that a failed setup does not use up a login.
+// so that the user does not log in for a setup that is going to fail.
 func (s *setup) checkMachine(ctx context.Context) error {
 	c := &s.config
 	for _, target := range [][2]string{{"--config", filepath.Dir(s.configPath())}, {"--data-dir", c.DataDir}} {

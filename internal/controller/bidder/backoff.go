@@ -6,7 +6,8 @@ import (
 )
 
 // These constants limit the backoff while a requester's repository cannot be read. The maximum can
-// be long, because an event from the repository also shows that it has recovered.
+// be long, because retries are not the only way to detect a recovery. An event from the repository
+// also shows that the repository has recovered.
 const retryFirst, retryLast = 100 * time.Millisecond, time.Hour
 
 // outageBackoff computes retry times from the duration of each key's outage.

@@ -163,7 +163,9 @@ func isRelevantUpdate(was, is any) bool {
 			before.Status.ObservedGeneration != d.Status.ObservedGeneration || !equality.Semantic.DeepEqual(before.Status.Guests, d.Status.Guests))
 }
 
-// added handles a new offer or deployment. A pending deployment only changes the offer's guest count.
+// The added method handles a new offer or deployment. If no hosting controller has started to
+// provision a new deployment, only the offer is enqueued, so that the offer's guest count is
+// updated.
 func (c *Controller) added(o any) {
 	if d, ok := o.(*v1alpha1.ManagedDeployment); ok && isNew(d) && !awaitsLedger(d) && d.DeletionTimestamp == nil && d.Labels[v1alpha1.LabelOffer] != "" {
 		c.runner.Queue.AddWithin(Key{Workspace: framework.WorkspaceOf(d), Offer: d.Labels[v1alpha1.LabelOffer]}, countWithin)

@@ -86,9 +86,9 @@ func (s *Observed) decideByAward() Decision {
 	return s.bid()
 }
 
-// run updates the receipt of an existing guest. Once the receipt is up to date, it deletes the
-// guest if the guest has failed or its drain time has come. It returns nil if the next step depends
-// on the requester.
+// run updates the receipt of an existing guest. Once the receipt is up to date, run deletes the
+// guest if the guest has failed or the time of a drain has come. The result is nil if the next step
+// depends on the requester's records.
 func (s *Observed) run() *Decision {
 	r, drain := s.Receipt.Value, s.drain()
 	if r.State == market.ReceiptHeld && s.Deployment.Status.DiagnosticCode == codeIdentityUsed {
@@ -107,8 +107,9 @@ func (s *Observed) run() *Decision {
 func claimant(o *v1alpha1.ComputeOffer) string { return string(o.UID) }
 
 // decideForeignClaim handles a request that another installation of the same account has claimed.
-// This installation has a guest for such a request only if its own claim was lost in a restore from
-// a backup. The requester may be using that guest.
+// Normally, this installation has no guest for such a request. It can have one if it claimed the
+// request too, and a restore from a backup then lost that claim. The requester may be using that
+// guest.
 func (s *Observed) decideForeignClaim() Decision {
 	switch {
 	case s.Deployment == nil && s.predatesOffer():
@@ -125,8 +126,8 @@ func (s *Observed) decideForeignClaim() Decision {
 	if award := s.Remote.Award; award != nil && award.Value.Release != nil {
 		return s.end(1)
 	}
-	// The bidder cannot publish a notice before it deletes the guest, because another installation
-	// owns the receipt.
+	// Normally, the bidder announces a guest's deletion in the receipt. Here it deletes the guest
+	// without that notice, because another installation owns the receipt.
 	why, timeout := s.livenessProblem(s.Remote)
 	switch {
 	case why == "":

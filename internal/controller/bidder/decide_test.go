@@ -163,8 +163,8 @@ func broken(d *v1alpha1.ManagedDeploymentStatus) {
 	d.Phase, d.DiagnosticCode = v1alpha1.DeploymentFailed, "DiskLost"
 }
 
-// If a requester's heartbeat is missing, the bidder deletes the guest only after it has published a
-// notice and has observed the absence for a day.
+// If a requester's heartbeat is missing, the bidder does not delete the guest at once. The bidder
+// must first publish a notice, and observe for a day that the heartbeat stays missing.
 func TestMissingHeartbeatDeletesAGuestOnlyAfterNotice(t *testing.T) {
 	for name, c := range map[string]struct {
 		change  func(*Observed)

@@ -47,7 +47,8 @@ func (t *declinedRequests) version(k Key) int {
 	return t.lockedOf(k).changes
 }
 
-// add stores a declined request. It returns false if the offer has changed since the given version.
+// add stores a declined request. It returns false if the offer's change counter no longer has the
+// given value.
 func (t *declinedRequests) add(k Key, since int) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

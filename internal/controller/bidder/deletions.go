@@ -17,18 +17,23 @@ import (
 )
 
 // deletions remembers each request whose deployment was deleted, until the request's receipt is
-// final. This lets the bidder distinguish a deleted deployment from one that the store has lost.
-// After a restart, this memory is empty. The bidder then creates a placeholder deployment, through
-// which it gets the same information from the provider's ledger. The zero value is ready to use.
+// final. This lets the bidder distinguish a deleted deployment from a deployment that the store has
+// lost.
+//
+// The remembered deletions do not survive a restart. After a restart, the bidder creates a
+// placeholder for a missing deployment. The placeholder is rebuilt from the provider's ledger,
+// which shows whether the guest was deleted.
+//
+// The zero value is ready to use.
 type deletions struct {
 	mu sync.Mutex
 	of map[Key]deletion
 }
 
 type deletion struct {
-	// The last field is the version of the deployment in which a deletion timestamp was first seen.
-	// Only its status.keptUntil is updated from later versions, because the hosting controller sets
-	// that field at the end of the deletion.
+	// The field named "last" holds the first version of the deployment that was seen with a
+	// deletion timestamp. Later versions update only status.keptUntil, which the hosting controller
+	// sets at the end of the deletion.
 	last     *v1alpha1.ManagedDeployment
 	released bool
 }

@@ -5,7 +5,8 @@
 // one that resyncs a requester after missed events (resync.go).
 //
 // [Decide] chooses the next action for a request and does no I/O. All durable state is in the
-// records and the deployment. The bidder writes one of these at a time, and can resume after a
-// crash between any two writes. It reads its own records before the requester's records, so a claim
-// is always persisted before the final check of the award.
+// records and the deployment. Each action writes a single record or the deployment, and the bidder
+// can resume after a crash between any two writes. The bidder reads its own records before it reads
+// the requester's records. A claim is therefore always persisted before the bidder checks the award
+// for the last time and creates the guest.
 package bidder

@@ -40,8 +40,9 @@ func (r *requestReconciler) bidOnNew(ctx context.Context, k Key, o *v1alpha1.Com
 	}
 	s := &Observed{Offer: o, Now: r.Clock.Now(), DID: o.Status.DID, Requester: k.Requester, Remote: h}
 	r.checkCapacity(k, s, h)
-	// An earlier process may already have bid on an older rfp, and a failed write counts against
-	// the PDS's rate limit.
+	// Skip the shortcut if the rfp is older than this process, because an earlier process may
+	// already have bid on the rfp. Writing the bid again would fail, and a failed write counts
+	// against the PDS's rate limit.
 	created, _ := time.Parse(time.RFC3339, h.RFP.Value.CreatedAt) // an invalid time counts as old
 	n := Decide(s)
 	if n.Bid == nil || created.Before(r.started.Truncate(time.Second)) {

@@ -12,9 +12,11 @@ import (
 )
 
 // This file decides how long the disk of an ended guest is kept. This retention period is fixed
-// when the deployment is created, so nothing that the requester writes later can shorten it. The
-// provider's retention period starts when the guest is deleted. A receipt's keptUntil is computed
-// from that time or an earlier one, so it never promises too much.
+// when the deployment is created, so nothing that the requester writes later can shorten it.
+//
+// The provider measures the period from the time at which it deletes the guest. The bidder computes
+// a receipt's keptUntil from that time or an earlier one. The provider therefore keeps the disk for
+// at least as long as the receipt promises.
 
 // absentFactor multiplies the disk's retention period if a guest ends because its requester is
 // gone.
@@ -51,9 +53,10 @@ func (s *Observed) period(d *v1alpha1.ManagedDeployment) (seconds int64, known b
 	case d.Annotations[v1alpha1.AnnotationRebuild] != "":
 		return 0, false
 	}
-	// An earlier version of the bidder created the guest and recorded no period, so use the
-	// offer's. If that is 0, report the period as unknown. The guest may have been undeleted, and
-	// in that case its disk must be kept for as long as was originally promised.
+	// An earlier version of the bidder created the guest and recorded no period, so use the offer's
+	// current period. If the offer's period is 0, report the period as unknown instead of 0. The
+	// guest may run on an undeleted disk, which must be kept for as long as was originally
+	// promised.
 	offered := int64(ptr.Deref(s.Offer.Spec.KeepEndedSeconds, 0))
 	return offered, offered > 0
 }

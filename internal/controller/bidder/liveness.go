@@ -14,7 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// If the offering record is older than downtimeThreshold, the bidder assumes that it has been down.
+// If the offering record is older than downtimeThreshold, the bidder assumes that it has not been
+// running. A running bidder refreshes that record regularly.
 const downtimeThreshold = 2 * gcInterval
 
 // livenessTracker tracks how long each request has had the same liveness problem, such as an
@@ -71,9 +72,9 @@ func (e *livenessTracker) forget(k Key) {
 	delete(e.streaks, k)
 }
 
-// cancelNotices removes the pending notices of deletion from the receipts. After its own downtime,
-// the bidder cannot know whether a requester was absent the whole time. A requester that is still
-// absent gets a new notice.
+// cancelNotices removes the pending notices of deletion from the receipts. It is called after the
+// bidder has been down, because the bidder cannot know whether a requester was absent during that
+// downtime. A requester that is still absent gets a new notice.
 func (r *offerReconciler) cancelNotices(ctx context.Context, o *v1alpha1.ComputeOffer, did string, own market.Own) error {
 	receipts, err := own.List(ctx, lexicons.MarketReceipt)
 	if err != nil {

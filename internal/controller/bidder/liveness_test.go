@@ -11,8 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testsleep"
 )
 
-// An error, a timeout or an empty repository is not a release. The bidder keeps the guest for the
-// offer's keepUnreachableSeconds, and deletes it only then.
+// If reading the requester's repository fails, times out or finds no records, the bidder does not
+// treat that as a release. It deletes the guest only after the offer's keepUnreachableSeconds have
+// passed.
 func TestUnreadableRequesterKeepsItsGuest(t *testing.T) {
 	for name, readErr := range map[string]error{"error": errUnavailable, "timeout": context.DeadlineExceeded, "empty repository": nil} {
 		t.Run(name, func(t *testing.T) {
@@ -50,8 +51,9 @@ func TestNoticeOfEarlierReleaseKeepsItsDeadline(t *testing.T) {
 	}
 }
 
-// The notice of a guest's deletion expires while the host sleeps. The guest must survive a failed
-// read right after the wake-up, because the host's network may not be up yet.
+// The bidder has announced that it will delete a guest, and the announced time passes while the
+// host sleeps. Right after the host wakes up, reading the requester's records fails. The guest must
+// survive, because the host's network may not be up yet.
 func TestSleepDoesNotCountAsObservedAbsence(t *testing.T) {
 	in := newInstallation(t, false)
 	in.requester.readErr = errUnavailable

@@ -112,8 +112,10 @@ func (r *requestReconciler) readRequester(ctx context.Context, k Key, s *Observe
 		return h
 	}
 	if h.Award != nil && h.Award.Value.Bid == nil && s.Deployment != nil && s.Receipt != nil && s.Receipt.Value.State == market.ReceiptHeld {
-		// An award without a bid closes the rfp. The requester wrote this one because it had lost
-		// the guest's original award, so the rfp appeared to be abandoned. That is not a release.
+		// The guest is running, but its award names no bid. A requester writes such an award to
+		// close an rfp that appears to be abandoned. Here, the rfp appeared abandoned only because
+		// the requester had lost the guest's original award. Treat the award as missing, not as a
+		// release.
 		h.Award = nil
 	}
 	switch {

@@ -145,8 +145,9 @@ func (r *offerReconciler) syncPublished(ctx context.Context, k Key, o *v1alpha1.
 			return time.Time{}, err
 		}
 		ref = &v1alpha1.RecordReference{URI: published.Uri, CID: published.Cid}
-		// Requests are ignored until the cached offer has its DID in the status, so postpone the
-		// garbage collection, which enqueues requests. The status update enqueues the offer again.
+		// The garbage collection enqueues requests, but requests are ignored until the cached offer
+		// has status.did. Postpone the garbage collection if that field is still empty. The status
+		// update that sets the field enqueues the offer again.
 		if due, collected = now.Add(gcInterval), o.Status.DID != ""; collected {
 			if _, err := r.collectGarbage(ctx, k, own); err != nil {
 				return time.Time{}, err
@@ -195,8 +196,8 @@ func (r *offerReconciler) conflictingOffer(k Key, o *v1alpha1.ComputeOffer) *v1a
 	return nil
 }
 
-// yieldTo deactivates the offer o in favor of the other given offer. It does not change the
-// account's records.
+// yieldTo deactivates the offer o, because the other given offer takes precedence. It does not
+// change the account's records.
 func (r *offerReconciler) yieldTo(ctx context.Context, k Key, o, first *v1alpha1.ComputeOffer) error {
 	r.deactivate(k)
 	if o.DeletionTimestamp != nil {

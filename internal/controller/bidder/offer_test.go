@@ -171,8 +171,8 @@ func TestOfferWithoutAnAccount(t *testing.T) {
 	}
 }
 
-// If an offer admits anyone, but the bidder can discover only the requests of accounts that are
-// listed by DID, a condition of the offer reports this.
+// An offer admits any account, but the bidder can discover only the requests of accounts that are
+// listed by DID. A condition of the offer must report this limitation.
 func TestOpenOfferReportsMissingDiscovery(t *testing.T) {
 	for named, want := range map[bool]string{true: reasonUnheard, false: reasonPublished} {
 		o := anOffer()

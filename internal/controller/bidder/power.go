@@ -33,8 +33,8 @@ func (s *Observed) powerOutdated() bool {
 		market.ReadPower(award.Value.Power) != powerOf(s.Deployment)
 }
 
-// powerMayDiffer is like powerOutdated, but takes an award from a list response, which has no
-// cryptographic proof.
+// powerMayDiffer is like powerOutdated, but takes an award from a list response. The result is only
+// a hint, because a list response has no cryptographic proof.
 func powerMayDiffer(record *atproto.Record, d *v1alpha1.ManagedDeployment) bool {
 	award, err := market.Decode[socialweb.MarketAward](lexicons.MarketAward, record)
 	return err == nil && market.ReadPower(award.Power) != powerOf(d)

@@ -85,8 +85,9 @@ func isOutage(err error) bool {
 	return apierrors.IsServiceUnavailable(err) || apierrors.IsTimeout(err)
 }
 
-// probeAccount reads a record from the account's PDS. The AtprotoRepo's conditions do not suffice, because they
-// can be outdated while nothing calls the PDS.
+// probeAccount tests whether the account's PDS is reachable, by reading a record. The AtprotoRepo's
+// conditions do not suffice for this, because they can be outdated if nothing has called the PDS
+// recently.
 func (r *offerReconciler) probeAccount(ctx context.Context, k Key, o *v1alpha1.ComputeOffer) error {
 	own, err := r.API.Own(k.Workspace, o.Spec.RepoRef.Name)
 	if err == nil {

@@ -56,8 +56,10 @@ func (s *Observed) checkLiveness() Decision {
 }
 
 // livenessProblem returns the reason why the requester appears to be gone, and how long to tolerate
-// the problem. The reason is empty if the requester is alive. The requester's clock determines only
-// when the notice starts. A new heartbeat restarts or cancels the notice.
+// the problem. The reason is empty if the requester is alive.
+//
+// The requester's clock affects only when the bidder publishes its notice of deletion, not how long
+// the notice lasts. A new heartbeat restarts or cancels the notice.
 func (s *Observed) livenessProblem(h *RequesterState) (why string, timeout time.Duration) {
 	unheard := time.Duration(*s.Offer.Spec.KeepUnreachableSeconds) * time.Second
 	switch {
@@ -149,8 +151,9 @@ func (s *Observed) syncReceipt(endsAt, reason *string) Decision {
 		if r.State != market.ReceiptHeld {
 			return s.setState(market.ReceiptFailed, why) // the guest was never handed over, so it has no data
 		}
-		// The guest may still be running, so the receipt becomes final only after the deletion. The reason is
-		// compared with the stored one, so keep its wording stable.
+		// The guest may still be running, so first publish only the reason. The receipt becomes
+		// final after the guest is deleted. Keep the reason's wording stable, because the
+		// comparison below uses it to detect that the receipt already has the reason.
 		if r.Reason = &why; s.Receipt.Value.Reason != nil && *s.Receipt.Value.Reason == why {
 			return Decision{}
 		}
@@ -195,8 +198,9 @@ func (s *Observed) setEnded(g *v1alpha1.GuestStatus) Decision {
 	return n
 }
 
-// legacyReasons translates the notice reasons that earlier versions wrote to receipts. A changed
-// reason restarts the notice, so add a pair here when you reword a reason in livenessProblem.
+// legacyReasons maps the wording that earlier versions used in a receipt's notice of deletion to
+// the current wording. The notice period starts over if the reason changes, so add a pair here when
+// you reword a reason in livenessProblem.
 var legacyReasons = strings.NewReplacer(
 	"the requester can't be read", "the requester's repository is unreachable",
 	"the requester has no award for it", "the requester has no award for the guest",

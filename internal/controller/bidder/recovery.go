@@ -64,8 +64,9 @@ func (s *Observed) link() Decision {
 	return Decision{Link: d}
 }
 
-// predatesOffer reports whether a held receipt is older than the offer. Such a receipt may belong
-// to an earlier offer that was lost and recreated.
+// predatesOffer reports whether a held receipt is older than the offer. In that case, an earlier
+// offer may have written the receipt. That offer may have been lost, and recreated as the current
+// offer.
 func (s *Observed) predatesOffer() bool {
 	at, err := time.Parse(time.RFC3339, s.Receipt.Value.CreatedAt)
 	return err == nil && s.Receipt.Value.State == market.ReceiptHeld && !at.After(s.Offer.CreationTimestamp.Time)
@@ -79,12 +80,13 @@ func (s *Observed) hostsReceiptGuest() bool {
 	return r.State == market.ReceiptHeld && len(guests) > 0 && len(r.SshHostKeys) > 0 && slices.Equal(guests[0].SSHHostKeys, r.SshHostKeys)
 }
 
-// drainGrace is how long after its scheduled time a drain can still be announced and carried out.
+// drainGrace is how late a drain can be. A drain can still be announced and carried out for this
+// long after its scheduled time.
 const drainGrace = 15 * time.Minute
 
-// drainMissed reports whether a drain is overdue and was never announced in the receipt. This can
-// happen if an offer is restored from a backup, and its drain was canceled after the backup was
-// made.
+// drainMissed reports whether a drain is overdue and was never announced in the receipt. For
+// example, the host schedules a drain, makes a backup, and cancels the drain. Restoring that backup
+// later brings back the canceled drain.
 func (s *Observed) drainMissed() bool {
 	drain, r := s.Offer.Spec.Drain, s.Receipt
 	if drain == nil || s.Deployment == nil || r == nil || market.IsFinal(r.Value.State) || s.Now.Sub(drain.At.Time) < drainGrace {

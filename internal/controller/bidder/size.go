@@ -31,8 +31,8 @@ func setSize(w *v1alpha1.Workload, providerName string, s *socialweb.MarketRfp_S
 	size := guestsize.Effective(providerName, requested)
 	w.CPU, w.Memory, w.Storage = size.CPU, size.Memory, size.Storage
 	if providerName == guestsize.ProviderKubernetes {
-		// A pod that specifies no cpu may use one core, but reserves only a tenth of a core on its
-		// node.
+		// Leave the cpu unset if the rfp does not specify it. A pod without a cpu setting may use
+		// one core, but reserves only a tenth of a core on its node.
 		w.CPU = requested.CPU
 	}
 }

@@ -54,8 +54,8 @@ func (r *requestReconciler) readKeptDisk(ctx context.Context, k Key, s *Observed
 	}
 	v := ended.Value
 	requester, _ := market.SplitURI(v.Rfp.Uri)
-	// A recreated offer has a different claimant ID, so a disk also belongs to the offer if the
-	// offer's status lists the disk.
+	// The disk belongs to this offer if the receipt has the offer's claimant ID. That ID changes if
+	// the offer is recreated, so also accept a disk that the offer's status lists.
 	ours := v.Claimant == claimant(s.Offer) || listedDisk(s.Offer, v.Disk) != nil
 	if requester != k.Requester || !market.IsFinal(v.State) || !ours {
 		return nil, nil
@@ -79,7 +79,8 @@ func listedDisk(o *v1alpha1.ComputeOffer, disk *socialweb.MarketReceipt_Disk) *v
 func (h *RequesterState) undeletes() bool { return h.RFP != nil && h.RFP.Value.Undeletes != nil }
 
 // withdrawnReason returns why a drained or deleted offer refuses a request. If the request is for a
-// kept disk, the reason mentions the drain, because the requester cannot use another host.
+// kept disk, the reason mentions the drain. The requester needs that detail because no other host
+// has the disk.
 func (s *Observed) withdrawnReason() string {
 	if drain := s.Offer.Spec.Drain; drain != nil && s.Remote.undeletes() {
 		return strings.TrimSuffix("the offer is being drained: "+drain.Reason, ": ")

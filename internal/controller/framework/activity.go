@@ -15,10 +15,12 @@ const (
 	maxStretchedBatch = time.Minute
 )
 
-// Activity tracks the deployments whose contracts are making progress. Active deployments share the
-// controllers, so each deployment takes longer if there are many. If their changes were batched at
-// a fixed interval, each deployment would need more batches, and the total work would grow with the
-// square of the number of deployments.
+// Activity tracks the deployments whose contracts are making progress, in order to lengthen their
+// batch intervals.
+//
+// Active deployments share the controllers, so the more there are, the longer each one takes. With
+// a fixed batch interval, a deployment that takes longer also needs more batches. The total work
+// would then grow with the square of the number of deployments.
 type Activity struct {
 	// Clock is required.
 	Clock clock.PassiveClock

@@ -32,10 +32,12 @@ type Key interface {
 	GetKind() string
 }
 
-// Queue holds the keys that are waiting to be reconciled. Its delays include time that the machine sleeps.
+// Queue holds the keys that are waiting to be reconciled. Time in which the machine sleeps counts
+// toward a key's delay.
 type Queue[K Key] struct {
 	workqueue.TypedRateLimitingInterface[K]
-	// The source field is the clock that the reconcilers use. The clock field measures the delays.
+	// The field named "source" is the clock that the reconcilers use. The field named "clock"
+	// measures the delays.
 	source, clock clock.WithTicker
 	schedule      schedule[K]
 	backoff       workqueue.TypedRateLimiter[K]

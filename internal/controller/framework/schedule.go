@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// schedule stores the requeue time that each key's last reconcile returned. Timers from earlier
-// reconciles cannot be canceled, so the queue uses the schedule to ignore them.
+// schedule stores the requeue time that each key's last reconcile returned. The timers of earlier
+// reconciles cannot be canceled. When a timer fires, the queue consults the schedule and ignores
+// the timer if the key is not due.
 type schedule[K comparable] struct {
 	mu sync.Mutex // guards at
 	// The at field maps each key to its requeue time, which is zero while the key is being

@@ -39,8 +39,9 @@ func (s leaseSpy) RoundTrip(r *http.Request) (*http.Response, error) {
 	return response, err
 }
 
-// Two controllers share a host and its ledgers. While the first is inside a provider call, the
-// second is refused the lease and does not call the provider. Only one guest is created.
+// Two controllers share a host and its ledgers. While the first controller is inside a provider
+// call, the second controller cannot get the lease, and so does not call the provider. Only one
+// guest is created.
 func TestFaultSecondControllerWaitsForTheLease(t *testing.T) {
 	w, dir := newWorld(t), t.TempDir()
 	paused, resume := context.WithCancel(t.Context())

@@ -27,8 +27,8 @@ const (
 )
 
 // healthReconciler copies the problems that a provider reports to the conditions of the provider's
-// offers. The bidder reads the problems from those conditions, so the bidder can run in another
-// process.
+// offers. The bidder reads those conditions instead of calling the provider, which allows the
+// bidder to run in another process.
 type healthReconciler struct {
 	// The offer function returns a cached offer, or nil. The updateStatus function writes an
 	// offer's status if the resourceVersion is current.
@@ -57,8 +57,8 @@ func (r *healthReconciler) Reconcile(ctx context.Context, k poolKey) (requeueAt 
 	}
 	next := o.DeepCopy()
 	for _, kind := range []string{v1alpha1.ConditionProviderReady, v1alpha1.ConditionImagesReady} {
-		// Several hosts can run the same provider. Only the host that reported a problem may change
-		// the report, until the offer's spec changes.
+		// Several hosts can run the same provider. As long as the offer's spec is unchanged, only
+		// the host that reported a problem may change that report.
 		was := meta.FindStatusCondition(o.Status.Conditions, kind)
 		switch problem := problems[kind]; {
 		case was != nil && was.ObservedGeneration == o.Generation && (!checks || !strings.HasPrefix(was.Message, prefix)):

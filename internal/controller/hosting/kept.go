@@ -112,8 +112,8 @@ func (r *KeptReconciler) report(ctx context.Context, o *v1alpha1.ComputeOffer, d
 	disks = slices.Clone(disks)
 	if last := o.Status.KeptDisks; last != nil && last.Provider == o.Spec.Provider {
 		for i := range last.Items {
-			// Keep the entries of other hosts only until they expire, because a lost host never
-			// removes its own entries.
+			// Keep another host's disk in the list only until the disk expires. If that host has
+			// been lost, it will never remove the disk from the list itself.
 			if disk := &last.Items[i]; disk.Host != host && disk.KeptUntil.After(r.Clock.Now()) {
 				disks = append(disks, *disk)
 			}

@@ -51,9 +51,9 @@ type heldLease struct {
 	ended   chan struct{}
 }
 
-// acquire gets a lease whose fencing token is greater than the ledger argument, which is the
-// highest token that the provider has seen. Use the returned context for all work under the lease.
-// The context is canceled before the lease can expire.
+// acquire gets a lease. The argument named "ledger" is the highest fencing token that the provider
+// has seen, and the new lease has a higher token. Use the returned context for all work under the
+// lease. The context is canceled before the lease can expire.
 func (t *leaseManager) acquire(ctx context.Context, k Key, ledger int64) (context.Context, *heldLease, error) {
 	begun := time.Now()
 	got, err := t.api.Lease(ctx, k, v1alpha1.ManagedDeploymentLeaseSpec{Holder: t.holder, Host: t.host, LedgerToken: ledger})
@@ -99,7 +99,8 @@ func (m *heldLease) renew(ctx context.Context, begun time.Time, lasts time.Durat
 	}
 }
 
-// release stops renewing the lease and releases it. If that fails, the lease expires.
+// release stops renewing the lease and releases it. If the release fails, the lease expires by
+// itself.
 func (m *heldLease) release(ctx context.Context) {
 	m.stop()
 	<-m.ended

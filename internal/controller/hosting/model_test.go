@@ -126,8 +126,8 @@ func (m *model) begin(i int) {
 	m.actors[i] = a
 }
 
-// work runs one reconcile of actor i, which crashes after the given number of calls. Unless the
-// current argument is true, the actor's cache shows a random earlier state.
+// work runs one reconcile of actor i, which crashes after the given number of calls. If the last
+// argument is false, the actor's cache shows a random earlier state.
 func (m *model) work(i, calls int, current bool) {
 	a := m.actors[i]
 	m.seen = append(m.seen, m.store.now())

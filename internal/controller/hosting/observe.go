@@ -55,10 +55,13 @@ func (r *Reconciler) observe(ctx context.Context, k Key, d *v1alpha1.ManagedDepl
 	return o, nil
 }
 
-// checkStorage detects a volume that is not mounted. It returns ErrStorageUnavailable if the store
-// lists guests on this host, but the provider has no ledger for any of them. The provider itself
-// cannot distinguish a new directory from an empty mount point. If it created a disk in the mount
-// point, mounting the volume would later hide that disk.
+// checkStorage detects that the volume with the guests' disks is not mounted. It returns
+// ErrStorageUnavailable if the store lists guests on this host, but the provider has no ledger for
+// any of them.
+//
+// The provider cannot detect this itself, because an empty mount point looks like a new directory.
+// If the provider created a disk in the empty mount point, mounting the volume later would hide
+// that disk.
 func (r *Reconciler) checkStorage(ctx context.Context, name string, p provider.Provider) error {
 	var missing error
 	for k := range r.keys {

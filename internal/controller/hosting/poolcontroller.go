@@ -15,8 +15,8 @@ import (
 // indexOffer indexes deployments by the workspace and the name of their offer.
 const indexOffer = "offer"
 
-// poolController connects a poolReconciler to the informers. Deployments are reconciled without
-// waiting for its cache of offers to sync.
+// poolController connects a poolReconciler to the informers. The hosting controller starts to
+// reconcile deployments without waiting for the poolController's cache of offers to sync.
 type poolController struct {
 	offers     cache.SharedIndexInformer
 	queue      *framework.Queue[poolKey]

@@ -61,8 +61,9 @@ func (r *Reconciler) Reconcile(ctx context.Context, k Key) (time.Time, error) {
 		return time.Time{}, err
 	}
 	if decision.StoreBehind(o) {
-		// A stale cache looks the same as a store that was restored from a backup, so read the live
-		// object. If the cache is stale, the informer will deliver the newer object.
+		// The ledger is newer than the cached deployment. Either the store was restored from a
+		// backup, or the cache is stale. Read the live object to find out which. If the cache is
+		// stale, stop here, because the informer will deliver the newer object.
 		live, err := r.api.Get(ctx, k)
 		if err != nil || live.ResourceVersion != d.ResourceVersion {
 			return time.Time{}, framework.IgnoreGone(err)

@@ -27,7 +27,8 @@ type retryTracker struct {
 	states map[Key]retryState
 }
 
-// retryState belongs to one generation of a deployment, or to its deletion.
+// retryState holds the retry state for one generation of a deployment, or for the deployment's
+// deletion.
 type retryState struct {
 	uid        types.UID
 	generation int64

@@ -45,7 +45,8 @@ func (r *reconciler) reconcileContract(ctx context.Context, k Key) (time.Time, e
 	return at, nil
 }
 
-// syncWorkspaceCondition updates a ComputeContract's WorkspaceBound condition. It runs last, so that it cannot delay a release.
+// syncWorkspaceCondition updates a ComputeContract's WorkspaceBound condition. It runs only if the
+// ComputeContract needs no other action, so that the update cannot delay a release.
 func (r *reconciler) syncWorkspaceCondition(ctx context.Context, k Key, cc *v1alpha1.ComputeContract) error {
 	conditions, changed := lifecycle.ContractConditions(cc, r.workspace(k.Workspace), r.clock.Now())
 	if !changed {

@@ -74,8 +74,9 @@ func (c *apiClient) Create(ctx context.Context, d *lifecycle.Deployment, a *life
 	return err
 }
 
-// Release implements API by patching a single field. A server-side apply would have to repeat all
-// managed fields, and a delayed apply that lacks the field would undo the release.
+// Release implements API by patching a single field. It avoids server-side apply for two reasons.
+// An apply would have to repeat all managed fields. Also, an earlier apply without spec.release
+// could arrive late and remove the field, which would undo the release.
 func (c *apiClient) Release(ctx context.Context, workspace, name string, uid types.UID) error {
 	p := metaPatch{Spec: map[string]any{"release": true}}
 	p.Metadata.UID = uid

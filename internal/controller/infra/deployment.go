@@ -47,7 +47,7 @@ func (r *reconciler) reconcileDeployment(ctx context.Context, k Key) (time.Time,
 
 // applyAll applies the actions, and reports in the status which of them the API server has refused.
 // A failed action, such as one that exceeds a quota, does not block the actions for other
-// contracts. The failure blocks only the deletion of the deployment.
+// contracts. After a failure, applyAll skips only the deletion of the deployment.
 func (r *reconciler) applyAll(ctx context.Context, k Key, d *lifecycle.Deployment, actions []lifecycle.Action) error {
 	var errs []error
 	var refusals []lifecycle.Refusal
@@ -88,7 +88,8 @@ func (r *reconciler) confirm(ctx context.Context, k Key, d *lifecycle.Deployment
 	if decision.AddFinalizer {
 		var err error
 		if held, err = r.api.AddFinalizer(ctx, d); err != nil {
-			// Without the finalizer, only the decision's conditions may be written.
+			// The finalizer could not be added, so write only the conditions of the decided status,
+			// and leave the rest of the status unchanged.
 			reported := *d
 			reported.Status.Conditions = decision.Status.Conditions
 			return nil, errors.Join(fmt.Errorf("add finalizer: %w", err), r.reportRefusals(ctx, k, &reported, refusalsOf(lifecycle.AddFinalizer, "", err)))

@@ -133,8 +133,8 @@ func recordURI(d *lifecycle.Deployment) string {
 }
 
 // regarding returns the object that an Event refers to. For a contract, the reference includes a
-// field path, as it does for a container in a Pod. This keeps the Events of different contracts
-// from being aggregated.
+// field path, as the reference to a container in a Pod does. The field path keeps the Events of
+// different contracts from being aggregated.
 func regarding(d *lifecycle.Deployment, contract string) runtime.Object {
 	var obj runtime.Object = d.Infra()
 	if d.Kind == lifecycle.KindEphemeralInfra {

@@ -63,9 +63,10 @@ func (w eventHandlers) watches() []framework.Watch {
 	}
 }
 
-// deployment handles an event for a deployment. It enqueues the deployment, and those of its
-// ComputeContracts that are being deleted, because they may be waiting for the deployment to store
-// their outcome. If the deployment is gone, it enqueues all of its ComputeContracts.
+// deployment handles an event for a deployment, and enqueues the deployment. It also enqueues the
+// deployment's ComputeContracts that are being deleted, because they may be waiting for the
+// deployment to store their outcome. If the deployment is gone, all of its ComputeContracts are
+// enqueued.
 func (w eventHandlers) deployment(was, is any) {
 	o := is
 	if is == nil {

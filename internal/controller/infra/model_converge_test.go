@@ -46,8 +46,8 @@ func (m *model) converge() {
 	m.settle()
 }
 
-// stageUnknownGuests stages the contracts whose guests are unknown. The OnHold condition recommends
-// this if there is no guest to adopt.
+// stageUnknownGuests sets the state of a contract to Staged if the contract's guest is unknown. The
+// OnHold condition recommends this step to users if there is no guest to adopt.
 func (m *model) stageUnknownGuests() {
 	for _, d := range m.at().deployments {
 		if !meta.IsStatusConditionTrue(d.Status.Conditions, v1alpha1.ConditionOnHold) {

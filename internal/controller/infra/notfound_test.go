@@ -14,9 +14,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// An object counts as deleted only if a server that serves its kind returns NotFound. client-go
-// also turns the plain 404 for an unknown kind into NotFound, and that error must not fail or
-// release a running guest.
+// An object counts as deleted only if the NotFound error comes from a server that serves the
+// object's kind. A server that does not serve the kind returns a plain 404, which client-go also
+// turns into NotFound. That error must not cause a running guest to be released or marked as
+// failed.
 func TestUnservedKindDoesNotProveDeletion(t *testing.T) {
 	served := true
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

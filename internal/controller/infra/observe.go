@@ -46,9 +46,11 @@ func (r *reconciler) observe(ctx context.Context, k Key, d *lifecycle.Deployment
 const listThreshold = 5
 
 // findMany fetches a deployment's ComputeContracts with one list request if many of them were just
-// created, and returns a map from name to object. The deployment's status does not contain their
-// UIDs yet, so the cache cannot be trusted. The caller must still read a ComputeContract
-// individually if the result omits it.
+// created, and returns a map from name to object.
+//
+// A new ComputeContract cannot be taken from the cache. Its UID is not in the deployment's status
+// yet, so a cached object of that name could be an earlier ComputeContract. If the result omits a
+// ComputeContract, the caller must still read it individually.
 func (r *reconciler) findMany(ctx context.Context, d *lifecycle.Deployment, questions []lifecycle.Lookup, cached []*v1alpha1.ComputeContract) (map[string]*v1alpha1.ComputeContract, error) {
 	seen := make(map[string]bool, len(cached))
 	for _, cc := range cached {
@@ -116,7 +118,8 @@ func (r *reconciler) findUnnamed(ctx context.Context, o *lifecycle.Observed, cac
 		if d.Tracks(cc) {
 			continue
 		}
-		// The cached object may have been deleted.
+		// Read the live object, because the cache may still contain a ComputeContract that has been
+		// deleted.
 		live, err := r.find(ctx, framework.WorkspaceOf(d), lifecycle.Lookup{Name: cc.Name}, nil)
 		if err != nil {
 			return err

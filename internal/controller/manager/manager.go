@@ -1,5 +1,6 @@
-// Package manager assembles the controllers and runs them as a group. infra-controller and package installation
-// both use it, so a controller is wired in only one place.
+// Package manager assembles the controllers and runs them as a group. The infra-controller command
+// and the package named "installation" both use this package, so each controller is wired up in
+// only one place.
 package manager
 
 import (

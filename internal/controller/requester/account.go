@@ -60,9 +60,9 @@ func (r *accountReconciler) Reconcile(ctx context.Context, k Key) (requeueAt tim
 	if a.awards, err = a.own.List(ctx, lexicons.MarketAward); err != nil {
 		return time.Time{}, err
 	}
-	// List the contracts after listing the records. A contract's status is written before its
-	// records, so this order guarantees that the list includes the contract of every listed record,
-	// unless that contract was deleted.
+	// List the contracts after listing the records. The requester writes a contract's status before
+	// it writes the contract's records. The contract of every listed record is therefore in the
+	// list of contracts, unless that contract was deleted.
 	contracts, err := r.API.Contracts(ctx, k.Workspace)
 	if err != nil {
 		return time.Time{}, err

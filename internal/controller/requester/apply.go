@@ -20,7 +20,7 @@ type recordState struct {
 	// cids has an entry for each record that was read or written. An absent record has the empty
 	// CID. The map is nil before the first read.
 	cids map[atproto.Key]string
-	// The wrote field is true if a record was written. The replaced field is true if that write
+	// The "wrote" field is true if a record was written. The "replaced" field is true if that write
 	// changed the content of an existing record.
 	wrote, replaced bool
 	// diverged is set if the repository contradicts the status.
@@ -30,10 +30,11 @@ type recordState struct {
 	awardRev string
 }
 
-// applyRecords writes the records that the contract's status implies. If an earlier reconcile
-// decided on a record, the record may already exist, so it is read first. A record that this
-// reconcile has decided on is new and is not read. If it does exist, the compare-and-swap write
-// fails.
+// applyRecords writes the records that the contract's status implies.
+//
+// If the status was written by an earlier reconcile, its records may already exist, so applyRecords
+// reads them before writing. A record that the current reconcile has just decided on is assumed to
+// be new, and is not read. If that record exists after all, the compare-and-swap write fails.
 func (r *contractReconciler) applyRecords(ctx context.Context, k Key, c *v1alpha1.ComputeContract, s *recordState) error {
 	a := c.Status.Attempt
 	records, err := RecordsOf(c)
@@ -50,8 +51,9 @@ func (r *contractReconciler) applyRecords(ctx context.Context, k Key, c *v1alpha
 			return err
 		}
 		if a.Bid == nil && a.ClosedAt == nil && r.Clock.Since(a.StartedAt.Time) > bidWindow {
-			// Check for an existing award. The store may have been restored from a backup that was
-			// taken before the rfp was awarded, and in that case no bid will arrive.
+			// Check whether the rfp already has an award that the status does not mention. This
+			// happens if the store was restored from a backup that was taken before the award.
+			// Waiting for bids would be pointless in that case.
 			if _, s.diverged, err = compareAward(ctx, own, c, nil); err != nil || s.diverged != nil {
 				return err
 			}
@@ -92,8 +94,8 @@ func (r *contractReconciler) applyRecords(ctx context.Context, k Key, c *v1alpha
 // maxPolledBidders limits the reads that one poll for bids causes.
 const maxPolledBidders = 3
 
-// startPolling starts to poll for a bidder's answer to a record. The begun argument is the time at
-// which the write of that record started.
+// startPolling starts to poll for a bidder's answer to a record. The last argument is the time at
+// which the requester started to write that record.
 func (r *contractReconciler) startPolling(k Key, c *v1alpha1.ComputeContract, begun time.Time) {
 	d := decider{Rules: r.rules(), Observed: &Observed{Contract: c}, a: c.Status.Attempt}
 	r.observeVouches(d.Observed)
@@ -107,9 +109,9 @@ func (r *contractReconciler) startPolling(k Key, c *v1alpha1.ComputeContract, be
 	}
 }
 
-// unlessUnpublished returns the given error, with one exception. It ignores a rate limit error from
-// closing an rfp that was never written. No bidder has seen that rfp, and no rate limit budget was
-// reserved for closing it.
+// unlessUnpublished returns the given error, with one exception. It returns nil if the rate limit
+// has prevented closing an rfp that was never written. Such an rfp does not need to be closed,
+// because no bidder has seen it. No rate limit budget was reserved for closing it either.
 func unlessUnpublished(ctx context.Context, own market.Own, c *v1alpha1.ComputeContract, err error) error {
 	a := c.Status.Attempt
 	if !apierrors.IsTooManyRequests(err) || a.ClosedAt == nil && !releaseRequested(c) || a.Bid != nil {

@@ -78,7 +78,8 @@ func (d *decider) begin(number int32, failed []string) {
 	if was := d.a; was != nil { // the contract stays with its account
 		who = &Account{Repo: was.Repo, DID: was.DID, Holder: was.Holder}
 	}
-	// The time keeps the key unique if a restored contract repeats an attempt number.
+	// Include the current time in the key. A contract that was restored from a backup can repeat an
+	// attempt number, and the key must still be unique.
 	key := fmt.Sprintf("%s-%d-%s", d.Contract.UID, number, strconv.FormatInt(d.Now.Unix(), 36))
 	a := &v1alpha1.ContractAttempt{
 		Number: number, Repo: who.Repo, DID: who.DID, Holder: who.Holder, StartedAt: *d.now(),

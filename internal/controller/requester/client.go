@@ -37,9 +37,10 @@ type apiClient struct {
 // cached makes a Get request read from the server's cache, which avoids a call to the PDS.
 var cached = metav1.GetOptions{ResourceVersion: "0"}
 
-// Contract implements API. It uses the cache if the cache contains this controller's last write, or
-// if the contract has no attempt yet. In the second case, a stale object causes a Conflict on the
-// first status write.
+// Contract implements API. It returns the cached contract in two cases:
+//   - The cache contains this controller's last write.
+//   - The contract has no attempt yet. A stale object is harmless here, because the first status
+//     write would fail with a Conflict.
 func (c *apiClient) Contract(ctx context.Context, k Key) (*v1alpha1.ComputeContract, error) {
 	if seen := framework.Get[*v1alpha1.ComputeContract](c.contractInformer, k.Workspace+"/"+k.Name); seen != nil && (seen.Status.Attempt == nil || c.written.is(k, seen.ResourceVersion)) {
 		out := *seen

@@ -52,8 +52,8 @@ func (r *contractReconciler) advance(ctx context.Context, k Key, c *v1alpha1.Com
 			return time.Time{}, r.writeFailed(ctx, k, c, err)
 		}
 		// After a write, observe the bidders again if they may already have responded. That is
-		// unnecessary for a new record: it has no responses yet, and a later response enqueues the
-		// contract.
+		// unnecessary if the written record is new. A new record has no responses yet, and a later
+		// response enqueues the contract.
 		if observed == nil || records.wrote && (records.replaced || !notified) {
 			if observed, err = r.observe(ctx, c); err != nil {
 				return time.Time{}, err

@@ -185,8 +185,9 @@ func (c *Controller) contractChanged(_, is any) {
 	}
 }
 
-// contractDeleted enqueues a deleted ComputeContract. It also enqueues the contract's account,
-// because a forced deletion leaves an award behind.
+// contractDeleted enqueues a deleted ComputeContract. If the contract was force-deleted before it
+// finished, its award may be left behind. In that case, contractDeleted also enqueues the
+// contract's account, whose reconciler handles such awards.
 func (c *Controller) contractDeleted(o any) {
 	if last, ok := o.(cache.DeletedFinalStateUnknown); ok {
 		o = last.Obj

@@ -148,12 +148,15 @@ func (d *decider) fail(why string) {
 // maxFailed limits the lists of bidders in an attempt.
 const maxFailed = 64
 
-// The closed method handles a closed attempt. It starts the next attempt or ends the contract. The
-// requester wrote the release before it read the receipt. If the receipt showed no claim, the
-// bidder will therefore see the release and cannot start a guest.
+// The closed method handles a closed attempt. It starts the next attempt or ends the contract.
+//
+// At this point, the requester has written the release, and has read the receipt after that write.
+// A bidder writes its claim before it checks the award for a release. So if the receipt showed no
+// claim, the bidder is certain to see the release, and will not start a guest.
 //
 // A guest whose receipt was never accepted has no data, so the next attempt does not wait for that
-// guest to end. An accepted guest may have run its user data, which must not run twice.
+// guest to end. No attempt follows an accepted guest, because that guest may have run the user
+// data, which must not run twice.
 func (d *decider) closed() {
 	accepted := mayHoldData(d.Contract)
 	ended := d.a.Bid == nil || d.Receipt == nil && d.ReceiptRead && !accepted ||

@@ -79,8 +79,8 @@ func compareAward(ctx context.Context, own market.Own, c *v1alpha1.ComputeContra
 	case award.Holder != a.Holder:
 		return nil, unknownGuest("another installation holds the award"), nil
 	case (!adopted(c) || undeleting(c)) && award.Subject != nil && a.Subject != nil && !recovery.SameSubject(recovery.SubjectIn(current), a.Subject):
-		// Only an adoption changes an award's subject, so the guest may now belong to another
-		// deployment.
+		// The award's subject differs from the subject in the status. Only an adoption changes an
+		// award's subject, so the guest may now belong to another deployment.
 		return nil, unknownGuest("the guest was adopted without this store's knowledge"), nil
 	case ourBid || mayHoldData(c):
 		return want, nil, nil
@@ -121,9 +121,10 @@ func (r *contractReconciler) prepareAward(ctx context.Context, k Key, own market
 	return &closed, diverged, err
 }
 
-// markRewrite handles a running guest whose award is missing or was changed. It returns the award
-// to write, and the revision that it has set in the award's subject (see [recovery.RewrittenRev]).
-// In all other cases, it returns the given record unchanged.
+// markRewrite handles a running guest whose award is missing or was changed. It sets a revision in
+// the award's subject (see [recovery.RewrittenRev]), and returns the award to write and that
+// revision. In all other cases, including a change of only the power request, markRewrite returns
+// the given record unchanged.
 func (r *contractReconciler) markRewrite(ctx context.Context, k Key, own market.Own, c *v1alpha1.ComputeContract, want *Record) (*Record, string, error) {
 	a := c.Status.Attempt
 	if c.Status.Receipt == nil || a.ClosedAt != nil || a.Subject == nil || a.Subject.Rev == "" {
@@ -174,8 +175,10 @@ func (r *contractReconciler) checkAttempt(ctx context.Context, k Key, c *v1alpha
 	}
 	var contracts []v1alpha1.ComputeContract
 	if slices.ContainsFunc(evidence.Awards, recovery.Award.Live) {
-		// A live award may belong to the guest that this contract replaces. Read the awards again
-		// after listing the contracts, because an award is released before its contract finishes.
+		// A live award may belong to the guest that this contract replaces, so list the contracts
+		// to identify the award. Then read the awards again. A contract may have released its award
+		// and finished since the first read, and the outdated award would look like an unknown
+		// guest.
 		if contracts, err = r.API.Contracts(ctx, k.Workspace); err != nil {
 			return nil, err
 		}
@@ -223,20 +226,22 @@ func (r *contractReconciler) checkTransition(ctx context.Context, k Key, s *Obse
 	}
 	a := next.Attempt
 	if last == nil || a.Number != last.Number {
-		// A new contract needs no check that this installation is the executor. The deployment
-		// controller checked that just before it created the contract.
+		// If the contract was just created, do not check that this installation is the executor.
+		// The deployment controller made that check just before it created the contract.
 		claim := recovery.NeedsClaim(a.Subject, a.DID) && s.Now.Sub(c.CreationTimestamp.Time) > bidWindow
 		diverged, _ := r.checkAttempt(ctx, k, c, a, recovery.Query{Claim: claim}) // prepareAward repeats the check and reports errors.
 		return diverged, nil
 	}
 	givesUp := last.ClosedAt == nil && a.ClosedAt != nil && a.Bid != nil && a.Outcome == ""
-	// A missing receipt proves nothing if the bid is missing too, because the bidder's PDS may have lost both.
+	// A missing receipt normally shows that the guest was never reachable. It does not show that if
+	// the bid is missing too, because the bidder's PDS may have lost both records.
 	neverReachable := s.ReceiptRead && !s.Withdrawn && (s.Receipt == nil || len(s.Receipt.Value.SshHostKeys) == 0)
 	if !givesUp || neverReachable {
 		return nil, nil
 	}
-	// According to the status, the guest has never been used. That is certain only if the store
-	// cannot have been restored from a backup since the award was written.
+	// According to the status, the guest has never been used. But if the award was written before
+	// the server last started, the store may have been restored from a backup in between. The
+	// status could then be outdated, and the guest could contain data.
 	evidence, err := r.API.Evidence(ctx, k.Workspace, a.Repo, recovery.Query{UID: keyUID(c)})
 	if err != nil || !slices.Contains(evidence.Preexisting, recovery.KeyOf(a)) {
 		return nil, err

@@ -118,9 +118,12 @@ func (d *decider) reportBoot() {
 }
 
 // confirmFailure answers the deployment controller's request to confirm that a guest is
-// unreachable. That controller replaces the guest only after a new probe has also failed. If the
-// requester has not observed the whole unreachable period itself, confirmFailure restarts the
-// period instead of confirming it.
+// unreachable. It confirms only after a probe has failed since that request, and the deployment
+// controller waits for this confirmation before it replaces the guest.
+//
+// The status states since when the guest has been unreachable. If the requester has not observed
+// the failure for that whole time, confirmFailure moves the start time forward instead of
+// confirming.
 func (d *decider) confirmFailure() {
 	const kind = v1alpha1.ConditionFailureConfirmed
 	if !d.guestUnreachable() {

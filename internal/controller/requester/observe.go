@@ -13,8 +13,11 @@ import (
 )
 
 // follow subscribes to the records that the attempt waits for. Call it before writing a record that
-// bidders respond to. It returns true if every change since the last observation is certain to
-// enqueue the contract. That is not certain if the winner is not one of the named bidders.
+// bidders respond to.
+//
+// The result is true if the subscription has covered the whole time since the last observation, so
+// that every change in that time enqueues the contract. There can be a gap if the winner is not one
+// of the bidders that namedBidders returns.
 func (r *contractReconciler) follow(k Key, c *v1alpha1.ComputeContract) (notified bool) {
 	a := c.Status.Attempt
 	if a == nil {
@@ -92,8 +95,9 @@ func (r *contractReconciler) observeVouches(s *Observed) {
 	s.VouchesPending = !known
 }
 
-// observeWinner reads the winner's receipt and bid. If the attempt is closed, it resolves the
-// winner's DID again, because the next attempt depends on what it reads.
+// observeWinner reads the winner's receipt and bid. If the attempt is closed, these records decide
+// whether another attempt starts. In that case, observeWinner resolves the winner's DID again, so
+// that it reads from the winner's current PDS.
 func (r *contractReconciler) observeWinner(ctx context.Context, c *v1alpha1.ComputeContract, s *Observed) error {
 	a, did := c.Status.Attempt, c.Status.Winner
 	read := r.Remote.Read
@@ -123,9 +127,10 @@ func (r *contractReconciler) observeWinner(ctx context.Context, c *v1alpha1.Comp
 	return ctx.Err()
 }
 
-// observeBids reads the bids of the known bidders. If the contract requires a feature, it also
-// reads their offering records. Once bidWindow has passed, it also reads the offering records of
-// the bidders that have not bid, so that the status can explain why they have not.
+// observeBids reads the bids of the known bidders. It also reads a bidder's offering record in two
+// cases:
+//   - The contract requires a feature.
+//   - The bidder has not bid within bidWindow. The offering record lets the status explain why.
 func (r *contractReconciler) observeBids(ctx context.Context, c *v1alpha1.ComputeContract, s *Observed) {
 	a := c.Status.Attempt
 	d := decider{Rules: r.rules(), Observed: s, a: a}

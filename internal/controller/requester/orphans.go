@@ -61,9 +61,9 @@ func (a *accountPass) keepOrphans(ctx context.Context, k Key) error {
 		checked, known := previous.checked[guest.Key]
 		if awake.Elapsed(checked, a.now) >= orphanReceiptEvery {
 			if checked = a.now; a.guestEnded(ctx, guest.Award) {
-				// The Orphans condition lists this orphan until the next reconcile. When that
-				// reconcile removes the orphan from the condition, the orphan's deployment is no
-				// longer on hold.
+				// Keep this orphan in the Orphans condition until the next reconcile. That
+				// reconcile removes the orphan, and the resulting change of the condition lets a
+				// deployment that is on hold resume.
 				census.checked[guest.Key] = time.Time{}
 				if err := account.Release(ctx, guest.Key, "the bidder reports that the guest has ended", a.now); err != nil {
 					errs = append(errs, err)

@@ -32,7 +32,9 @@ type Peers interface {
 	Deliver(ctx context.Context, c *v1alpha1.ComputeContract, list []byte) error
 }
 
-// errDigestDropped prevents an endless loop of deliveries if the server has an older schema.
+// errDigestDropped means that the server has an older schema and did not store the digest of the
+// delivered list. Without this error, the requester would deliver the list again in an endless
+// loop.
 var errDigestDropped = errors.New("the API server dropped status.attempt.peersDigest: upgrade the server or its ComputeContract CRD")
 
 const (
@@ -160,8 +162,8 @@ func (c *Controller) peersHandler() cache.ResourceEventHandler {
 			within = c.activity.Stretch(framework.WorkspaceOf(cc), string(owner.UID), len(siblings), within)
 		}
 		for _, s := range siblings {
-			// Enqueue the changed contract too. It may have computed its list before an earlier
-			// sibling appeared in the cache.
+			// Enqueue the changed contract too. It may have computed its list of peers while a
+			// sibling was still missing from the cache.
 			if isPeer(s) && (s.UID != cc.UID || len(siblings) > 1) {
 				c.runner.Queue.AddWithin(keyOfContract(s), within)
 			}

@@ -38,7 +38,8 @@ func (d *decider) syncPower() {
 	}
 	d.reportPowerApplied(receipt)
 	if expectedDown(d.status) {
-		// An earlier failure must not count toward spec.replaceUnreachableAfterSeconds.
+		// The guest is down on purpose. Forget any earlier probe failure, so that the downtime does
+		// not count toward spec.replaceUnreachableAfterSeconds.
 		meta.RemoveStatusCondition(&d.status.Conditions, v1alpha1.ConditionGuestReachable)
 		meta.RemoveStatusCondition(&d.status.Conditions, v1alpha1.ConditionGuestBooted)
 	}
@@ -156,8 +157,9 @@ func (r *contractReconciler) observePowerSupport(ctx context.Context, c *v1alpha
 	}
 }
 
-// onlyPowerDiffers reports whether an award equals the contract's award except for the power request.
-// Updating such an award is not evidence of a rollback.
+// onlyPowerDiffers reports whether a published award differs from the wanted award in nothing but
+// the power request. Such a difference is the normal result of a new power request, so it does not
+// suggest that the repository was rolled back.
 func onlyPowerDiffers(current *atproto.Record, c *v1alpha1.ComputeContract) bool {
 	was, err := market.Decode[socialweb.MarketAward](lexicons.MarketAward, current)
 	if err != nil {

@@ -71,7 +71,8 @@ type Environment struct {
 	Follow func(k Key, rkey string, dids []string)
 	// Enqueue schedules a reconcile of a key.
 	Enqueue func(Key)
-	// Announced returns the accounts that have a bid with the record key, according to the market's event stream.
+	// Announced returns the accounts that have published a bid under the given record key,
+	// according to the market's event stream.
 	Announced func(rkey string) []string
 	// Recorder records Events. If it is nil, changes are only logged.
 	Recorder events.EventRecorder

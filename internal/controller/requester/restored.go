@@ -17,8 +17,9 @@ import (
 // second guest.
 
 // The copied function returns a divergence if the contract is a copy of another contract. The API
-// server marks most copies as failed when they are created. This check is still needed, because a
-// status can be restored later, and because another server may store the contracts.
+// server marks most copies as failed when they are created, but it misses two cases. A copy's
+// status can be restored after the copy was created, and the contracts can be stored on another
+// server.
 func copied(c *v1alpha1.ComputeContract) *Divergence {
 	message := ""
 	if a := c.Status.Attempt; a != nil {
@@ -99,8 +100,8 @@ func (r *contractReconciler) hidesGuest(ctx context.Context, k Key, evidence *re
 		return evidence.RecordInUse, nil
 	}
 	contracts, err := r.API.Contracts(ctx, k.Workspace)
-	// Finished contracts count too, because a contract may have released its award after the
-	// evidence was read.
+	// Search the finished contracts too. A contract may have released its award and finished after
+	// the evidence was read, and the evidence would still show that award as live.
 	return slices.ContainsFunc(evidence.Awards, func(award recovery.Award) bool {
 		return award.Live() && !slices.ContainsFunc(contracts, func(c v1alpha1.ComputeContract) bool {
 			a := c.Status.Attempt

@@ -33,8 +33,9 @@ func TestTimeoutsStartAgainAfterAWakeUp(t *testing.T) {
 	}
 }
 
-// The test runs the prober in virtual time. The stored status claims that the guest has been
-// unreachable for a day.
+// The stored status claims that the guest has been unreachable for a day. The requester must
+// confirm the failure only if it has observed the failure itself. The test runs the prober in
+// virtual time.
 func TestFailureIsConfirmedOnlyIfItWasObserved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var guests pipeGuests

@@ -30,8 +30,9 @@ func (a *Account) As(f func() error) error {
 		if err == nil {
 			err = f()
 		}
-		// Unlock the thread only if its original IDs have been restored. Go discards a thread that
-		// is still locked when its goroutine exits.
+		// Unlock the thread only if its original IDs have been restored. Otherwise, leave the
+		// thread locked, so that Go discards it when this goroutine exits instead of reusing it
+		// with the wrong IDs.
 		if own.setThreadUser() == nil && own.setThreadGroups() == nil {
 			runtime.UnlockOSThread()
 		}

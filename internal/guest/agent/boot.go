@@ -16,8 +16,9 @@ import (
 const bootFile = "boot"
 
 // SeedIsCurrent reports whether the provider's seed could be copied to the disk during this boot.
-// If it could not, a power-off that is recorded on the disk may be older than the provider's latest
-// start request. Such a record must not power the guest off again.
+// The seed contains the provider's latest start request. If the seed is not current, the provider
+// may have requested a start after the power-off that is recorded on the disk. In that case, the
+// caller must ignore the recorded power-off and let the guest run.
 func SeedIsCurrent(state string) bool { return Maintenance() == "" && !readOnly(state) }
 
 func readOnly(dir string) bool { return errors.Is(unix.Access(dir, unix.W_OK), unix.EROFS) }

@@ -14,9 +14,9 @@ import (
 // status. Each element is a pidfd, which becomes readable when its process exits.
 type callers []unix.PollFd
 
-// add records the process that sent a request. It normally tracks the session leader, which runs
-// the whole SSH command. On a terminal it tracks only the process itself, because an interactive
-// shell keeps running.
+// add stores the process that sent a request. Normally, it stores the leader of that process's
+// session instead, because the leader runs the whole SSH command. On a terminal, it stores the
+// process itself, because the leader is an interactive shell that keeps running.
 func (c *callers) add(pid int) {
 	c.wait(0)
 	if leader, err := unix.Getsid(pid); err == nil && leader > 1 && !atTerminal(pid) {

@@ -43,10 +43,12 @@ func linkCommands() error {
 			return err
 		}
 	}
-	// Login shells set their own PATH.
+	// Login shells replace the PATH that they inherit, so add guest.BinDir again in a profile
+	// script.
 	profile := fmt.Sprintf("PATH=%s:$PATH\n", guest.BinDir)
 	if err := os.WriteFile("/etc/profile.d/infra-guest.sh", []byte(profile), 0o644); err != nil && !errors.Is(err, fs.ErrNotExist) { //nolint:gosec // every user reads it
-		// A guest with a full or read-only disk must still accept logins.
+		// Only log the error, because a guest with a full or read-only disk must still accept
+		// logins.
 		klog.Background().Error(err, "Failed to add the agent's commands to the PATH of login shells")
 	}
 	return nil

@@ -37,8 +37,8 @@ func (a *Agent) rootKeys() []string {
 }
 
 // authorities returns the authorized_keys lines in the seed that name the contract's certificate
-// authority. These lines apply to every user, because the holder of such a certificate can already
-// log in as root.
+// authority. These lines apply to every user. That grants no extra access, because the holder of
+// such a certificate can already log in as root.
 func (a *Agent) authorities() []string {
 	return slices.DeleteFunc(strings.Split(strings.Join(a.providerKeys(), "\n"), "\n"), func(line string) bool {
 		return !strings.HasPrefix(line, "cert-authority,principals=")

@@ -6,8 +6,9 @@ import (
 	"strings"
 )
 
-// startID identifies this start of the guest. It stays the same if only the agent restarts. The
-// kernel's boot ID is not enough, because a container shares it with its host.
+// startID identifies this start of the guest. The ID stays the same if only the agent restarts. The
+// kernel's boot ID alone would miss the restart of a container, because a container has the boot ID
+// of its host.
 func startID() string {
 	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // either part can be missing
 	stat, _ := os.ReadFile("/proc/1/stat")

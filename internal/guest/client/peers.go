@@ -20,8 +20,9 @@ const inMachine = `/bin/sh -c 'test -b /dev/vda && grep -qx ` + guest.MachineLin
 // with every version of the agent. The shell command checks the size of the new list, so that the
 // old list stays in place if the connection breaks during the transfer.
 func (c *Client) WritePeers(ctx context.Context, list []byte) error {
-	// A virtual machine has its own loopback interface. It reaches the host's loopback interface
-	// through its gateway address.
+	// If the guest is a virtual machine, replace 127.0.0.1 with the guest's gateway address. In the
+	// list, 127.0.0.1 means the host's loopback interface, which a virtual machine reaches only
+	// through its gateway.
 	if loopback := []byte(" 127.0.0.1 "); bytes.Contains(list, loopback) && c.call(ctx, inMachine, nil, io.Discard) == nil {
 		list = bytes.ReplaceAll(list, loopback, []byte(" "+guest.Network.Gateway.String()+" "))
 	}

@@ -28,8 +28,9 @@ func Probe(ctx context.Context, dial func(ctx context.Context, network, address 
 	}
 	defer func() { _ = conn.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	// OpenSSH logs an error for a client that does not identify itself. A failed write is
-	// ignored because a busy server may already have answered and closed the connection.
+	// Send a client banner, because OpenSSH logs an error for a client that does not identify
+	// itself. Ignore a failed write, because a busy server may already have answered and closed the
+	// connection.
 	_, _ = io.WriteString(conn, guest.ClientVersionPrefix+"probe\r\n")
 	for lines := bufio.NewScanner(io.LimitReader(conn, maxGreeting)); lines.Scan(); {
 		for _, mode := range guest.MaintenanceModes {

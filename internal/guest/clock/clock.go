@@ -47,8 +47,9 @@ func correction(last, now *reading) time.Duration {
 	} else if now.synchronized {
 		return 0
 	}
-	// If applying the jump would not bring the clocks closer, either NTP has already corrected the
-	// system clock or the guest has set its hardware clock.
+	// Ignore a small jump, and a jump whose correction would not bring the two clocks closer
+	// together. In the second case, either NTP has already corrected the system clock, or the guest
+	// has set its hardware clock.
 	if lost.Abs() < tolerance || (behind-lost).Abs() >= behind.Abs() {
 		return 0
 	}

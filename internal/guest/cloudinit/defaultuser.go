@@ -39,10 +39,12 @@ func DefaultUser() string {
 	return name
 }
 
-// UnusedDefaultUser returns the user that cloud-init created at the first boot, before the user
-// data arrived. On other clouds, the user data decides whether this user exists and what its
-// settings are. It returns "" if someone has used the account, or if cloud-init has already applied
-// user data.
+// UnusedDefaultUser returns the name of the user that cloud-init created at the first boot, before
+// the user data arrived. The result is "" if someone has used the account, or if cloud-init has
+// already applied user data.
+//
+// The agent removes an unused default user to match other clouds, where the user data decides
+// whether this user exists and what its settings are.
 func UnusedDefaultUser() string {
 	if earlier, _ := filepath.Glob(filepath.Join(cloudDir, "instances", idPrefix+"*")); len(earlier) > 0 {
 		return ""

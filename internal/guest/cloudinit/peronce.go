@@ -12,9 +12,10 @@ const (
 	perOnceDoneDir = perOnceDir + ".done"
 )
 
-// RenewPerOnce lets cloud-init run the scripts that the user data adds to cloud-init's per-once
-// directory. This is necessary because the first boot has already marked the per-once module as
-// done. RenewPerOnce moves the scripts of the first boot away, so that they do not run twice.
+// RenewPerOnce makes cloud-init run its "per-once" script directory again, so that scripts that the
+// user data adds there are executed. Without this step, cloud-init would skip the directory,
+// because the first boot has marked it as done. RenewPerOnce moves the scripts of the first boot
+// away, so that they do not run twice.
 func RenewPerOnce() error {
 	marks, _ := filepath.Glob(cloudDir + "/sem/config_scripts?per?once.once") // the pattern is valid
 	if len(marks) == 0 {

@@ -69,9 +69,9 @@ func ReleaseStatus() error {
 	return errors.Join(os.RemoveAll(heldRoot), restoreCloudID())
 }
 
-// restoreCloudID recreates the file to which cloud-init's cloud-id link points. cloud-init's first
-// stage deletes that file while HoldStatus is in effect. The file's resolved path is different
-// during that time, so cloud-init assumes that the file belongs to another cloud.
+// restoreCloudID recreates the file to which cloud-init's cloud-id link points. While HoldStatus is
+// in effect, that file resolves to a different path than usual. cloud-init's first stage therefore
+// assumes that the file belongs to another cloud, and deletes the file.
 func restoreCloudID() error {
 	const link = runDir + "/cloud-id"
 	target, _ := os.Readlink(link) // older versions have no link

@@ -69,7 +69,7 @@ func newFlags() *pflag.FlagSet {
 
 var (
 	assignment = regexp.MustCompile(`^[A-Za-z_]\w*=`)
-	// sudo escapes these characters when it passes a command to a shell.
+	// shellSpecial matches the characters that sudo escapes when it passes a command to a shell.
 	shellSpecial = regexp.MustCompile(`[^\w$-]`)
 )
 

@@ -64,8 +64,9 @@ func runMachine(config agent.Config, console string) error {
 		})
 	} else {
 		config.Notify = func(w guest.HostMessage) {
-			// Reopen the console for each message, because a getty revokes all open descriptors of
-			// its terminal.
+			// Reopen the console for each message. A getty that runs on the console revokes all
+			// open descriptors of the console, so a descriptor that was opened earlier may no
+			// longer work.
 			if line, err := os.OpenFile(console, os.O_WRONLY|unix.O_NOCTTY, 0); err == nil {
 				sendToHost(line, w)
 				_ = line.Close()

@@ -99,8 +99,9 @@ func (c *copier) copyFile(from, to string) error {
 	return errors.Join(err, out.Close())
 }
 
-// grantOwnerAccess makes a copied file readable and writable by its owner. Some distributions set
-// modes on /usr/bin and /etc/shadow that deny access even to root, if root has no capabilities.
+// grantOwnerAccess makes a copied file readable and writable by its owner. Some distributions
+// withhold those permissions from the owner of /usr/bin and /etc/shadow. Root normally ignores
+// permissions, but a root user without capabilities would be denied access.
 func grantOwnerAccess(to string, info fs.FileInfo) error {
 	mode := info.Mode().Perm() | 0o600
 	if info.IsDir() {

@@ -50,8 +50,9 @@ func Fill(root, disk string, onlyRoot bool) error {
 	return atomicfile.Write(filled, nil, 0o400)
 }
 
-// top copies a top-level directory. A symbolic link is copied as a relative link within the disk. A
-// directory that the image lacks is created, because the provider mounts it anyway.
+// The top method copies a top-level directory. If the directory is a symbolic link, the copy is a
+// relative link within the disk. If the image lacks the directory, an empty one is created, because
+// the provider mounts every directory in Dirs.
 func (c *copier) top(name string) error {
 	from, to := filepath.Join(c.root, name), filepath.Join(c.disk, name)
 	info, err := os.Lstat(from)

@@ -61,8 +61,8 @@ func WriteImage(from, volume string, size int64) error {
 	return atomicfile.Sync(volume)
 }
 
-// open opens a disk image. It rejects an image with a backing file, which could name any file in
-// the container.
+// open opens a disk image. It rejects an image with a backing file, because the image could name
+// any file in the container as its backing file and so expose that file.
 func open(f *os.File) (image.Image, error) {
 	disk, err := qcow2.Open(f, func(io.ReaderAt, image.Type) (image.Image, error) {
 		return &raw.Raw{}, errors.New("disks with a backing file are not supported")

@@ -180,8 +180,9 @@ func (out *Decision) decideWork(o *Observed) {
 	case l == nil, !l.Applied, l.Fingerprint != o.Fingerprint:
 		out.Do = Apply
 	case StoreBehind(o):
-		// The spec matches the ledger's plan. Apply updates the ledger's token and generation, so
-		// that the next edit can be applied.
+		// The ledger is newer than the deployment, but the spec matches the ledger's plan. Call
+		// Apply anyway to update the ledger's token and generation. Otherwise, the ledger would
+		// still count as newer, and the next edit of the spec would not be applied.
 		out.Do = Apply
 	default:
 		for i := range o.Seen.Guests {

@@ -31,8 +31,9 @@ func keepUntil(o *Observed) time.Time {
 	if period == 0 && !undeleted { // An undeleted disk is kept at least until the time that it was promised.
 		return time.Time{}
 	}
-	// The bidder derives the receipt's keptUntil from the deletion timestamp, which the API
-	// server's clock has set.
+	// Start the period no earlier than the deletion timestamp, even if this controller's clock is
+	// behind the API server's clock. The bidder computes the receipt's keptUntil from that
+	// timestamp, and the disk must be kept for as long as the receipt promises.
 	if d.DeletionTimestamp.After(o.Now) {
 		return d.DeletionTimestamp.Add(period)
 	}
@@ -53,8 +54,9 @@ func neverUndeleted(o *Observed) bool {
 }
 
 // recordKeptUntil sets the status field that shows how long a deleted guest's disk is kept. The
-// bidder needs that time after it restarts. It also needs it if a restore from a backup brings back
-// a deployment whose guest was deleted long ago.
+// bidder needs that field in two cases:
+//   - The bidder has restarted.
+//   - A restore from a backup has brought back a deployment whose guest was deleted long ago.
 func (out *Decision) recordKeptUntil(o *Observed) {
 	switch l, deleted := o.Seen.Ledger, o.Deployment.DeletionTimestamp; {
 	case l == nil || !l.Deleting:

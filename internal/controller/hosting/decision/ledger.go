@@ -12,9 +12,11 @@ import (
 
 // ExpectsLedger reports whether the provider should already have a ledger for the deployment.
 func ExpectsLedger(d *v1alpha1.ManagedDeployment) bool {
-	// A recreated deployment should have a ledger. The exception is one that is being deleted, so
-	// that a user can abandon a rebuild or a restore if no ledger is ever found. A new deployment
-	// for a kept disk has no ledger yet, because it takes over the ledger of that disk.
+	// A recreated deployment should have a ledger, with two exceptions:
+	//   - The deployment is being deleted. This exception lets a user abandon a rebuild or a
+	//     restore if no ledger is ever found.
+	//   - The deployment is new and asks for a kept disk. It has no ledger until it takes over the
+	//     ledger of that disk.
 	recreated := origin.Restored(d) || rebuildRequested(d) && d.Spec.KeptDisk == ""
 	return d.Status.ObservedGeneration > 0 || len(d.Status.Guests) > 0 || recreated && d.DeletionTimestamp == nil
 }
@@ -23,8 +25,9 @@ func rebuildRequested(d *v1alpha1.ManagedDeployment) bool {
 	return d.Annotations[v1alpha1.AnnotationRebuild] != ""
 }
 
-// ledgerMissing reports whether the state of the guests is unknown. Only a ledger can show that
-// a disk is lost or deleted.
+// ledgerMissing reports whether the deployment's ledger is unreachable, or is expected but absent.
+// In that case, the state of the guests is unknown, because only a ledger can show that a disk is
+// lost or deleted.
 func ledgerMissing(o *Observed) bool {
 	return o.StorageUnavailable || o.Seen.Ledger == nil && ExpectsLedger(o.Deployment)
 }

@@ -10,9 +10,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// providerTimeout is how long a controller that lacks a new deployment's provider waits for another
-// hosting controller to pick up the deployment. After that time, it reports the provider as
-// unknown. A controller that has the provider overwrites the report.
+// providerTimeout applies if a new deployment names a provider that this controller does not have.
+// The controller waits this long for another hosting controller to pick up the deployment, and then
+// reports the provider as unknown. If another controller has the provider, that controller
+// overwrites the report.
 const providerTimeout = 5 * time.Second
 
 // WithoutProvider returns the decision of a controller that does not have the deployment's
