@@ -14,7 +14,8 @@ import (
 // statusStrategy is the update strategy of the status subresource.
 type statusStrategy struct{ strategy }
 
-// GetResetFields prevents an apply to /status from owning the spec or metadata.
+// GetResetFields prevents a server-side apply to /status from taking ownership of fields in the
+// spec or metadata.
 func (s statusStrategy) GetResetFields() map[fieldpath.APIVersion]*fieldpath.Set {
 	return resetFields(s.kind.Version, "spec", "metadata")
 }

@@ -41,13 +41,15 @@ func (strategy) AllowUnconditionalUpdate(context.Context) bool { return false }
 // Canonicalize leaves the object as it is.
 func (strategy) Canonicalize(runtime.Object) {}
 
-// GetResetFields prevents an apply to the main resource from owning the status.
+// GetResetFields prevents a server-side apply to the main resource from taking ownership of status
+// fields.
 func (s strategy) GetResetFields() map[fieldpath.APIVersion]*fieldpath.Set {
 	return resetFields(s.kind.Version, "status")
 }
 
 // PrepareForCreate clears the status, which clients cannot set, and adds the kind's finalizers. If
-// a controller added the finalizers instead, the object could be deleted before it has them.
+// a controller added the finalizers later, a client could delete the object before the finalizers
+// protect it.
 func (s strategy) PrepareForCreate(ctx context.Context, obj runtime.Object) {
 	prepareMetaForCreate(ctx, obj, s.kind.Finalizers)
 	s.kind.SetStatus(obj, nil)
@@ -61,8 +63,8 @@ func (s strategy) PrepareForCreate(ctx context.Context, obj runtime.Object) {
 	s.kind.admit(ctx, obj, nil)
 }
 
-// PrepareForUpdate keeps the stored status. Only Kind.Admit and the health conditions can change it
-// here.
+// PrepareForUpdate keeps the stored status. In an update of the main resource, the status changes
+// only through Kind.Admit and the recomputed health conditions.
 func (s strategy) PrepareForUpdate(ctx context.Context, obj, old runtime.Object) {
 	s.kind.SetStatus(obj, old)
 	if s.kind.Complete != nil {

@@ -20,8 +20,8 @@ type Columns struct {
 	// Narrow columns appear between NAME and AGE. Wide columns appear after AGE, and only with -o
 	// wide.
 	Narrow, Wide []Column
-	// Handles returns the handles of accounts by DID. It omits accounts whose handle is unknown. If it is
-	// nil, the table shows DIDs.
+	// Handles returns a map from DID to handle for the given accounts, and omits accounts whose
+	// handle is unknown. If Handles is nil, the table shows DIDs.
 	Handles func(ctx context.Context, dids []string) map[string]string
 }
 

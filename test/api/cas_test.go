@@ -93,8 +93,8 @@ func (r *race) swap(ctx context.Context, name string) (bool, error) {
 
 // outcome stores the result of an API write and reports whether the write was acknowledged. The
 // only permitted rejection is 409. A 504 means that the edit may or may not have been applied. The
-// server returns 504 if many other writes reach the record between its putRecord call and the end
-// of the request.
+// server returns 504 if many other writes reach the record after the server has called putRecord
+// and before the request ends.
 func (r *race) outcome(name, token string, a response) (bool, error) {
 	switch {
 	case a.err != nil:
@@ -194,9 +194,10 @@ func (r *race) check(name string, edits int) {
 	}
 }
 
-// A write gets 409 if it is based on a version that an external edit has replaced, whether or not
-// the server has seen that edit. If the server had not seen the edit, it also sets the SyncConflict
-// condition until the next write of the declaration.
+// A client reads an object, someone edits the record directly at the PDS, and the client then
+// writes its outdated copy. The write gets 409, whether or not the server has seen the edit. If the
+// server had not seen the edit, the object also has the SyncConflict condition until the next write
+// of the declaration.
 func TestStaleWriteIsRefused(t *testing.T) {
 	t.Parallel()
 	for _, seen := range []bool{true, false} {

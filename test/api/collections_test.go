@@ -77,8 +77,9 @@ func (e *env) checkOwner(t *testing.T, name string, of *v1alpha1.InfraCollection
 
 func notDefault(r *v1alpha1.AtprotoRepo) { r.Spec.Default = false }
 
-// A collection creates an object for each record that no Infra is bound to. It follows external
-// creations and deletions, reports name conflicts, and has at most maxItems children.
+// A collection creates an object for each record that no Infra is bound to. When records are
+// created or deleted at the PDS, the collection adds or removes children. It reports name
+// conflicts, and has at most maxItems children.
 func TestCollectionEnumerates(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onReference(t), notDefault)

@@ -102,8 +102,8 @@ func TestPasswordIsChanged(t *testing.T) {
 	}
 }
 
-// A PDS that ignores swapRecord would lose edits, so the server makes its repository read-only and
-// reports the reason in a condition.
+// A PDS that ignores swapRecord would lose edits. The server therefore treats a repository on such
+// a PDS as read-only, and reports the reason in a condition.
 func TestSwapIsProbed(t *testing.T) {
 	t.Parallel()
 	a := onEmbedded(t)

@@ -195,7 +195,8 @@ func TestCascadingDeletionsWarn(t *testing.T) {
 	e.requireWarnings(t, deletionOf(infras+"?fieldSelector=metadata.name!%3Dchild"), keptWarning("a"), keptWarning("b"))
 }
 
-// The generic API server truncates every warning if a response has too many.
+// If a response has too many warnings, the generic API server truncates each of them. A write that
+// ends many guests must still get complete warnings.
 func TestWarningsAboutManyGuestsStayComplete(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, "")

@@ -56,8 +56,9 @@ func newProxy(t *testing.T, a *account) *testproxy.Proxy {
 }
 
 // withoutEvents gives an AtprotoRepo an event source that never connects. Once the repository is
-// ready, the server reads from it only to serve a request. A stream that connects and then stalls
-// would not achieve this, because connecting triggers full resyncs for several seconds.
+// ready, the server reads from the PDS only to serve a request. A stream that connects and then
+// stalls would cause additional reads, because connecting triggers full resyncs for several
+// seconds.
 func withoutEvents(r *v1alpha1.AtprotoRepo) {
 	r.Spec.EventSource, r.Spec.JetstreamURL = v1alpha1.EventSourceJetstream, "ws://127.0.0.1:1"
 }

@@ -23,7 +23,8 @@ import (
 // read it.
 const userHeader = "X-Test-User"
 
-// allButExecute allows every request, except that only the user "owner" has the verb execute.
+// allButExecute is an authorizer that allows the verb "execute" only for the user "owner". It
+// allows all other verbs for every user.
 type allButExecute struct{ authorizer.Authorizer }
 
 func (a allButExecute) Authorize(ctx context.Context, attrs authorizer.Attributes) (authorizer.Decision, string, error) {
@@ -83,8 +84,8 @@ func (c caller) send(t *testing.T, method, path, kind, body string) (code int, t
 	return a.Status, string(a.Body)
 }
 
-// followed lists the kinds that have spec.execution. For each kind, it holds the remaining spec
-// fields in two variants: for a read-only repository and for a writable one.
+// followed lists the kinds that have spec.execution. Each value contains the kind's other spec
+// fields in two variants: one for a read-only repository and one for a writable repository.
 var followed = map[string]struct{ readonly, writable string }{
 	"AtprotoRepo": {
 		`"did":"did:plc:aaaaaaaaaaaaaaaaaaaaaaaa","access":"None"`,
@@ -94,8 +95,9 @@ var followed = map[string]struct{ readonly, writable string }{
 	"EphemeralInfraCollection": {`"repoRef":{"name":"none"}`, `"repoRef":{"name":"writable"}`},
 }
 
-// Only a user with the verb execute can set execution to Follow for a read-only repository,
-// regardless of the kind of write. The grant lasts until spec.execution or the repository changes.
+// Only a user who is authorized for the verb "execute" can set spec.execution to Follow for a
+// read-only repository, regardless of the kind of write. The object keeps status.executeGranted
+// until spec.execution or the repository changes.
 func TestFollowNeedsExecute(t *testing.T) {
 	t.Parallel()
 	s := newServerWithUsers(t)

@@ -160,9 +160,9 @@ func (a *account) records(t testing.TB) map[string]shown {
 	}
 }
 
-// compareWithRecords returns an error if the objects differ from the records. The server may
-// publish a status after one of them is read and before the other is. Callers must retry unless
-// they know that no status is waiting to be published.
+// compareWithRecords returns an error if the objects differ from the records. They can differ
+// briefly, because the server may publish a status between the read of the objects and the read of
+// the records. Callers must retry unless they know that no status is waiting to be published.
 func (e *env) compareWithRecords(t testing.TB) error {
 	t.Helper()
 	a := e.do(t, request{path: infras})

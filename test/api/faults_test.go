@@ -56,8 +56,8 @@ type faultOp struct {
 
 func reads(c faultCase) []int { return c.reads }
 
-// missing returns the allowed status codes for a GET of a missing object. They include 404 if the
-// PDS can still answer reads.
+// missing returns the allowed status codes for a GET of a missing object. The codes include 404 if
+// the PDS can still answer reads.
 func missing(c faultCase) []int {
 	if slices.Contains(c.reads, succeeded) {
 		return append(slices.Clone(c.reads), http.StatusNotFound)

@@ -24,9 +24,9 @@ func (s *server) merge(t *testing.T, path, body string) response {
 	return s.must(t, request{method: http.MethodPatch, kind: mergePatch, path: path, body: body})
 }
 
-// withGuest creates a deployment, and simulates the controllers' writes for giving a guest to its
-// contract named "vm". The ComputeContract is named NAME-vm, and the award is named NAME-vm-1.
-// withGuest returns the deployment's API path.
+// withGuest creates a deployment with a contract named "vm", and makes the writes that the
+// controllers would make when that contract gets a guest. The ComputeContract is named NAME-vm, and
+// the award is named NAME-vm-1. withGuest returns the deployment's API path.
 func (e *env) withGuest(t *testing.T, kind, name, spec string) string {
 	t.Helper()
 	list := groupPath + "/" + strings.ToLower(kind) + "s"

@@ -16,7 +16,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Idle workspaces add neither goroutines nor event streams to a server, because they share both.
+// Idle workspaces add neither goroutines nor event streams to a server, because all workspaces
+// share the same goroutines and streams.
 func TestIdleWorkspaces(t *testing.T) {
 	t.Parallel()
 	const first, all = 2, 32

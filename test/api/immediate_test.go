@@ -11,9 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// After a direct write to the PDS returns, the next GET and the next LIST show it, whether the
-// event stream works, is disconnected or is stalled. The test makes 1,000 writes in total on both
-// PDSes.
+// After a direct write to the PDS returns, the next GET and the next LIST show the write. This
+// holds whether the event stream works, is disconnected or is stalled. The test makes 1,000 writes
+// in total, divided between the embedded and the reference PDS.
 func TestExternalWritesAreVisibleImmediately(t *testing.T) {
 	t.Parallel()
 	type variant struct {

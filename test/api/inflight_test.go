@@ -11,8 +11,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testproxy"
 )
 
-// While the PDS is slow to complete a write, other writes to the same object wait for it and then
-// succeed.
+// While the PDS is slow to complete a write, other writes to the same object wait for the slow
+// write and then succeed.
 func TestWritesWaitForOneInFlight(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))

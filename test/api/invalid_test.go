@@ -96,8 +96,8 @@ func (c *invalidCase) repair(t *testing.T, e *env) {
 }
 
 // checkInvalid checks an object whose record is invalid. The object must keep its declaration, and
-// the RecordValid condition must give the reason. Writes of the declaration must be refused with a
-// remedy, and writes of fields that are not in the record must succeed.
+// the RecordValid condition must give the reason. Writes of the declaration must fail with an error
+// that explains how to fix the problem. Writes of fields that are not in the record must succeed.
 func (c *invalidCase) checkInvalid(t *testing.T, e *env, description string) {
 	t.Helper()
 	got := decode[v1alpha1.Infra](t, e.must(t, request{path: c.path}).body)
@@ -126,8 +126,8 @@ func (c *invalidCase) checkInvalid(t *testing.T, e *env, description string) {
 	}
 }
 
-// This test replaces a valid record with each invalid record of the corpus, so that all are invalid
-// at the same time. It then repairs them.
+// This test writes each invalid record of the corpus over a valid record, so that all of the
+// records are invalid at the same time. It then repairs the records.
 func TestRecordsThatBecomeInvalid(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))

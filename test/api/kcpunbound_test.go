@@ -51,9 +51,9 @@ func (e *env) boundCondition(t *testing.T) (string, error) {
 	return "", nil
 }
 
-// When a workspace stops binding the APIExport, its AtprotoRepos and collections report that in the
-// WorkspaceBound condition. They also report when the workspace binds the APIExport again. Objects
-// in other workspaces get no such condition.
+// When a workspace stops binding the APIExport, the workspace's AtprotoRepos and collections report
+// the loss in their WorkspaceBound condition. The condition changes again when the workspace binds
+// the APIExport again. Objects in other workspaces get no such condition.
 func TestWorkspaceGone(t *testing.T) {
 	t.Parallel()
 	accounts := embedded(t, "alice", "bob")

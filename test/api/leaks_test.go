@@ -11,7 +11,7 @@ import (
 )
 
 // rounds returns the number of repetitions for a leak test. It returns the larger number if
-// INFRA_SOAK is set, which `make soak` does.
+// INFRA_SOAK is set, as it is in `make soak`.
 func rounds(few, many int) int {
 	if os.Getenv("INFRA_SOAK") != "" {
 		return many

@@ -23,15 +23,15 @@ func TestListItemsAreOwnedSeparately(t *testing.T) {
 		return r
 	}
 	apply("", "m1", false, http.StatusCreated, `"spec":{"contracts":[{"name":"web"},{"name":"db","state":"Requested"}]}`)
-	// A field that a manifest omits conflicts neither with a default nor with another manager's
-	// value.
+	// If a manifest omits a field, the apply causes no conflict, whether the field has a default or
+	// another manager has set it.
 	apply("", "m2", false, http.StatusOK, `"spec":{"contracts":[{"name":"web"},{"name":"db"}]}`)
 	r := apply("", "m2", false, http.StatusConflict, `"spec":{"contracts":[{"name":"db","state":"Staged"}]}`)
 	if err := contains(r.failure.Message, "m1", `.spec.contracts[name="db"].state`); err != nil {
 		t.Error(err)
 	}
 	// A user sets a contract's state to Requested. A later apply that omits the state, such as a
-	// GitOps sync, must not revert that, even with force.
+	// GitOps sync, must not revert the state, even if the apply is forced.
 	e.must(t, request{method: http.MethodPatch, path: infras + "/a?fieldManager=somebody", kind: "application/strategic-merge-patch+json", body: `{"spec":{"contracts":[{"name":"web","state":"Requested"}]}}`})
 	for _, force := range []bool{false, true} {
 		r = apply("", "m1", force, http.StatusOK, `"spec":{"contracts":[{"name":"web"},{"name":"db","state":"Requested"}]}`)

@@ -14,9 +14,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testproxy"
 )
 
-// Clients automatically retry a response that has Retry-After. If a write's outcome is unknown and
-// a retry would not be idempotent, the server omits that header. A creation with generateName
-// therefore creates one object, and a JSON Patch appends its item once.
+// Clients automatically retry a request if the response has a Retry-After header. The server omits
+// that header if a write's outcome is unknown and repeating the write could apply it twice. A
+// creation with generateName therefore creates one object, and a JSON Patch appends its item once.
 func TestLostResponsesCauseNoDuplicates(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))

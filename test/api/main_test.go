@@ -45,7 +45,8 @@ func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) (code int) {
 	flag.Parse()
-	// The tests spend most of their time waiting, so run more of them than there are CPUs.
+	// The tests spend most of their time waiting, so run more tests in parallel than there are
+	// CPUs.
 	if err := flag.Set("test.parallel", "12"); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1

@@ -28,8 +28,8 @@ import (
 var updateMetrics = flag.Bool("update-metrics", false, "write artifacts/monitoring/metrics.txt again")
 
 // metricsFile lists the metrics that the dashboard and the alert rules may use. TestMetrics checks
-// that the file lists all of this project's metrics. Of the generic API server's metrics, it checks
-// only those that the file lists.
+// that the file lists all of this project's metrics. The file does not have to list every metric of
+// the generic API server, and TestMetrics ignores the unlisted ones.
 const metricsFile = "../../artifacts/monitoring/metrics.txt"
 
 // newExercisedEnv starts a server and triggers every kind of event that has a metric.
@@ -107,9 +107,9 @@ type expectedMetric struct {
 }
 
 // awaitMetrics scrapes until all expected metrics and the object count are present, and returns
-// that scrape. Retries are needed because the object count is updated only periodically. It also
-// disappears when another server stops, because all servers share one registry. The metrics for
-// workspace usage and for events can be late too.
+// that scrape. Retries are needed because the object count is updated only periodically. The count
+// also disappears when another test's server stops, because all servers share one metrics registry.
+// The metrics for workspace usage and for events can be late too.
 func (e *env) awaitMetrics(t *testing.T, before map[string]family, all []expectedMetric) (shown map[string]family) {
 	t.Helper()
 	waitFor(t, "the expected metrics", func() error {

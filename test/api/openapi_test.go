@@ -45,8 +45,8 @@ func TestOpenAPIIsComplete(t *testing.T) {
 	}
 }
 
-// An unknown field causes an error that names it, a warning or nothing, depending on
-// fieldValidation.
+// Depending on the fieldValidation parameter, an unknown field is ignored, causes a warning, or
+// causes an error that names the field.
 func TestUnknownFields(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))

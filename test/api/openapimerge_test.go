@@ -38,8 +38,9 @@ func wantMergeable(t *testing.T, document []byte) {
 		require.NoError(t, aggregator.MergeSpecsIgnorePathConflictRenamingDefinitionsAndParameters(merged, ours))
 	}
 	require.Contains(t, merged.Definitions, "io.k8s.apimachinery.pkg.apis.meta.v1.Status_v2", "the merge must have a conflict")
-	// Merge the document of a third server that uses the same library versions as this server. Its
-	// shared types are identical, so the merge adds their kinds to the renamed definitions.
+	// Merge the document of a third server that uses the same library versions as this server. The
+	// two servers define the shared types identically, so the merge adds the third server's kinds
+	// to the definitions that the first merge renamed.
 	require.NoError(t, aggregator.MergeSpecsIgnorePathConflictRenamingDefinitionsAndParameters(merged, otherServer(t, document, "metrics.example", "")))
 
 	mux := http.NewServeMux()
@@ -62,9 +63,9 @@ func wantMergeable(t *testing.T, document []byte) {
 	}
 }
 
-// otherServer returns the OpenAPI document of a simulated server. It contains only the shared types
-// from the given document. Their kinds are in the given group, and their descriptions end with the
-// given suffix.
+// otherServer returns the OpenAPI document of a simulated server. The result contains only the
+// Kubernetes types from the given document, with the given suffix appended to each description. It
+// declares the kinds in sharedKinds as members of the given API group.
 func otherServer(t *testing.T, document []byte, group, suffix string) *spec.Swagger {
 	t.Helper()
 	s := &spec.Swagger{}

@@ -31,8 +31,8 @@ func private(name string) (*v1alpha1.Infra, []string) {
 	}
 }
 
-// No private field appears in the record or elsewhere in the repository, regardless of how it was
-// written.
+// No private field appears in the record or elsewhere in the repository, regardless of which kind
+// of request wrote the field.
 func TestPrivatePartsStayPrivate(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {

@@ -148,8 +148,8 @@ func TestByteQuota(t *testing.T) {
 	}
 }
 
-// A workspace that writes too often through kcp gets 429 with Retry-After. Reads, dry runs, other
-// workspaces and the server's own writes are not throttled.
+// A workspace that writes too often through kcp gets 429 with Retry-After. The limit does not apply
+// to reads, to dry runs or to the server's own writes, and other workspaces are not affected.
 func TestWriteRateLimit(t *testing.T) {
 	t.Parallel()
 	envs := newLimitedEnvs(t, apiserver.QuotaOptions{WriteRate: 0.0001}, "full", "wide")

@@ -70,9 +70,9 @@ func (e *env) awaitPhase(t *testing.T, name string, phase v1alpha1.ContractPhase
 	return out
 }
 
-// If the quota blocks a deployment's ComputeContract, the deployment reports that in a stable
-// condition, and continues once quota is available. In a workspace over its byte quota, a
-// deployment can still get its finalizer, be released and be deleted.
+// If the quota prevents the creation of a deployment's ComputeContract, the deployment reports the
+// refusal in a stable condition, and continues once quota is available. In a workspace that exceeds
+// its byte quota, a deployment can still get its finalizer, be released and be deleted.
 func TestDeploymentInAFullWorkspace(t *testing.T) {
 	t.Parallel()
 	const ws = "crowded"

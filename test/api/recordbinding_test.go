@@ -20,8 +20,8 @@ func infraJSON(name, more string) string {
 		"spec":{` + more + `"contracts":[{"name":"web","userData":"#!/bin/sh\necho mine\n"}]}}`
 }
 
-// An object that is declared private gets no record, regardless of which field declares that and
-// which verb writes the object. It is still private if it is exported and recreated.
+// An object that is declared private gets no record, regardless of which field makes it private and
+// which verb writes it. The object stays private if it is exported and recreated.
 func TestDeclaredPrivate(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {
@@ -103,8 +103,9 @@ func TestUnbindingWarnsAboutRemainingRecord(t *testing.T) {
 	})
 }
 
-// The server warns if a new object's user data is published only because publishing is the default.
-// A dry run gets the same warning, and shows the record binding that the object would get.
+// If a new object has user data and does not state whether it is private, the server publishes the
+// user data and warns about it. A dry run gets the same warning, and shows the record binding that
+// the object would get.
 func TestPublishedByDefault(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
@@ -123,8 +124,8 @@ func TestPublishedByDefault(t *testing.T) {
 	}
 }
 
-// `kubectl replace` sends the user's manifest with the current resourceVersion. The fields that the
-// server has filled in must survive that.
+// `kubectl replace` sends the user's manifest with the current resourceVersion. The manifest lacks
+// the fields that the server has filled in, and the object must keep those fields.
 func TestReplaceWithAManifest(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))

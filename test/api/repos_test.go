@@ -75,7 +75,8 @@ func TestOneDefaultRepo(t *testing.T) {
 }
 
 // A deleted AtprotoRepo remains while objects are bound to its records, and its InUse condition
-// names those objects. It disappears when the last object is deleted or unbound.
+// names those objects. The AtprotoRepo disappears when the last of the objects is deleted or
+// unbound.
 func TestRepoInUseStays(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))

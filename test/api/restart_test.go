@@ -29,8 +29,8 @@ func (s *server) snapshot(t *testing.T, rv string) map[string]v1alpha1.Infra {
 	return out
 }
 
-// populate creates ten objects with labels, half through the API and half at the PDS. One of them
-// has a published status.
+// populate creates ten objects with labels, half through the API and half at the PDS. One of the
+// objects has a published status.
 func populate(t *testing.T, e *env) {
 	t.Helper()
 	for i := range 10 {
@@ -90,8 +90,8 @@ func TestRestartChangesNothing(t *testing.T) {
 }
 
 // If all views (the complete objects) are deleted from etcd, the next start rebuilds each object
-// from its record, with its old UID and its published status. The server still creates no object
-// for a record that was unbound from its object.
+// from its record, with its old UID and its published status. If a record was unbound from its
+// object earlier, the rebuild creates no object for that record.
 func TestWipedViewsAreRebuilt(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {

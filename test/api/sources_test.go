@@ -41,8 +41,8 @@ func TestEventSourceIsChanged(t *testing.T) {
 	w.untilType(t, "ADDED", "last")
 }
 
-// After a broken event stream reconnects, a watch receives the missed changes and deletions,
-// without any read to trigger them.
+// After a broken event stream reconnects, a watch receives the missed changes and deletions, even
+// if no client sends a GET or LIST.
 func TestWatchCatchesUpAfterReconnect(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {

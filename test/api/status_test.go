@@ -115,8 +115,8 @@ func TestStatusIsWrittenBack(t *testing.T) {
 }
 
 // Two independent installations serve one account and have different statuses for an object.
-// Neither loses an edit. They must eventually stop overwriting each other's published status, and
-// one of them must report StatusContested.
+// Neither installation loses an edit. The installations must eventually stop overwriting each
+// other's published status, and one installation must report StatusContested.
 func TestTwoInstallationsShareOneAccount(t *testing.T) {
 	t.Parallel()
 	a := onEmbedded(t)
@@ -155,8 +155,8 @@ func TestTwoInstallationsShareOneAccount(t *testing.T) {
 	}
 }
 
-// A new object has the Reconciling condition from the start. Without it, tools that use kstatus
-// would report the object as ready before a controller has seen it.
+// A new object has the Reconciling condition from the start. Without that condition, tools that use
+// kstatus would report the object as ready before a controller has seen the object.
 func TestFirstVersionIsReconciling(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))

@@ -136,8 +136,8 @@ func TestTraceOfKubectl(t *testing.T) {
 	})
 }
 
-// With a sampling rate, background work such as publishing a status or ingesting a record produces
-// its own traces. No trace contains private fields, secrets or record contents.
+// If a sampling rate is set, background work such as publishing a status or ingesting a record
+// produces its own traces. No trace contains private fields, secrets or record contents.
 func TestBackgroundWorkIsTraced(t *testing.T) {
 	t.Parallel()
 	a := onEmbedded(t)

@@ -9,8 +9,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// If a PDS announces a commit but does not serve it, consistent reads never return the old state.
-// Cached reads continue, and the commit appears when it can be fetched.
+// If a PDS announces a commit but does not serve it, consistent reads never return the state from
+// before the commit. Cached reads still succeed, and the objects show the commit once the server
+// can fetch it.
 func TestCommitThatCannotBeFetched(t *testing.T) {
 	t.Parallel()
 	contents := []string{
@@ -24,8 +25,9 @@ func TestCommitThatCannotBeFetched(t *testing.T) {
 			e.create(t, newInfra("gone", "old"))
 			e.awaitCached(t, "a", "gone")
 			e.setStreams(t, v1alpha1.EventSourceFirehose, testproxy.StreamStalled)
-			// Start the fault before the edits, because the server also reads the repository in the
-			// background after a stream connects.
+			// Start the fault before the edits. After a stream connects, the server reads the
+			// repository in the background, and could otherwise fetch the edits before the fault
+			// starts.
 			e.proxy.Set(testproxy.Fault{Kind: kind}, contents...)
 			e.proxy.AwaitAnswers(contents...)
 			e.account.put(t, "a", infraRecord("new"))

@@ -20,8 +20,8 @@ func number(t *testing.T, rv string) uint64 {
 	return n
 }
 
-// A watch with a name selector, as kubectl wait uses, delivers the current object, its changes and
-// its deletion, and no other object.
+// kubectl wait uses a watch that selects one object by name. Such a watch delivers the current
+// object, its changes and its deletion, and no other object.
 func TestWaitingForOneObject(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
@@ -58,8 +58,8 @@ func TestWaitingForOneObject(t *testing.T) {
 	}
 }
 
-// A watch delivers external edits in order and with increasing resourceVersions, without any read
-// to trigger them.
+// A watch delivers external edits in order and with increasing resourceVersions, even if no client
+// sends a GET or LIST.
 func TestWatchOfForeignEdits(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {

@@ -27,8 +27,9 @@ func (s *server) workspace(t *testing.T, name string) *server {
 	return &out
 }
 
-// Two workspaces with their own repositories can have objects with the same names. A PDS outage in
-// one does not affect the other, and neither can use the other's credentials.
+// Two workspaces with their own repositories can have objects with the same names. An outage of one
+// workspace's PDS does not affect the other workspace, and neither workspace can use the other's
+// credentials.
 func TestWorkspacesAreIsolated(t *testing.T) {
 	t.Parallel()
 	accounts := embedded(t, "alice", "bob")
@@ -129,8 +130,8 @@ func TestRestartKeepsWorkspacesIsolated(t *testing.T) {
 	}
 }
 
-// An object is stored in the repository that it names. A record in a repository other than the
-// default appears only if an object binds to it.
+// An object's record is stored in the repository that the object's spec names. A record outside the
+// default repository does not appear as an object unless a user binds an object to the record.
 func TestSecondRepo(t *testing.T) {
 	t.Parallel()
 	accounts := embedded(t, "alice", "bob")

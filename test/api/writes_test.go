@@ -69,8 +69,8 @@ func TestGenerationCountsSpecChanges(t *testing.T) {
 	})
 }
 
-// The main resource ignores the status, the status subresource ignores everything else, and neither
-// can change status.record.
+// A write to the main resource ignores changes to the status, and a write to the status subresource
+// ignores all other changes. Neither write can change status.record.
 func TestSpecAndStatusAreWrittenSeparately(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
@@ -105,8 +105,8 @@ func TestSpecAndStatusAreWrittenSeparately(t *testing.T) {
 	}
 }
 
-// Fields from other clients count toward a record's size. If the PDS rejects the record as too
-// large, the write gets 413 and changes nothing.
+// Fields that other clients have added to a record count toward the record's size. If the PDS
+// rejects the record as too large, the write gets 413 and changes nothing.
 func TestOversizedRecord(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))

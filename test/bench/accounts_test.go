@@ -24,8 +24,9 @@ import (
 )
 
 const (
-	// The host allows allowedAccounts accounts, which are spread over busyPDSes PDSes. On each PDS,
-	// an unrelated account writes strangerRate bytes a second.
+	// allowedAccounts is the number of accounts that may rent from the host, and busyPDSes is the
+	// number of PDSes that store those accounts. On each PDS, an unrelated account writes
+	// strangerRate bytes a second.
 	allowedAccounts, busyPDSes, strangerRate = 20, 4, 40_000
 	// dailyBytes is the goal for the idle traffic of a host.
 	dailyBytes = 100e6
@@ -44,7 +45,8 @@ func addAccountRow(b *testing.B, r measure.Row) {
 	r.Log(b)
 }
 
-// neighborhood is a host and its allowed accounts on their own network.
+// neighborhood is a host and the accounts that may rent from the host. They run on a network of
+// their own.
 type neighborhood struct {
 	*meteredNetwork
 	// home is the PDS of the first allowed account, and host is the host's DID.
@@ -165,8 +167,8 @@ func BenchmarkBusyPDS(b *testing.B) {
 	}
 	with.awaitChoice(b)
 	without.awaitChoice(b)
-	// The first request is measured separately, because only then is the host still polling at its
-	// idle rate.
+	// The first request is measured separately, because it is the only request that arrives while
+	// the host still polls at its idle rate.
 	first := make([]time.Duration, len(all))
 	for i, n := range all {
 		var err error

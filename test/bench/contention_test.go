@@ -129,8 +129,8 @@ func BenchmarkAnnotations(b *testing.B) {
 	}, ratio(contended, alone))
 }
 
-// repeat starts a write in each interval, even if earlier writes are still running. stop waits for the writes, and
-// returns their number.
+// repeat starts a write in each interval, even if earlier writes are still running. The returned
+// function waits for the writes, and returns their number.
 func repeat(b *testing.B, interval time.Duration, write func(i int)) (stop func() int) {
 	b.Helper()
 	ctx, cancel := context.WithCancel(b.Context())

@@ -17,7 +17,8 @@ import (
 	"socialweb.computer/infra-apiserver/test/bench/measure"
 )
 
-// The benchmark compares two numbers of deployments. Each deployment has contractsEach contracts.
+// The benchmark runs with a small and a large number of deployments, and compares the results. Each
+// deployment has contractsEach contracts.
 const (
 	fewDeployments, manyDeployments = 500, 2000
 	contractsEach                   = 3
@@ -67,8 +68,8 @@ func BenchmarkDeployments(b *testing.B) {
 		func(c *converged) float64 { return float64(c.memory-c.empty) / float64(c.size) }, func(f float64) string { return fmt.Sprintf("%.1f KiB", f/1024) })
 }
 
-// A converged holds the time and resources that it took for all deployments of a repository to
-// become Deployed.
+// The converged type holds the time and resources that it took for all deployments of a repository
+// to become Deployed.
 type converged struct {
 	size                int
 	deployed, published time.Duration

@@ -125,8 +125,8 @@ func (e *env) connect(kubeconfig string) error {
 	return err
 }
 
-// ready checks once whether the server is ready. It ignores Retry-After, which would add a second
-// to the measured start.
+// ready checks once whether the server is ready. It ignores Retry-After, because waiting for the
+// retry would add a second to the measured startup time.
 func (e *env) ready(ctx context.Context) error {
 	api, repo := e.client.SocialwebV1alpha1().RESTClient(), &v1alpha1.AtprotoRepo{}
 	if err := api.Get().Resource("atprotorepos").Name("default").MaxRetries(0).Do(ctx).Into(repo); err != nil {

@@ -165,7 +165,7 @@ func (h *hostedWorld) create(ctx context.Context, name string) error {
 	}
 }
 
-// follow reads a watch of all deployments, and signals each one that becomes Ready.
+// follow reads a watch of all deployments, and sends a signal whenever a deployment becomes Ready.
 func (h *hostedWorld) follow(w watch.Interface) {
 	for event := range w.ResultChan() {
 		d, ok := event.Object.(*v1alpha1.ManagedDeployment)

@@ -69,8 +69,9 @@ func BenchmarkMachines(b *testing.B) {
 // sample for every row of the report.
 const poolSamples = 3
 
-// cloudConfigs are applied in this order. The first only writes a plain file and runs a command,
-// which the agent does itself. The second creates a user, which requires cloud-init.
+// cloudConfigs are applied in this order. The first cloud-config only writes a plain file and runs
+// a command, and the agent does both without cloud-init. The second creates a user, which requires
+// cloud-init.
 var cloudConfigs = []struct{ what, userData string }{
 	{"one `write_files` entry and `runcmd`", "#cloud-config\nwrite_files: [{path: /etc/app.conf, content: hello}]\nruncmd: [grep hello /etc/app.conf]\n"},
 	{"one user, which cloud-init creates", "#cloud-config\nusers: [{name: app}]\nruncmd: [id app]\n"},

@@ -30,9 +30,9 @@ import (
 const (
 	// idlePeriod is the interval at which an idle reference PDS polls for new events.
 	idlePeriod = time.Second
-	// pointsPerGuest and requestsPerGuest are the goals for the PDS write points and the PDS
-	// requests that one guest costs from creation to deletion. They cover the requester and the
-	// host together.
+	// pointsPerGuest and requestsPerGuest are the goals for what one guest costs at the PDSes from
+	// creation to deletion, in rate limit points and in requests. Each goal covers the requester
+	// and the host together.
 	pointsPerGuest, requestsPerGuest = 19, 30
 )
 
@@ -140,8 +140,8 @@ func costRows(when string, log calls, guests int) []measure.Row {
 	return []measure.Row{row("Write points", log.points(), pointsPerGuest), row("PDS requests", len(log.toPDS()), requestsPerGuest)}
 }
 
-// A floor is the baseline, which does only the minimum work that a guest requires. It uses each
-// PDS's second account, which no controller follows.
+// The floor type is the baseline, which does only the minimum work that a guest requires. It uses
+// each PDS's second account, which no controller follows.
 type floor struct {
 	requester, host *testpds.Client
 	// servers maps each account's client to its PDS.

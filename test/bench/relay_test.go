@@ -114,7 +114,8 @@ func serveAt(b *testing.B, port int, program string, args ...string) {
 	})
 }
 
-// serveTransfers stands in for a guest. The first byte of a connection selects the direction.
+// serveTransfers starts a server that simulates a guest. The first byte of a connection selects
+// whether the server sends or receives data.
 func serveTransfers(b *testing.B) (address string) {
 	b.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")

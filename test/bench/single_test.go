@@ -67,8 +67,8 @@ func BenchmarkGetBusy(b *testing.B) {
 	}, ratio(ours.median(), theirs.median()))
 }
 
-// BenchmarkGetCached measures the lower bound of a GET: the cost of the API machinery and TLS,
-// without a call to etcd or the PDS.
+// BenchmarkGetCached measures the lowest possible latency of a GET, which is the cost of the API
+// machinery and TLS without a call to etcd or the PDS.
 func BenchmarkGetCached(b *testing.B) {
 	e := start(b, nil)
 	if _, err := e.put(b.Context(), "one", "one", ""); err != nil {

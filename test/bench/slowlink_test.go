@@ -78,7 +78,7 @@ type slowLink struct {
 	log calls
 }
 
-// take returns the requests that have completed since the last call, in the order of their start.
+// take returns the requests that have completed since take was last called, sorted by start time.
 func (l *slowLink) take() calls {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -104,7 +104,8 @@ func (l *slowLink) startPDS(b *testing.B, plcURL string, accounts ...string) *te
 	return &pds
 }
 
-// listen returns a new URL. After serve is called, requests to it are forwarded to the target.
+// listen returns a new URL. After the returned function is called with a target, requests to the
+// URL are forwarded to that target.
 func (l *slowLink) listen(b *testing.B) (public string, serve func(target string)) {
 	b.Helper()
 	listener := listenLocal(b)

@@ -88,9 +88,8 @@ func storeCalls() []storeCall {
 	}
 }
 
-// storeSide is a client of a store, with two watches of watchedKey. The watch in the seen field
-// uses the same server as the client. The watch in the elsewhere field uses another server on the
-// same store.
+// storeSide is a client of a store, with two watches of watchedKey. The watch named "seen" uses the
+// same server as the client. The watch named "elsewhere" uses another server on the same store.
 type storeSide struct {
 	*clientv3.Client
 	seen, elsewhere clientv3.WatchChan

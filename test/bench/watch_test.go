@@ -26,9 +26,9 @@ func mustJSON(b *testing.B, v any) []byte {
 }
 
 // BenchmarkWatchBusy measures the time from the response to an external putRecord until the watch
-// event. The baseline is a plain firehose subscriber that receives the same write. Both must use
-// the same writes, because the PDS's sequencer polls with exponential backoff, so the delay depends
-// on when a write occurs.
+// event. The baseline is a plain firehose subscriber. The watch and the subscriber must observe the
+// same writes, because the PDS's sequencer polls with exponential backoff, and its delay therefore
+// differs from write to write.
 func BenchmarkWatchBusy(b *testing.B) {
 	const n = 100
 	e := start(b, nil)

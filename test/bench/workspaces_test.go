@@ -148,7 +148,7 @@ var timed = []struct{ name, where string }{
 	{"External write to watch event in a workspace", "the event; two etcd transactions; the watch cache"},
 }
 
-// times measures, in the first workspace, the operations that the timed variable lists.
+// times measures the operations in the slice named "timed". It runs them in the first workspace.
 func (t *tenants) times(b *testing.B) [4]times {
 	b.Helper()
 	infras := t.clients[0].SocialwebV1alpha1().Infras()
@@ -185,7 +185,7 @@ func (t *tenants) times(b *testing.B) [4]times {
 	return [4]times{times(out[0]), times(out[1]), times(out[2]), times(out[3])}
 }
 
-// started contains the measurements of a restart with all workspaces.
+// The started type holds the measurements of a restart with all workspaces.
 type started struct {
 	ready, listed, exports time.Duration
 	cpu                    float64 // CPU seconds until the server was ready

@@ -39,8 +39,8 @@ test "$(sha256sum < /run/secrets/infra/value | cut -c 1-64)" = %x
 `
 )
 
-// failingAgent returns the path of an infra-guest program that prints a canary string and fails,
-// until repair is called.
+// failingAgent returns the path of an infra-guest program that prints a canary string and fails.
+// The program works normally after repair is called.
 func failingAgent(t *testing.T) (path string, repair func()) {
 	t.Helper()
 	dir := t.TempDir()
@@ -159,8 +159,8 @@ func files(t *testing.T, dir string, words ...string) (out []string) {
 
 // A Secret must reach only its guest, and a provider's error output must appear only in verbose
 // logs. The test searches for both in every version of the objects, in etcd, in the records, in the
-// metrics and in the log at its default level. Events need no separate check, because they repeat
-// the conditions.
+// metrics and in the log at its default level. Kubernetes Events need no separate check, because
+// they only repeat the text of the conditions.
 func TestSecretsDoNotLeak(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.MkdirAll(filepath.Join(dir, "secrets", "token"), 0o700); err != nil {

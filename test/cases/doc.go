@@ -1,4 +1,5 @@
-// Package cases tests this server for known failures of other API servers with custom storage, grouped
-// by category. The tests use HTTP like any client. They run against dev or, with the e2e build tag,
-// against two replicas behind the aggregator of a real control plane.
+// Package cases checks that this server does not have the known bugs of other API servers with
+// custom storage. The tests are grouped by category, and use HTTP like any client. By default they
+// run against the dev server. With the e2e build tag, they run against two replicas behind the
+// aggregator of a real control plane.
 package cases

@@ -96,8 +96,9 @@ func TestWatchList(t *testing.T) {
 	}
 }
 
-// A DELETED event contains the complete last object with the deletion's resourceVersion, whether it
-// was deleted through the API or at the PDS.
+// A DELETED event contains the complete last state of the object, with the deletion's
+// resourceVersion. This holds whether the object was deleted through the API or its record was
+// deleted at the PDS.
 func TestDeletedEvent(t *testing.T) {
 	e := start(t)
 	for _, by := range []string{"api", "pds"} {

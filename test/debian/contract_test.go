@@ -26,8 +26,8 @@ try() { [ "$(login $1 $2)" = ok ] && echo -n 'in ' || echo -n 'out '; }
 // contract's certificate.
 func TestSSHConfigurationKeepsTheContract(t *testing.T) {
 	t.Parallel()
-	// Each result lists the outcome of four logins: root and app with the certificate, and then
-	// root and app with the ordinary key.
+	// Each result lists the outcome of four logins, in this order: the users "root" and "app" with
+	// the certificate, and the same two users with the ordinary key.
 	cases := []struct{ config, want string }{
 		{"", "in in in in "},
 		{"PermitRootLogin no", "in in out in "},
@@ -63,7 +63,8 @@ func TestSSHConfigurationKeepsTheContract(t *testing.T) {
 	}
 }
 
-// While SELinux is enforcing, the agent serves logins and applies sshd_config itself. The test only simulates the mode.
+// While SELinux is enforcing, the agent serves logins and applies sshd_config itself. The test only
+// simulates the enforcing mode.
 func TestLoginsUnderSELinux(t *testing.T) {
 	t.Parallel()
 	cases := []struct{ config, want string }{

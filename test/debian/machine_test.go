@@ -79,8 +79,9 @@ const (
 	token = "correct horse"
 )
 
-// A Debian 13 machine from the market applies an ordinary cloud-config, accepts plain ssh, serves its
-// port, and does so again after a stop and a start. It can be repaired in emergency and rescue mode.
+// A Debian 13 machine that is rented through the market applies an ordinary cloud-config, accepts
+// plain ssh and serves its port. The machine also works after a stop and a start, and can be
+// repaired in emergency mode and in rescue mode.
 func TestMachineFromTheMarket(t *testing.T) {
 	t.Parallel()
 	repository, address := serveRepository(t)
@@ -194,8 +195,8 @@ func writeFiles(t *testing.T, dir string, files map[string]string) {
 	}
 }
 
-// serveRepository serves an apt repository with the package shop. It listens on an address of this
-// host, because a machine cannot reach the loopback interface.
+// serveRepository serves an apt repository with a package named "shop". It listens on a
+// non-loopback address, because a virtual machine cannot reach this host's loopback interface.
 func serveRepository(t *testing.T) (url, address string) {
 	t.Helper()
 	const control = "Package: shop\nVersion: 1\nArchitecture: all\nMaintainer: Test <test@example.com>\nDescription: a page\n"
@@ -232,7 +233,8 @@ func serveRepository(t *testing.T) (url, address string) {
 	return "", ""
 }
 
-// startDev starts the dev server with the Secret front, and returns a kubectl that has the plugin.
+// startDev starts the dev server with a Secret named "front", and returns a kubectl that has the
+// plugin.
 func startDev(t *testing.T, args ...string) *testkubectl.Kubectl {
 	t.Helper()
 	dir := t.TempDir()

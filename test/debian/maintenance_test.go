@@ -34,7 +34,8 @@ sed -i /no-such-type/d /etc/fstab
 sed -i /pam_deny/d /etc/pam.d/sshd
 rm /etc/cloud/cloud-init.disabled /etc/systemd/system/systemd-networkd.service`
 
-// testMaintenance takes the healthy guest web/front through rescue mode and a failed boot. It boots twice.
+// testMaintenance takes the healthy guest "web/front" through rescue mode and a failed boot. The
+// guest boots twice.
 func testMaintenance(t *testing.T, k *testkubectl.Kubectl) {
 	ready := func(reason string) {
 		t.Helper()

@@ -213,7 +213,8 @@ write_files:
 runcmd: [echo run >>/out/order]
 `
 
-// User data has the same effect as under cloud-init, after the first start and after the second.
+// User data has the same effect under the agent as under cloud-init. The test compares the effects
+// after the first start and after the second.
 func TestUserDataMatchesCloudInit(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

@@ -14,8 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// denial is a CEL expression that denies the description "denied" and the phase Degraded. See the
-// type admitted for the objects that it applies to.
+// denial is a CEL expression that denies the description "denied" and the phase Degraded. It
+// applies to the objects of the fixture type named "admitted".
 const denial = `request.operation == "DELETE" ? oldObject.spec.description != "denied" :
 	request.?subResource.orValue("") == "status" ? object.status.phase != "Degraded" : object.spec.description != "denied"`
 

@@ -63,7 +63,8 @@ func contentType(method string) string {
 }
 
 // A ResourceQuota counts only namespaced objects, so it does not count this API's kinds
-// (rancher/rancher#52602). A quota that names them must still be enforced for other kinds.
+// (rancher/rancher#52602). If a quota names this API's kinds, its limits for other kinds must still
+// be enforced.
 func TestQuota(t *testing.T) {
 	t.Parallel()
 	k := plane.Kubectl(t)

@@ -24,7 +24,8 @@ func TestFollowNeedsExecute(t *testing.T) {
 	const editor, owner = harness.Namespace + ":collector", harness.Namespace + ":executor"
 	bindRole(t, "collector", "edit")
 	bindRole(t, "executor", "admin")
-	// Wait for a controller to aggregate the roles first, because the server caches denials.
+	// Wait until kube-controller-manager has aggregated the roles. The server caches denials, so a
+	// request that was denied too early would keep failing.
 	await := func(user, verb string) {
 		t.Helper()
 		harness.Eventually(t, func(ctx context.Context) error {

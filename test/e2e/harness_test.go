@@ -33,7 +33,8 @@ func TestProcesses(t *testing.T) {
 	}
 }
 
-// The cluster has a version that the chart accepts. `make e2e-oldest-kubernetes` runs the oldest one.
+// The cluster has a Kubernetes version that the Helm chart accepts. `make e2e-oldest-kubernetes`
+// runs the tests with the oldest accepted version.
 func TestKubernetesVersion(t *testing.T) {
 	t.Parallel()
 	chart, err := os.ReadFile(plane.Manifest("helm/infra-apiserver/Chart.yaml"))

@@ -34,8 +34,8 @@ func TestNoisyUserIsHeldBack(t *testing.T) {
 	noisy := newGetter(t, replica.Direct(plane.ConfigFor(t, name)))
 	others := newGetter(t, replica.Direct(plane.Config()))
 	// Once the replica has seen the FlowSchema, the replica allows the user two concurrent requests
-	// and queues none. The test uses lists, because a watch counts against this limit only while it
-	// starts.
+	// and queues no further requests. The test uses lists, because a watch counts against this
+	// limit only while the watch is starting.
 	harness.Eventually(t, func(ctx context.Context) error {
 		var refused, served atomic.Int32
 		var wg sync.WaitGroup

@@ -23,8 +23,7 @@ import (
 const schemaPrefix = "computer.socialweb.infra-apiserver.pkg.apis.socialweb."
 
 // The cluster's OpenAPI v2 and v3 documents contain the same schemas that each replica serves.
-// kube-apiserver logs no OpenAPI errors except for those from before the server was available
-// (kcp-dev/kcp#3430).
+// kube-apiserver logs no OpenAPI errors once the server is available (kcp-dev/kcp#3430).
 func TestOpenAPIIsMerged(t *testing.T) {
 	t.Parallel()
 	cluster := newCaller(t, plane.Config())

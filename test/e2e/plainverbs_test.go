@@ -33,8 +33,8 @@ func TestVerbsOfPlainKinds(t *testing.T) {
 	}
 }
 
-// plainVerbs tests the verbs of one kind. The name field is the name of the main object. All test
-// objects also have a label with that value.
+// plainVerbs tests the verbs of one kind. Its "name" field is the name of the main test object.
+// Every test object also has a label whose value is that name.
 type plainVerbs struct {
 	kind
 	c    caller

@@ -79,8 +79,8 @@ func (c caller) begin(t *testing.T, method, path, body string, headers ...string
 // kind describes one of this API's kinds for table-driven tests.
 type kind struct {
 	name, resource, short string
-	// The spec field holds a valid spec as JSON. The remaining fields hold the name of one field of
-	// that spec, and two further values for it.
+	// spec is a valid spec as JSON. The other fields name one field of that spec, and give two more
+	// valid values for that field.
 	spec           string
 	field          string
 	other, another string

@@ -30,8 +30,8 @@ var permissions = []permission{
 	{"update", http.MethodPut, "/x?dryRun=All", "{}", "application/json", "write"},
 	{"patch", http.MethodPatch, "/x?dryRun=All", "{}", mergePatch, "write"},
 	{"delete", http.MethodDelete, "/x?dryRun=All", "", "", "write"},
-	// The selector deliberately matches nothing. Otherwise it would match the objects of other
-	// tests, whose webhooks deny their deletion.
+	// The selector deliberately matches nothing. Without it, the request would include the objects
+	// of other tests, and the webhooks of those tests would deny the deletion.
 	{"deletecollection", http.MethodDelete, "?dryRun=All&labelSelector=is%3Dnowhere", "", "", "write"},
 	{"update", http.MethodPut, "/x/status?dryRun=All", "{}", "application/json", "status"},
 	{"patch", http.MethodPatch, "/x/status?dryRun=All", "{}", mergePatch, "status"},

@@ -109,7 +109,8 @@ func (v verbsOf) change(t *testing.T) {
 	if err := v.k.Fails(t, old, "replace", "-f", "-"); !strings.Contains(err, "Conflict") {
 		t.Errorf("a stale replace returned %s, want Conflict", err)
 	}
-	// A PUT of the current object succeeds. Retry if the status publisher writes in between.
+	// A PUT of the current object succeeds. Retry, because the server can change the object between
+	// the GET and the PUT when it publishes the status.
 	harness.Eventually(t, func(context.Context) error {
 		r := v.k.Do(t, v.k.Run(t, "get", v.short, v.name, "-o", "json"), "replace", "-f", "-")
 		if r.Code != 0 {

@@ -81,7 +81,8 @@ func (a api) create(obj runtime.Object) {
 	must(a.t, scheme.Convert(internal, obj, nil))
 }
 
-// update calls change to modify obj, and then applies the main resource's update strategy.
+// update calls the given function to modify obj, and then applies the main resource's update
+// strategy.
 func (a api) update(obj runtime.Object, change func()) {
 	main, _, old := a.open(obj)
 	change()
@@ -90,8 +91,8 @@ func (a api) update(obj runtime.Object, change func()) {
 	must(a.t, scheme.Convert(next, obj, nil))
 }
 
-// updateStatus calls change to modify obj, and then applies the status subresource's update
-// strategy. The fixtures are minimal, so it validates only the conditions.
+// updateStatus calls the given function to modify obj, and then applies the status subresource's
+// update strategy. The fixtures are minimal, so updateStatus validates only the conditions.
 func (a api) updateStatus(obj runtime.Object, change func()) {
 	_, status, old := a.open(obj)
 	change()

@@ -167,8 +167,8 @@ func fulfilled(change func(*world, *v1alpha1.ComputeContract)) step {
 	}
 }
 
-// requesterSees runs the requester's decision function with the given observation, on a contract
-// whose receipt is already accepted.
+// requesterSees returns a step that runs the requester's decision function with the given
+// observation. The step assumes that the requester has already accepted the contract's receipt.
 func requesterSees(seen requester.Observed) step {
 	return fulfilled(func(w *world, cc *v1alpha1.ComputeContract) {
 		if s, now := &cc.Status, metav1.NewTime(w.clock.Now()); s.Attempt == nil {
@@ -226,8 +226,8 @@ func reports(conditions ...metav1.Condition) step {
 }
 
 // hosted returns a step that runs the hosting controller's decision function once. If guests are
-// given, the provider has a ledger. The ledger matches the current spec, unless the refused
-// argument is an error.
+// given, the provider has a ledger. The ledger matches the current spec if the argument named
+// "refused" is nil.
 func hosted(refused error, guests ...hosting.GuestStatus) step {
 	return func(w *world) {
 		d := w.object.(*hosting.ManagedDeployment)

@@ -19,7 +19,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 )
 
-// A front simulates the part of kcp that users connect to. Like a shard, it forwards
+// The front type simulates the part of kcp that users connect to. Like a shard, it forwards
 // /clusters/<workspace>/… to the server and removes the user's credentials.
 type front struct {
 	*httptest.Server
@@ -121,8 +121,9 @@ func TestKubectl(t *testing.T) {
 		}
 	}
 	// done is like wantOutput, but for a command that client-go may retry, for example after a slow
-	// PDS write. After a retry, it also accepts an error that contains its second argument. Such an
-	// error means that the first attempt succeeded.
+	// PDS write. If the request was retried, done also accepts an error that contains the text in
+	// the "before" argument, such as "already exists". Such an error means that the first attempt
+	// succeeded.
 	done := func(want, before, stdin string, args ...string) {
 		t.Helper()
 		s.retried.Store(false)

@@ -50,8 +50,9 @@ func (h *hanging) tried() int {
 	return len(h.logins)
 }
 
-// One workspace has accounts on a PDS that never responds, and has more of them than the server
-// checks concurrently. An account in another workspace must still become ready.
+// One workspace has many accounts on a PDS that never responds. Their number exceeds the number of
+// accounts that the server checks concurrently. An account in another workspace must still become
+// ready.
 func TestAccountsThatHang(t *testing.T) {
 	parallel(t)
 	e := start(t)

@@ -31,7 +31,8 @@ type side struct {
 	leaks   []string // the other side's data that those responses contained
 }
 
-// scan notes a leak if a response body contains any data of the other workspace.
+// scan checks a response body, and notes a leak if the body contains any data of the other
+// workspace.
 func (s *side) scan(what, body string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

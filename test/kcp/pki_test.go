@@ -50,7 +50,7 @@ func (a authority) client(t testing.TB, cn string, change ...func(*x509.Certific
 	return a.issue(t, time.Now().Add(-time.Hour), time.Now().Add(24*time.Hour), cn, change...)
 }
 
-// issue is like the client method, but with a custom validity period. If a is the zero value, the
+// issue is like client(), but with a custom validity period. If the receiver is the zero value, the
 // certificate is self-signed.
 func (a authority) issue(t testing.TB, begin, end time.Time, cn string, change ...func(*x509.Certificate)) *tls.Certificate {
 	t.Helper()

@@ -62,7 +62,8 @@ func newVictim(t *testing.T) *victim {
 	return v
 }
 
-// untouched checks that nothing has changed and that the metric counted every rejection.
+// untouched checks that the store and the records have not changed, and that the refusals metric
+// has counted every rejected request.
 func (v *victim) untouched(t *testing.T) {
 	t.Helper()
 	v.before.untouched(t, v.env.stored(t, v.account, v.neighbour.account))

@@ -31,7 +31,7 @@ const (
 )
 
 // shard simulates a kcp shard. It sends the requests of all users in all of its workspaces over one
-// connection, which it authenticates with a client certificate. kcp removes the Authorization,
+// connection, and authenticates with a client certificate. kcp removes the Authorization,
 // Impersonate-* and X-Remote-* headers from those requests.
 type shard struct {
 	server string // https://HOST:PORT
@@ -64,8 +64,8 @@ func (e *env) connect(t testing.TB, c *tls.Certificate) *shard {
 	return &shard{server: e.dev.Server, host: kcpHost, http: &http.Client{Transport: transport}}
 }
 
-// request describes an HTTP request. Its path is relative to the workspace when a tenant sends it,
-// and absolute when a shard sends it.
+// request describes an HTTP request. The path is relative to the workspace in the methods of the
+// tenant type, and absolute in the methods of the shard type.
 type request struct {
 	method string // the default is GET
 	path   string // escaped, with its query
@@ -124,7 +124,7 @@ func (s *shard) open(ctx context.Context, r request) (*http.Response, error) {
 	return s.sender().Open(ctx, r.plain())
 }
 
-// The or function returns its first argument, or the second if the first is empty.
+// The function "or" returns its first argument, or its second argument if the first is empty.
 func or(a, b string) string {
 	if a != "" {
 		return a

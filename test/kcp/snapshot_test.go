@@ -14,9 +14,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
 
-// A stored is a snapshot of the server's state. It maps each etcd key to its mod revision, and each
-// repository's DID to its rev. For an AtprotoRepo, the value is the metadata and spec instead of
-// the mod revision, because the server can update the status at any time.
+// The stored type is a snapshot of the server's state. It maps each etcd key to its mod revision,
+// and each repository's DID to its rev. For an AtprotoRepo, the value is the metadata and spec
+// instead of the mod revision, because the server can update the status at any time.
 type stored map[string]string
 
 func (e *env) stored(t testing.TB, repositories ...*testpds.Client) stored {

@@ -123,9 +123,9 @@ func (w *tenant) send(t testing.TB, r request, wanted ...int) (a response) {
 	return a
 }
 
-// The must method is like send, but requires the request to succeed. If a retried create or update
-// gets a conflict, the first attempt has succeeded, so the method reads the object instead.
-// Likewise, it accepts NotFound for a retried delete.
+// must is like send(), but requires the request to succeed. If a retried create or update gets a
+// conflict, the first attempt has succeeded, so the method reads and returns the object. For the
+// same reason, it accepts NotFound for a retried delete.
 func (w *tenant) must(t testing.TB, r request) response {
 	t.Helper()
 	a := w.send(t, r)

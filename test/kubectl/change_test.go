@@ -41,7 +41,8 @@ func testDryRun(t *testing.T, e env) {
 		t.Errorf("dry runs moved resourceVersion: %s, %s", rv, got)
 	}
 	e.k.Fails(t, "", "get", "infra", "dry-new")
-	// An event from a dry run would arrive before the event from this write.
+	// Make a real write. If a dry run had caused an event, that event would arrive before the event
+	// from this write.
 	e.k.Run(t, "label", "infra", "dry", "real=true")
 	select {
 	case line := <-lines:

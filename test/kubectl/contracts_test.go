@@ -82,8 +82,9 @@ func testContracts(t *testing.T, e env) {
 	if got := e.field(t, "contracts", ".spec.contracts[*].name"); !sameWords(got, "a b theirs") {
 		t.Errorf("contracts after the apply = %q, want a, b and theirs", got)
 	}
-	// A server-side apply drops the contracts that kubectl applied earlier. It keeps the contracts
-	// from other clients, and any contract state that was set outside an apply.
+	// If the manifest omits contracts that kubectl applied earlier, a server-side apply removes
+	// them. The apply keeps the contracts from other clients, and any contract state that was not
+	// set by an apply.
 	e.k.RunIn(t, contractsManifest(a), "apply", "--server-side", "--force-conflicts", "-f", "-")
 	if got := e.recorded(t); !sameWords(got, "a=requested theirs=staged") {
 		t.Errorf("after a server-side apply: %q, want a=requested theirs=staged", got)

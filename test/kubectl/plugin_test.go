@@ -15,10 +15,10 @@ import (
 )
 
 // asPlugin is an environment variable that makes the test binary act as the plugin, so that the
-// test does not have to build it.
+// test does not have to build the plugin.
 const asPlugin = "TEST_AS_KUBECTL_INFRA"
 
-// completionTime is the plugin's timeout for completions. After that time, it returns no
+// completionTime is the plugin's timeout for completions. After that time, the plugin returns no
 // candidates.
 const completionTime = 5 * time.Second
 

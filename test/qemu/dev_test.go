@@ -56,8 +56,9 @@ const fetchFromBack = `#!/bin/sh
 until wget -q -O - "http://$(awk '$1 == "back" && $2 == "http" {print $3 ":" $4}' /etc/infra/peers)/page"; do sleep 1; done
 `
 
-// The dev server starts three times with the same data directory: with local guests, with virtual
-// machines that cannot boot, and with virtual machines that boot and connect to each other.
+// The dev server starts three times with the same data directory. The first run has local guests,
+// and the second has virtual machines that cannot boot. In the third run, the virtual machines boot
+// and connect to each other.
 func TestDevRunsMachines(t *testing.T) {
 	bin := must(filepath.Abs("../../bin"))
 	o := testdev.Options{DataDir: t.TempDir(), Controller: true, Guests: filepath.Join(bin, "infra-guest")}

@@ -44,8 +44,9 @@ func pointsLeft(t *testing.T, d *testdev.Dev) int {
 	return points.Left
 }
 
-// spend uses up the given number of points, which must be more than 200. It sends an oversized
-// batch, which the PDS charges for and then refuses.
+// spend uses up the given number of write points. It sends a batch that exceeds the PDS's limit of
+// 200 writes, so the number must be more than 200. The PDS charges for the batch and then refuses
+// it.
 func spend(t *testing.T, c *testpds.Client, points int) {
 	t.Helper()
 	write := map[string]any{"$type": "com.atproto.repo.applyWrites#delete", "collection": "com.example.none", "rkey": "a"}

@@ -12,8 +12,9 @@ const internalPrefix = "socialweb.computer/infra-apiserver/internal/"
 
 var internalName = regexp.MustCompile(regexp.QuoteMeta(internalPrefix) + `[\w/]+\.\w+`)
 
-// readMoves returns a function that takes a line of a released version's API listing. The function
-// replaces the internal type names in that line with their current names from moves.txt.
+// readMoves returns a function that updates one line from a released version's list of exported
+// declarations. The function replaces the names of internal types in that line with their current
+// names from moves.txt.
 func readMoves(t *testing.T) func(string) string {
 	t.Helper()
 	text, err := os.ReadFile("moves.txt")

@@ -83,8 +83,8 @@ func (a requesterAPI) SetOrphansCondition(ctx context.Context, _, _ string, cond
 	})
 }
 
-// controllerCache implements infra.Cache. It is never stale, but a reconcile can be paused
-// after reading it.
+// controllerCache implements infra.Cache. The cache is never stale, but the scheduler can pause a
+// reconcile after the reconcile has read the cache.
 type controllerCache struct{ *site }
 
 func (c controllerCache) Deployment(k infra.Key) *lifecycle.Deployment {

@@ -132,8 +132,8 @@ func (h *center) hideVolume() {
 	h.restart()
 }
 
-// rebuild runs `kubectl infra rebuild` for each ledger that has no ManagedDeployment or is newer
-// than its ManagedDeployment.
+// rebuild runs `kubectl infra rebuild` for each ledger whose ManagedDeployment is missing or older
+// than the ledger.
 func (h *center) rebuild() {
 	for _, g := range sortedValues(h.volume.disks) {
 		switch d := h.deployments.items[g.ref.Name]; {

@@ -35,17 +35,17 @@ type diskFacts struct {
 	awardLost, forgotten, exitLost bool
 	// store is the incarnation of the store that delivered the user data.
 	store int
-	// promised is the latest keptUntil time that a receipt has stated for the disk. The discarded
-	// field is true if the host has chosen to delete the disk. All three fields are set only on the
-	// first guest that had the disk.
+	// promised is the latest keptUntil time that a receipt has stated for the disk. The field named
+	// "discarded" is true if the host has chosen to delete the disk. The fields "promised",
+	// "destroyed" and "discarded" are set only on the first guest that had the disk.
 	promised             time.Time
 	destroyed, discarded bool
 }
 
 // requestFacts records what rollbacks did to a request.
 type requestFacts struct {
-	// erased is true if a rollback removed the request from its record, and revived is true if a
-	// rollback put it back.
+	// erased is true if a rollback removed the request from its record. The field named "revived"
+	// is true if a rollback put the request back.
 	erased, revived bool
 	// exposed is true if a rollback erased the request and the server cannot detect that rollback,
 	// because no award is missing.

@@ -42,7 +42,8 @@ type oracle struct {
 	revoked map[string]int
 	// adoptions maps each award to the requests that have adopted the award's guest.
 	adoptions map[string][]*userRequest
-	// rebound contains the awards in which an adoption has been recorded. A rollback resets it.
+	// rebound contains the awards in which an adoption has been recorded. A rollback resets this
+	// set.
 	rebound map[string]bool
 	// undeletes contains the awards that ask for a kept disk.
 	undeletes map[string]bool
@@ -58,8 +59,8 @@ type userRequest struct {
 	renews bool
 	// guests contains the guests that have received the user data.
 	guests []*disk
-	// overwritten is true if an operator has republished a declaration that removed this request
-	// from the record.
+	// overwritten is true if an operator has removed this request from the record by republishing a
+	// declaration.
 	overwritten bool
 	requestFacts
 }
@@ -92,9 +93,9 @@ func (o *oracle) adopted(award string, d *lifecycle.Deployment, contractName str
 	}
 }
 
-// resumed notes that an operator has resumed a deployment. From then on, withdrawn requests in the
-// deployment's declaration may run again. A request counts as withdrawn if the previous record
-// contained it and the current record does not.
+// resumed notes that an operator has resumed a deployment. Withdrawn requests in the deployment's
+// declaration may run again after the resume. A request counts as withdrawn if the previous record
+// contained the request and the current record does not.
 func (c *chain) resumed(v *view, previous records) {
 	for userData, r := range c.requests {
 		r.overwritten = r.overwritten || c.declares(previous, userData) && !c.declares(c.alice.current(), userData)

@@ -142,8 +142,8 @@ func (m *mount) ingestAll() (err error) {
 	return err
 }
 
-// ingest updates one object from its record. The reach argument is the revision of the event that
-// triggered the call. It is empty if there was no event.
+// ingest updates one object from its record. The argument named "reach" is the revision of the
+// event that triggered the call. That argument is empty if no event triggered the call.
 func (m *mount) ingest(name, reach string) error {
 	v, rec, rev := m.views[name], m.alice.current()[recordKey(name)], m.alice.rev
 	stamp := ptr.Deref(v, view{}).stamp

@@ -16,7 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// disk is a guest together with the oracle's facts about it.
+// The disk type represents a guest, and holds what the oracle knows about that guest.
 type disk struct {
 	center           *center
 	ref              provider.Ref

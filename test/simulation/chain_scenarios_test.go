@@ -14,8 +14,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// scenario runs a script, followed by the same recovery and 45 idle days that end every random
-// schedule. The guests argument is the expected total number of guests created.
+// scenario runs a script. It then runs the recovery and lets 45 idle days pass, as at the end of
+// every random schedule. The argument named "guests" is the total number of guests that the
+// scenario is expected to create.
 func scenario(t *testing.T, guests int, script func(c *chain, s *site)) {
 	t.Helper()
 	failure, history := simulate(func(c *chain) {

@@ -192,8 +192,9 @@ func (c *chain) until(condition func() bool) {
 	}
 }
 
-// settle runs all processes for the given period without new faults. It delays timers more and more
-// as the period goes on, so that simulating weeks stays cheap even if a controller polls.
+// settle runs all processes for the given period without new faults. As the period goes on, timers
+// fire later and later after they are due. This keeps a simulation of several weeks cheap, even if
+// a controller polls.
 func (c *chain) settle(period time.Duration) {
 	start, end := c.now, c.now.Add(period)
 	for rounds, shortWaits := 0, 0; ; rounds++ {
@@ -219,7 +220,7 @@ func (c *chain) settle(period time.Duration) {
 	}
 }
 
-// callWithResult is like the call function, but for an API call that returns a value.
+// callWithResult is like call(), but for an API call that returns a value.
 func callWithResult[T any](ctx context.Context, what string, do func() (T, error)) (T, error) {
 	var out, zero T
 	err := call(ctx, what, func() (err error) {

@@ -28,9 +28,9 @@ type siteClock struct {
 func (c *siteClock) Now() time.Time                  { return testsleep.Reading(c.world.now, c.slept) }
 func (c *siteClock) Since(t time.Time) time.Duration { return c.Now().Sub(t) }
 
-// inWorldTime wraps a reconciler so that its requeue time is converted from the site's clock to the
-// simulation's clock. Like the controllers' queue, it treats the requeue time as a delay from the
-// present.
+// inWorldTime wraps a reconciler, and converts the requeue time that the reconciler returns from
+// the site's clock to the simulation's clock. The conversion preserves the delay until the requeue,
+// as the controllers' real queue does.
 func inWorldTime[K any](c *siteClock, reconcile func(context.Context, K) (time.Time, error)) func(context.Context, K) (time.Time, error) {
 	return func(ctx context.Context, key K) (time.Time, error) {
 		at, err := reconcile(ctx, key)
@@ -41,9 +41,9 @@ func inWorldTime[K any](c *siteClock, reconcile func(context.Context, K) (time.T
 	}
 }
 
-// sleep suspends a site, even in the middle of a reconcile, while everything else continues. When
-// the site wakes up, its timers are postponed by the part of the sleep that the work queues' clock
-// did not count.
+// sleep suspends a site, even in the middle of a reconcile, while everything else continues. The
+// work queues' clock may not advance for the whole sleep. When the site wakes up, its timers are
+// postponed by the time that this clock has missed.
 func (s *site) sleep(period time.Duration) {
 	if s.server.stopped {
 		return
@@ -78,8 +78,8 @@ func (s *site) useAnHourADay(eachDay func()) {
 	}
 }
 
-// withSleep adds steps that suspend a site. It adds them only to every third schedule, and does not
-// change the other steps.
+// withSleep adds steps that suspend a site to every third schedule. It does not change the existing
+// steps.
 func (s schedule) withSleep(seed uint64) schedule {
 	if seed%3 != 1 {
 		return s

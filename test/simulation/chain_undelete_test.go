@@ -64,7 +64,7 @@ func (v *volume) Kept(ctx context.Context) ([]provider.KeptDisk, error) {
 	})
 }
 
-// inherit gives a new guest the contents of its kept disk, if it has one.
+// inherit gives a new guest the contents of a kept disk, if the guest was created from such a disk.
 func (v *volume) inherit(name string) {
 	g, previous := v.disks[name], v.kept[name]
 	if previous == nil {

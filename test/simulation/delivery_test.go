@@ -7,8 +7,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// If a guest's replies are lost, the guest survives the ready timeout and a restart of the
-// requester, and no second guest is rented from another bidder.
+// If a guest's replies to the requester are lost, the guest keeps running, even after the ready
+// timeout has passed and the requester has restarted. The requester rents no second guest from
+// another bidder.
 func TestLostReplyKeepsTheGuest(t *testing.T) {
 	t.Parallel()
 	m := newCase(t, 1, "ines.test")

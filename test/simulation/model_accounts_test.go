@@ -159,8 +159,8 @@ func (o ownRecords) Delete(ctx context.Context, key atproto.Key, was string) err
 	})
 }
 
-// network lets one controller read other accounts. Like the real client, it caches which PDS hosts
-// each account.
+// network lets one controller read other accounts. Like the real client, it caches the PDS of each
+// account.
 type network struct {
 	*world
 	places map[string]place

@@ -14,9 +14,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// newCase returns a model for one handwritten schedule. The requester is alice, and the host
-// account hugo has the given number of installations. The remaining arguments name additional
-// bidders that alice accepts.
+// newCase returns a model for one handwritten schedule. The requester's account is "alice". The
+// host's account is "hugo", and has the given number of installations. The remaining arguments name
+// additional bidders that the requester accepts.
 func newCase(t *testing.T, installations int, others ...string) *model {
 	m := &model{world: newWorld(t.Fatalf), gone: map[string]bool{}}
 	bidders := []string{"did:web:hugo.test"}
@@ -112,9 +112,9 @@ func TestConcurrentClaimsCreateOneGuest(t *testing.T) {
 	}
 }
 
-// If the requester is configured to accept any bidder, it also considers bids from unlisted hosts,
-// which it learns of through the event stream. A contract with a Secret still requires a listed
-// bidder.
+// If the requester is configured to accept any bidder, it also considers bids from unlisted hosts.
+// It discovers those hosts through the event stream. A contract with a Secret still requires a
+// listed bidder.
 func TestUnlistedBidderIsAccepted(t *testing.T) {
 	t.Parallel()
 	m := newCase(t, 1)
@@ -128,7 +128,8 @@ func TestUnlistedBidderIsAccepted(t *testing.T) {
 }
 
 // A bidder gives notice that it will end a guest, and is then offline for the whole notice period.
-// It cannot know whether the requester was reachable in the meantime, so it must give notice again.
+// The bidder cannot know whether the requester was reachable during that period, so the bidder must
+// give notice again.
 func TestBidderRenewsNoticeAfterDowntime(t *testing.T) {
 	t.Parallel()
 	m := newCase(t, 1)
@@ -161,8 +162,8 @@ func TestBidderRenewsNoticeAfterDowntime(t *testing.T) {
 	}
 }
 
-// If an rfp can be published only after its timeout has passed, the timeout starts again at
-// publication.
+// If the publication of an rfp is delayed until its timeout has passed, the timeout starts again
+// when the rfp is published.
 func TestRequestPublishedTooLate(t *testing.T) {
 	t.Parallel()
 	m := newCase(t, 1)

@@ -50,17 +50,17 @@ type invariants struct {
 	seen map[string]*atproto.Record
 	// released contains the rfp URIs whose awards were released.
 	released map[string]bool
-	// instructed contains the keys of the awards that may be released, because a user has asked for
-	// it or the contract's status has closed the attempt.
+	// instructed contains the keys of the awards that may be released. An award may be released if
+	// a user has asked for the release, or if the contract's status has closed the attempt.
 	instructed map[string]bool
 	// ended contains the guests that powered off or broke.
 	ended map[*machine]bool
 	// heardAt maps an rfp URI to the last time at which the rfp's live award and the requester's
-	// heartbeat were both readable. The heartbeats field maps a heartbeat's CID to the time when
-	// the heartbeat was written.
+	// heartbeat were both readable. The field named "heartbeats" maps a heartbeat's CID to the time
+	// when the heartbeat was written.
 	heardAt, heartbeats map[string]time.Time
-	// tampered contains the accounts whose records were edited by hand, and restored contains the
-	// accounts that were restored from a backup.
+	// tampered contains the accounts whose records were edited by hand. The field named "restored"
+	// contains the accounts that were restored from a backup.
 	tampered, restored map[string]bool
 }
 

@@ -244,7 +244,8 @@ func (m *model) requesterOf(did string) *requesterSite {
 }
 
 // checkIdleWrites checks that idle guests cause no writes except heartbeats. It skips the check if
-// clocks differ by days, because in that case a heartbeat appears expired and causes extra writes.
+// the installations' clocks differ by days, because a heartbeat would then appear expired and cause
+// extra writes.
 func (m *model) checkIdleWrites() {
 	for _, a := range m.requesters {
 		for _, h := range m.hosts {

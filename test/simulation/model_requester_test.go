@@ -166,8 +166,9 @@ func (a *requesterSite) force(name string) {
 	}
 }
 
-// runDeploymentController models the deployment controller. It marks pending contracts as Released
-// if they are released or deleted, and removes deleted contracts that have finished.
+// runDeploymentController models the deployment controller. If a pending contract has spec.release
+// or is being deleted, it sets the contract's phase to Released. It also removes deleted contracts
+// that have finished.
 func (a *requesterSite) runDeploymentController() {
 	for _, name := range slices.Sorted(maps.Keys(a.contracts)) {
 		c := a.contracts[name]

@@ -23,7 +23,7 @@ const (
 	lost          // The call takes effect, but its response is lost.
 )
 
-// run is one reconcile, which pauses before each call.
+// run is one execution of a reconciler. It pauses before each API call.
 type run struct {
 	what    string
 	next    func() (string, bool)
@@ -54,8 +54,7 @@ func begin(what string, reconcile func(context.Context) (time.Time, error)) *run
 }
 
 // call wraps every simulated API call. It pauses the reconcile, and then applies the outcome that
-// the scheduler has chosen. If the given function returns an error, that function must not have
-// changed anything.
+// the scheduler has chosen. The given function must not change anything if it returns an error.
 func call(ctx context.Context, what string, do func() error) error {
 	r, scheduled := ctx.Value(runKey{}).(*run)
 	if !scheduled {

@@ -28,8 +28,8 @@ type model struct {
 	tampering bool
 	// gone contains the accounts whose installations are offline.
 	gone map[string]bool
-	// most is the maximum number of unfinished contracts per requester. With fewer contracts, each
-	// contract is affected by more events.
+	// most is the maximum number of unfinished contracts per requester. A low limit concentrates
+	// the random events on a few contracts.
 	most int
 }
 
@@ -116,8 +116,8 @@ func (m *model) time(t *rapid.T) {
 	m.note("%s later", by)
 }
 
-// pass advances the time in steps of at most an hour, and records after each step which requesters
-// are readable.
+// pass advances the time in steps of at most an hour. After each step, it notes the requesters
+// whose awards and heartbeats can be read.
 func (m *model) pass(by time.Duration) {
 	for ; by > 0; by -= time.Hour {
 		m.now = m.now.Add(min(by, time.Hour))

@@ -24,8 +24,8 @@ const (
 )
 
 // survivesOrdinaryLife checks that the guest survives the disruptions that are common for a machine
-// at home. The test does not repair anything on the host, except to free disk space. Its other
-// scripts there only cause the disruptions and read the state.
+// at home. The test does not repair anything on the host, except to free disk space. All other
+// scripts that the test runs on the host only cause disruptions or read state.
 func survivesOrdinaryLife(requester, host *machine) {
 	h := &home{requester, host, requester.run(readBootID)}
 	for _, event := range []struct {
@@ -46,7 +46,8 @@ func survivesOrdinaryLife(requester, host *machine) {
 	}
 }
 
-// renumber gives the router another public address, and drops its connections without telling their peers.
+// renumber gives the router another public address, and drops the router's connections without
+// notifying either end.
 func (m *machine) renumber() {
 	subnet := strings.TrimSuffix(m.public, "2")
 	m.router.run(fmt.Sprintf(`ip address flush dev wan; ip address add %s3/24 dev wan; ip route add default via %[1]s1`, subnet))
@@ -76,8 +77,8 @@ func (h *home) fillDisk() {
 	h.host.await("cat service.log", "is full, and the service is using its reserve")
 	h.host.run(`kubectl annotate atprotorepo default written=on-a-full-disk`)
 
-	// The service must start even though the other program has also taken the reserve space that
-	// the service freed.
+	// When the disk filled up, the service freed its reserve of disk space. The service must start
+	// even if another program has also used up that space.
 	h.host.run(`systemctl stop infra-apiserver; cat /dev/zero >>/var/lib/rest || true; systemctl start infra-apiserver`)
 	h.host.await("cat service.log", `reason="HostDiskFull"`)
 

@@ -65,7 +65,8 @@ func newNamespace(t *testing.T) *machine {
 	return m
 }
 
-// powerOff kills the machine's processes. It disconnects the machine first, so that no peer notices.
+// powerOff kills the machine's processes. It disconnects the machine from the network before that,
+// so that no peer sees the connections close.
 func (m *machine) powerOff() {
 	m.run("ip link set eth0 down; rm -f service.log")
 	m.signalAll("KILL")

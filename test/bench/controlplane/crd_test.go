@@ -98,8 +98,8 @@ func structural(v any, schemas map[string]map[string]any) any {
 			delete(out, "oneOf")
 			out["x-kubernetes-int-or-string"] = true
 		}
-		// The zero values of Go's types are published as defaults, which the rest of the
-		// schema may not allow.
+		// The OpenAPI document lists the zero values of Go types as defaults. Remove those
+		// defaults, because they can violate the field's own schema.
 		if d, ok := v["default"]; ok && (d == "" || reflect.DeepEqual(d, map[string]any{})) {
 			delete(out, "default")
 		}

@@ -17,8 +17,8 @@ import (
 
 // env contains the clients of both APIs, the PDS and etcd.
 type env struct {
-	// The ours client reaches this server through the aggregator. The direct client connects to
-	// this server's own port, and the crd client accesses the CRD.
+	// The client named "ours" reaches this server through the aggregator. The client named "direct"
+	// connects to this server's own port, and the client named "crd" accesses the CRD.
 	ours, direct, crd *side
 	pds               *pds
 	etcd              *clientv3.Client

@@ -41,8 +41,8 @@ func TestMain(m *testing.M) {
 // run returns the tests' exit code. It returns an error if the setup, the report or the cleanup
 // fails.
 func run(m *testing.M) (code int, err error) {
-	// With one replica, one process contains all of this server's memory. Profiling is enabled so
-	// that pprof can trigger a garbage collection before memory is measured.
+	// Start only one replica, so that one process contains all of this server's memory. Profiling
+	// is enabled so that pprof can trigger a garbage collection before memory is measured.
 	plane, err = harness.Start(context.Background(), harness.Options{
 		Replicas: 1, NoControllerManager: true, APIServerFlags: []string{"--profiling=true"},
 	})

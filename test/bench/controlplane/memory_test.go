@@ -16,8 +16,8 @@ import (
 	"socialweb.computer/infra-apiserver/test/bench/measure"
 )
 
-// A use is the memory use of one server in bytes. The live field counts only the heap and the
-// stacks.
+// The use type holds the memory use of one server in bytes. The field named "live" counts only the
+// heap and the stacks.
 type use struct{ resident, live float64 }
 
 // memory contains the memory use of both servers, and the size of etcd's database. Each side's

@@ -106,8 +106,8 @@ func (e *env) crowd(b *testing.B, s *side) *crowd {
 	return c
 }
 
-// broadcast makes the changes, and returns the time until every watcher has received all of them.
-// It stays at most ten changes ahead of the watchers.
+// broadcast makes a series of changes, and returns the time until every watcher has received all of
+// them. It pauses whenever it is ten changes ahead of the watchers.
 func (c *crowd) broadcast(ctx context.Context, _ int) (time.Duration, error) {
 	const ahead = 10
 	begin := time.Now()

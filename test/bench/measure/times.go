@@ -60,9 +60,9 @@ func Timed(f func(ctx context.Context, i int) error) Side {
 	}
 }
 
-// Alternate measures every side n times. Before that, it makes warm-up calls whose samples are
-// discarded; warm is their number. The order of the sides rotates, so that other load on the
-// machine affects all sides equally.
+// Alternate measures every side n times. It first makes the given number of warm-up calls, and
+// discards their samples. The order of the sides rotates, so that other load on the machine affects
+// all sides equally.
 func Alternate(b *testing.B, warm, n int, sides ...Side) []Times {
 	b.Helper()
 	out := make([]Times, len(sides))

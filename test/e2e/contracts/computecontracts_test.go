@@ -91,8 +91,8 @@ func (h contractHistory) upToDate(t *testing.T, deployment string) {
 	})
 }
 
-// of returns the last phase of every ComputeContract that a deployment has had, by UID. It also
-// checks the invariants that must hold after every event.
+// The "of" method returns the last phase of every ComputeContract that a deployment has had, by
+// UID. It also checks the invariants that must hold after every event.
 func (h contractHistory) of(t *testing.T, deployment string) map[types.UID]v1alpha1.ComputeContractPhase {
 	t.Helper()
 	h.upToDate(t, deployment)

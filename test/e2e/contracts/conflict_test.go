@@ -85,8 +85,9 @@ func TestConflictRaced(t *testing.T) {
 	t.Cleanup(func() { _ = proxy.Close() }) // An error is expected, because this cuts the server's connections.
 	plane.NewRepo(t, raced, carol, func(r *v1alpha1.AtprotoRepo) { r.Spec.PDS = proxy.URL() })
 	name := bound(t, raced)
-	// The condition describes only the last change. On a slow machine, the server can publish a
-	// status between the edit and the 409, which hides the conflict.
+	// The SyncConflict condition describes only the last change. On a slow machine, the server can
+	// publish a status between the edit and the 409, and the condition then does not show the
+	// conflict. In that case, try again.
 	for attempt := 1; ; attempt++ {
 		o := loseRace(t, carol, proxy, name, fmt.Sprint("the record's ", attempt))
 		err := condition(o.Status.Conditions, v1alpha1.ConditionSyncConflict, metav1.ConditionTrue, v1alpha1.ReasonRecordWon)

@@ -22,7 +22,8 @@ const (
 	foreign      = "heidi"
 )
 
-// endings maps each cascade policy in TestCollectionEnds to its own account.
+// endings maps each deletion propagation policy in TestCollectionEnds to the account that is used
+// for that policy.
 var endings = map[string]string{"background": "ivan", "foreground": "judy", "orphan": "oscar"}
 
 var plane *harness.Plane

@@ -243,8 +243,8 @@ func checkControllerMetrics(t *testing.T, url string) {
 	}
 }
 
-// endpoints creates the EndpointSlice that a cluster would create for ready pods. Its addresses are
-// never dialed.
+// endpoints creates the EndpointSlice that a cluster would create for ready pods. Nothing connects
+// to the addresses in the EndpointSlice.
 func endpoints(t *testing.T) {
 	t.Helper()
 	ready, name, number, protocol := true, "https", int32(8443), corev1.ProtocolTCP

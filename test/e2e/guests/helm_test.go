@@ -20,7 +20,8 @@ import (
 
 const chart = "testdata/chart"
 
-// release is a Helm release of the chart. Its deployment has the same name.
+// release is a Helm release of the chart. The deployment that the chart creates has the name of the
+// Helm release.
 type release struct {
 	t         *testing.T
 	name      string
@@ -34,7 +35,8 @@ func newRelease(t *testing.T) release {
 	return release{t, harness.Name(t), t.TempDir(), plane.Kubeconfig(t, plane.Config())}
 }
 
-// helm runs a command on the release with --wait. Its error contains the output.
+// helm runs a Helm command on the release with --wait. The returned error contains the command's
+// output.
 func (r release) helm(command string, args ...string) error {
 	args = append([]string{command, r.name, "--wait", "--timeout=5m", "--kubeconfig=" + r.config}, args...)
 	cmd := exec.CommandContext(r.t.Context(), "../../../bin/helm", args...)

@@ -46,8 +46,8 @@ func Await[T any](t testing.TB, begin Watch, name string, check func(T) error) T
 	}
 }
 
-// awaitOnce reads one watch until an object matches. If the watch ends without a match, the
-// returned object is nil, and the error can also be nil.
+// awaitOnce reads one watch until an object matches. If the watch ends without a match, awaitOnce
+// returns a nil object, with or without an error.
 func awaitOnce[T any](ctx context.Context, begin Watch, name string, is func(T) bool) (*T, error) {
 	w, err := begin(ctx, metav1.ListOptions{
 		FieldSelector: fields.OneTermEqualSelector("metadata.name", name).String(), ResourceVersion: "0",

@@ -92,7 +92,8 @@ func (p *Plane) versionedFlags(ctx context.Context) ([]string, error) {
 }
 
 // startControllerManager starts kube-controller-manager. Call it after this API appears in
-// discovery, because the controllers refresh discovery only every 30 s.
+// discovery. The controllers refresh discovery only every 30 s, so they would otherwise notice this
+// API late.
 func (p *Plane) startControllerManager(ctx context.Context) error {
 	kubeconfig := p.file("kcm.kubeconfig")
 	var err error

@@ -169,8 +169,8 @@ func (c *Controller) Start(t testing.TB) {
 	c.down = false
 }
 
-// leads reports whether the controller is running and has acquired the Lease since it started. A
-// controller that loses the Lease exits.
+// leads reports whether the controller is running and has acquired the Lease since it started. Such
+// a controller still holds the Lease, because a controller exits when it loses the Lease.
 func (c *Controller) leads(t testing.TB) bool {
 	t.Helper()
 	c.mu.Lock()

@@ -105,7 +105,8 @@ func (f *Fulfiller) Await(t testing.TB, name string, check func(*v1alpha1.Comput
 	return Await(t, f.Contracts.Watch, name, check)
 }
 
-// move waits until a contract is in the phase given as from, and then moves it to the new phase.
+// move waits until a contract is in the phase "from", and then moves the contract to the phase
+// "to".
 func (f *Fulfiller) move(t testing.TB, name string, to, from v1alpha1.ComputeContractPhase) {
 	t.Helper()
 	f.write(t, name, func(c *v1alpha1.ComputeContract) error {
@@ -185,8 +186,8 @@ func (f *Fulfiller) serve(ctx context.Context, selector string) {
 	}
 }
 
-// next advances a contract by one phase if the fulfiller is responsible for that step, and reports
-// whether it did.
+// next advances a contract by one phase if the fulfiller is responsible for that step. It reports
+// whether it changed the contract.
 func next(c *v1alpha1.ComputeContract) bool {
 	switch s := &c.Status; {
 	case s.Phase == v1alpha1.ComputePending && !c.Spec.Release:

@@ -156,8 +156,8 @@ func (l *load) write(t testing.TB, from, to int) {
 	l.figures.Took += time.Since(begin)
 }
 
-// watch watches one object. It calls the ready function when the watch is open, and the got
-// function when the last write has arrived. The watch stays open until the over channel is closed.
+// watch watches one object. It calls ready() when the watch is open, and got() when the last write
+// has arrived. The watch stays open until the channel named "over" is closed.
 func (l *load) watch(ctx context.Context, t testing.TB, object int, rv string, ready, got func(), over <-chan struct{}) {
 	ready = sync.OnceFunc(ready)
 	defer ready()

@@ -25,8 +25,8 @@ type Options struct {
 	Files map[string]string
 	// NoControllerManager disables kube-controller-manager.
 	NoControllerManager bool
-	// AtEnd, if set, is called after the controllers have stopped, to clean up anything that they
-	// left running.
+	// If AtEnd is set, the harness calls it after the controllers have stopped. Use it to clean up
+	// anything that the controllers left running.
 	AtEnd func(*Plane) error
 	// NoRepo omits the default AtprotoRepo, so that objects have no records.
 	NoRepo bool

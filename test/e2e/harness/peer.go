@@ -12,9 +12,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// startPeer starts the PDS for Options.Peers in the background. The argument holds the options of
-// the first PDS, in which startPeer sets the port of the shared did:plc directory. The returned
-// function blocks at least until the first PDS has started.
+// startPeer starts the second PDS, for Options.Peers, in the background. Both PDSes share the first
+// PDS's did:plc directory, so startPeer chooses the directory's port and stores it in the given
+// options of the first PDS. The returned function waits for the second PDS, which cannot finish
+// starting until the first PDS has started.
 func (p *Plane) startPeer(first *testpds.Options) (await func() error, err error) {
 	if len(p.options.Peers) == 0 {
 		return func() error { return nil }, nil

@@ -102,8 +102,8 @@ func sign(template, parent *x509.Certificate, key, signer *ecdsa.PrivateKey) (*x
 	return x509.ParseCertificate(der)
 }
 
-// pki contains the control plane's certificate authorities. They are independent, so a certificate
-// from one is not valid for another.
+// pki contains the control plane's certificate authorities. The authorities are independent, so a
+// certificate that one has signed cannot be verified with another.
 type pki struct {
 	cluster, frontProxy, serving *Authority
 }

@@ -130,7 +130,7 @@ func (p *Process) await(ctx context.Context, check func(context.Context) error) 
 	return nil
 }
 
-// fatal wraps an error that makes eventually stop retrying.
+// fatal wraps an error to make eventually() stop retrying.
 type fatal struct{ error }
 
 // eventually calls check until it returns nil or startTimeout expires.

@@ -190,8 +190,8 @@ func (r *Replica) leave() {
 }
 
 // These values match the Deployment's readiness probe, which runs every 3 s. A replica becomes
-// unready after unreadyAfter consecutive failures that span at least unreadyOver. This tolerates an
-// etcd that is briefly slow on a busy machine.
+// unready when unreadyAfter consecutive probes have failed and the failures have lasted at least
+// unreadyOver. A replica therefore stays ready if etcd is briefly slow on a busy machine.
 const (
 	unreadyAfter = 3
 	unreadyOver  = (unreadyAfter - 1) * 3 * time.Second

@@ -87,8 +87,8 @@ func (p *Plane) Granted(t testing.TB, name string, access v1alpha1.RepoAccess) {
 	}
 }
 
-// granted checks each replica directly. Only one replica writes the AtprotoRepo's status, and the
-// others may apply a change later.
+// granted checks the access level at each replica directly. The AtprotoRepo's status is not enough,
+// because only one replica writes it, and the other replicas may apply a change later.
 func (p *Plane) granted(ctx context.Context, name string, access v1alpha1.RepoAccess) error {
 	for _, r := range p.Replicas {
 		c, err := newClients(r.Direct(p.Config()))

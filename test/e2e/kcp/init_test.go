@@ -13,9 +13,10 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// TestInit checks that init sets up an empty workspace so that other workspaces can bind its
-// APIExport. Before init writes anything, it reports each missing prerequisite with a remedy. A
-// second run changes nothing, and preserves the fields of other field managers.
+// TestInit checks that `kcp init` sets up an empty workspace so that other workspaces can bind the
+// workspace's APIExport. Before the command writes anything, it reports each missing prerequisite
+// and how to provide it. A second run changes nothing, and preserves the fields of other field
+// managers.
 func TestInit(t *testing.T) {
 	t.Parallel()
 	p := newProvider(t)
@@ -136,8 +137,8 @@ func (p *provider) checkUpgrade(url string) {
 	}
 }
 
-// checkForeignExports checks that init does not modify a conflicting export that has the requested
-// name.
+// checkForeignExports checks that `kcp init` does not modify a conflicting APIExport that already
+// has the requested name.
 func (p *provider) checkForeignExports(url string) {
 	p.Helper()
 	const export = `{"apiVersion": "apis.kcp.io/v1alpha2", "kind": "APIExport", "metadata": {"name": %q}, "spec": {"resources": [
@@ -175,7 +176,7 @@ func (p *provider) checkShardCertificates(url string) {
 	if out := p.ok(append(shard, "--url="+url)...); strings.Contains(out, "\n? ") {
 		p.Errorf("a check was inconclusive despite a shard certificate:\n%s", out)
 	}
-	// A wrong path prefix is detected both without and with a certificate.
+	// The command detects a wrong path prefix, whether or not it has a shard certificate.
 	other := p.baseURL + "/services/other"
 	p.refused(other+" points to a Kubernetes API server that has no shard endpoint there", `--kcp-path-prefix="/services/other"`).with(other)
 	p.refused(`this server recognizes the shard "system:kcp:shard:root", but its shard endpoint is not at `+other, `--kcp-path-prefix="/services/other"`).with(other, shard...)

@@ -57,7 +57,7 @@ func (p *provider) open() string {
 	return s.URL
 }
 
-// objects returns the number of objects that init applies.
+// objects returns the number of objects that `kcp init` applies.
 func (p *provider) objects() int {
 	all, err := kcp.Provider()
 	if err != nil {

@@ -30,7 +30,8 @@ spec:
 
 // If CustomResourceDefinitions already serve the group and version, the server does not modify the
 // APIService. The server waits and reports the names of the definitions, even if it has no
-// permission to list them. After the suggested fix is applied, the same process becomes ready.
+// permission to list them. After the test applies the fix that the server suggests, the server
+// becomes ready without a restart.
 func TestHiddenCRDs(t *testing.T) {
 	t.Parallel()
 	name := harness.Name(t)

@@ -58,8 +58,8 @@ func newLoad(t *testing.T, objects int) *load {
 const maxInFlight = 20
 
 // run sends the given number of requests per second, and keeps the given number of watches open,
-// until ctx is canceled. The requests are a mix of reads, private writes and record writes. It
-// returns when all requests have finished.
+// until ctx is canceled. The requests are a mix of reads, writes of private fields and writes that
+// change a record. run returns when all requests have finished.
 func (l *load) run(ctx context.Context, rate, watches int) {
 	var wg sync.WaitGroup
 	tick := time.NewTicker(time.Second / time.Duration(rate))

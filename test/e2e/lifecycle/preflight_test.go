@@ -19,7 +19,7 @@ import (
 
 // C38: If the server's service account has no permissions, the server waits. Its log and /readyz
 // name each missing object and the command that creates the object. The test runs those commands,
-// and the same process becomes ready. If the server cannot tell whether it has been granted a
+// and the server becomes ready without a restart. If the server cannot determine whether it has a
 // permission, it only logs one warning.
 func TestMissingRightsAreNamed(t *testing.T) {
 	t.Parallel()

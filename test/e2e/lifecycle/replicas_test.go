@@ -30,8 +30,9 @@ func direct(t *testing.T) []versioned.Interface {
 	return out
 }
 
-// A resourceVersion from one replica is valid on the other. After a write through one replica, a
-// read at that version on the other returns that write or a newer one.
+// A resourceVersion from one replica is valid on the other replica. After a write through one
+// replica, a read from the other replica at the write's resourceVersion returns the written object
+// or a newer version.
 func TestReplicasShareResourceVersions(t *testing.T) {
 	t.Parallel()
 	replicas := direct(t)

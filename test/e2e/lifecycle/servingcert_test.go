@@ -141,8 +141,9 @@ func (k *certFixture) trusted() (string, int) {
 	return string(bundle), len(certs)
 }
 
-// settled waits until the Secret's leaf certificate differs from the given one, both servers serve
-// the new certificate, and the APIService trusts the Secret's CAs. It returns the new certificate.
+// settled waits until the Secret has a leaf certificate other than the given one. It also waits
+// until both servers serve the new certificate and the APIService trusts the Secret's CAs. It
+// returns the new certificate.
 func (k *certFixture) settled(before string, authorities int) string {
 	k.t.Helper()
 	var leaf string

@@ -14,9 +14,9 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// etcd and kube-apiserver may start after the server, in any order. The server stays live, reports
-// what it is waiting for, and becomes ready when both are available. It also survives later outages
-// of either.
+// etcd and kube-apiserver may start after the server, in any order. The server passes its liveness
+// probe, reports what it is waiting for, and becomes ready when both are available. The server also
+// survives a later outage of etcd or kube-apiserver.
 func TestStartOrder(t *testing.T) {
 	t.Parallel()
 	etcd, kube := harness.NewLane(t, plane.EtcdURL()), harness.NewLane(t, plane.URL())

@@ -101,7 +101,7 @@ func (l *load) count(change func()) {
 	change()
 }
 
-// saw records that the i-th watch has seen an object.
+// saw stores that the i-th watch has seen the named object.
 func (l *load) saw(i int, name string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -16,11 +16,11 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// While all replicas are down, kubectl's core commands, quotas and the deletion of a namespace's
-// content keep working. The garbage collector deletes no dependent whose owner it cannot look up.
-// Requests for this API get 503, never a 404 or an empty list. Everything recovers when the
-// replicas restart (helm/helm#6361, fluxcd/flux#1991, kyverno/kyverno#3244,
-// kubernetes/kubernetes#127105).
+// While all replicas are down, kubectl's core commands and quotas keep working, and the content of
+// a deleted namespace is still removed. If the garbage collector cannot look up an owner, it does
+// not delete that owner's dependents. Requests for this API get 503, never a 404 or an empty list.
+// Everything recovers when the replicas restart (helm/helm#6361, fluxcd/flux#1991,
+// kyverno/kyverno#3244, kubernetes/kubernetes#127105).
 func TestWithoutReplicas(t *testing.T) {
 	f := plane.Family(t)
 	uid := f.Ref.UID

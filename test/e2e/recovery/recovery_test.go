@@ -18,8 +18,8 @@ import (
 
 const countRuns = "echo ran >> $HOME/runs\n"
 
-// One guest keeps its disk through a restore of the PDS, a restore of the store and the loss of the
-// store. After all of that, deleting the deployment's record still releases the guest.
+// One guest keeps its disk while the PDS is restored, the store is restored and the store is lost.
+// After these three events, deleting the deployment's record still releases the guest.
 func TestGuestSurvivesRestoresAndLoss(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -83,9 +83,10 @@ func TestGuestSurvivesRestoresAndLoss(t *testing.T) {
 	require.Equal(t, 1, w.guestsCreated())
 }
 
-// The PDS is rolled back while the server is down, and a later commit hides the rollback. The
-// server must still detect the rollback, because an award is missing. A second installation of the
-// same account must not rent any guest, either before or after it takes over as the executor.
+// The PDS is restored from a backup while the server is down. Another commit follows, so the server
+// never sees the repository's rev decrease. The server must still detect the rollback, because an
+// award is missing. A second installation of the same account must not rent any guest, either
+// before or after that installation takes over as the executor.
 func TestUnobservedRollbackAndSecondInstallation(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

@@ -82,8 +82,9 @@ func TestMistakesCanBeUndone(t *testing.T) {
 	require.Equal(t, "true Stop", k.Run(t, "get", "infra", "web", "-o", "jsonpath={.spec.private} {.spec.contracts[0].onPowerOff}"))
 }
 
-// misuseKeptDisk undeletes and releases a disk by writing records directly. Its rfp requests a
-// different key, an additional port and no retention.
+// misuseKeptDisk acts as the attacker. It writes records directly to undelete a kept disk and then
+// release the guest. The attacker's rfp requests a different key, an additional port and no
+// retention of the disk.
 func (w *world) misuseKeptDisk(award string) {
 	t, account := w.t, w.account()
 	ended, endedRef := w.awaitReceipt(award, market.ReceiptReleased)
