@@ -15,17 +15,19 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// Members describes the records of a collection, according to this replica.
+// Members describes the records of a collection, as far as this replica knows them.
 type Members struct {
-	// Items lists two groups of records, sorted by URI: records that have an object, including an
-	// object that a user bound, and records whose name belongs to another object.
+	// Items is sorted by URI, and lists two groups of records:
+	//   - Records that have an object, even if a user bound that object and the collection does not
+	//     own it.
+	//   - Records that have no object because another object already uses their name.
 	Items []Member
 	// Beyond is the number of records that have no object because a limit was reached.
 	Beyond int
 	// WorkspaceFull is true if the limit that was reached is the workspace's quota.
 	WorkspaceFull bool
-	// Compared is true if a resync has completed since the collection was set, so every record
-	// within the limits has an object.
+	// Compared is true if a resync has completed since the collection was configured. In that case,
+	// every record within the limits has an object.
 	Compared bool
 }
 
@@ -119,7 +121,8 @@ func (h *Hub) Members(ctx context.Context, workspace, repo, nsid string) (out Me
 	return out, true, nil
 }
 
-// served returns the members that have an object, based on their identities.
+// The served method takes the identities of a collection's records, and returns a Member for each
+// record that has an object.
 func (s *Store) served(ctx context.Context, m *mount, ids map[string]*objectdb.Identity, owner types.UID) ([]Member, error) {
 	members, names := make([]Member, 0, len(ids)), make([]string, 0, len(ids))
 	for rkey, id := range ids {

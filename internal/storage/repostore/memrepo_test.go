@@ -20,8 +20,9 @@ import (
 //   - A missing $type is filled in.
 type memRepo struct {
 	did string
-	// hook, if set, runs before each call ("get", "prove", "latest", "list", "export", "put" or
-	// "delete"). It may block. It returns the fault to inject, or the zero value for none.
+	// If hook is set, it runs before each call ("get", "prove", "latest", "list", "export", "put"
+	// or "delete"). It may block. It returns the fault to inject, or the zero value to inject no
+	// fault.
 	hook func(ctx context.Context, call string, key atproto.Key) memFault
 
 	mu       sync.Mutex // guards the fields below

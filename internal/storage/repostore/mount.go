@@ -27,8 +27,9 @@ type mount struct {
 	loop     loop
 	heads    flight
 	reserve  *reserve.Guard // nil if the repository has no budget
-	// Both semaphores serve as locks. The first serializes resyncs. The second serializes the
-	// creation of children while a collection is near its limit.
+	// Both semaphores serve as locks. The syncing semaphore allows one resync at a time. The
+	// admitting semaphore allows one child object to be created at a time while a collection is
+	// near its limit.
 	syncing, admitting *semaphore.Weighted
 	big                atomic.Bool  // true if a resync needs an export
 	identityChanges    atomic.Int64 // counts created and deleted identities; see members.go
@@ -39,7 +40,8 @@ type mount struct {
 	rolledBackFrom atomic.Pointer[string]
 	holdsPersisted atomic.Bool
 	heldAt         string
-	// fenceAtStart is the revision of the last deletion before the first resync.
+	// fenceAtStart is the value that the repository's fence had before the first resync. The fence
+	// holds the highest rev at which a view was deleted.
 	fenceAtStart atomic.Pointer[string]
 
 	mu             sync.Mutex // guards the fields below
@@ -88,8 +90,9 @@ func (m *mount) receive(e events.Event) {
 // parallel is how many records of one repository are ingested at once.
 const parallel = 8
 
-// catchUp processes the pending work. It runs a resync if there is a gap, and then ingests every
-// announced record. If a record fails, it still ingests the others and returns the first error.
+// catchUp processes the pending work. It runs a resync if events were missed, and then ingests
+// every record for which an event has arrived. If one record fails, catchUp still ingests the
+// others and returns the first error.
 func (m *mount) catchUp(ctx context.Context) error {
 	todo, g := m.progress.Tasks()
 	if g.Open() {
@@ -140,7 +143,7 @@ func (m *mount) ingest(ctx context.Context, t backlog.Task) error {
 	return s.ingest(ctx, m, t.Key, ingestOptions{reach: t.Rev, caughtUp: true})
 }
 
-// noteResponse records the result of the last call to the PDS.
+// noteResponse saves the result of the last call to the PDS.
 func (m *mount) noteResponse(head string, err error) {
 	if errors.Is(err, context.Canceled) {
 		return
@@ -203,9 +206,9 @@ func (m *mount) deferredKeys() map[atproto.Key]bool {
 	return maps.Clone(m.deferred)
 }
 
-// blocked reports whether the object that blocks a deferred record still exists. It reads only
-// etcd, so deferred records cause no PDS requests. If a deferred record is deleted, an event
-// reports the deletion as usual.
+// blocked reports whether another object still uses the name that a deferred record needs. It reads
+// only etcd, so deferred records cause no PDS requests. It need not check the record, because an
+// event reports the deletion of a deferred record as usual.
 func (m *mount) blocked(ctx context.Context, key atproto.Key) (bool, error) {
 	s := m.hub.storeFor(key.Collection)
 	if s == nil {

@@ -58,8 +58,9 @@ func (m *mount) stop() {
 	}
 }
 
-// beginLocked runs f as the mount's goroutine. The hub takes the same lock to stop each mount, and
-// only then waits for the goroutines. The hub therefore always waits for f.
+// beginLocked runs f as the mount's goroutine. The caller holds a lock that the hub also needs to
+// stop the mount. The hub waits for goroutines only after it has stopped every mount, so f is
+// always in the hub's WaitGroup before that wait begins.
 func (m *mount) beginLocked(f func()) {
 	m.loop.running = true
 	m.hub.wg.Go(f)
@@ -95,8 +96,9 @@ func (l *loop) goIdle() bool {
 	return true
 }
 
-// run ingests the records that the source announces, and returns when no work is left. Failed work
-// is retried quickly if a write was in flight, and with a growing delay during a PDS outage.
+// run ingests the records for which the event source has sent events, and returns when no work is
+// left. Work that failed because a write was in flight is retried quickly. During a PDS outage, the
+// delay between retries grows.
 func (m *mount) run() {
 	l := &m.loop
 	ctx := l.ctx // It is set before the first goroutine starts, and never changes.
@@ -151,8 +153,9 @@ func (m *mount) cleanUp() {
 	}
 }
 
-// wakeEvery is how often mounts are checked for records that are waiting for a free name or for
-// capacity. Polling is needed because no event reports that a name or capacity has become free.
+// wakeEvery is how often the hub checks its mounts for waiting records. A record waits if another
+// object has its name or if a limit is reached. Polling is needed because no event reports that a
+// name or capacity has become free.
 const wakeEvery = 2 * time.Second
 
 // wakingMounts periodically wakes idle mounts that have work, until ctx is canceled. It makes no

@@ -43,9 +43,9 @@ type MountedRepo struct {
 	// StaleReads allows consistent reads to be served from the views, with a warning, while the PDS
 	// is unreachable.
 	StaleReads bool
-	// Withheld is true if write access was requested with credentials but is not granted. In that
-	// case, the deletion of an object must wait for write access, because the object's record would
-	// otherwise remain.
+	// Withheld is true if the AtprotoRepo has credentials and requests write access, but that
+	// access is not granted. In that case, the deletion of an object must wait for write access.
+	// Otherwise the object would be deleted and its record left behind.
 	Withheld bool
 	// Asked is true while the server is still checking whether it can grant the requested write
 	// access.
@@ -104,9 +104,10 @@ func (h *Hub) mountNamed(ws, name string) *mount {
 	return h.mounts[ws][name]
 }
 
-// mountOf returns an account's mount in a workspace, or nil if there is none. If there are several,
-// it prefers the mount with more access, and then the default. A second AtprotoRepo for the same
-// account therefore never restricts the objects of the first.
+// mountOf returns an account's mount in a workspace, or nil if there is none. If the account has
+// several mounts, mountOf prefers the mount with more access. Among mounts with equal access, it
+// prefers the default repository. Adding a second AtprotoRepo for an account therefore never
+// reduces the access to existing objects.
 func (h *Hub) mountOf(ws, did string) *mount {
 	var best *mount
 	for _, m := range h.mountsIn(ws) {
@@ -171,8 +172,8 @@ func (h *Hub) mountsLoaded() error {
 
 // RepoState is the observed state of a mounted repository.
 type RepoState struct {
-	// Rev is the newest rev that the PDS has reported. IngestedRev is the rev that all views have
-	// reached.
+	// Rev is the newest rev that the PDS has reported. IngestedRev is the rev up to which all views
+	// have been updated.
 	Rev, IngestedRev string
 	// Reachable is true if the last call to the PDS succeeded. Otherwise Err is the error.
 	Reachable bool
@@ -182,7 +183,8 @@ type RepoState struct {
 	AccountChangedAt time.Time
 	// Streaming is true if the event source is connected.
 	Streaming bool
-	// Polling is true while the event source Auto polls instead of reading the firehose.
+	// Polling is true while the event source of type Auto polls the PDS instead of reading the
+	// firehose.
 	Polling bool
 	// CaughtUp is true if the views have reached the newest known rev.
 	CaughtUp bool
@@ -196,8 +198,8 @@ type RepoState struct {
 	Beyond int
 	// Executor is the state of the account's executor claim.
 	Executor ExecutorState
-	// RolledBack becomes true once a rollback's holds are stored, and stays true until the
-	// repository's next commit.
+	// RolledBack becomes true once a rollback of the repository was detected and the affected
+	// objects were put on hold. It stays true until the repository's next commit.
 	RolledBack bool
 }
 
@@ -223,9 +225,11 @@ func (h *Hub) Healthz() error {
 }
 
 // Ready returns an error after startup until every repository has been read once or is known to be
-// unreachable. A failed PDS in one workspace therefore does not make the server unready. A
-// repository that is mounted later does not affect readiness, because all replicas would become
-// unready together. Only that repository's workspace waits for its first read.
+// unreachable. A failed PDS in one workspace therefore does not make the server unready.
+//
+// A repository that is mounted after startup does not affect readiness. Every replica mounts it at
+// the same time, so all replicas would otherwise become unready together. Only that repository's
+// workspace waits until the repository has been read.
 func (h *Hub) Ready() error {
 	if err := h.mountsLoaded(); err != nil || h.wasReady.Load() {
 		return err

@@ -85,8 +85,10 @@ func (s *Store) createFromRecord(ctx context.Context, m *mount, ref objectdb.Ref
 }
 
 // waitForCapacity marks a record as waiting, because a limit prevents the creation of its object.
-// size is the object's size in bytes. The guard is checked first, because a record that was deleted
-// since it was read would otherwise wait forever.
+// size is the object's size in bytes.
+//
+// The record may have been deleted since it was read, and a deleted record would stay marked
+// forever. The function therefore checks the conditions in g before it marks the record.
 func (s *Store) waitForCapacity(ctx context.Context, m *mount, uri objectdb.URI, g objectdb.Guard, size int) error {
 	if err := s.db.Holds(ctx, g.Also); err != nil {
 		return err
@@ -141,16 +143,16 @@ func (s *Store) objectFromRecord(m *mount, ref objectdb.Ref, uri objectdb.URI, i
 		sight.AbsentAt = new(m.absentAt(lastDeletion))
 		s.mapper.FirstSight(obj, sight)
 	}
-	// If a rollback restores a record that was deleted after the backup, the record must not cause
-	// a guest to be rented.
+	// A rollback can bring back a record that was deleted after the backup was taken. Put the
+	// object of such a record on hold, so that no guest is rented for it.
 	st.Held = id == nil && m.revives(rec) && rev < ptr.Deref(m.rolledBackFrom.Load(), "")
 	s.translate.ShowHold(obj, st)
 	err = s.followStatus(m, obj, objectdb.Stamp{}, &st, rec)
 	return obj, st, err
 }
 
-// sight returns the information that a mapper needs to initialize a new object. If id is not nil,
-// it is the record's identity from before the views were lost.
+// The sight method returns the information that a mapper needs to initialize a new object. If id is
+// not nil, it is the record's identity from before the views were lost.
 func (s *Store) sight(record map[string]any, id *objectdb.Identity) mapping.Sight {
 	now := s.hub.clock.Now()
 	return mapping.Sight{Record: record, Ours: id != nil, Now: now, First: id.FirstSeen(now)}

@@ -15,8 +15,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// wantUnknown checks that err is a 504 for an unknown outcome, and that it has Retry-After only if
-// retry is true.
+// wantUnknown checks that err is the 504 error that reports an unknown outcome. The error must have
+// Retry-After if and only if the retry argument is true.
 func wantUnknown(t *testing.T, what string, err error, retry bool) {
 	t.Helper()
 	if seconds, ok := apierrors.SuggestsClientDelay(err); !apierrors.IsTimeout(err) || ok != retry || ok && seconds < 1 {
@@ -24,8 +24,7 @@ func wantUnknown(t *testing.T, what string, err error, retry bool) {
 	}
 }
 
-// The error for a write with an unknown outcome has Retry-After, unless the write is not
-// idempotent.
+// If the outcome of a write is unknown, the error has Retry-After only if the write is idempotent.
 func TestUnknownOutcomeIsRetriedOnlyIfIdempotent(t *testing.T) {
 	r := newReplicaWithObject(t)
 	patched := aWidget("p", "x")
@@ -76,8 +75,9 @@ func (t downTxn) Then(...clientv3.Op) clientv3.Txn     { return t }
 func (t downTxn) Else(...clientv3.Op) clientv3.Txn     { return t }
 func (downTxn) Commit() (*clientv3.TxnResponse, error) { return nil, rpctypes.ErrNoLeader }
 
-// If etcd fails after the record was written, the write is finished later. The client must get an
-// unknown outcome instead of a failure, and a create with generateName must not be retried.
+// In this test, etcd fails after the record was written. The write is finished later, so the client
+// must be told that the outcome is unknown, and not that the write failed. A create with
+// generateName must not be retried.
 func TestEtcdFailureAfterAPutIsAnUnknownOutcome(t *testing.T) {
 	r := newReplicaWithObject(t)
 	for _, name := range []string{"updated", "deleted"} {
@@ -116,7 +116,8 @@ func TestEtcdFailureAfterAPutIsAnUnknownOutcome(t *testing.T) {
 	}
 }
 
-// An object over etcd's size limit returns 413, even if its put was committed.
+// A write of an object that exceeds etcd's size limit returns 413, even if the record was already
+// written to the PDS.
 func TestOverLimitAfterAPutIs413(t *testing.T) {
 	err := afterPut("put", objectdb.URI{}, fmt.Errorf("view: %w", objectdb.ErrOverLimit))
 	if err = ToAPIError(err, noResource, "a"); !apierrors.IsRequestEntityTooLargeError(err) {

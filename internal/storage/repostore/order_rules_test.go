@@ -9,7 +9,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// rules checks that each object's change since the previous step is allowed.
+// The rules method checks that every object has changed only in allowed ways since the previous
+// step.
 func (o *orderRun) rules(rt *rapid.T) {
 	for _, name := range orderNames {
 		obj, st := o.replicas[0].storedView(name)

@@ -27,9 +27,9 @@ type parallelRun struct {
 	acked, refused, edits int
 }
 
-// TestParallel runs two complete replicas against a PDS with latency, with public and private
-// writers, an external editor and readers. No acknowledged label or declaration may be lost, and no
-// list may be stale.
+// TestParallel runs two complete replicas against a PDS with latency. Clients concurrently make
+// public writes, private writes, external edits and reads. No acknowledged label or declaration may
+// be lost, and no list may be stale.
 func TestParallel(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

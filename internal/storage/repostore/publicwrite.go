@@ -86,7 +86,8 @@ func (s *Store) try(ctx context.Context, w publicWrite, out runtime.Object) (out
 		s.db.Disown(ctx, w.ref, it) // the intent remains for the next caller to settle
 		return finished, fmt.Errorf("put %s: %w", w.uri, err)
 	case err != nil:
-		// The put was definitely not applied, or it only published a status.
+		// Either the put was definitely not applied, or the put only published a status. An unknown
+		// outcome is harmless for a status, because no change to the private part can be lost.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.hub.putTimeout)
 		defer cancel()
 		if done, held, derr := s.giveUp(ctx, w, it, out); !held || derr != nil {
@@ -173,8 +174,8 @@ func (s *Store) remove(ctx context.Context, m *mount, uri objectdb.URI, base str
 	if err := s.refuseIndex(ctx, m, uri); err != nil {
 		return nil, err
 	}
-	// The finalizer has already released the guests, so this deletion can use the part of the PDS's
-	// rate limit that was reserved for releasing them.
+	// Part of the PDS's rate limit is reserved for releasing guests. This deletion may use that
+	// part, because the object's guests were already released before its finalizer was removed.
 	return m.writer(reserve.Progress).DeleteRecord(ctx, uri.Key, atproto.Swap{CID: base})
 }
 
@@ -193,10 +194,12 @@ func (s *Store) recordWritten(op objectdb.Operation, err error) {
 	}
 }
 
-// confirm returns the rev of a put. If rev is empty, the attempt is over, and the other return
-// values are its result. If the PDS returns no commit, the put wrote nothing and its
-// compare-and-swap was not checked. In that case a create has lost to another writer, and an update
-// succeeds only if the record still has the intended content.
+// confirm returns the rev at which a put took effect. If the returned rev is empty, the attempt is
+// over, and done and err are the attempt's result.
+//
+// If the PDS returns no commit, the put wrote nothing and its compare-and-swap was not checked. For
+// a create, this means that another writer created the record first. An update succeeds only if the
+// record still has the intended content.
 func (s *Store) confirm(ctx context.Context, w publicWrite, it *objectdb.Intent, res atproto.PutResult, out runtime.Object) (rev string, done outcome, err error) {
 	if res.Commit != nil {
 		return res.Commit.Rev, finished, nil

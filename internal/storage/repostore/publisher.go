@@ -27,8 +27,9 @@ import (
 // few writes as possible. It batches changes to an object, and skips changes that do not affect the
 // record. If an external edit changes or removes the status, the publisher restores it.
 
-// transitionDelay is how long a status in a transitional phase stays unpublished. The final phase
-// usually arrives sooner, so the intermediate phases use none of the PDS's write rate limit.
+// transitionDelay is how long the publisher waits before it publishes a status with a transitional
+// phase. The final phase usually arrives within that time. The transitional phase is then never
+// written, and uses none of the PDS's write rate limit.
 const transitionDelay = 30 * time.Second
 
 // errInTransition means that the status has a transitional phase, and is not published until
@@ -46,7 +47,8 @@ type item struct {
 }
 
 // publishAtOnce is the number of concurrent status writes while every PDS responds. A workspace
-// with an unresponsive PDS is limited to the same number, and does not block other workspaces.
+// with an unresponsive PDS can have at most this many writes hanging, and those writes do not block
+// other workspaces.
 const publishAtOnce = 16
 
 // publishing watches the views and publishes their statuses.
@@ -97,7 +99,7 @@ func (h *Hub) publishItem(ctx context.Context, queue workqueue.TypedRateLimiting
 	queue.AddRateLimited(it)
 }
 
-// outlive returns a context that is canceled when ctx has been done for the duration of the put
+// outlive returns a context that is canceled some time after ctx is done. The delay equals the put
 // timeout.
 func (h *Hub) outlive(ctx context.Context) (context.Context, context.CancelFunc) {
 	out, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -221,8 +223,9 @@ func (s *Store) markInSync(ctx context.Context, ref objectdb.Ref, sn objectdb.Sn
 	return s.db.PutView(ctx, ref, sn.View, obj, sn.Stamp, objectdb.Guard{}, nil)
 }
 
-// countOverwrite is called when an external edit is ingested. It counts edits that only replace the
-// published status with a different one. Edits that change the declaration or drop the status do not count.
+// countOverwrite is called when an external edit is ingested. It counts the edit if the edit
+// replaces the published status with a different status and keeps the declaration. An edit that
+// removes the status does not count.
 func (s *Store) countOverwrite(sn objectdb.Snapshot, obj runtime.Object, declarationChanged bool, st *objectdb.Stamp) error {
 	ours, err := s.translate.RenderedStatus(sn.View, obj)
 	if err != nil {

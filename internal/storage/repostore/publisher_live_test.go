@@ -12,7 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/mapping"
 )
 
-// inSync reports whether the record has the phase and the publisher has nothing left to write.
+// inSync reports whether the record's status has the given phase and the publisher has nothing left
+// to write.
 func (r *replica) inSync(name, phase string) bool {
 	obj, st := r.storedView(name)
 	return obj != nil && obj.Status.Record != nil && obj.Status.Record.Direction == mapping.InSync && r.phaseIn(name) == phase &&
@@ -38,7 +39,8 @@ func TestPublisherCoalesces(t *testing.T) {
 	}
 	took := time.Since(begun)
 	eventually(t, "the last status in the record", func() bool { return r.inSync("o", fmt.Sprint("Phase", n-1)) })
-	// A slow machine may need more than one put, but never one for each write.
+	// On a slow machine, the publisher may need more than one put. It must still need fewer puts
+	// than there were status writes.
 	if got := w.repo.commits() - commits; got != 1 && (took < delay/2 || got >= n) {
 		t.Errorf("got %d puts for %d status writes in %s, want 1", got, n, took)
 	}
@@ -70,8 +72,8 @@ func TestStatusDuringAnOutage(t *testing.T) {
 	}
 }
 
-// Two installations that share an account overwrite each other's status only a few times. Then one
-// of them stops and sets the StatusContested condition.
+// Two installations that share an account overwrite each other's status only a few times. After
+// that, one installation stops publishing its status and sets the StatusContested condition.
 func TestTwoInstallationsStopOverwritingEachOther(t *testing.T) {
 	t.Parallel()
 	one, two := newWorld(t), newWorld(t)

@@ -142,8 +142,8 @@ func TestPublisherWritesBack(t *testing.T) {
 	}
 }
 
-// If another writer keeps replacing the status, the publisher stops after contestLimit rounds,
-// until the object's status changes.
+// If another writer keeps replacing the status in the record, the publisher stops restoring the
+// status after contestLimit rounds. It publishes again when the object's status changes.
 func TestStatusContested(t *testing.T) {
 	r := newReplicaWithObject(t)
 	contested := func() bool {

@@ -38,8 +38,9 @@ type Quota interface {
 // limit, only the count is checked. The limit could then be exceeded only if more than limitMargin
 // children were being created concurrently.
 
-// limitMargin is the distance from a collection's limit within which each child's transaction
-// verifies the count. Verifying it always would serialize the creation of children.
+// limitMargin defines when a collection is near its limit. Within this many objects of the limit,
+// the transaction that creates a child verifies the number of objects. If every transaction did so,
+// children could be created only one at a time.
 const limitMargin = 128
 
 // admit returns errFull if the child's collection has reached its limit. Near the limit, only one
@@ -157,8 +158,9 @@ func (m *mount) quotaExhausted(nsid string, free backlog.Capacity) bool {
 	return m.overLimit[nsid].TooLarge(free) || free.Records() == 0
 }
 
-// take removes and returns the first n waiting records that fit into the free capacity. If records
-// are waiting but none of their keys is known, it requests a resync to find them.
+// take removes and returns the first n waiting records that fit into the free capacity. A waiting
+// record may have been counted without its key being stored. If only such records are left, take
+// requests a resync to find their keys.
 func (m *mount) take(nsid string, n int, free *backlog.Capacity) []atproto.Key {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -216,9 +218,9 @@ func (m *mount) endResync(begun resyncState, complete bool) {
 	}
 }
 
-// fill takes a sorted list of unbound records. It returns as many of the first records as fit into
-// the workspace and into the collection c, which may be nil. It marks the remaining records as
-// waiting for capacity.
+// fill takes a sorted list of records that have no object. It returns records from the start of the
+// list, as many as fit into the workspace and into the collection c, which may be nil. It marks the
+// remaining records as waiting for capacity.
 func (m *mount) fill(ctx context.Context, nsid string, c *mountedCollection, b *backlog.Waiting, unbound []atproto.Key, free int) ([]atproto.Key, error) {
 	remaining := 0
 	if len(unbound) > 0 {

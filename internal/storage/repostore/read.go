@@ -37,9 +37,9 @@ func (s *Store) Get(ctx context.Context, key string, opts storage.GetOptions, ou
 	return s.db.MoveInto(sn.View, out)
 }
 
-// current returns a snapshot of an object. The snapshot is at least as new as the object's record
-// was at the time of the call. If the object has no view, the barrier is run for the whole
-// workspace first.
+// The "current" method returns a snapshot of an object. The snapshot reflects every change that was
+// made to the object's record before the call. If the object has no view, the method first runs the
+// barrier for the whole workspace.
 func (s *Store) current(ctx context.Context, ref objectdb.Ref) (objectdb.Snapshot, error) {
 	sn, fetch, err := s.readViewAndRecord(ctx, ref)
 	if err != nil {
@@ -120,10 +120,10 @@ func startsNow(opts storage.ListOptions, key string) bool {
 	return err == nil && rv <= 0
 }
 
-// recordFetch is the result of the getRecord call that a GET request makes. The call can run in
-// parallel with the read of the view, which saves the time of one read. Both reads happen during
-// the request. If the CIDs match, the view is therefore current, whichever read came first
-// (invariant I7 in doc.go).
+// recordFetch is the result of the getRecord call that a GET request makes. To save time, the call
+// can run in parallel with the read of the view. The order of the two reads does not matter,
+// because both happen during the request. If the record and the view have the same CID, the view
+// was current at some time during the request (invariant I7 in doc.go).
 type recordFetch struct {
 	fetched bool
 	uri     objectdb.URI

@@ -66,7 +66,7 @@ func (r *rebuilder) leave(keys ...atproto.Key) {
 	r.left = append(r.left, keys...)
 }
 
-// all builds the views of the given records concurrently.
+// The "all" method builds the views of the given records concurrently.
 func (r *rebuilder) all(ctx context.Context, keys []atproto.Key) (err error) {
 	if r.ids, err = r.db.Identities(ctx, r.m.Workspace, r.m.Repo.DID()); err != nil {
 		return err
@@ -94,8 +94,8 @@ func (r *rebuilder) all(ctx context.Context, keys []atproto.Key) (err error) {
 	return group.Wait()
 }
 
-// admitted filters out new records that might exceed the collection's limit. Near the limit, ingest
-// must create objects one at a time.
+// The admitted method filters out new records that might exceed the collection's limit. Near the
+// limit, objects must be created one at a time, so those records are ingested individually.
 func (r *rebuilder) admitted(keys []atproto.Key) []atproto.Key {
 	if r.m.Default {
 		return keys
@@ -116,8 +116,8 @@ func (r *rebuilder) admitted(keys []atproto.Key) []atproto.Key {
 	})
 }
 
-// withUniqueNames filters out records whose object name collides with another record's. If a
-// record's object already had that name, that record is kept.
+// withUniqueNames filters out records that map to the same object name. The exception is a record
+// whose object had that name before the views were lost. That record stays in the list.
 func (r *rebuilder) withUniqueNames(keys []atproto.Key) []atproto.Key {
 	claims := map[string]int{}
 	for _, key := range keys {
@@ -162,10 +162,10 @@ func (s *Store) presetInSync(obj runtime.Object, st objectdb.Stamp) error {
 // concurrent transactions in one batch, with one flush to the disk.
 const rebuildParallel = 128
 
-// one builds the view of a single record. It uses a separate transaction, so that the view has its
-// own etcd revision. If several views shared a revision, a cache that had seen only the first of
-// them would consider itself current. A watch from that revision would never report the others
-// (invariant I7 in doc.go).
+// The "one" method builds the view of a single record. It uses a separate transaction, so that the
+// view has its own etcd revision. If several views shared a revision, a cache could see the first
+// view and conclude that it had everything up to that revision. A watch from that revision would
+// never report the other views (invariant I7 in doc.go).
 //
 // If the transaction's conditions fail, a concurrent write is in progress, and the record is
 // ingested individually later.

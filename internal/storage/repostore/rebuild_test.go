@@ -105,8 +105,8 @@ func TestRebuildWithANameCollision(t *testing.T) {
 	}
 }
 
-// After a gap in the events, the records need not be listed if the repository has no new commit.
-// They must be listed if a commit was missed or views were lost.
+// After some events were missed, the server does not list the records if the repository has no new
+// commit. It must list them if it missed a commit or if views were lost.
 func TestGapIsClosedByTheHead(t *testing.T) {
 	r := newReplicaWithObject(t)
 	for what, c := range map[string]struct {

@@ -30,9 +30,10 @@ func (m *mount) reclassify(ctx context.Context, shown map[atproto.Key]string, in
 	return nil
 }
 
-// decodeAgain decodes an unchanged record again and updates its view. An object with finalizers is
-// not updated until its record is next edited, because an upgrade must not release the object's
-// guests.
+// decodeAgain decodes an unchanged record again and updates its view. It skips an object with
+// finalizers, which may have guests. A newer version of this program may decode the record
+// differently, and an upgrade alone must not release those guests. Such an object is updated when
+// its record is next edited.
 func (s *Store) decodeAgain(ctx context.Context, m *mount, key atproto.Key, rec *atproto.Record) error {
 	uri := objectdb.URIOf(m.Repo.DID(), key)
 	ref, sn, err := s.db.ReadByRecord(ctx, m.Workspace, uri, nil)

@@ -18,8 +18,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// resync compares the whole repository with its views. It first waits for any other resync, and
-// does nothing if the views have reached rev by then.
+// resync compares the whole repository with its views. It first waits for any running resync to
+// finish, and does nothing if that brought the views up to rev.
 func (m *mount) resync(ctx context.Context, rev string) error {
 	if err := m.syncing.Acquire(ctx, 1); err != nil {
 		return err
@@ -143,10 +143,13 @@ func (m *mount) resyncLocked(ctx context.Context, g backlog.Gap, head string, wa
 	return nil
 }
 
-// different returns the records that must be ingested because they differ from their views. For a
-// repository that is not the default, it includes only records that are bound to an object or fit
-// into a collection. There may be many other records, and each would cost a request. The same
-// restriction applies to the default repository if the workspace has a quota.
+// The "different" method returns the records that must be ingested because they differ from their
+// views.
+//
+// Each ingest costs a PDS request, and a repository may have many records that would get no object.
+// The result therefore includes a record without a view only if the record is bound to an object,
+// or if there is capacity for its object. This filter is skipped for the default repository of a
+// workspace without a quota, because all records of that repository get objects.
 func (m *mount) different(ctx context.Context, stores []*Store, shown map[atproto.Key]string, held map[atproto.Key]atproto.Record, state resyncState) ([]atproto.Key, error) {
 	capacity, err := m.hub.free(ctx, m.Workspace)
 	if err != nil {
@@ -201,8 +204,9 @@ func (m *mount) different(ctx context.Context, stores []*Store, shown map[atprot
 	return todo, nil
 }
 
-// bindings returns the records that are bound to an object, and the detached records. If the last
-// argument is true, every record gets an object anyway, so the bound records are not read.
+// bindings returns two sets: the records that are bound to an object, and the detached records.
+// Pass true as the last argument if every record gets an object anyway. In that case the first set
+// is not needed, and is left empty.
 func (m *mount) bindings(ctx context.Context, stores []*Store, all bool) (claimed, detached map[atproto.Key]bool, err error) {
 	claimed, detached = map[atproto.Key]bool{}, map[atproto.Key]bool{}
 	for _, s := range stores {
@@ -218,7 +222,7 @@ func (m *mount) bindings(ctx context.Context, stores []*Store, all bool) (claime
 	return claimed, detached, nil
 }
 
-// claims adds each record that is bound to an object to the given set.
+// The claims method finds the records that are bound to an object, and adds them to the given set.
 func (s *Store) claims(ctx context.Context, m *mount, into map[atproto.Key]bool) error {
 	ids, err := s.db.Identities(ctx, m.Workspace, m.Repo.DID())
 	if err != nil {
@@ -252,18 +256,18 @@ func (m *mount) ingestAll(ctx context.Context, keys []atproto.Key, wait bool) (b
 	return busy, err
 }
 
-// smallRepo is the largest number of views for which listing a repository's records is cheaper than
-// exporting the repository.
+// smallRepo is the size up to which a repository counts as small, measured in views. For a small
+// repository, listing the records is cheaper than an export.
 const smallRepo = 300
 
 // errMany stops the listing of records when there are many more records than views. In that case an
 // export is cheaper, because views can be built from the export without a request for each record.
 var errMany = errors.New("many records have no view")
 
-// records reads the repository's records of the kinds that this server stores, and ignores other
-// data such as the account's posts. It normally uses a verified export, and also returns the
-// export's commit. It lists the records instead if there are few of them or if the export fails.
-// expected is the number of the repository's views.
+// The records method reads the repository's records of the kinds that this server stores, and
+// ignores other data such as the account's posts. It normally uses a verified export, and also
+// returns the export's commit. It lists the records instead if there are few of them or if the
+// export fails. The argument named expected is the number of the repository's views.
 func (m *mount) records(ctx context.Context, stores []*Store, expected int) (map[atproto.Key]atproto.Record, atproto.Commit, error) {
 	if expected <= smallRepo {
 		limit := math.MaxInt // Only few records of a non-default repository get a view.
@@ -295,8 +299,8 @@ func (m *mount) records(ctx context.Context, stores []*Store, expected int) (map
 	}
 }
 
-// listed lists the records of the given stores' kinds. It returns errMany if the number of records
-// exceeds the limit.
+// The "listed" method returns the records of the given stores' kinds by listing them at the PDS. It
+// returns errMany if the number of records exceeds the limit.
 func (m *mount) listed(ctx context.Context, stores []*Store, limit int) (map[atproto.Key]atproto.Record, error) {
 	held := map[atproto.Key]atproto.Record{}
 	var mu sync.Mutex
@@ -321,9 +325,9 @@ func (m *mount) listed(ctx context.Context, stores []*Store, limit int) (map[atp
 	return held, err
 }
 
-// listing calls the given function for each record of an atproto collection, and stops at the first
-// error. The last page may still have a cursor, so both an empty page and a page without a cursor
-// end the list.
+// The "listing" method calls the given function for each record of an atproto collection, and stops
+// at the first error. A PDS may return a cursor even with the last page. The list therefore ends at
+// a page that is empty or has no cursor.
 func (m *mount) listing(ctx context.Context, collection string, add func(atproto.Key, atproto.Record) error) error {
 	const limit = 100
 	for cursor := ""; ; {

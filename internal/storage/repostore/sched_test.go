@@ -86,8 +86,8 @@ func beforeEtcd(ctx context.Context, what string) error {
 	return ctx.Err()
 }
 
-// park blocks until the scheduler resumes the goroutine. If the replica has crashed, it exits the
-// goroutine.
+// park blocks until the scheduler resumes the calling goroutine. If the goroutine's replica has
+// crashed, the goroutine exits instead.
 func (s *sched) park(r *schedReplica, actor, point string, ready func() bool) {
 	if r.dead.Load() {
 		goruntime.Goexit()
@@ -187,8 +187,8 @@ func (s *sched) crash(r *schedReplica) {
 	synctest.Wait()
 }
 
-// recordViews records a transaction's changes to views, and reports whether the transaction wrote
-// any key.
+// recordViews saves the changes that a transaction made to views, and reports whether the
+// transaction wrote any key.
 func (s *sched) recordViews(by string, revision int64, ops []clientv3.Op) (wrote bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -218,8 +218,8 @@ func (s *sched) states() int {
 	return len(s.history)
 }
 
-// pds is the repository's hook. It parks the caller, and then chooses which fault to inject, if
-// any.
+// The pds method is the hook that runs before each call to the repository. It parks the caller, and
+// then chooses which fault to inject, if any.
 func (s *sched) pds(ctx context.Context, call string, key atproto.Key) memFault {
 	r := schedReplicaFrom(ctx)
 	if r == nil {

@@ -114,8 +114,8 @@ func declares(w *widget, rec map[string]any) bool {
 	return c.Spec.Text == w.Spec.Text && fmt.Sprint(c.Spec.Items) == fmt.Sprint(w.Spec.Items)
 }
 
-// lifetime returns how often a record was created up to the given rev. The number distinguishes a
-// recreated record from its predecessors.
+// lifetime returns the number of times that a record was created up to the given rev. The number
+// distinguishes a recreated record from earlier records with the same key.
 func (s *schedule) lifetime(key atproto.Key, rev string) int {
 	n, there := 0, false
 	for _, c := range s.repo.history() {
@@ -196,16 +196,16 @@ func (s *schedule) checkNext(name string, a, b viewState, gone bool) {
 	}
 }
 
-// combinesWriteAndEdit reports whether b applies both an API write and a later external edit to a,
-// in one step.
+// combinesWriteAndEdit reports whether the step from state a to state b contains both an API write
+// and a later external edit.
 func combinesWriteAndEdit(a, b viewState) bool {
 	return b.stamp.Nonce == "" && len(b.stamp.Earlier) > 0 && !a.stamp.HasNonce(b.stamp.Earlier[0])
 }
 
 func tail(cid string) string { return cid[max(0, len(cid)-12):] }
 
-// checkCreates checks that at most one create is acknowledged each time that the record comes into
-// existence.
+// checkCreates checks that the server acknowledges at most one create request for each creation of
+// the record.
 func (s *schedule) checkCreates(states []viewState) {
 	seen := map[int]string{}
 	for _, o := range s.ops {

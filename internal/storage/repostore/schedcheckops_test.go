@@ -121,8 +121,8 @@ func (s *schedule) checkDelete(o *schedOp) {
 	}
 }
 
-// checkRead checks that a consistent read returns a state that the record had during the read. It
-// must never return an older state, or NotFound because of an outage.
+// checkRead checks that a consistent read returns a state that the record had during the read. The
+// read must never return an older state, and must never report an outage as NotFound.
 func (s *schedule) checkRead(o *schedOp) {
 	if !o.done {
 		return

@@ -31,7 +31,8 @@ func (c *choices) pick(n int) int {
 	return v
 }
 
-// shrink searches for a simpler list that still fails, for a limited time.
+// shrink searches for a simpler list of choices for which the schedule still fails. The search has
+// a time limit.
 func shrink(list []int, fails func([]int) bool, atMost time.Duration) []int {
 	end := time.Now().Add(atMost)
 	try := func(candidate []int) bool {

@@ -7,8 +7,9 @@ import (
 	"k8s.io/apiserver/pkg/storage"
 )
 
-// If a write is abandoned and another client later writes identical bytes to the record, the
-// abandoned write's private part must not be applied.
+// A write is abandoned, and another client later writes identical bytes to the record. The server
+// must not mistake those bytes for the abandoned write, so it must not apply that write's private
+// part.
 func TestAbandonedIntentIsIgnoredWhenItsCIDReturns(t *testing.T) {
 	a, b, _ := newReplicaPair(t)
 	put := a.gates.stop("update.before-put")

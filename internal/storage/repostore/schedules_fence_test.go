@@ -24,9 +24,9 @@ func TestBackAndForthUnderAnIngest(t *testing.T) {
 	converged(t, "o", a, b)
 }
 
-// An intent is dropped, but its put is committed later: after an ingest has read etcd, and before
-// the ingest reads the record. When the intent's owner resumes, it must still apply its changes to
-// the private part.
+// This test covers a put that commits after its intent was dropped. An ingest reads etcd, then the
+// put commits, and then the ingest reads the record. When the intent's owner resumes, the owner
+// must still apply its changes to the private part.
 func TestLatePutUnderAnIngest(t *testing.T) {
 	a, b, _ := newReplicaPair(t)
 	record := b.gates.stop("ingest.before-record")

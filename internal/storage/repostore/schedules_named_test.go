@@ -82,8 +82,8 @@ func TestPrivateUpdateWaitsForAnIntent(t *testing.T) {
 	}
 }
 
-// An update with a resourceVersion never returns 409 if its put was committed, and never commits a
-// put if it returns 409.
+// If an update with a resourceVersion returns 409, its put must not have been committed, and must
+// not be committed later.
 func TestConflictMeansThePutDidNotCommit(t *testing.T) {
 	t.Run("private update after the intent", func(t *testing.T) {
 		a, b, obj := newReplicaPair(t)
@@ -125,8 +125,8 @@ func TestConflictMeansThePutDidNotCommit(t *testing.T) {
 	})
 }
 
-// Two writers put identical bytes, so the second put makes no commit. Each API write must still
-// succeed with its private part.
+// Two writers put identical bytes, so the second put makes no commit. Both API writes must still
+// succeed, and the private part of each write must be stored.
 func TestIdenticalWritesKeepTheirPrivateParts(t *testing.T) {
 	t.Run("two API writes", func(t *testing.T) {
 		a, b, _ := newReplicaPair(t)

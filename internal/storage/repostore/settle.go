@@ -16,17 +16,19 @@ import (
 
 // settle resolves an open intent, using a record that was read after the intent (invariant I4 in
 // doc.go). It returns ErrMoved if it changed something and the ingest must read again. An intent is
-// live until it expires. While it is live, ambiguous cases are left to its owner:
-//   - If the record matches the intent's target, the intent is rolled forward. A live create is
-//     left to its owner instead, because another writer may have created identical bytes.
+// live until it expires. While an intent is live, ambiguous cases are left to the intent's owner:
+//   - If the record matches the intent's target, settle finishes the write ("rolls it forward"). A
+//     live create is left to its owner instead, because another writer may have created identical
+//     bytes.
 //   - If the record matches the base of a live intent, there is nothing to ingest, unless an event
 //     reports a later rev or the view was lost.
-//   - In any other case, the ingest waits for a live intent. If the intent is not live, it is
-//     dropped and the record is ingested.
+//   - In any other case, the ingest waits if the intent is live. An expired intent is dropped, and
+//     the record is ingested.
 //
-// The intent's write was never acknowledged. If an external edit or a private write intervened, the
-// record therefore determines the declaration, and etcd determines the rest of the object. A write
-// that added or removed the object's record still changes the binding.
+// An external edit or a private write may have intervened since the intent was taken. The intent's
+// write was never acknowledged to its client, so the object in the intent can be discarded. In that
+// case the declaration comes from the record, and the rest of the object comes from etcd. If the
+// write created or deleted the object's record, the object's binding is still updated.
 func (s *Store) settle(ctx context.Context, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, rec *atproto.Record, rev string, o ingestOptions) error {
 	it := sn.Intent
 	cid := cidIn(rec)

@@ -88,8 +88,8 @@ func (s *Store) fail(err error, ref objectdb.Ref) error {
 	return ToAPIError(err, s.db.Resource, ref.Name)
 }
 
-// callerError wraps an error from the caller's validation or update function. That error is returned
-// unchanged, because the registry compares it by identity.
+// callerError wraps an error from the caller's validation or update function. The storage returns
+// the original error unchanged, because the registry compares that error with ==.
 type callerError struct{ err error }
 
 func (e *callerError) Error() string { return e.err.Error() }

@@ -21,8 +21,8 @@ func init() {
 	consistency.CheckPeriod = 10 * time.Millisecond
 }
 
-// withoutCheck disables the panic of the consistency check, for cases that would trigger it
-// wrongly.
+// withoutCheck keeps the Cacher's consistency check from panicking. It is for test cases in which
+// the check would report a false inconsistency.
 func withoutCheck(t *testing.T) {
 	consistency.PanicOnCacheInconsistency = false
 	t.Cleanup(func() { consistency.PanicOnCacheInconsistency = true })

@@ -11,8 +11,8 @@ import (
 )
 
 // Some upstream cases allow only a few seconds for a call to return, a bookmark to arrive or a
-// buffer to fill. They do not test speed, so the wrappers in this file wait longer on a busy
-// machine.
+// buffer to fill. A busy machine can need longer. Speed is not what those cases test, so the
+// wrappers in this file extend the time.
 
 // withoutDeadline wraps the storage for test cases whose context expires after a few seconds. The
 // wrapper's calls are canceled only when the test ends.

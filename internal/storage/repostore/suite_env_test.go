@@ -78,8 +78,9 @@ func newSuiteEnv(t *testing.T, o suiteOptions, cached bool) *suiteEnv {
 	own := e.newClient(t)
 	e.lists, e.kv = recordKeys(e.client)
 	e.pds = newSuitePDS(t)
-	// These repositories announce every commit, so the barrier can wait a long time for events. A
-	// resync would advance etcd's revision, which the suite checks.
+	// The test repositories send an event for every commit, so it is safe to let the barrier wait a
+	// long time for events. After a short wait, the barrier could start a resync. That would
+	// advance etcd's revision, which the suite checks.
 	e.hub = NewHub(HubConfig{Etcd: own.Client, Prefix: suitePrefix, Replica: "suite", EventWait: time.Minute, PutTimeout: putTimeout, IntentTerm: intentTerm})
 	e.hub.failpoint = func(point string) bool {
 		f := e.point.Load()
@@ -98,7 +99,7 @@ func newSuiteEnv(t *testing.T, o suiteOptions, cached bool) *suiteEnv {
 	return e
 }
 
-// under returns the storage that is being tested.
+// The "under" method returns the storage under test.
 func (e *suiteEnv) under() suiteStore {
 	if e.delegator != nil {
 		return suiteStore{e.delegator, e}

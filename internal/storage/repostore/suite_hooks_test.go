@@ -23,8 +23,8 @@ func setGate(t testing.TB, gate featuregate.Feature, on bool) {
 	featuregatetesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, gate, on)
 }
 
-// stored checks that the etcd value contains a stamp, and that the stored object has no
-// resourceVersion.
+// The "stored" method checks that the etcd value contains a stamp, and that the object in the value
+// has no resourceVersion.
 func (e *suiteEnv) stored(ctx context.Context, t *testing.T, key string) {
 	resp, err := e.client.KV.Get(ctx, suiteViews+key)
 	if err != nil || len(resp.Kvs) == 0 {
@@ -74,8 +74,8 @@ func (e *suiteEnv) increaseRV(ctx context.Context, t *testing.T) int64 {
 	return resp.Header.Revision
 }
 
-// calls verifies the cost of a list: how many objects the upstream store read, and how many etcd
-// requests it made.
+// The "calls" method verifies the cost of a list: how many objects the upstream store read, and how
+// many etcd requests it made.
 func (e *suiteEnv) calls(t *testing.T, pageSize, processed uint64) {
 	if reads := e.upstream.reads(); reads != processed {
 		t.Errorf("%d objects read, want %d", reads, processed)
@@ -130,8 +130,8 @@ func allowUnsafeDeletion(t *testing.T) {
 	etcd3.TestOnlySetFatalOnDecodeError(t, false)
 }
 
-// corruptLists prepares the cases that list corrupt objects. They use etcd's namespace client,
-// which does not support range streams.
+// corruptLists prepares the test cases that list corrupt objects. Those cases use etcd's namespace
+// client, which does not support range streams.
 func corruptLists(t *testing.T) {
 	setGate(t, features.EtcdRangeStream, false)
 }

@@ -100,8 +100,8 @@ func (s suiteStore) GetList(ctx context.Context, key string, opts storage.ListOp
 	return s.Interface.GetList(s.in(ctx, key), key, opts, list)
 }
 
-// reads notifies the Cacher's clock if a read asks for a future resourceVersion. The notification
-// applies until the returned function is called.
+// The reads method notifies the Cacher's clock if a read asks for a future resourceVersion, so that
+// the read does not wait. The notification applies until the returned function is called.
 func (s suiteStore) reads(ctx context.Context, version string) (done func()) {
 	rev, err := storage.APIObjectVersioner{}.ParseResourceVersion(version)
 	if s.env.delegator == nil || err != nil || rev == 0 {

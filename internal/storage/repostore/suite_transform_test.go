@@ -71,7 +71,7 @@ func (s *switchTransformer) TransformToStorage(ctx context.Context, data []byte,
 	return s.get().TransformToStorage(ctx, data, dataCtx)
 }
 
-// failingCodec fails to decode while fail is set.
+// failingCodec is a codec that cannot decode anything while its fail field is set.
 type failingCodec struct {
 	runtime.Codec
 	fail atomic.Bool

@@ -71,8 +71,9 @@ func (h *Hub) expectedIn(ws string) []ExpectedRepo {
 	return out
 }
 
-// barrierExpected is the barrier for a repository that is not mounted. A repository without objects
-// does not block reads, because that repository may never become ready.
+// barrierExpected is the barrier for a repository that is not mounted. If the repository has no
+// objects and r.Served is false, reads proceed. Such a repository may never become ready, and would
+// otherwise block the workspace's reads forever.
 func (h *Hub) barrierExpected(ctx context.Context, r ExpectedRepo) error {
 	if !r.Served {
 		if found, err := h.hasObjects(ctx, r.Workspace, r.DID); err != nil || !found {
@@ -82,7 +83,8 @@ func (h *Hub) barrierExpected(ctx context.Context, r ExpectedRepo) error {
 	return r.staleOr(ctx)
 }
 
-// staleOr adds a warning if the AtprotoRepo allows stale reads, and returns an error otherwise.
+// staleOr handles a read of an unmounted repository. If the AtprotoRepo allows stale reads, it adds
+// a warning to the response. Otherwise it returns an error.
 func (r ExpectedRepo) staleOr(ctx context.Context) error {
 	if r.StaleReads && ctx.Err() == nil {
 		warning.AddWarning(ctx, "", fmt.Sprintf("AtprotoRepo %q is unavailable; this response shows it as it was last seen", r.Name))
@@ -163,7 +165,8 @@ func (h *Hub) noDefault(ws string) error {
 	return nil
 }
 
-// skippedRepo identifies a repository that is currently skipped by reads, and holds the reason.
+// skippedRepo identifies a repository that reads currently skip. It also holds the reason for
+// skipping the repository.
 type skippedRepo struct{ did, reason string }
 
 // skippedIn lists the skipped repositories of a workspace.
@@ -186,9 +189,10 @@ func (h *Hub) skippedIn(ws string) []skippedRepo {
 	return out
 }
 
-// notLost returns an error if an object has no view because the view was lost and its repository is
-// currently skipped. The view is rebuilt when the repository is read again. Until then, reads must
-// not return NotFound, because controllers would delete the object's dependents.
+// notLost is called for an object that has no view. It returns an error if the view was lost and
+// reads currently skip the object's repository. The view is rebuilt when the repository is read
+// again. Until then, reads must not return NotFound, because controllers would delete the object's
+// dependents.
 func (s *Store) notLost(ctx context.Context, ref objectdb.Ref) error {
 	for _, r := range s.hub.skippedIn(ref.Workspace) {
 		ids, err := s.db.Identities(ctx, ref.Workspace, r.did)

@@ -39,14 +39,14 @@ type update struct {
 	ignoreNotFound bool
 	pre            *storage.Preconditions
 	tryUpdate      storage.UpdateFunc
-	// object is this update's position in the queue of updates to the same object. The update must
-	// give up the position before it waits for the PDS or for an intent, so that private writes
-	// work during an outage.
+	// The object field is this update's position in the queue of updates to the same object. The
+	// update must give up the position before it waits for the PDS or for an intent. Otherwise it
+	// would block private writes during a PDS outage.
 	object *writequeue.Ticket
 	// outdated is true if another write has changed the view while this update computed a private write.
 	outdated bool
-	// committed is true if a put is committed but the private part is not in the view yet. Later errors must
-	// not imply that nothing was written.
+	// committed is true if a put is committed but the private part is not in the view yet. From
+	// that point on, an error must not tell the client that nothing was written.
 	committed bool
 	// raced is true if a public write lost a race and must be retried.
 	raced bool
@@ -299,7 +299,8 @@ func (u *update) unbind(ctx context.Context, sn objectdb.Snapshot, obj runtime.O
 		return u.private(ctx, sn, obj, objectdb.Stamp{})
 	}
 	if !u.concluded {
-		// Unbinding must work without the PDS, so a failure does not block it.
+		// Try once to publish the final status. Ignore a failure, because unbinding must work while
+		// the PDS is unreachable.
 		u.concluded = true
 		if changed, _ := u.publishFinal(ctx, u.ref, sn); changed {
 			return again, nil

@@ -34,8 +34,9 @@ func forbidden(t *testing.T, what string, err error, words ...string) {
 	}
 }
 
-// With read access, an object's private part can be written, but its declaration cannot. The object
-// can be deleted only if nothing would recreate it from its record.
+// If a repository is read-only, a client can write an object's private part but not its
+// declaration. The client can delete the object only if the server would not recreate the object
+// from its record.
 func TestObjectsOfAReadOnlyRepository(t *testing.T) {
 	w := newWorld(t)
 	c := collecting(w, "A", newMemRepo(sideDID), AccessRead)

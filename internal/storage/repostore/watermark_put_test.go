@@ -7,9 +7,10 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// These tests check that the watermark stops outdated puts and settlements; see Store.finish. In
-// each test, another replica's resync finds that the view matches its record. After that resync, no
-// earlier state of the record may be written to the view.
+// These tests check that the watermark keeps the result of an outdated put out of the view; see
+// Store.finish. In each test, another replica's resync finds that the view matches its record.
+// After that resync, neither the writer nor a replica that settles its intent may write an earlier
+// state of the record to the view.
 
 // listed returns an object's text from a consistent list, or "" if the object is not listed.
 func (r *replica) listed(t *testing.T, name string) string {

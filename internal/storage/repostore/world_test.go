@@ -69,8 +69,8 @@ type replica struct {
 	front storage.Interface // the storage behind the Cacher, or nil to use the store directly
 }
 
-// These timeouts run in real time while a test pauses a write at a gate. They are long enough for a
-// stalled machine, and expire when a test advances the clock by a minute.
+// These timeouts keep running in real time while a test pauses a write. They are long enough not to
+// expire on a stalled machine. A test makes them expire by advancing the clock by a minute.
 const (
 	putTimeout = 50 * time.Second
 	intentTerm = 55 * time.Second
@@ -159,5 +159,6 @@ func (w *world) keysBelow(part string) []string {
 	return out
 }
 
-// synchronously makes a sweep finish its work before it returns.
+// The function "synchronously" calls f directly. Pass it to sweep, so that sweep finishes its work
+// before it returns.
 func synchronously(f func()) { f() }

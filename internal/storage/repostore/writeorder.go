@@ -39,7 +39,8 @@ func ticketFrom(ctx context.Context) *writequeue.Ticket {
 // acquire waits until the write has exclusive use of a record and holds the given number of the
 // account's slots.
 func (m *mount) acquire(ctx context.Context, key atproto.Key, slots int) (waited bool, err error) {
-	// The host is part of the name, because any PDS can claim to host a DID.
+	// The account's name in the queue includes the host name of the PDS. Any PDS can claim to store
+	// a DID's repository, and must not be able to fill the queue of the real account.
 	waited, err = ticketFrom(ctx).Acquire(ctx, writequeue.Request{Account: m.Repo.Host() + " " + m.Repo.DID(), Record: key.Path(), Slots: slots})
 	if errors.Is(err, writequeue.ErrTimeout) {
 		err = fmt.Errorf("%w to %s: %w, try again", ErrContended, m.Repo.DID(), err)
@@ -78,8 +79,8 @@ func (u *update) awaitObject(ctx context.Context) error {
 	return err
 }
 
-// publishInTurn calls publishOne with the lowest priority. If the object changes while the write
-// waits, the same turn is used for the new status.
+// publishInTurn calls publishOne with the lowest priority in the write queue. If the object changes
+// while the write waits, the write publishes the new status without queueing again.
 func (s *Store) publishInTurn(ctx context.Context, ref objectdb.Ref, recent bool) error {
 	ctx, release := s.hub.withTicket(ctx, writequeue.Status)
 	defer release()
@@ -91,8 +92,8 @@ func (s *Store) publishInTurn(ctx context.Context, ref objectdb.Ref, recent bool
 }
 
 // backOff waits before attempt i+1 of a write. The delay does not grow for a write that already has
-// its turn. With a growing delay, that write would lose every race against the next writer of
-// another replica.
+// its turn in the queue. If the delay grew, a writer on another replica would always take the
+// intent first, and this write would never succeed.
 func (s *Store) backOff(ctx context.Context, i int) error {
 	if ticketFrom(ctx).Holding() {
 		i = 0
@@ -120,8 +121,8 @@ func (s *Store) awaitIntent(ctx context.Context, ref objectdb.Ref, it *objectdb.
 }
 
 // abandoned reports whether an intent's owner has responded to its client or has timed out. A
-// writer must not keep its turn while it waits for such an intent, because private writes can
-// bypass the intent.
+// writer that waits for such an intent must give up its turn in the queue. Private writes are
+// allowed to bypass the intent, and would otherwise be stuck behind that writer.
 func (s *Store) abandoned(ref objectdb.Ref, it *objectdb.Intent) bool {
 	return it.Released || s.db.Expired(ref, it)
 }
@@ -157,7 +158,8 @@ func (s *Store) pollIntent(ctx context.Context, m *mount, ref objectdb.Ref, uri 
 		if s.hub.step("pause") {
 			continue
 		}
-		// Another replica starts its next write within milliseconds, so polling would rarely find the record free.
+		// Also watch for the deletion of the intent. Another replica may take a new intent within
+		// milliseconds of that deletion, so polling alone would rarely find the record unlocked.
 		if deleted == nil {
 			deleted = s.db.WatchIntent(ctx, ref)
 		}

@@ -79,7 +79,8 @@ func (r *replica) putMarketRecord(ctx context.Context, rkey string) error {
 	return err
 }
 
-// The reference PDS fails some writes with an unknown outcome if a repository gets too many at once.
+// A burst of creates must not reach the PDS all at once. If a repository gets too many concurrent
+// writes, the reference PDS fails some of them with an unknown outcome.
 func TestBurstOfCreatesDoesNotOverloadThePDS(t *testing.T) {
 	t.Parallel()
 	a, _, _ := newReplicaPair(t)
@@ -114,8 +115,8 @@ func TestUsersWriteBeforeTheMarketAndThePublisher(t *testing.T) {
 	if intents := a.keysBelow("intents"); len(intents) != writequeue.Slots {
 		t.Errorf("waiting writes have taken intents: %q", intents)
 	}
-	// A private write does not wait in the queue. The publisher, which is waiting there, later
-	// publishes the new status.
+	// A private write does not wait in the queue. The publisher's write is already waiting in the
+	// queue, and publishes the new status when it gets its turn.
 	if err := a.setPhase(a.ctx(), "o", "Second"); err != nil {
 		t.Fatal(err)
 	}

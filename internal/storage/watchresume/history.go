@@ -52,8 +52,8 @@ func newHistory(etcd clientv3.Watcher, prefix string) *history {
 	return &history{etcd: etcd, prefix: prefix, bounds: resumeBounds, scan: make(chan struct{}, 1)}
 }
 
-// unchanged reports whether the resource had no changes in the revision range (from, to]. It
-// returns false if that cannot be determined.
+// The "unchanged" method reports whether the resource had no changes in the revision range (from,
+// to]. It returns false if that cannot be determined.
 func (h *history) unchanged(ctx context.Context, from, to int64) bool {
 	if unchanged, known := h.known(from, to); known {
 		return unchanged
@@ -68,7 +68,7 @@ func (h *history) unchanged(ctx context.Context, from, to int64) bool {
 	case <-ctx.Done():
 		return false
 	}
-	// The previous scan may have covered this range.
+	// The scan that this call waited for may have covered this range.
 	if unchanged, known := h.known(from, to); known {
 		return unchanged
 	}
@@ -82,7 +82,8 @@ func (h *history) unchanged(ctx context.Context, from, to int64) bool {
 	return known && unchanged
 }
 
-// known returns the result of the unchanged method if that result can be determined without a scan.
+// The "known" method answers the same question as unchanged(), but uses only cached results. Its
+// second result is false if a scan is needed.
 func (h *history) known(from, to int64) (unchanged, known bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -15,8 +15,8 @@ const MaxRepositories = 1000
 // repositories beyond MaxRepositories. It is not a valid workspace name.
 const Others = "*"
 
-// bounded sorts repositories, merges duplicates, and merges all repositories beyond MaxRepositories
-// into one entry. n is the number of distinct repositories.
+// The function "bounded" sorts repositories, merges duplicates, and merges all repositories beyond
+// MaxRepositories into one entry. n is the number of distinct repositories.
 func bounded(all []Repository) (out []Repository, n int) {
 	slices.SortStableFunc(all, func(a, b Repository) int {
 		return cmp.Or(strings.Compare(a.Workspace, b.Workspace), strings.Compare(a.Name, b.Name))

@@ -49,7 +49,7 @@ func Catalog() []Entry {
 	return out
 }
 
-// add adds a metric to the catalog and returns the metric's full name.
+// add appends a metric to the catalog and returns the metric's full name.
 func add(kind, name, help string, labels []string) string {
 	e := Entry{Name: namespace + "_" + name, Type: kind, Labels: slices.Sorted(slices.Values(labels)), Help: help}
 	entries = append(entries, e)

@@ -10,10 +10,11 @@ type RejectionReason string
 
 // Reasons for rejecting a request.
 const (
-	// RejectedNoCertificate means that a request on kcp's path had no client certificate.
+	// RejectedNoCertificate means that a request on the path for kcp shards had no client
+	// certificate.
 	RejectedNoCertificate RejectionReason = "no_certificate"
-	// RejectedCertificate means that a request on kcp's path had a client certificate that does not
-	// belong to a kcp shard.
+	// RejectedCertificate means that a request on the path for kcp shards had a client certificate
+	// that does not belong to a shard.
 	RejectedCertificate RejectionReason = "certificate"
 	// RejectedName means that a certificate from the shard CA does not have an allowed shard name.
 	RejectedName RejectionReason = "name"

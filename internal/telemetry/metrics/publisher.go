@@ -16,6 +16,5 @@ func Published(ok bool) {
 	publisherWrites.WithLabelValues(result).Inc()
 }
 
-// Coalesced counts a status change that needed no write of its own, because it was merged into the
-// write for an earlier change.
+// Coalesced counts a status change that was published in the same write as an earlier change.
 func Coalesced() { publisherCoalesced.WithLabelValues().Inc() }

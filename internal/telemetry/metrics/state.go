@@ -33,7 +33,8 @@ type State struct {
 	// IntentsLive and IntentsExpired are the numbers of open intents at the last scan.
 	IntentsLive, IntentsExpired int
 	// Publishing is true if this replica publishes statuses. Unpublished is the number of objects
-	// that are waiting to be published, and OldestUnpublished is the longest wait.
+	// whose status is waiting to be published. OldestUnpublished is how long the oldest of those
+	// statuses has waited.
 	Publishing        bool
 	Unpublished       int
 	OldestUnpublished time.Duration

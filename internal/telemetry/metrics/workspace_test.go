@@ -39,8 +39,9 @@ func TestSeriesOfWorkspaces(t *testing.T) {
 	}
 }
 
-// TestWorkspacesBeyondTheBound checks that workspaces beyond the limit share one series until
-// another series becomes free, and that a workspace that still exists keeps its own series.
+// TestWorkspacesBeyondTheBound checks that the workspaces beyond MaxWorkspaces share one series
+// until another series becomes free. It also checks that a workspace keeps its own series for as
+// long as the workspace exists.
 func TestWorkspacesBeyondTheBound(t *testing.T) {
 	t.Parallel()
 	s, now := seriesAllocator{limit: 2}, time.Now()

@@ -149,8 +149,8 @@ func Start(t testing.TB, o Options) *Dev {
 	return d
 }
 
-// settle waits until the AtprotoRepo is ready and its objects can be listed. The dev server also
-// waits for this, but gives up after ten seconds.
+// settle waits until the AtprotoRepo is ready and its objects can be listed. The dev server waits
+// for the same state at startup, but only for ten seconds.
 func (d *Dev) settle(t testing.TB) {
 	t.Helper()
 	api := d.Client.SocialwebV1alpha1()

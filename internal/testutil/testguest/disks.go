@@ -34,8 +34,8 @@ func Disks(t testing.TB, dir string) []string {
 }
 
 // isGarbage reports whether a disk is in the directory of kept disks but has no kept.json file. The
-// provider removes such a disk in the background, and creating a file in it would make that removal
-// fail.
+// provider removes such a disk in the background. If Disks wrote an identifier file to the disk,
+// that removal would fail.
 func isGarbage(dir, disk string) bool {
 	_, err := os.Stat(filepath.Join(disk, "kept.json"))
 	return err != nil && filepath.Dir(filepath.Dir(disk)) == filepath.Join(dir, "kept")

@@ -110,7 +110,8 @@ func (g *Guest) Start(t testing.TB) {
 		if err != nil {
 			return err
 		}
-		// A killed guest's listener can still accept a connection, but it sends no SSH banner.
+		// The listener of a killed guest can still accept a connection, but sends no SSH banner.
+		// Wait for the banner to be sure that the new guest is serving.
 		deadlineErr := conn.SetDeadline(time.Now().Add(testwait.Timeout))
 		_, err = conn.Read(make([]byte, 1))
 		return errors.Join(deadlineErr, err, conn.Close())
@@ -163,8 +164,8 @@ func (g *Guest) Wait(t testing.TB) int {
 	}
 }
 
-// End returns the record that the guest wrote when it powered itself off, or nil if it has not
-// powered off.
+// End returns the exit information that the guest wrote when it powered itself off, or nil if it
+// has not powered off.
 func (g *Guest) End(t testing.TB) *guest.End {
 	t.Helper()
 	end, err := guest.ReadEnd(filepath.Join(g.Dir, "state"))

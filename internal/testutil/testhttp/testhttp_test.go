@@ -117,7 +117,8 @@ func TestAnswer(t *testing.T) {
 	}
 }
 
-// Unmarshal returns a failure Status as an error, even if its fields would fit the target.
+// If the body is a Status that reports a failure, Unmarshal returns an error, even if the body
+// could be decoded into the target.
 func TestUnmarshal(t *testing.T) {
 	var o struct{ Status string }
 	err := Unmarshal([]byte(conflict), &o)
@@ -197,7 +198,7 @@ func TestWatch(t *testing.T) {
 	if got := <-whole; len(got) != 1 {
 		t.Errorf("events = %v, want 1", got)
 	}
-	// Unread events do not block the watch or the test from ending.
+	// Events that nobody reads do not keep the watch or the test from ending.
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	full := &Watch{events: make(chan Event)}

@@ -182,7 +182,7 @@ func (k *KCP) store(resource string, obj *unstructured.Unstructured) {
 }
 
 // replicateReferences creates a ClusterCachedResource for the objects that the APIExports
-// reference, unless admission rejects it.
+// reference. It skips a ClusterCachedResource that admission rejects.
 func (k *KCP) replicateReferences() {
 	if k.version != V033 {
 		return

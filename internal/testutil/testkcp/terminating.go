@@ -39,8 +39,8 @@ func (s *Shard) Awaited(ws string) []string {
 	return slices.Clone(s.deleted[ws])
 }
 
-// terminating returns the path of the virtual workspace for the terminator constant. That virtual
-// workspace lists the workspaces whose deletion waits for the terminator.
+// The terminating method returns the path of the virtual workspace that belongs to the APIExport's
+// terminator. That virtual workspace lists the workspaces whose deletion waits for the terminator.
 func (s *Shard) terminating() string {
 	shard, _, _ := strings.Cut(s.root, "/services/")
 	return shard + "/services/terminatingworkspaces/" + terminator

@@ -14,8 +14,8 @@ import (
 	"testing"
 )
 
-// Client is a plain XRPC client for one account. It shares no code with the server and bypasses any
-// proxy. It logs in at the first call that requires a session.
+// Client is a plain XRPC client for one account. It shares no code with the API server and bypasses
+// any test proxy. It logs in at the first call that requires a session.
 type Client struct {
 	Account
 	pds string // the base URL of the PDS

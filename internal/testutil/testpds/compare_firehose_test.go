@@ -9,8 +9,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// both runs f against the embedded PDS and the reference PDS, and compares the strings that f
-// returns.
+// both() runs f once against the embedded PDS and once against the reference PDS, and compares the
+// strings that f returns.
 func both(t *testing.T, o Options, f func(p *peer) []string) {
 	t.Helper()
 	var texts [][]string
@@ -22,13 +22,13 @@ func both(t *testing.T, o Options, f func(p *peer) []string) {
 	}
 }
 
-// live returns a firehose subscription that is known to be active. The reference PDS activates a
-// subscription some time after accepting the connection, so this function writes probe records
-// until the subscription delivers one.
+// live() returns a firehose subscription that is known to be active. The reference PDS activates a
+// subscription some time after accepting the connection, so live() writes dummy records, called
+// probes, until the subscription delivers one.
 //
-// A burst of probes would overflow a small buffer, so the function waits for each probe on the
-// stream passed as its argument, which must miss no events. The final state of the repository does
-// not depend on the number of probes.
+// A burst of probes would overflow a small buffer. After each probe, live() therefore waits until
+// the probe arrives on the given stream, which must miss no events. The final state of the
+// repository does not depend on the number of probes.
 func (p *peer) live(sure *stream) *stream {
 	p.t.Helper()
 	s := p.subscribe("")
@@ -68,7 +68,7 @@ func (s *stream) skip(part string) {
 	}
 }
 
-// probe reports whether an event comes from a probe record that the live method wrote.
+// probe reports whether an event concerns the dummy record that live() writes.
 func probe(text string) bool { return strings.Contains(text, infraCollection+"/probe ") }
 
 // TestFirehoseAsReference checks that the embedded PDS and the reference PDS send the same events,

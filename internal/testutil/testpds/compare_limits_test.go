@@ -9,8 +9,9 @@ import (
 )
 
 // limitText describes a response's rate limit headers in a form that can be compared between PDSes.
-// The reset time is reduced to whether it is plausible. The remaining points of the general limit
-// are given relative to the first response, because creating the accounts also uses some points.
+// Of the reset time, it reports only whether the time is plausible. It reports the remaining points
+// of the general limit relative to the first response, because creating the accounts has already
+// used some points.
 func (p *peer) limitText(a answer) string {
 	reset, _ := strconv.ParseInt(a.header.Get("RateLimit-Reset"), 10, 64)
 	ahead := time.Until(time.Unix(reset, 0))

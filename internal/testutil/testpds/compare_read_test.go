@@ -10,8 +10,9 @@ func query(name, call string) step {
 	return step{name: name, run: func(p *peer) answer { p.as(""); return p.get(call) }}
 }
 
-// readSteps compare com.atproto.repo.getRecord, listRecords and describeRepo. They begin by
-// deleting the record that putSteps created with a random key.
+// readSteps returns the steps that compare com.atproto.repo.getRecord, listRecords and
+// describeRepo. One of the earlier putSteps creates a record with a random key, so these steps
+// begin by deleting that record.
 func readSteps() []step {
 	const get, list = "com.atproto.repo.getRecord?", "com.atproto.repo.listRecords?"
 	const in = "&collection=" + infraCollection

@@ -13,8 +13,8 @@ import (
 	"github.com/ipld/go-car"
 )
 
-// random lists the fields whose values differ between runs. Only their presence and type are
-// compared.
+// random lists the fields that have different values in each run. The comparison checks only that
+// such a field is present and has the same type.
 var random = map[string]bool{
 	"rev": true, "accessJwt": true, "refreshJwt": true, "head": true, "createdAt": true,
 	"password": true, "didDoc": true, "version": true,

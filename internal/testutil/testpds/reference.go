@@ -131,8 +131,8 @@ func (o Options) args() []string {
 }
 
 // ports returns the arguments that set the ports of the PDS and of its did:plc directory. If
-// DataDir has no saved ports yet, it reserves ports for this process, so that they are still free
-// when the PDS restarts.
+// DataDir has no saved ports yet, the method reserves new ports for this process. The reservation
+// keeps the ports free until the PDS restarts.
 func (o Options) ports() ([]string, error) {
 	var args []string
 	if o.Port != 0 {

@@ -24,9 +24,9 @@ type Options struct {
 	// Port is the port to listen on. Zero selects the port that was last used with DataDir, or a
 	// free port.
 	Port int
-	// PLCURL is the URL of the did:plc directory of another PDS, which may still be starting. If
-	// PLCURL is empty, the PDS runs its own directory on PLCPort, or on a free port if PLCPort is
-	// zero. Both fields apply only to the reference PDS.
+	// PLCURL is the URL of another PDS's did:plc directory. That PDS may still be starting. If
+	// PLCURL is empty, the new PDS runs its own directory on PLCPort, or on a free port if PLCPort
+	// is zero. Both fields apply only to the reference PDS.
 	PLCURL  string
 	PLCPort int
 	// PublicURL is the PDS's URL in the DID documents of its accounts. It defaults to the listening

@@ -20,9 +20,9 @@ const (
 	tries = 100
 )
 
-// claims holds a UDP socket for each port number that this process has allocated. The sockets stay
-// open until the process exits, so that other test processes cannot allocate the same port while
-// its server is stopped.
+// claims holds a UDP socket for each port number that this process has allocated. The socket marks
+// the TCP port with the same number as taken. It stays open until the process exits, so that other
+// test processes cannot allocate the port while the test server is stopped.
 var claims struct {
 	sync.Mutex
 	held []net.PacketConn

@@ -34,8 +34,8 @@ func (s *Server) Proxy(t testing.TB) *Proxy {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// In the query mode "exec", each request contains the text of its statements, which Silence
-	// matches.
+	// In the query mode "exec", each request contains the text of its SQL statements. The Silence
+	// method needs that text to recognize a request.
 	p := &Proxy{DSN: fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable&default_query_exec_mode=exec", l.Addr())}
 	var running sync.WaitGroup
 	running.Go(func() {

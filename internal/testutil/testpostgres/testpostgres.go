@@ -78,7 +78,8 @@ func newServer() (*Server, error) {
 
 func (s *Server) data() string { return filepath.Join(s.dir, "data") }
 
-// credential returns the user that runs the programs if the test runs as root, and nil otherwise.
+// credential returns the Unix user under which to run the PostgreSQL programs. It returns nil
+// unless the test runs as root.
 func credential() *syscall.Credential {
 	if os.Getuid() != 0 {
 		return nil

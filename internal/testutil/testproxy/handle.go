@@ -70,9 +70,9 @@ func (p *Proxy) handle(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// passSession forwards a response, and marks the tokens of a new session as valid. This is needed
-// because a PDS that derives its tokens from the time can issue a revoked token again within the
-// same second.
+// passSession forwards a response, and marks the tokens of a new session as valid. A PDS that
+// derives its tokens from the time can issue the same token twice within one second. The proxy may
+// already have revoked that token, and would otherwise reject the new session.
 func (p *Proxy) passSession(method string) responder {
 	if method != "com.atproto.server.createSession" {
 		return pass

@@ -2,7 +2,8 @@ package testproxy
 
 import "testing"
 
-// AwaitAnswers waits for a request in flight, and returns immediately if a method has none.
+// AwaitAnswers waits for a request that is in flight. It returns immediately if no request for the
+// given method is in flight.
 func TestAwaitAnswers(t *testing.T) {
 	b, p, client := start(t)
 	p.AwaitAnswers(record)

@@ -190,8 +190,8 @@ func (p *Proxy) stopLocked() {
 }
 
 // The track method maintains the set of open connections, which stopLocked resets. The HTTP server
-// does not report when a hijacked connection closes, so the handler of such a connection calls the
-// release method.
+// does not report when a hijacked connection closes, so the handler of such a connection must call
+// release() to remove it from the set.
 func (p *Proxy) track(c net.Conn, s http.ConnState) {
 	switch s {
 	case http.StateNew:

@@ -32,8 +32,8 @@ func (p *Proxy) stream(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer p.release(down.NetConn())
-	// Count this stream in the WaitGroup, unless Close is already waiting. This keeps the counter
-	// above zero when the relay method adds its own goroutines, as WaitGroup requires.
+	// Add this stream to the WaitGroup, unless Close is already waiting. relay() later adds its own
+	// goroutines, and a WaitGroup allows Add during Wait only while its counter is above zero.
 	p.mu.Lock()
 	closed := p.closed
 	if !closed {

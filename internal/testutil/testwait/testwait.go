@@ -10,8 +10,8 @@ import (
 // only a failing test waits that long.
 const Timeout = 2 * time.Minute
 
-// The polling interval equals the duration of the last check, within these bounds, so that polling
-// never dominates a server's load.
+// The pause between two polls is as long as the last poll took, within these bounds. Slow polls are
+// therefore spaced out, and never cause most of a server's load.
 const (
 	shortest = 10 * time.Millisecond
 	longest  = 100 * time.Millisecond
@@ -31,8 +31,9 @@ func Within(t testing.TB, timeout time.Duration, what string, ok func() error) {
 	}
 }
 
-// The until function polls ok until it succeeds or the end time has passed. It gives up only after
-// a failed call that started after the end time.
+// The until function polls ok until ok succeeds or the end time has passed. A single slow call can
+// use up all of the time, so the function gives up only when a call that started after the end time
+// fails.
 func until(end time.Time, ok func() error) error {
 	for {
 		begin := time.Now()

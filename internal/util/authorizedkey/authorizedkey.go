@@ -3,9 +3,9 @@ package authorizedkey
 
 import "regexp"
 
-// Line returns an authorized_keys line that accepts the certificates that an SSH certificate
-// authority issues for one principal. The principal is the record key of the rfp for which the
-// guest's disk is created.
+// Line returns an authorized_keys line that trusts an SSH certificate authority. The line accepts
+// only certificates for the given principal. The principal is the record key of the rfp for which
+// the guest's disk is created.
 func Line(principal, authority string) string {
 	return `cert-authority,principals="` + principal + `" ` + authority
 }

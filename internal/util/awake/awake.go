@@ -44,8 +44,8 @@ func QueueClock(c clock.WithTicker) clock.WithTicker {
 	return &queueClock{WithTicker: c, last: c.Now()}
 }
 
-// minSetBack is the smallest difference that counts as setting the wall clock back. It exceeds the
-// normal jitter between the wall and monotonic clocks.
+// minSetBack is how far the wall clock must fall behind the monotonic clock to count as having been
+// set back. It exceeds the normal jitter between the two clocks.
 const minSetBack = time.Second
 
 type queueClock struct {

@@ -26,7 +26,8 @@ type WorkerPool[K comparable] struct {
 	Workspace func(K) string
 	// Do processes an item. It may requeue the item, but must not call Done.
 	Do func(context.Context, K)
-	// Workers is the number of workers, and the limit on running items per workspace.
+	// Workers is the number of workers. It is also the maximum number of items that one workspace
+	// can have running.
 	Workers int
 	// Clock measures DetachAfter.
 	Clock clock.WithTicker

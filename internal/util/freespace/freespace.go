@@ -5,7 +5,8 @@ package freespace
 
 import "syscall"
 
-// The floor is an eighth of the file system, but at most maxFloor bytes.
+// Guests must leave an eighth of the file system free, or maxFloor bytes if that is less. This
+// amount is called the floor.
 const floorFraction, maxFloor = 8, 512 << 20
 
 // Space describes a file system. Total and Free are in bytes. Free excludes the space that is

@@ -14,10 +14,10 @@ import (
 const (
 	// ConditionReconciling means that the object can still reach its desired state by itself.
 	ConditionReconciling = "Reconciling"
-	// ConditionStalled means that a person must act. If another object of the same Helm release can
-	// fix the problem, as with a missing Secret, use Reconciling instead. Such a fix does not
-	// change this object's generation, so an outdated Stalled condition would fail the Helm release
-	// that contains the fix.
+	// ConditionStalled means that a person must act. Use Reconciling instead if another object of
+	// the same Helm release can fix the problem. For example, an upgrade of the Helm release can
+	// add a missing Secret. That fix does not change this object's generation, so an old Stalled
+	// condition would still appear current. Helm would see that condition and fail the upgrade.
 	ConditionStalled = "Stalled"
 )
 
@@ -46,8 +46,9 @@ func Reconciling(reason, message string) Verdict {
 // Stalled returns the verdict for an object that needs a person's attention.
 func Stalled(reason, message string) Verdict { return Verdict{ConditionStalled, reason, message} }
 
-// Unobserved returns the verdict for a spec that no controller has seen. It must be explicit, because
-// kstatus treats an object without conditions and without observedGeneration as current.
+// Unobserved returns the verdict for a spec that no controller has seen yet. A new object needs
+// this verdict, because kstatus treats an object as healthy if it has neither conditions nor an
+// observedGeneration.
 func Unobserved() Verdict {
 	return Reconciling("NotObserved", "no controller has processed this spec yet; if this persists, check that the controllers are running")
 }

@@ -2,7 +2,8 @@ package origin
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// ReasonRestored is the reason of the condition Diverged on a ComputeContract that is a copy of an earlier one.
+// ReasonRestored is the reason for the Diverged condition if a ComputeContract is a restored copy
+// of an earlier ComputeContract.
 const ReasonRestored = "Restored"
 
 // Messages for ReasonRestored.

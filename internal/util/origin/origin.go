@@ -19,8 +19,9 @@ const Annotation = "infra.socialweb.computer/origin"
 // existed at its creation. A record for the same deployment may already exist.
 const AnnotationNoDefaultRepo = "infra.socialweb.computer/no-default-repo"
 
-// In returns the UID from the origin annotation, or "" if the annotation is missing or has another
-// name. An exported object that is recreated under another name therefore counts as a new object.
+// In returns the UID from the origin annotation. It returns "" if the annotation is missing, or if
+// the NAME in the annotation differs from the given name. An exported object that is recreated
+// under another name therefore counts as a new object.
 func In(annotations map[string]string, name string) types.UID {
 	if uid, found := strings.CutPrefix(annotations[Annotation], name+"/"); found {
 		return types.UID(uid)
@@ -34,8 +35,8 @@ func Restored(o metav1.Object) bool {
 	return uid != "" && uid != o.GetUID()
 }
 
-// Record sets the origin annotation to the object's name and UID, unless the annotation already has
-// that name.
+// Record sets the origin annotation to the object's name and UID. It does nothing if the annotation
+// already contains the object's name.
 func Record(o metav1.Object) {
 	if In(o.GetAnnotations(), o.GetName()) != "" {
 		return

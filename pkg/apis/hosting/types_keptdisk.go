@@ -23,7 +23,7 @@ type KeptDisk struct {
 	// host is the machine that stores the disk. It is set only if the provider stores its guests on
 	// one machine.
 	Host string
-	// size is the size of the disk's guest.
+	// size is the size of the guest that had the disk.
 	Size GuestSize
 	// usedBytes is the space that the disk occupies. It is 0 if that is unknown.
 	UsedBytes int64

@@ -30,7 +30,7 @@ type ManagedDeploymentLeaseSpec struct {
 	LedgerToken int64
 	// fencingToken identifies the lease to renew or release. Omit it to acquire a new lease.
 	FencingToken int64
-	// release requests the release of the lease if it is true.
+	// release, if true, asks the server to release the lease.
 	Release bool
 }
 

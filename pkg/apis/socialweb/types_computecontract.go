@@ -87,7 +87,7 @@ type ComputeContractSpec struct {
 	// ports lists the TCP ports that the guest exposes in addition to SSH, at most 32, with unique names.
 	// Each port is reachable at the endpoint with the same name.
 	Ports []ContractPort
-	// release requests the release of the contract and its guest if it is true. It cannot be
+	// release, if true, asks the fulfiller to release the contract and its guest. It cannot be
 	// changed back to false.
 	Release bool
 	// ttlSecondsAfterFinished is how long the object is kept after it becomes Released or Failed, in

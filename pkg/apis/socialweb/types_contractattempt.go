@@ -57,8 +57,8 @@ type ContractAttempt struct {
 	// failedBidders lists the accounts (DIDs) that failed to fulfill the contract in this or an earlier
 	// attempt, at most 64. They are excluded from later attempts.
 	FailedBidders []string
-	// Subject identifies the contract in the award. It is absent if no deployment owns the
-	// ComputeContract.
+	// subject tells readers of the award which contract the guest is for. It is absent if no
+	// deployment owns the ComputeContract.
 	Subject *AwardSubject
 	// power contains the power settings that are published in the award. It is absent if all values
 	// are the defaults.

@@ -21,9 +21,9 @@ const (
 	ConditionStatusContested = "StatusContested"
 )
 
-// SetCondition sets a condition that the storage owns. These conditions describe the record, so
-// they have no observedGeneration. If they had one, they would appear outdated after the next spec
-// change, and `kubectl wait` would ignore them.
+// SetCondition sets a condition that the storage owns. Such a condition describes the record and
+// not the spec, so it has no observedGeneration. With an observedGeneration, the condition would
+// appear outdated after the next spec change, and `kubectl wait` would ignore it.
 func (t *Translator) SetCondition(obj runtime.Object, c metav1.Condition) {
 	conditions := t.mapper.Conditions(obj)
 	if conditions == nil {
@@ -43,8 +43,8 @@ func (t *Translator) ClearCondition(obj runtime.Object, kind, reason, message st
 }
 
 // ConflictCondition returns the SyncConflict condition for a write that conflicted with an external
-// edit. base is the resourceVersion that the write was based on, and cid is the record's CID after
-// the edit.
+// edit. The base argument is the resourceVersion that the write was based on. The cid argument is
+// the record's CID after the edit.
 func ConflictCondition(base, cid string) metav1.Condition {
 	return metav1.Condition{
 		Type: ConditionSyncConflict, Status: metav1.ConditionTrue, Reason: "RecordWon",

@@ -24,7 +24,8 @@ type Translator struct {
 	clock  clock.Clock
 }
 
-// New returns a Translator. The clock provides the timestamps of conditions and of syncedAt.
+// New returns a Translator. The clock provides the timestamps for conditions and for
+// status.record.syncedAt.
 func New(m Mapper, c clock.Clock) *Translator { return &Translator{m, c} }
 
 // canonical returns the RFC 8785 JSON encoding of a value in the atproto data model.

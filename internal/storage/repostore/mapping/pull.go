@@ -15,8 +15,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// Pull updates obj's declaration and st from the record. An invalid record changes only the stamp
-// and the RecordValid condition, so the object keeps its last valid declaration.
+// Pull copies the record's declaration into obj, and updates the stamp st to match the record. An
+// invalid record changes only the stamp and the RecordValid condition, so the object keeps its last
+// valid declaration.
 func (t *Translator) Pull(obj runtime.Object, st *objectdb.Stamp, rec *atproto.Record, rev string) error {
 	st.CID, st.Rev, st.Held, st.HoldReason = rec.CID, rev, false, ""
 	uri, _ := objectdb.ParseURI(st.URI)
@@ -42,8 +43,8 @@ func (t *Translator) Pull(obj runtime.Object, st *objectdb.Stamp, rec *atproto.R
 	return t.SetRecordStatus(obj, *st, Pulled)
 }
 
-// decodeRecord sets obj's declaration from the record. A record with a nil Value exists, but its
-// bytes are not valid in the atproto data model.
+// decodeRecord sets obj's declaration from the record. If rec.Value is nil, the record exists but
+// its bytes are not valid in the atproto data model.
 func (t *Translator) decodeRecord(rkey string, rec *atproto.Record, obj runtime.Object) (map[string]any, error) {
 	if t.IsIndex(rkey, rec) {
 		return nil, &InvalidRecordError{Field: "index", Reason: "the record is the account's index, not a deployment"}

@@ -124,7 +124,8 @@ func (d *DB) Each(ctx context.Context, prefix string, f func(key string, value [
 // for dependents, and every transaction that creates or binds an object requires that key to be
 // absent. The key contains the UID, so it does not affect a new object with the same name.
 
-// ClosingTerm is the lease duration of a closing key. It is much longer than any replica can lag.
+// ClosingTerm is the lease duration of a closing key. It is much longer than any replica takes to
+// learn of the deletion.
 const ClosingTerm = time.Hour
 
 // MarkClosing writes or renews the closing key of an AtprotoRepo or a collection, so that every

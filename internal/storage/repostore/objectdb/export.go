@@ -31,8 +31,8 @@ type Export struct {
 	Fenced bool
 }
 
-// Fenced reports whether a repository has a fence, which means that one of its views was deleted at
-// some time.
+// Fenced reports whether a repository has a fence key. The key exists if any view of the repository
+// was ever deleted.
 func (d *DB) Fenced(ctx context.Context, ws, did string) (bool, error) {
 	return d.Exists(ctx, d.Keys.Fence(ws, did))
 }
@@ -88,7 +88,7 @@ func (t *Table) PutExported(ctx context.Context, v *ExportedView) (revision int6
 }
 
 // Holds returns ErrMoved if any of the conditions is false. A caller that has decided to write
-// nothing uses it to check that the basis of that decision is still current.
+// nothing calls Holds to check that the keys on which it based that decision have not changed.
 func (t *Table) Holds(ctx context.Context, cmps []clientv3.Cmp) error {
 	resp, err := t.Txn(ctx, "full", cmps, nil)
 	if err == nil && !resp.Succeeded {

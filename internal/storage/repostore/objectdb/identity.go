@@ -18,11 +18,12 @@ import (
 type Identity struct {
 	Name string    `json:"name"`
 	UID  types.UID `json:"uid"`
-	// Owner is the UID of the object's controller. It lets a collection adopt its children again
-	// after the views are lost.
+	// Owner is the UID in the object's controller reference. It lets a collection adopt its
+	// children again after the views are lost.
 	Owner types.UID `json:"owner,omitempty"`
-	// Seen is the time at which the record was first served. Storing it here keeps the timestamps
-	// that are derived from it unchanged when the view is rebuilt.
+	// Seen is the time at which the record was first served. Some timestamps of the object are
+	// derived from this time. It is stored in the identity so that those timestamps stay the same
+	// when the view is rebuilt.
 	Seen time.Time `json:"seen,omitzero"`
 }
 
@@ -45,8 +46,9 @@ func DecodeIdentity(value []byte) (*Identity, error) {
 	return id, nil
 }
 
-// identityOps returns the operations that update the identity in the same transaction as the view's
-// stamp. The last argument is the record's identity from before the views were lost, or nil.
+// identityOps returns the operations that update a record's identity. They must run in the
+// transaction that writes the view's stamp. The last argument is the record's identity from before
+// the views were lost, or nil.
 func (t *Table) identityOps(ref Ref, before, after Stamp, obj runtime.Object, was *Identity) []clientv3.Op {
 	if before.URI == after.URI {
 		return nil

@@ -25,18 +25,21 @@ const (
 	OpDelete Operation = "delete"
 )
 
-// Intent is the lock on one record. The intent's owner may put or delete the record. The intent
-// contains everything that another replica needs to finish the write.
+// Intent is the lock on one record. The writer that created the intent is called its owner, and may
+// put or delete the record. The intent contains everything that another replica needs to finish the
+// write.
 type Intent struct {
 	Op Operation `json:"op"`
 	// Nonce uniquely identifies this write (invariant I3 in package repostore).
 	Nonce string `json:"nonce"`
 	// URI is the record's AT URI.
 	URI string `json:"uri"`
-	// Base and Target are the record's CIDs before and after the write. Empty means no record.
+	// Base and Target are the record's CIDs before and after the write. An empty CID means that the
+	// record does not exist.
 	Base   string `json:"base,omitempty"`
 	Target string `json:"target,omitempty"`
-	// BaseRevision is the view's mod revision when the intent was taken. Zero means no view.
+	// BaseRevision is the view's mod revision when the intent was taken. It is zero if the view did
+	// not exist.
 	BaseRevision int64 `json:"baseRevision"`
 	// Released is true if the owner has responded to its client without knowing the outcome.
 	Released bool `json:"released,omitempty"`
@@ -51,7 +54,8 @@ type Intent struct {
 	// could expire early under load, while the put is still in flight.
 	Deadline time.Time `json:"deadline"`
 
-	// The mod revisions of the intent, and of the repository's watermark when the intent was taken.
+	// ModRevision is the intent's own mod revision. The other field is the mod revision that the
+	// repository's watermark had when the intent was taken.
 	ModRevision int64 `json:"-"`
 	Watermark   int64 `json:"-"`
 }
@@ -119,8 +123,9 @@ func (t *Table) Intended(ctx context.Context, ref Ref, it *Intent) (runtime.Obje
 	return runtime.Decode(t.codec, data)
 }
 
-// DropIntent abandons a write. held is false if another caller already settled the intent. A put that is
-// still in flight may commit later, and is then treated as an external edit.
+// DropIntent abandons a write by deleting its intent. The result named held is false if another
+// caller has already settled the intent. A put that is still in flight may commit later. Such a put
+// is treated as an external edit.
 func (t *Table) DropIntent(ctx context.Context, ref Ref, it *Intent) (held bool, err error) {
 	key := t.Keys.Intent(ref)
 	resp, err := t.Txn(ctx, "dropIntent", []clientv3.Cmp{at(key, it.ModRevision)}, []clientv3.Op{clientv3.OpDelete(key)})
@@ -142,9 +147,9 @@ func (t *Table) WatchIntent(ctx context.Context, ref Ref) <-chan struct{} {
 	return deleted
 }
 
-// Disown marks an intent whose owner has responded to its client without knowing the outcome. The
-// lock remains until the intent is settled. Errors are ignored, because the deadline eventually has
-// the same effect.
+// Disown marks an intent to show that its owner has responded to the client without knowing the
+// outcome of the write. The record stays locked until the intent is settled. Errors are ignored,
+// because the intent eventually expires, which has the same effect as the mark.
 func (t *Table) Disown(ctx context.Context, ref Ref, it *Intent) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), t.putTimeout)
 	defer cancel()
@@ -159,9 +164,10 @@ func (t *Table) Disown(ctx context.Context, ref Ref, it *Intent) {
 	_, _ = t.Txn(ctx, "release", []clientv3.Cmp{at(key, it.ModRevision)}, []clientv3.Op{clientv3.OpPut(key, string(value))})
 }
 
-// CanBypass reports whether a private write may bypass sn's intent. That is allowed if the intent's
-// owner has responded to its client, or if the intent has expired. An owner that resumes later
-// finds a changed view, and reapplies its change or returns 504.
+// CanBypass reports whether a private write may proceed although the snapshot has an open intent.
+// That is allowed if the intent's owner has already responded to its client, or if the intent has
+// expired. If the owner resumes later, it finds that the view has changed, and either reapplies its
+// change or returns 504.
 func (t *Table) CanBypass(ref Ref, sn Snapshot) bool {
 	return sn.Exists() && (sn.Intent.Released || t.Expired(ref, sn.Intent))
 }
@@ -176,7 +182,8 @@ func (d *DB) ExpiredAt(key string, it *Intent) bool {
 	return d.expiry.expired(key, it, d.clock.Now())
 }
 
-// KeepIntents discards the expiry state of all intents except those with the given etcd keys.
+// KeepIntents forgets when this process first observed each intent, except for the intents with the
+// given etcd keys.
 func (d *DB) KeepIntents(keys map[string]bool) { d.expiry.keep(keys) }
 
 // expiry tracks which intents have expired. An intent's deadline uses its owner's clock, which may

@@ -26,7 +26,8 @@ type Keyspace struct{ Prefix string }
 
 func newKeyspace(prefix string) Keyspace { return Keyspace{path.Join("/", prefix)} }
 
-// Views is the prefix of all objects, to which their storage keys are appended.
+// Views returns the etcd prefix of all views. The key of a view is this prefix followed by the
+// object's storage key.
 func (k Keyspace) Views() string { return k.Prefix + "/views" }
 
 // View returns the key of an object's view. ref.Key begins with "/<resource>/".
@@ -35,7 +36,7 @@ func (k Keyspace) View(ref Ref) string { return k.Views() + ref.Key }
 // Intents is the prefix of all intents.
 func (k Keyspace) Intents() string { return k.Prefix + "/intents/" }
 
-// Intent is the key of the intent of an object's record.
+// Intent returns the etcd key of the intent that locks an object's record.
 func (k Keyspace) Intent(ref Ref) string { return k.Prefix + "/intents" + ref.Key }
 
 // UIDs is the prefix of the identities of a repository's records.

@@ -33,10 +33,10 @@ func (t *Table) Read(ctx context.Context, ref Ref) (Snapshot, error) {
 	return t.readSnapshot(ctx, ref, resp)
 }
 
-// ReadByRecord reads everything that the ingest of a record needs. It derives the object's name
-// from the record key, and reads again if the record is bound under another name. If the caller
-// passes a Ref, that object is read instead. A caller does so, for example, if it found an intent
-// for that object.
+// ReadByRecord reads everything that the ingest of a record needs. It first assumes that the
+// object's name is derived from the record key. If the record turns out to be bound to an object
+// with another name, it reads that object. A caller that already knows the object, for example from
+// an intent, can pass its Ref to have that object read instead.
 func (t *Table) ReadByRecord(ctx context.Context, ws string, uri URI, named *Ref) (Ref, Snapshot, error) {
 	ref := RefOf(t.ResourcePrefix, ws, NameOf(uri.RKey))
 	if named != nil {
@@ -98,7 +98,8 @@ func (t *Table) readSnapshot(ctx context.Context, ref Ref, resp *clientv3.TxnRes
 	return sn, nil
 }
 
-// ReadCorrupt reads a view that cannot be decoded. stamped is true if the view's stamp is readable.
+// ReadCorrupt reads a view that cannot be decoded. The result named stamped is true if the view's
+// stamp is still readable.
 func (t *Table) ReadCorrupt(ctx context.Context, ref Ref) (out Snapshot, stamped bool, err error) {
 	key := t.Keys.View(ref)
 	resp, err := t.Txn(ctx, "look", nil, []clientv3.Op{clientv3.OpGet(key), clientv3.OpGet(t.Keys.Intent(ref))})

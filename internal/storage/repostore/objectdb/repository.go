@@ -51,12 +51,13 @@ func (t *Table) DetachedOf(ctx context.Context, ws, did string, into map[atproto
 	})
 }
 
-// ForgetIdentities deletes each identity that has no view and whose record is missing from the
-// given map. The first resync calls it, because records may have been deleted while the views were
-// lost. If such a record is recreated, it becomes a new object.
+// ForgetIdentities deletes the identities of records that no longer exist. It deletes an identity
+// if the identity has no view and the given map does not contain its record. The first resync calls
+// ForgetIdentities, because records may have been deleted while the views were lost. If such a
+// record is recreated, it gets a new object.
 //
 // The revision argument is etcd's revision from before the records were read. Newer identities are
-// kept, because their records may be newer than the map.
+// kept, because their records may have been created after the map was built.
 func (t *Table) ForgetIdentities(ctx context.Context, ws, did string, held map[atproto.Key]atproto.Record, before int64) error {
 	prefix := t.Keys.UIDs(t.Resource.Resource, ws, did)
 	return t.Each(ctx, prefix, func(key string, value []byte, modRevision int64) error {

@@ -112,7 +112,7 @@ func (t *Table) Encode(obj runtime.Object) ([]byte, error) {
 	return data, nil
 }
 
-// seal encrypts an encoded object and prepends its stamp, which yields the etcd value.
+// seal builds the etcd value of a view: it encrypts an encoded object and prepends the stamp.
 func (t *Table) seal(ctx context.Context, ref Ref, data []byte, st Stamp) (string, error) {
 	object, err := t.Transformer.TransformToStorage(ctx, data, authenticatedKey(t.Keys.View(ref)))
 	if err != nil {

@@ -55,8 +55,9 @@ type Stamp struct {
 	Rev string `json:"rev,omitempty"`
 	// Nonce identifies the intent that produced this view (invariant I3 in package repostore).
 	Nonce string `json:"nonce,omitempty"`
-	// Earlier lists the previous nonces. If another caller rolled a writer's intent forward, the
-	// writer can use this list to recognize its success, even after the view has changed again.
+	// Earlier lists the nonces of the previous writes. Another caller may finish a write on behalf
+	// of its writer. The writer then finds its nonce in this list and knows that the write
+	// succeeded, even if the view has changed again.
 	Earlier []string `json:"earlier,omitempty"`
 	// Remainder contains the record fields that the object does not represent (RecordMapper.Decode).
 	Remainder json.RawMessage `json:"remainder,omitempty"`
@@ -74,7 +75,8 @@ type Stamp struct {
 	Held       bool   `json:"held,omitempty"`
 	HoldReason string `json:"holdReason,omitempty"`
 	// Foreign is the record's status, if another writer published that status and it must be
-	// preserved. ForeignShown is the digest that the object's status has while it matches Foreign.
+	// preserved. ForeignShown is the digest of the object's status for as long as that status
+	// matches Foreign.
 	Foreign      json.RawMessage `json:"foreign,omitempty"`
 	ForeignShown string          `json:"foreignShown,omitempty"`
 }
@@ -88,9 +90,9 @@ func (s Stamp) Orphaned() bool { return s.Missing() && !s.Held }
 // Missing reports whether the object is bound to a record that does not exist.
 func (s Stamp) Missing() bool { return s.URI != "" && s.CID == "" }
 
-// EarlierNonces is the number of previous nonces in a stamp. A writer looks for its nonce within
-// milliseconds of its write. If the nonce is no longer in the stamp, the writer must treat its
-// write as overtaken.
+// EarlierNonces is the number of previous nonces in a stamp. A few are enough, because a writer
+// looks for its nonce within milliseconds of its write. If the nonce is no longer in the stamp, the
+// writer must treat its write as overtaken by later writes.
 const EarlierNonces = 8
 
 // Next returns the stamp for the next view, produced by the write with the given nonce. An empty nonce means
@@ -109,8 +111,8 @@ func (s Stamp) HasNonce(nonce string) bool {
 	return s.Nonce == nonce || slices.Contains(s.Earlier, nonce)
 }
 
-// magic prefixes every stored value, to distinguish corrupt values from those written by another version or
-// program.
+// The magic constant is the prefix of every stored value. It distinguishes a corrupt value from a
+// value that another version or program wrote.
 const magic = "rs1\x00"
 
 func sealStamp(st Stamp, object []byte) ([]byte, error) {

@@ -18,7 +18,9 @@ import (
 // ingest therefore reads the watermark before the record, and compares the watermark when it
 // writes. Data that was read before the watermark was raised is never written.
 
-// RaiseWatermark restarts every running ingest whose record may be older than rev.
+// RaiseWatermark sets a repository's watermark to rev, unless the watermark is already at least
+// that high. After a raise, every running ingest fails its check of the watermark and starts again,
+// because the record that it read may be older than rev.
 func (d *DB) RaiseWatermark(ctx context.Context, ws, did, rev string) error {
 	key := d.Keys.Watermark(ws, did)
 	put := clientv3.OpPut(key, rev)
@@ -72,12 +74,13 @@ func (d *DB) LastDeletion(ctx context.Context, ws, did string) (string, error) {
 }
 
 // Creation returns the conditions under which an ingest may create an object from a record that it
-// read at rev. They ensure that no view of the record was deleted since that read. A deletion at or
-// before rev is harmless: either it concerned another record, or this record was recreated after
-// it.
+// read at rev. The conditions ensure that no view of the record was deleted since that read. A
+// deletion at or before rev is harmless: either another record was deleted, or this record was
+// deleted and then recreated.
 //
-// The fence's value does not cover deletions that keep the record. A retained record is marked as
-// detached instead. For deletions of only the view, see deletesOnlyView in package repostore.
+// The fence's value does not cover two kinds of deletion in which the record is kept. If the record
+// is retained, it is marked as detached, and the conditions check that marker. For deletions that
+// remove only the view, see deletesOnlyView in package repostore.
 func (t *Table) Creation(ws string, uri URI, sn Snapshot, rev string) []clientv3.Cmp {
 	key := t.Keys.Fence(ws, uri.DID)
 	fence := at(key, sn.Fence)

@@ -21,7 +21,7 @@ type Guard struct {
 	// Also lists additional conditions for creating an object (invariant I5 in package repostore)
 	// or for binding one.
 	Also []clientv3.Cmp
-	// Made, if set, receives the etcd revision of the written view.
+	// If Made is not nil, the etcd revision of the written view is stored in it.
 	Made *int64
 	// identity is the record's existing identity.
 	identity *Identity
@@ -45,8 +45,9 @@ func (t *Table) compares(ref Ref, viewRevision int64, g Guard) (cmps []clientv3.
 	return cmps, ops
 }
 
-// Unbound returns the conditions that no other object is bound to the record, or is about to be
-// bound to it. A concurrent create may have put the record without having written its view yet.
+// Unbound returns transaction conditions that hold only if no other object is bound to the record
+// or is about to be bound to it. The second case arises when a concurrent create has written the
+// record but has not written its view yet.
 func (t *Table) Unbound(ws string, uri URI) []clientv3.Cmp {
 	creator := RefOf(t.ResourcePrefix, ws, NameOf(uri.RKey))
 	return []clientv3.Cmp{absent(t.Keys.UID(t.Resource.Resource, ws, uri.DID, uri.RKey)), absent(t.Keys.Intent(creator))}

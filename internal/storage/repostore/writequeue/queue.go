@@ -35,8 +35,8 @@ const (
 	classes
 )
 
-// maxSkips limits starvation. After this many writes of higher classes have overtaken a waiting
-// class, that class gets one turn.
+// maxSkips keeps the low-priority classes from starving. A waiting class gets one turn after this
+// many writes of higher classes have overtaken it.
 var maxSkips = [classes]int{Market: 3, Status: 7}
 
 // Request describes what a write needs.
@@ -110,7 +110,7 @@ func (q *Queue) Active(account string) bool {
 
 // Acquire releases the record and slots that the ticket holds, and then waits until the request r
 // is granted. It reports whether it had to wait. The ticket holds nothing during the wait or after
-// an error. The error is ErrTimeout or the error of ctx.
+// an error. The error is either ErrTimeout or ctx.Err().
 func (t *Ticket) Acquire(ctx context.Context, r Request) (waited bool, err error) {
 	if t.enqueue(r) {
 		return false, nil

@@ -31,7 +31,7 @@ type KeptDisk struct {
 	// one machine.
 	// +optional
 	Host string `json:"host,omitempty"`
-	// size is the size of the disk's guest.
+	// size is the size of the guest that had the disk.
 	// +optional
 	Size GuestSize `json:"size,omitzero"`
 	// usedBytes is the space that the disk occupies. It is 0 if that is unknown.

@@ -37,7 +37,7 @@ type ManagedDeploymentLeaseSpec struct {
 	// fencingToken identifies the lease to renew or release. Omit it to acquire a new lease.
 	// +optional
 	FencingToken int64 `json:"fencingToken,omitempty"`
-	// release requests the release of the lease if it is true.
+	// release, if true, asks the server to release the lease.
 	// +optional
 	Release bool `json:"release,omitempty"`
 }

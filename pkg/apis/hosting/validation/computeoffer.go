@@ -29,7 +29,7 @@ func ValidateComputeOfferCreate(o *hosting.ComputeOffer) field.ErrorList {
 }
 
 // ValidateComputeOfferUpdate checks an update of a ComputeOffer's metadata and spec. spec.repoRef
-// is immutable, because the account that it refers to has promised to run the guests.
+// is immutable, because it selects the account that has promised to run the guests.
 func ValidateComputeOfferUpdate(o, old *hosting.ComputeOffer) field.ErrorList {
 	errs := apivalidation.ValidateObjectMetaUpdate(&o.ObjectMeta, &old.ObjectMeta, field.NewPath("metadata"))
 	path := field.NewPath("spec")

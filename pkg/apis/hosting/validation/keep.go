@@ -29,9 +29,9 @@ func validateKeep(spec *hosting.ManagedDeploymentSpec, path *field.Path) field.E
 	return errs
 }
 
-// validateKeptDiskUpdate rejects a change to spec.keptDisk, except that an empty value may be set
-// while the object has AnnotationRebuild. The guest's name depends on the field, so any other
-// change would replace the guest.
+// validateKeptDiskUpdate rejects a change to spec.keptDisk. The guest's name depends on the field,
+// so a change would replace the guest. There is one exception: while the object has
+// AnnotationRebuild, the field may be set if it was empty.
 func validateKeptDiskUpdate(d, old *hosting.ManagedDeployment) field.ErrorList {
 	if d.Spec.KeptDisk == old.Spec.KeptDisk || old.Spec.KeptDisk == "" && old.Annotations[v1alpha1.AnnotationRebuild] != "" {
 		return nil

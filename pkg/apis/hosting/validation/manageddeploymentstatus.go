@@ -40,8 +40,8 @@ func ValidateManagedDeploymentStatusUpdate(d, old *hosting.ManagedDeployment) fi
 	return append(errs, validation.ValidateConditions(now.Conditions, path.Child("conditions"))...)
 }
 
-// validateCode requires a single word. That keeps out a provider's error messages, which may
-// contain confidential details.
+// validateCode checks that a machine-readable code is a single word. This rule keeps a provider's
+// error messages out of the status, because they may contain confidential details.
 func validateCode(value string, path *field.Path) field.ErrorList {
 	if value == "" {
 		return nil

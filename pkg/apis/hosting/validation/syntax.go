@@ -90,7 +90,8 @@ func validateNotNegative(value int64, path *field.Path) field.ErrorList {
 	return nil
 }
 
-// validateObservedGeneration accepts an unchanged value, so that stored objects stay updatable.
+// validateObservedGeneration checks status.observedGeneration. It always accepts an unchanged
+// value, so that an invalid stored value does not block updates of the object.
 func validateObservedGeneration(value, old, generation int64, path *field.Path) field.ErrorList {
 	if value != old && value > generation {
 		return field.ErrorList{field.Invalid(path, value, fmt.Sprintf("must not be greater than metadata.generation, which is %d", generation))}

@@ -35,8 +35,8 @@ func validateWarmPool(spec *hosting.ComputeOfferSpec, path *field.Path) field.Er
 	return errs
 }
 
-// validateWarmSize rejects a size for the warm pool if no guest of that size can be requested from
-// the offer.
+// validateWarmSize rejects a size in the warm pool if the offer would never rent out a guest of
+// that size.
 func validateWarmSize(spec *hosting.ComputeOfferSpec, size hosting.GuestSize, path *field.Path) field.ErrorList {
 	errs := validation.ValidateResources(size.CPU, size.Memory, size.Storage, path)
 	if len(errs) > 0 || spec.LargestGuest == nil {

@@ -7,8 +7,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// Convert_socialweb_Infra_To_v1alpha1_Infra marks an object without a record as private, even if it
-// was stored without that field. A copy of the object then remains private wherever it is created.
+// Convert_socialweb_Infra_To_v1alpha1_Infra sets spec.private on an object that has no record, even
+// if the object was stored without spec.private. A copy of the object therefore remains private
+// wherever it is created.
 //
 //nolint:revive // conversion-gen looks for this name
 func Convert_socialweb_Infra_To_v1alpha1_Infra(in *socialweb.Infra, out *Infra, s conversion.Scope) error {

@@ -38,9 +38,9 @@ const (
 	// AnnotationRequested on a deployment's ComputeContract is a fingerprint of the contract's declaration
 	// at the time of the request.
 	AnnotationRequested = "infra.socialweb.computer/requested"
-	// AnnotationBaseline on a deployment's ComputeContract contains the result of the Baseline
-	// method for the contract as the deployment declares it. The annotation is set only if the
-	// ComputeContract's spec may differ from that declaration, for example for an adopted guest.
+	// AnnotationBaseline on a deployment's ComputeContract is a fingerprint of the contract in the
+	// deployment's spec, as computed by the Baseline method. The annotation is set only if the
+	// ComputeContract's own spec may differ from that contract, for example for an adopted guest.
 	AnnotationBaseline = "infra.socialweb.computer/baseline"
 	// AnnotationReleasing marks the AtprotoRepos of a workspace that is being released, so that an
 	// interrupted release can be detected.

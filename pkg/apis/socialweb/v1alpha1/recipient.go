@@ -19,7 +19,8 @@ func (c *Contract) Recipient() string {
 	return "sha256:" + hex.EncodeToString(sum[:])
 }
 
-// Recipient returns the same fingerprint as the Contract from which the spec was created.
+// Recipient returns the same fingerprint as Contract.Recipient does for the Contract from which the
+// spec was created.
 func (s *ComputeContractSpec) Recipient() string {
 	return (&Contract{
 		BidderDIDs: s.BidderDIDs, DenyBidderDIDs: s.DenyBidderDIDs, SSHAuthorizedKeys: s.SSHAuthorizedKeys,

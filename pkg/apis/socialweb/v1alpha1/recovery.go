@@ -7,8 +7,7 @@ const (
 	// the hold.
 	ConditionOnHold = "OnHold"
 	// ConditionDiverged is True on a ComputeContract that ended because the repository contains
-	// awards that the ComputeContract has no record of. The guests of those awards were not
-	// released.
+	// awards that are unknown to the ComputeContract. The guests of those awards were not released.
 	ConditionDiverged = "Diverged"
 	// ConditionExecutor is True on the AtprotoRepo that holds the account's executor claim, and
 	// False on the account's other AtprotoRepos. It is absent if the account has no executor.

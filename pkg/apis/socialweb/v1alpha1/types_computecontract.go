@@ -112,7 +112,7 @@ type ComputeContractSpec struct {
 	// +listType=map
 	// +listMapKey=name
 	Ports []ContractPort `json:"ports,omitempty"`
-	// release requests the release of the contract and its guest if it is true. It cannot be
+	// release, if true, asks the fulfiller to release the contract and its guest. It cannot be
 	// changed back to false.
 	// +optional
 	Release bool `json:"release,omitempty"`

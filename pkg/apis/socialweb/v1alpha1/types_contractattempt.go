@@ -79,8 +79,8 @@ type ContractAttempt struct {
 	// +optional
 	// +listType=atomic
 	FailedBidders []string `json:"failedBidders,omitempty"`
-	// subject identifies the contract in the award. It is absent if no deployment owns the
-	// ComputeContract.
+	// subject tells readers of the award which contract the guest is for. It is absent if no
+	// deployment owns the ComputeContract.
 	// +optional
 	Subject *AwardSubject `json:"subject,omitempty"`
 	// power contains the power settings that are published in the award. It is absent if all values

@@ -13,7 +13,8 @@ type ContractGuest struct {
 	// Suspended (by its host). It is empty if none of these applies.
 	// +optional
 	StopReason string `json:"stopReason,omitempty"`
-	// award is the record key of the guest's award, which `kubectl infra undelete --award` accepts.
+	// award is the record key of the guest's award. You can pass this key to `kubectl infra
+	// undelete --award`.
 	// +optional
 	Award string `json:"award,omitempty"`
 	// keepSeconds is how long the host has promised to keep the disk after the guest ends, in seconds. It is 0

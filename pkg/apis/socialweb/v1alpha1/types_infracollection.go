@@ -6,8 +6,8 @@ import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 // +genclient:nonNamespaced
 // +k8s:deepcopy-gen:interfaces=k8s.io/apimachinery/pkg/runtime.Object
 
-// InfraCollection serves every record of the collection computer.socialweb.infra of
-// one repository as an Infra of this workspace.
+// InfraCollection serves the records of one repository as Infras in this workspace. It covers every
+// record of the collection computer.socialweb.infra.
 type InfraCollection struct {
 	metav1.TypeMeta `json:",inline"`
 	// Standard object's metadata.
@@ -37,9 +37,8 @@ type InfraCollectionList struct {
 // +genclient:nonNamespaced
 // +k8s:deepcopy-gen:interfaces=k8s.io/apimachinery/pkg/runtime.Object
 
-// EphemeralInfraCollection serves every record of the collection
-// computer.socialweb.ephemeralInfra of one repository as an EphemeralInfra of this
-// workspace.
+// EphemeralInfraCollection serves the records of one repository as EphemeralInfras in this
+// workspace. It covers every record of the collection computer.socialweb.ephemeralInfra.
 type EphemeralInfraCollection struct {
 	metav1.TypeMeta `json:",inline"`
 	// Standard object's metadata.

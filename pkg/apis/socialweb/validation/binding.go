@@ -67,8 +67,8 @@ func validateBindingUpdate(now, old *socialweb.RecordBinding, status *socialweb.
 }
 
 // validateSecrets checks spec.secrets against the contracts. The old argument is the spec before an
-// update, and is nil for a create. If an edit of the record removed a contract, that contract's
-// existing entry in spec.secrets remains valid.
+// update, and is nil for a create. An edit of the record can remove a contract without changing
+// spec.secrets, so an existing entry for a removed contract remains valid.
 func validateSecrets(spec, old *socialweb.InfraSpec, path *field.Path) field.ErrorList {
 	if len(spec.Secrets) > MaxContractStatuses {
 		return field.ErrorList{field.TooMany(path, len(spec.Secrets), MaxContractStatuses)}

@@ -124,8 +124,8 @@ func TestValidateInfraCreate(t *testing.T) {
 	}
 }
 
-// TestValidateInfraUpdateChecksChangedFields checks that the parts of the spec that an update
-// changes are validated by the same rules as on creation.
+// TestValidateInfraUpdateChecksChangedFields checks that an update validates each changed field of
+// the spec by the same rules as a create.
 func TestValidateInfraUpdateChecksChangedFields(t *testing.T) {
 	for _, tc := range infraCases {
 		if !strings.HasPrefix(tc.path, "spec.contracts") && !strings.HasPrefix(tc.path, "spec.secrets") && tc.path != "spec.description" {

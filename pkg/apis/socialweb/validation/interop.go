@@ -8,8 +8,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// The owner of the socialweb.computer domain publishes its own lexicons. These limits in the
-// owner's lexicons are lower than this project's limits.
+// The owner of the socialweb.computer domain publishes lexicons that differ from this project's
+// lexicons. These constants are the limits that are lower in the domain owner's lexicons.
 const (
 	// OwnerMaxDescription is the maximum length of spec.description, in bytes.
 	OwnerMaxDescription = 1024

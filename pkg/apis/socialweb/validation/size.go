@@ -101,7 +101,8 @@ func validateChildrenSize(children []socialweb.CollectionChild, path *field.Path
 }
 
 // validateSize checks that the total size of the parts, encoded as JSON, is within the limit. It
-// measures the longest encoding that Go writes, in which <, > and & are escaped.
+// counts the characters <, > and & in their escaped form, because that is the longest encoding that
+// Go writes.
 func validateSize(path *field.Path, limit int, what, remedy string, parts ...any) field.ErrorList {
 	size := 0
 	for _, part := range parts {
