@@ -54,7 +54,7 @@ type Intent struct {
 	// could expire early under load, while the put is still in flight.
 	Deadline time.Time `json:"deadline"`
 
-	// ModRevision is the intent's own mod revision. The other field is the mod revision that the
+	// ModRevision is the intent's own mod revision. Watermark is the mod revision that the
 	// repository's watermark had when the intent was taken.
 	ModRevision int64 `json:"-"`
 	Watermark   int64 `json:"-"`
