@@ -19,8 +19,9 @@ import (
 // maxFile is the maximum size of a file that a guest writes for its provider.
 const maxFile = 64 << 10
 
-// maxKey is the maximum length of a guest's host key. Without this limit, a guest could supply an
-// SSH certificate that is far too long for the status of a deployment.
+// maxKey is the maximum length of a guest's host key. The key is copied into the status of a
+// deployment. Without this limit, a guest could supply an SSH certificate as its key, and a
+// certificate can be far too long for that status.
 const maxKey = 4 << 10
 
 // HostKey reads the public host key that a guest has written to its state directory, and returns it

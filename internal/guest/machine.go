@@ -2,8 +2,9 @@ package guest
 
 import "net/netip"
 
-// Network contains the addresses of a guest that is a virtual machine. All machines use the same
-// addresses, because each network connects only to the host process that runs the machine.
+// Network contains the addresses of a guest that is a virtual machine. All machines can use the
+// same addresses, because each machine has a private network that it shares only with the host
+// process that runs it.
 var Network = struct {
 	Prefix           netip.Prefix
 	Address, Gateway netip.Addr
@@ -46,8 +47,8 @@ type HostMessage struct {
 	// Ready is sent by the agent of a pooled machine when the machine has finished booting.
 	Ready bool `json:"ready,omitempty"`
 	// MetaData is sent by the host to hand a pooled machine over to a tenant. It replaces the
-	// meta-data of the seed.
+	// meta-data file of the cloud-init seed that the machine booted with.
 	MetaData string `json:"metaData,omitempty"`
-	// HandedOver is the agent's reply once it has applied MetaData.
+	// HandedOver is the agent's reply after the agent has applied MetaData.
 	HandedOver bool `json:"handedOver,omitempty"`
 }

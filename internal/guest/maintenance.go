@@ -19,9 +19,9 @@ var MaintenanceModes = []Maintenance{Emergency, Rescue}
 // of a unit that [CloudConfig] installs.
 func (m Maintenance) Marker() string { return "/run/infra-guest-" + string(m) }
 
-// ServerVersion returns the SSH identification of an agent in this mode. The software name in it
-// begins with "OpenSSH", because OpenSSH's client sends eow@openssh.com only to such servers. That
-// request reports that the client's output was closed.
+// ServerVersion returns the SSH identification of an agent in this mode. The identification names
+// the software as "OpenSSH", so that OpenSSH's client sends the request eow@openssh.com. The client
+// sends that request only to OpenSSH servers, to report that its own output was closed.
 func (m Maintenance) ServerVersion() string {
 	const version = "SSH-2.0-OpenSSH_compatible infra-guest"
 	if m == "" {

@@ -23,7 +23,8 @@ const maxSocketPath = 90
 // user can reach it.
 type Etcd struct {
 	server *embed.Etcd
-	// socketDir is set if the sockets are outside the data directory. Close removes it.
+	// socketDir is the directory of the sockets if they are outside the data directory. Close
+	// removes that directory.
 	socketDir string
 	endpoint  string
 }

@@ -79,8 +79,9 @@ func checkStore(dir string) (err error) {
 	})
 }
 
-// newEtcdLogger returns a logger that writes warnings to etcd.log in dir. After a fatal error, etcd
-// exits the process by calling its logger, so the logger also prints the reason for the user.
+// newEtcdLogger returns a logger that writes warnings to etcd.log in dir. etcd handles a fatal
+// error by logging it, which exits the process. The logger therefore also prints the cause of a
+// fatal error to standard error, where the user can see it.
 func newEtcdLogger(dir string) *zap.Logger {
 	encoding := zap.NewProductionEncoderConfig()
 	encoding.EncodeTime = zapcore.RFC3339TimeEncoder
@@ -106,8 +107,8 @@ func (path logFile) Write(line []byte) (int, error) {
 	return n, errors.Join(err, f.Close())
 }
 
-// exitWithRemedy is a logger hook that exits the process after a fatal error of etcd. Its value is
-// etcd's directory.
+// exitWithRemedy is a logger hook that exits the process after a fatal error of etcd. The string is
+// the path of etcd's directory.
 type exitWithRemedy string
 
 // OnWrite implements zapcore.CheckWriteHook.

@@ -13,8 +13,8 @@ import (
 )
 
 // WritePrivate atomically writes a file that only the current user can read, and creates its
-// directory. It skips the write if the file already has that mode and content, so that starting
-// requires no free disk space.
+// directory. It skips the write if the file already has the right permissions and content, so that
+// the installation can restart even on a full disk.
 func WritePrivate(path string, content []byte) error {
 	if info, err := os.Lstat(path); err == nil && info.Mode() == 0o600 {
 		if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, content) {

@@ -23,7 +23,8 @@ func DefaultImage() hostingv1alpha1.OfferedImage {
 	return hostingv1alpha1.OfferedImage{Name: "debian-13", Source: defaultImage, Description: "Debian 13 cloud image"}
 }
 
-// PinImage returns the offered image for a path, or for a URL with a checksum. The default is Debian 13.
+// PinImage returns the image to offer for a source, which is either a local path or a URL with a
+// checksum. If the source is empty, it returns the default image, Debian 13.
 func PinImage(source string) (image hostingv1alpha1.OfferedImage, err error) {
 	if source == "" {
 		return DefaultImage(), nil
@@ -36,7 +37,8 @@ func PinImage(source string) (image hostingv1alpha1.OfferedImage, err error) {
 	return hostingv1alpha1.OfferedImage{Name: "custom", Source: source}, qemu.CheckSource(source)
 }
 
-// fileSource returns the URL of a directory, or the URL and the checksum of a file.
+// fileSource converts a local path to a file URL. Unless the path is a directory, the URL includes
+// the file's checksum.
 func fileSource(path string) (string, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {

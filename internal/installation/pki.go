@@ -12,9 +12,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/server/certs/certpair"
 )
 
-// The certificates are valid at any time (RFC 5280, section 4.1.2.5), because a machine may start
-// with a wrong clock. They protect only a port on the loopback interface, and there is no mechanism
-// to distribute renewed certificates.
+// The certificates have no effective start or end date (RFC 5280, section 4.1.2.5), because a
+// machine may start with a wrong clock. An expiry date would not be useful: the certificates
+// protect only a loopback port, and there is no mechanism to distribute renewed certificates.
 var (
 	certBegin = time.Unix(0, 0)
 	certEnd   = time.Date(9999, time.December, 31, 23, 59, 59, 0, time.UTC)

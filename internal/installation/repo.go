@@ -25,8 +25,9 @@ const (
 	settleTimeout = 10 * time.Second
 )
 
-// conflicts is the backoff for updates of the AtprotoRepo. It retries for a few seconds, because
-// the server writes the object's status at the same time.
+// conflicts is the backoff for updates of the AtprotoRepo that fail with a Conflict. Updates are
+// retried for a few seconds, because the server may be writing the object's status at the same
+// time.
 var conflicts = wait.Backoff{Steps: 9, Duration: 10 * time.Millisecond, Factor: 2, Jitter: 0.2}
 
 // ReplaceFirehose changes the event source from Firehose to Auto. Firehose was the default in
@@ -93,7 +94,8 @@ func waitForRepo(ctx context.Context, c *rest.Config) (string, error) {
 		if ready.Status != metav1.ConditionTrue {
 			return false, nil
 		}
-		// The status may be left over from an earlier start, so confirm it with a consistent read.
+		// The Ready condition may be left over from an earlier start. Confirm it by listing Infras
+		// with a consistent read.
 		last = "NotReachable"
 		err = infras.Get().Resource("infras").Param("limit", "1").MaxRetries(0).Do(ctx).Error()
 		if apierrors.IsServiceUnavailable(err) || apierrors.IsTimeout(err) || apierrors.IsServerTimeout(err) || apierrors.IsTooManyRequests(err) {

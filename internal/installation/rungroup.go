@@ -45,7 +45,8 @@ func (g *runGroup) start(ctx context.Context, name string, run func(context.Cont
 }
 
 // stop stops the components in reverse order, and returns their errors joined with the given cause.
-// It omits the cause if that is merely the context cancellation that a failed component triggered.
+// A component that fails cancels the group's context. If the cause is only that cancellation, stop
+// omits the cause.
 func (g *runGroup) stop(cause error) error {
 	g.cancel()
 	var failures error

@@ -60,8 +60,9 @@ func (in *Installation) newServer(pki PKI, components *Components) (*infraserver
 	}
 	so.Modify = func(c *genericapiserver.RecommendedConfig) error {
 		c.ShutdownWatchTerminationGracePeriod = drainTimeout
-		// Make the loopback client verify the installation's certificate. The certificate that the
-		// apiserver library generates for this client becomes invalid when a wrong clock is
+		// Make the loopback client verify the installation's certificate, which is valid at any
+		// time. By default, k8s.io/apiserver generates a separate certificate for this client. If
+		// the clock is wrong at startup, that certificate becomes invalid when the clock is
 		// corrected.
 		loopback := &c.LoopbackClientConfig.TLSClientConfig
 		loopback.ServerName, loopback.CAData, loopback.CAFile = "", nil, pki.CACert

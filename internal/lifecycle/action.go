@@ -52,9 +52,9 @@ type Action struct {
 	Power v1alpha1.AwardPower
 	// Baseline is the value for SetBaseline.
 	Baseline string
-	// Confirm is true if the action must not be based on a stale copy of the deployment. To prove
-	// that its copy is current, the caller must first write the status, even if the status is
-	// unchanged.
+	// Confirm is true if the action must not be based on a stale copy of the deployment. The caller
+	// must write the status before it applies the action, even if the status is unchanged. That
+	// write fails with a Conflict if the caller's copy is stale.
 	Confirm bool
 	// Seen is the observed ComputeContract, for Forget and RequestProbe.
 	Seen *v1alpha1.ComputeContract

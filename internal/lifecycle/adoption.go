@@ -32,8 +32,9 @@ func AdoptionMeta(d *Deployment, contract string, existing []v1alpha1.ComputeCon
 		}
 	}
 	object := ContractMeta(d, contract)
-	// Prefer the usual name, because the controller looks that name up on the API server before it
-	// requests a guest.
+	// Use the contract's usual ComputeContract name if it is free. Before the controller requests a
+	// guest, it reads that name from the API server, so it will find the adopted guest and not
+	// request a second one.
 	for slices.ContainsFunc(existing, func(cc v1alpha1.ComputeContract) bool { return cc.Name == object.Name }) {
 		object.Name = shorten(plainName(d, contract), validation.DNS1123SubdomainMaxLength, object.Name+"/adopted")
 	}
@@ -66,8 +67,8 @@ func recordAnnotations(d *Deployment) map[string]string {
 }
 
 // adoptedSpec returns the spec that an adopted guest is assumed to have. It omits the reference to
-// the Secret. That reference is lost together with the store, and adding it again must not cause
-// the guest to be replaced.
+// the Secret, because that reference is lost together with the store. A user who adds the reference
+// again must not cause the guest to be replaced.
 func adoptedSpec(d *Deployment, c *v1alpha1.Contract) *v1alpha1.ComputeContractSpec {
 	spec := contractSpec(d, c)
 	spec.SecretsRef = nil
@@ -79,9 +80,9 @@ func adoptedGuest(cc *v1alpha1.ComputeContract) bool {
 	return cc.Status.AuthorityID != "" && !Finished(cc) && !cc.Spec.Release
 }
 
-// makeRoomForAdopted prepares a requested contract for which a guest was adopted. It clears the
-// contract's entry in status.requests and its terminal phase, so that the adopted ComputeContract
-// can get a new entry.
+// makeRoomForAdopted lets a requested contract start tracking a guest that was adopted for it. It
+// removes the contract's old entry in status.requests and the contract's terminal phase. Either
+// would prevent the adopted ComputeContract from getting an entry.
 func (o *Observed) makeRoomForAdopted(contract string) {
 	if cc := o.Found[contract]; cc != nil && !Finished(cc) && o.Deployment.Owns(cc) {
 		return

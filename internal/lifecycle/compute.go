@@ -26,7 +26,8 @@ const (
 	Free ContractVerb = "Free"
 )
 
-// Holder is the state of a ComputeContract's owner.
+// Holder describes the deployment that owns a ComputeContract: whether it exists, and whether its
+// status shows the ComputeContract's outcome yet.
 type Holder int
 
 const (
@@ -65,8 +66,9 @@ func HolderOf(d *Deployment, cc *v1alpha1.ComputeContract) Holder {
 func DecideContract(cc *v1alpha1.ComputeContract, h Holder, now time.Time) (verb ContractVerb, at time.Time) {
 	deleting := cc.DeletionTimestamp != nil
 	if !Finished(cc) {
-		// Do not release a guest just because its owner on another server is missing. That server's
-		// store may have been lost or restored from a backup.
+		// If the owner is on another API server and appears to be missing, do not release the
+		// guest. That server's store may have been lost or restored from a backup, so the owner's
+		// absence does not prove that a user deleted it.
 		ownerElsewhere := cc.Annotations[v1alpha1.AnnotationOwner] != "" && cc.Status.RequestedAt != nil
 		unwanted := deleting || h == HolderGone && !ownerElsewhere
 		switch pending := cc.Status.Phase == "" || cc.Status.Phase == v1alpha1.ComputePending; {

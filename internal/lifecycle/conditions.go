@@ -18,7 +18,8 @@ const shownNames = 5
 
 const messageExpired = "the record had already expired when it was first seen, so the deployment does not run"
 
-// condition builds a condition. Use generation 0 if the condition does not depend on the spec.
+// condition builds a condition. Pass 0 as the generation if the condition does not depend on the
+// spec.
 func condition(kind string, is bool, reason, message string, generation int64, now time.Time) metav1.Condition {
 	status := metav1.ConditionFalse
 	if is {
@@ -109,8 +110,8 @@ func outdated(results []result) (reason, message string) {
 	return reason, strings.Join(messages, ". ")
 }
 
-// ready computes the Ready condition. It requires every contract to be in its desired phase, and the
-// record to be valid. A deployment that has ended is Ready if it succeeded.
+// ready computes the Ready condition. A deployment is Ready if every contract is in its desired
+// phase and the record is valid. A deployment that has ended is Ready if it succeeded.
 func (o *Observed) ready(m mode, results []result, status *v1alpha1.EphemeralInfraStatus) (is bool, reason, message string) {
 	switch m {
 	case modeDeleting:

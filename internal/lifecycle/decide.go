@@ -13,15 +13,15 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// retryTaken is the requeue interval for problems whose resolution triggers no watch event, such as
-// a name collision.
+// retryTaken is the requeue interval for problems such as a name collision. The controller has to
+// poll, because it receives no watch event when such a problem is resolved.
 const retryTaken = time.Minute
 
 // Decision is the result of Decide.
 type Decision struct {
-	// AddFinalizer is true if the finalizer must be added before the status is written. The
-	// finalizer must come first, because a ComputeContract may exist as soon as status.requests
-	// lists it.
+	// AddFinalizer is true if the deployment's finalizer must be added before the status is
+	// written. The order matters: once status.requests lists a ComputeContract, that
+	// ComputeContract may be created, and the deployment must not disappear before releasing it.
 	AddFinalizer bool
 	// Status is the next status. It shares memory with the current one.
 	Status v1alpha1.EphemeralInfraStatus
@@ -32,8 +32,8 @@ type Decision struct {
 	// RequeueAt is the time of the next reconcile. Zero means no requeue.
 	RequeueAt time.Time
 
-	// health is the health that results from the contracts. It can be overridden if the deployment
-	// is on hold or the API server has refused an action.
+	// The health field is the deployment's health, judged only by its contracts. The reported
+	// health can differ if the deployment is on hold or the API server has refused an action.
 	health health.Verdict
 }
 
@@ -94,7 +94,8 @@ func (o *Observed) decide() Decision {
 	return out
 }
 
-// ends returns the reason why a deployment must end now, or "" if it continues.
+// The ends method returns the reason why a deployment must end now, or "" if the deployment
+// continues.
 func (o *Observed) ends(m mode, results []result) v1alpha1.EndReason {
 	switch {
 	case m != modeLive:
@@ -139,8 +140,8 @@ func (o *Observed) follow(out *Decision, m mode, results []result, unwanted []*v
 	}
 }
 
-// steps makes a decision for each contract. It handles the declared contracts in order, and then
-// the contracts that were removed from the spec.
+// The steps method makes a decision for each contract. It handles the declared contracts in order,
+// and then the contracts that were removed from the spec.
 func (o *Observed) steps(m mode, adopted []v1alpha1.ContractRequest) []result {
 	d := o.Deployment
 	entries := map[string]*v1alpha1.ContractRequest{}
@@ -175,7 +176,7 @@ func (o *Observed) steps(m mode, adopted []v1alpha1.ContractRequest) []result {
 	return out
 }
 
-// names returns the names of all contracts in the spec and the status.
+// The names method returns the name of every contract in the spec and the status.
 func (d *Deployment) names(entries map[string]*v1alpha1.ContractRequest) []string {
 	var declared, others []string
 	for i := range d.Spec.Contracts {
@@ -213,7 +214,8 @@ func (r result) busy() bool {
 	return r.other != nil || r.entry != nil && (r.entry.Superseded && r.notDeleted() || r.status != nil && !terminal(r.status.Phase))
 }
 
-// notDeleted reports whether a superseded ComputeContract is not yet ready for deletion.
+// notDeleted reports whether the result has no Delete action. For a superseded ComputeContract,
+// this means that the ComputeContract is not yet ready for deletion.
 func (r result) notDeleted() bool {
 	return !slices.ContainsFunc(r.acts, func(a Action) bool { return a.Do == Delete })
 }

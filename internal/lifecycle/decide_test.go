@@ -18,8 +18,8 @@ const (
 
 var hashed = HashedName(infra(""), "front")
 
-// TestSteps checks each transition of a single contract. A "?" in place of the ComputeContract
-// means that it has not been looked up.
+// TestSteps checks each transition of a single contract. In the test table, "?" stands for a
+// ComputeContract that the controller has not looked up.
 func TestSteps(t *testing.T) {
 	for _, c := range []struct {
 		name  string

@@ -12,8 +12,9 @@ const (
 	KindEphemeralInfra = "EphemeralInfra"
 )
 
-// Deployment represents an Infra or an EphemeralInfra. For an Infra, the ephemeral fields are empty.
-// It shares memory with the source object, so do not modify it in place.
+// Deployment represents an Infra or an EphemeralInfra. For an Infra, the ephemeral fields are
+// empty. A Deployment shares memory with the object that it was converted from, so do not modify it
+// in place.
 type Deployment struct {
 	// Kind is KindInfra or KindEphemeralInfra.
 	Kind string
@@ -96,9 +97,10 @@ func (d *Deployment) lastPhase(contract string) v1alpha1.ContractPhase {
 	return ""
 }
 
-// withheld reports whether a contract's Secret must not be sent to its guest. That is the case if
-// the contract was changed in the record after a user approved the Secret's recipient. It returns
-// false for a Secret that was bound by an earlier version, which stored no recipient.
+// withheld reports whether a contract's Secret must not be sent to its guest. A user approves each
+// Secret for one recipient. The Secret is withheld if the contract has since been changed in the
+// record, and now describes a different recipient. Earlier versions of this software stored no
+// recipient, so a Secret without one is never withheld.
 func (d *Deployment) withheld(contract string) bool {
 	c := d.contract(contract)
 	for i := range d.Spec.Secrets {

@@ -53,8 +53,9 @@ func guestsOf(results []result) []v1alpha1.ContractGuest {
 }
 
 // mirror describes a condition that is copied from ComputeContracts to their deployment. The
-// deployment has the condition as long as any of its ComputeContracts does. If a reason is not in
-// the list of reasons, the first listed reason is used instead.
+// deployment has the condition as long as any of its ComputeContracts does. If the
+// ComputeContract's reason is not in the field named reasons, the deployment gets the first reason
+// in that field instead.
 type mirror struct {
 	kind    string
 	status  metav1.ConditionStatus
@@ -113,7 +114,8 @@ func (r result) condition(kind string, status metav1.ConditionStatus) *metav1.Co
 	return nil
 }
 
-// waitsFor returns what blocks the contract on the requester's side, or "".
+// waitsFor explains why the requester is not making progress on the contract, for example because
+// it has found no bidder. It returns "" if the contract is not blocked.
 func (r result) waitsFor() string {
 	if r.live == nil {
 		return ""

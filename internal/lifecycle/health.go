@@ -58,8 +58,8 @@ func (d *Deployment) outcome(status *v1alpha1.EphemeralInfraStatus) health.Verdi
 	return health.Verdict{}
 }
 
-// contractHealth returns the health of one contract of a live deployment. In each message, the remedy
-// precedes the cause, which may be truncated.
+// contractHealth returns the health of one contract of a live deployment. Each message states the
+// remedy before the cause, because the end of a long message may be cut off.
 func (o *Observed) contractHealth(r result) health.Verdict {
 	c := o.Deployment.contract(r.name)
 	requested, asAsked := modeLive.want(c) == wantRequested, o.asAsked(modeLive, r)

@@ -42,9 +42,9 @@ func otherExecutor(repo string) Verdict {
 	}
 }
 
-// EvidenceQuery returns the query to run against the repository before a decision can be carried
-// out. The decision must have been made without Observed.Evidence. EvidenceQuery returns nil if no
-// check is required.
+// EvidenceQuery returns the repository query that must run before a decision can be carried out, or
+// nil if no query is required. Pass a preliminary decision, which Decide has made while
+// Observed.Evidence was nil.
 func EvidenceQuery(o *Observed, decision *Decision) *recovery.Query {
 	d := o.Deployment
 	if !o.Gate.Claimed || d.Status.Record == nil || d.DeletionTimestamp != nil {
@@ -159,8 +159,8 @@ func (o *Observed) dropDiverged(contract string) {
 	}
 	switch next := d.replacement(contract); {
 	case next != nil && !next.Superseded:
-		// The store was restored from a backup that was taken during a replacement. The new guest
-		// has taken over since that backup.
+		// The store was restored from a backup that was taken during a replacement. After that
+		// backup, the new guest took over from the old one, so track the new guest instead.
 		o.reset(contract, nil)
 		d.Status.Requests, o.Found[contract] = append(d.Status.Requests, *next), o.Replacements[contract]
 		d.Status.Replacements = slices.DeleteFunc(d.Status.Replacements, func(r v1alpha1.ContractRequest) bool { return r.Contract == contract })
@@ -192,8 +192,9 @@ func (o *Observed) known() []*v1alpha1.ComputeContract {
 }
 
 // awardsOf searches the evidence for two awards of a contract. The first result is a live award
-// that belongs to no ComputeContract. The second result is the newest award with which the
-// contract's current request finished. Either can be nil.
+// that belongs to no ComputeContract. The second result is the newest award that has an outcome and
+// belongs to the contract's current request, rather than to an earlier one. Either result can be
+// nil.
 func (o *Observed) awardsOf(contract string) (unknown, finished *recovery.Award) {
 	if o.Evidence == nil || o.observer() {
 		return nil, nil

@@ -16,8 +16,9 @@ import (
 
 const (
 	// maxRequests limits the entries in status.requests, including entries whose guests are being
-	// released. It equals the limit on declared contracts, so the status has room for all declared
-	// contracts plus as many removed ones.
+	// released. It equals the maximum number of declared contracts. The status can therefore list
+	// every declared contract, plus the same number of contracts that were removed from the spec
+	// but still have an entry.
 	maxRequests = 128
 	// maxStatusBytes limits the size of status.contracts as JSON.
 	maxStatusBytes = 300_000
@@ -51,7 +52,8 @@ func isRecord(uri string) bool {
 // may be invalid.
 func validName(name string) bool { return len(content.IsDNS1123Label(name)) == 0 }
 
-// fit shrinks the statuses to maxStatusBytes. It drops messages first, then receipts, then winners.
+// fit shrinks the contracts' statuses until they are within maxStatusBytes. It first drops the
+// messages, then the receipts, and finally the winning bidders.
 func fit(contracts []v1alpha1.ContractStatus) {
 	for _, leaveOut := range []func(*v1alpha1.ContractStatus){
 		func(s *v1alpha1.ContractStatus) { s.Message = "" },

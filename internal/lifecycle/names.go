@@ -30,9 +30,9 @@ func HashedName(d *Deployment, contract string) string {
 	return shorten(plainName(d, contract), validation.DNS1123SubdomainMaxLength, string(d.UID)+"/"+contract)
 }
 
-// NextName returns the name for a replacement ComputeContract. It alternates between two hashed
-// names. These cannot collide with the names for other contracts, because the hashed text uses a
-// slash as a separator and contract names contain no slash.
+// NextName returns the name for a replacement ComputeContract. Successive replacements alternate
+// between two hashed names. These names cannot collide with the names of other contracts: the text
+// that is hashed contains a slash, and a contract name cannot contain one.
 func NextName(d *Deployment, contract, replaces string) string {
 	if name := HashedName(d, contract); name != replaces {
 		return name

@@ -11,9 +11,10 @@ import (
 )
 
 // Observed contains all inputs of a decision. The caller must read the deployment before the other
-// inputs. A successful status write then proves that the deployment did not change during the other
-// reads. If a ComputeContract still has no entry in the status, a stale caller must have created
-// it.
+// inputs. If the caller's later status write succeeds, the deployment did not change during the
+// other reads. An entry in the status is always written before its ComputeContract is created. A
+// ComputeContract that has no entry therefore cannot belong to a request in progress, but may come
+// from a caller with a stale deployment.
 type Observed struct {
 	// Deployment is the object to reconcile. It may come from a cache.
 	Deployment *Deployment
@@ -25,7 +26,8 @@ type Observed struct {
 	Gate Verdict
 	// Workspace is the workspace state that was passed to Gate.
 	Workspace Workspace
-	// Found holds the results of Lookups by contract. A nil value means that the ComputeContract does not exist.
+	// Found maps each contract's name to the ComputeContract that the caller read for it; see
+	// Lookups. A nil value means that the ComputeContract does not exist.
 	Found map[string]*v1alpha1.ComputeContract
 	// Replacements is like Found, for the entries in status.replacements.
 	Replacements map[string]*v1alpha1.ComputeContract

@@ -33,8 +33,8 @@ const refusalUpdateInterval = 30 * time.Second
 // messageNames reports a name collision.
 const messageNames = "the names for its ComputeContract belong to other objects; rename it, or delete them"
 
-// refused returns the prefix of a refusal's message. Later decisions identify the refused action by
-// the stored prefix, so keep the wording stable.
+// refused returns the prefix of a refusal's message. Do not reword the prefixes: later reconciles
+// read the message from the status, and use its prefix to tell which action was refused.
 func (v Verb) refused() string {
 	what := map[Verb]string{
 		Create: "creation", Release: "release", SetPower: "power request", SetBaseline: "annotation", RequestProbe: "probe request",
@@ -81,8 +81,8 @@ func Refuse(d *Deployment, refusals []Refusal, now time.Time) (status v1alpha1.E
 	return status, true
 }
 
-// admittedCondition keeps a reported refusal while the refused action is still being retried. It also
-// reports name collisions.
+// admittedCondition updates the ContractsAdmitted condition. It keeps an earlier refusal in the
+// condition while the refused action is still being retried. It also reports name collisions.
 func (o *Observed) admittedCondition(conditions *[]metav1.Condition, set func(kind string, is bool, reason, message string), results []result, next *Decision) {
 	const kind = v1alpha1.ConditionContractsAdmitted
 	taken := namesOf(results, func(r result) bool { return r.taken })

@@ -12,16 +12,17 @@ import (
 // replaceAfter is the minimum time between two requests for a failed contract whose spec has not changed.
 const replaceAfter = 10 * time.Minute
 
-// renews reports whether a contract's replace policy requests a new guest when the contract is in
-// the given phase.
+// renews reports whether a contract in the given phase gets a new guest because of its replace
+// policy.
 func renews(c *v1alpha1.Contract, p v1alpha1.ContractPhase) bool {
 	return c != nil && (c.Replace == v1alpha1.ReplaceOnFailure || c.Replace == v1alpha1.ReplaceOnChange) && p == v1alpha1.ContractPhaseFailed
 }
 
-// replaces reports whether a failed contract will get a new ComputeContract.
+// The replaces method reports whether a failed contract will get a new ComputeContract.
 func (d *Deployment) replaces(contract string) bool {
 	c := d.contract(contract)
-	// The guest of a ComputeContract that vanished may still be running, as an orphan.
+	// Do not replace a ComputeContract that vanished, because its guest may still be running as an
+	// orphan.
 	return renews(c, d.lastPhase(contract)) && d.last(contract).Message != messageVanished &&
 		modeOf(d) == modeLive && modeLive.want(c) == wantRequested
 }
@@ -30,8 +31,8 @@ func (d *Deployment) replaces(contract string) bool {
 // status, so that users can see it. With the policy OnChange, an edit of the contract skips the
 // replaceAfter delay, because the edit may fix the failure.
 func (s step) replaced() bool {
-	// s.last is nil if the replacement has just taken over, because the failure in the status
-	// belongs to the previous guest.
+	// s.last is nil if a replacement guest has just taken over. In that case, the failure in the
+	// status belongs to the previous guest, and is no reason to replace the new one.
 	if !s.known || s.paused || s.last == nil || !s.Deployment.replaces(s.name) {
 		return false
 	}
@@ -49,9 +50,10 @@ func (s step) due(cc *v1alpha1.ComputeContract) bool {
 	return !s.Now.Before(since.Add(replaceAfter))
 }
 
-// ready reports whether a new guest can take over. The guest must have applied its user data, or
-// have been in the phase Held for replaceAfter. Time during which the controller was stopped or
-// asleep does not count. A guest that has started and then powered itself off is also ready.
+// ready reports whether a new guest can take over from the old one. The new guest must have applied
+// its user data, or have been in the phase Held for at least replaceAfter. That period excludes any
+// time during which the controller was stopped or its machine was asleep. A guest that has started
+// and then powered itself off is also ready.
 func (s step) ready(cc *v1alpha1.ComputeContract) bool {
 	if cc.Spec.Release || configurationFailure(cc) != "" {
 		return false

@@ -11,9 +11,10 @@ import (
 // ready, one status write swaps the entries, and the old ComputeContract is released. No further
 // replacement starts until the old ComputeContract is deleted.
 
-// exchanged swaps the contract's entries in status.requests and status.replacements if the
-// replacement is ready or the current ComputeContract has ended. If the status does not show that
-// end yet, the contract continues with the replacement instead of finishing.
+// exchanged swaps the contract's entries in status.requests and status.replacements. It does so if
+// the replacement is ready, or if the current ComputeContract has ended. In the second case, the
+// contract continues with the replacement instead of finishing, provided that the status does not
+// report the contract as finished yet.
 func (s step) exchanged() step {
 	if s.other == nil || s.other.Superseded || s.entry == nil || s.entry.Superseded || s.want != wantRequested || !s.known || s.paused {
 		return s

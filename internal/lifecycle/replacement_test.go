@@ -212,9 +212,9 @@ func TestReplacementAfterLostEntries(t *testing.T) {
 	expect(t, "forgotten", summarizeReplacement(Decide(o)), "Deployed; Deployed; front/7; Release?; beside -; Replacing")
 }
 
-// Time during which the controller's machine was asleep does not count toward the wait for a
-// replacement's user data. The user data may have failed during that time, and the requester has
-// not read the result yet.
+// A replacement takes over after a timeout if its user data is still running. Time during which the
+// controller's machine was asleep does not count toward that timeout. The user data may have failed
+// during the sleep, and the requester needs time to read the result.
 func TestReplacementDoesNotCountSleep(t *testing.T) {
 	o := replacing("7:Held", "8:Held")
 	next := o.Replacements["front"]

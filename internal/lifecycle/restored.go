@@ -13,11 +13,12 @@ import (
 
 // This file handles objects that were recreated from an export or a manifest. See [recovery.AnnotationChecks].
 
-// copyRetention is how long a deployment's ComputeContract is kept if it was recreated from an
-// export and has failed. The delay lets users read why it failed.
+// copyRetention is how long a failed ComputeContract is kept if it was recreated from an export and
+// belongs to a deployment. The delay lets users read why the ComputeContract failed.
 const copyRetention = 10 * time.Minute
 
-// messageRecordHidden is compared with stored statuses to choose the message of the condition OnHold.
+// messageRecordHidden is a contract's status message. Do not reword it: hiddenRecordRemedy searches
+// stored statuses for this text to choose the message of the OnHold condition.
 const messageRecordHidden = "the account has a guest or a finished job for a record with the same name"
 
 // checkAnnotations returns the annotation that lists the checks to run before a guest is requested
@@ -25,8 +26,8 @@ const messageRecordHidden = "the account has a guest or a finished job for a rec
 func checkAnnotations(d *Deployment, contract string) map[string]string {
 	restored, private := origin.Restored(d), d.Spec.Record == nil
 	byAccident := private && d.Annotations[origin.AnnotationNoDefaultRepo] != ""
-	// Only the initial spec is checked against earlier runs, because a user who stages and requests
-	// a finished contract wants to run it again.
+	// The checks for earlier runs of the contract apply only while the spec has never been edited.
+	// A user who stages a finished contract and requests it again does want it to run again.
 	initial := d.Generation == 1
 	var checks []string
 	if byAccident || restored && private {

@@ -54,13 +54,13 @@ func comparedSpec(d *Deployment, c *v1alpha1.Contract, cc *v1alpha1.ComputeContr
 	return contractSpec(d, c)
 }
 
-// current reports whether a ComputeContract still satisfies its contract. While the ComputeContract
-// has no guest, any edit to the request makes it outdated, because the edited request may find a
-// host.
+// current reports whether a ComputeContract still satisfies its contract. If the ComputeContract
+// has no guest yet, any edit to the requested guest or its host makes the ComputeContract outdated.
+// The edited request may find a host where the old request found none.
 func current(d *Deployment, c *v1alpha1.Contract, cc *v1alpha1.ComputeContract) bool {
 	now := comparedSpec(d, c, cc)
-	// Check the fingerprint first, because a webhook or a schema may have changed the spec when it
-	// was applied.
+	// Compare the fingerprint of the spec that the controller originally applied. The stored spec
+	// can differ from it, because a webhook or a schema may have changed the spec.
 	if cc.Annotations[v1alpha1.AnnotationRequested] == fingerprint(now) || equality.Semantic.DeepEqual(fingerprinted(now), fingerprinted(&cc.Spec)) {
 		return true
 	}
@@ -106,7 +106,8 @@ func missingBaseline(now *v1alpha1.ComputeContractSpec, cc *v1alpha1.ComputeCont
 }
 
 // storeBaselines adds a SetBaseline action for each ComputeContract that lacks a required baseline.
-// After an edit of the contract, the baseline could no longer be computed.
+// The baseline must be stored now, because it can no longer be computed once a user edits the
+// contract.
 func (s step) storeBaselines(r *result) {
 	if s.want != wantRequested {
 		return

@@ -13,8 +13,8 @@ import (
 
 const hostA, hostB, hostC = "did:web:a.example", "did:web:b.example", "did:web:c.example"
 
-// The version at commit 476aedf computed these values for the deployment that withEveryField
-// returns.
+// An earlier version of this software, at commit 476aedf, computed these values for the deployment
+// that withEveryField returns.
 const (
 	releasedFingerprint        = "04c9d87a8ca528bedf2c1445b9e83c6b2bb5bd3e0223df675c3779554f250813"
 	releasedAdoptedFingerprint = "07a896b5a0a19ce2fe38f2253cfd38992212da624209d350a98ad8958fee53ea"
@@ -150,8 +150,9 @@ func TestAnotherSecretReplacesOnlyARequestedGuest(t *testing.T) {
 	}
 }
 
-// A user can add fields to a record while the installation is stopped for an upgrade, before any
-// baseline has been stored. The guest is replaced only if the new fields exclude its host.
+// While the installation is stopped for an upgrade, a user adds fields to the record. The old
+// version has stored no baseline for the guest. After the upgrade, the guest must be replaced only
+// if the new fields rule out its current host.
 func TestFieldAddedBeforeTheBaselineWasStored(t *testing.T) {
 	for denied, want := range map[string]bool{hostC: false, hostA: true} {
 		o, c, cc := withEveryField(t)

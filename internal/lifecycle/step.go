@@ -9,8 +9,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// These contract messages are published in the record. Do not reword messageVanished: it is
-// compared with stored statuses to prevent a second guest.
+// These contract messages are published in the record. Do not reword messageVanished. The
+// controller looks for that text in stored statuses, and does not request a second guest for a
+// contract that has it.
 const (
 	messageVanished = "its ComputeContract vanished before it was Released or Failed; stage the contract to be able to request it again"
 	messageTaken    = "the names for its ComputeContract belong to other objects"
@@ -31,8 +32,9 @@ type step struct {
 	name  string
 	entry *v1alpha1.ContractRequest
 	last  *v1alpha1.ContractStatus
-	// The found field is the ComputeContract that has the name in the entry, or the name that a new
-	// entry would get. The known field is true if that name was looked up.
+	// The found field is the ComputeContract that the contract's entry names. If there is no entry,
+	// it is the ComputeContract with the name that a new entry would get. The known field is true
+	// if the caller has looked up that name.
 	found *v1alpha1.ComputeContract
 	known bool
 	// canRequest is false if a new entry would exceed maxRequests.
@@ -53,8 +55,8 @@ type result struct {
 	acts   []Action
 	// stale is true if the contract changed after its ComputeContract was created.
 	stale bool
-	// replaced is true if a stale guest is replaced automatically. If that replacement has failed,
-	// replacementFailure gives the reason.
+	// The replaced field is true if the outdated guest is replaced automatically. If that
+	// replacement has failed, replacementFailure gives the reason.
 	replaced           bool
 	replacementFailure string
 	// blocked is true if the contract is requested but Gate does not allow requests.
@@ -67,9 +69,10 @@ type result struct {
 	// requeue is true if the controller must poll, because no event will signal that the contract
 	// can proceed.
 	requeue bool
-	// missing explains why the guest is not configured. It is empty if the reason is unknown.
+	// The missing field explains why the guest is not configured. It is empty if the reason is
+	// unknown.
 	missing string
-	// ignored names the user data that a configured guest skipped, if any.
+	// The ignored field lists the parts of the user data that a configured guest skipped, if any.
 	ignored string
 	// configured is the status of the ComputeContract's Configured condition, or empty.
 	configured metav1.ConditionStatus
@@ -96,8 +99,10 @@ func (s step) decide() result {
 		entry.UID = cc.UID
 		return s.existing(cc)
 	case cc != nil && entry.UID == cc.UID && OwnerOf(cc) == nil:
-		// The garbage collector removes the owner reference when the deployment is deleted with the orphan
-		// policy. The guest must still be released. Events may no longer reach the deployment, so poll.
+		// If the deployment is deleted with the Orphan propagation policy, the garbage collector
+		// removes the ComputeContract's owner reference. The guest must still be released. Without
+		// an owner reference, changes to the ComputeContract may not trigger a reconcile of the
+		// deployment, so poll.
 		r := s.existing(cc)
 		r.requeue = true
 		return r
@@ -224,9 +229,9 @@ func (s step) existing(cc *v1alpha1.ComputeContract) result {
 	r.requeue, r.acts = !s.unreachableDeadline().IsZero(), s.requestProbe(cc)
 	r.stale = c != nil && !current(s.Deployment, c, cc)
 	if s.want == wantReleased && !cc.Spec.Release {
-		// The declared state may have changed since the deployment was read, so the action sets
-		// Confirm. This is unnecessary for a deployment that has ended, because the end is
-		// irreversible.
+		// Set Confirm, because a user may have requested the contract again since the deployment
+		// was read. A deployment that has ended needs no confirmation, because its end cannot be
+		// undone.
 		r.acts = []Action{{Do: Release, Contract: s.name, Name: cc.Name, UID: cc.UID, Confirm: s.mode == modeLive}}
 	}
 	return r
@@ -267,7 +272,7 @@ func (s step) gone() result {
 	case s.mode != modeDeleting || terminal(s.phase()):
 		return s.over(s.phase())
 	case s.phase() != v1alpha1.ContractPhaseReleasing:
-		// The contract was active, and its outcome is unknown.
+		// The ComputeContract disappeared while the contract was active, so the outcome is unknown.
 		s.entry = nil
 		return s.show(v1alpha1.ContractPhaseFailed, messageVanished)
 	}

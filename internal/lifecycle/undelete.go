@@ -13,10 +13,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The undelete command recreates a contract from an rfp, so the contract lacks the user data and
-// the keys of the original. The first edit is likely to restore them, and must not replace the
-// guest. Until that edit, the ComputeContract's AnnotationBaseline starts with provisionalPrefix.
-// Such a baseline matches every spec.
+// provisionalPrefix marks a value of AnnotationBaseline that matches every spec. An undeleted guest
+// has such a baseline until its contract is first edited. The undelete command recreates the
+// contract from an rfp, which lacks the original user data and keys. The first edit probably adds
+// them again, and must not cause the guest to be replaced.
 const provisionalPrefix = "provisional-"
 
 // Undeletion returns the ComputeContract that binds the disk of an ended guest to a contract. It

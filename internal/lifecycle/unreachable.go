@@ -36,8 +36,9 @@ func (s step) unreachableDeadline() time.Time {
 	return c.LastTransitionTime.Add(time.Duration(*after) * time.Second)
 }
 
-// unreachableTooLong reports whether the status shows that the guest is due for replacement. The guest is
-// kept while no new guest could be requested, and while a replacement is already in progress.
+// unreachableTooLong reports whether, according to the status, the guest has been unreachable long
+// enough to be replaced. It returns false if no new guest can be requested at the moment, or if a
+// replacement is already in progress.
 func (s step) unreachableTooLong() bool {
 	deadline := s.unreachableDeadline()
 	return !deadline.IsZero() && !s.Now.Before(deadline) && s.other == nil && s.Gate.Allowed && !s.Deployment.withheld(s.name) &&

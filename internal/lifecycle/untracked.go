@@ -31,7 +31,9 @@ func adopt(o *Observed, m mode) (adopted []v1alpha1.ContractRequest, unwanted []
 	for _, cc := range unnamed {
 		name := cc.Labels[v1alpha1.LabelContract]
 		taken := d.request(name) != nil || slices.ContainsFunc(adopted, func(r v1alpha1.ContractRequest) bool { return r.Contract == name })
-		// A finished contract is not requested again, so a stale caller created this ComputeContract.
+		// The controller never creates a ComputeContract for a contract that has finished. If the
+		// contract has finished, this ComputeContract must come from a caller with a stale
+		// deployment.
 		late := terminal(d.lastPhase(name))
 		w := m.want(d.contract(name))
 		if adoptedGuest(cc) && m == modeLive && w != wantDropped && (taken || w != wantRequested) {

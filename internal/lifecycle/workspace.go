@@ -20,7 +20,8 @@ type Workspace int
 const (
 	// WorkspaceStatic means that the workspace is not managed by kcp, or is not monitored.
 	WorkspaceStatic Workspace = iota
-	// WorkspaceUnknown means that the state is not known yet, so the stored condition applies.
+	// WorkspaceUnknown means that the state is not known yet. The object's existing WorkspaceBound
+	// condition is used instead.
 	WorkspaceUnknown
 	// WorkspaceBound means that the workspace binds the APIExport.
 	WorkspaceBound
@@ -33,8 +34,9 @@ func (d *Deployment) workspaceGone(w Workspace) bool {
 	return w == WorkspaceGone || w == WorkspaceUnknown && meta.IsStatusConditionFalse(d.Status.Conditions, v1alpha1.ConditionWorkspaceBound)
 }
 
-// workspaceCondition updates the WorkspaceBound condition. The condition is added only when a
-// workspace is found to be gone, which saves a write for every object in the other workspaces.
+// workspaceCondition updates the WorkspaceBound condition. An object first gets the condition when
+// its workspace is found to be gone. This avoids a write to every object in the workspaces that
+// stay bound.
 func workspaceCondition(is Workspace, conditions *[]metav1.Condition, gone string, set func(kind string, is bool, reason, message string)) {
 	const kind = v1alpha1.ConditionWorkspaceBound
 	switch is {

@@ -126,7 +126,8 @@ func orNull(cid string) any {
 	return cid
 }
 
-// isNoRecord reports whether err means that the record is missing, rather than the AtprotoRepo.
+// isNoRecord reports whether err is a NotFound error for the record. It returns false if the
+// AtprotoRepo itself was not found.
 func isNoRecord(err error) bool {
 	if !apierrors.IsNotFound(err) {
 		return false

@@ -37,10 +37,10 @@ type streams struct {
 	running map[string]*stream // by PDS
 }
 
-// Follow calls notify with the key of each market record or vouch that an account changes, until
-// ctx is canceled. An empty key means that events may have been missed. That happens when Follow
-// starts, and both during and after an outage. Events are only hints, so callers must read the
-// records.
+// Follow watches an account until ctx is canceled. Whenever the account changes a market record or
+// a vouch, Follow calls notify with the record's key. An empty key means that events may have been
+// missed. Follow sends an empty key when it starts, and both during and after an outage. Events are
+// only hints, so callers must read the records.
 func (n *Network) Follow(ctx context.Context, did string, notify func(atproto.Key)) {
 	n.follow(ctx, did, nil, notify)
 }

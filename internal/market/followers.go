@@ -10,8 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
-// Followers enqueues work queue keys when the records that they depend on change. There is one
-// subscription for each account, which all keys share.
+// Followers enqueues a work queue key whenever a record that the key depends on changes. All keys
+// that follow the same account share one subscription.
 type Followers[K comparable] struct {
 	network *Network
 	enqueue func(K)
@@ -27,7 +27,7 @@ type Followers[K comparable] struct {
 type followed[K comparable] struct {
 	by   map[K]string // the record key that each follower waits for
 	stop context.CancelFunc
-	// The expected channel is signaled when a key starts to wait for a record.
+	// The channel named expected is signaled when a work queue key starts to wait for a record.
 	expected chan struct{}
 	// unusedSince is when the last key stopped following the account.
 	unusedSince time.Time
@@ -78,8 +78,8 @@ func (f *Followers[K]) stopUnused() {
 	}
 }
 
-// Announced returns the accounts that recently wrote a bid with the record key. Bids are collected
-// only while a key follows Everybody.
+// Announced returns the accounts that recently wrote a bid with the given record key. Bids are
+// collected only while at least one work queue key follows the wildcard account Everybody.
 func (f *Followers[K]) Announced(rkey string) []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()

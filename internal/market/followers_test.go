@@ -13,9 +13,10 @@ import (
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
-// TestSubscriptionOutlivesItsLastKey checks that a subscription stays open for a while after its
-// last key is removed, and is reused by the next key. A new subscription would start with a Gap
-// event, which enqueues every key that follows the account.
+// TestSubscriptionOutlivesItsLastKey checks that a subscription stays open for a while after the
+// last work queue key has stopped following the account. The next key must reuse that subscription.
+// A new subscription would start with a Gap event, which enqueues every key that follows the
+// account.
 func TestSubscriptionOutlivesItsLastKey(t *testing.T) {
 	n, alice, _, clock := onePDS(t)
 	enqueued := make(chan string, 100)

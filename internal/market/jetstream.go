@@ -43,8 +43,9 @@ func (n *Network) FollowEverybody(ctx context.Context, notify func(did string, k
 }
 
 const (
-	// maxAnnouncedKeys limits the stored record keys, and maxAccountsPerKey limits the accounts for
-	// each key, because any account can write such records.
+	// maxAnnouncedKeys limits the number of record keys in the index, and maxAccountsPerKey limits
+	// the number of accounts for each key. The limits are required because any account on the
+	// network can write records that end up in the index.
 	maxAnnouncedKeys, maxAccountsPerKey = 4096, 64
 )
 

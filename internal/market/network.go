@@ -22,8 +22,9 @@ import (
 const (
 	// resolveAfter is how long an account's PDS address is cached. Use ReadFresh before an irreversible step.
 	resolveAfter = 5 * time.Minute
-	// After an account's PDS was unavailable, calls for that account fail immediately for a period
-	// between minBackoff and maxBackoff. A PDS that hangs would otherwise delay other requests.
+	// After a call finds an account's PDS unavailable, further calls for that account fail
+	// immediately, for a period between minBackoff and maxBackoff. A PDS that hangs would otherwise
+	// delay other requests.
 	minBackoff, maxBackoff = time.Second, time.Minute
 	// maxConcurrentReads and readEachTimeout limit ReadEach. The timeout is short, because the
 	// result is useful even if it omits slow accounts.
@@ -174,8 +175,9 @@ func (n *Network) recordResult(ctx context.Context, did string, begun time.Time,
 	}
 }
 
-// recordEvent clears an account's backoff when an event for the account arrives. An event is
-// delivered only once, so the read that it triggers must not fail with a cached error.
+// recordEvent clears an account's backoff when an event for the account arrives. The event triggers
+// a read, and that read must reach the PDS. If it failed with the cached error, the change could be
+// missed, because the event is delivered only once.
 func (n *Network) recordEvent(did string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

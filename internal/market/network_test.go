@@ -29,7 +29,7 @@ func (h *home) Resolve(ctx context.Context, did string) (*identity.Identity, err
 	return (&atproto.DIDResolver{PLCURL: h.pds.Load().PLCURL, HTTP: http.DefaultClient}).Resolve(ctx, did)
 }
 
-// counted is a transport that counts requests and can simulate an outage.
+// counted is an HTTP transport that counts requests and can simulate an outage.
 type counted struct {
 	sent atomic.Int32
 	down atomic.Bool
@@ -70,8 +70,8 @@ func TestNetwork(t *testing.T) {
 		t.Errorf("List = %v, %v; want only the written record", all, err)
 	}
 
-	// Read reuses a recent proof of a record, but not a proof of absence. ReadFresh always calls
-	// the PDS.
+	// Read serves a recently verified record from its cache, but never caches the absence of a
+	// record. ReadFresh always calls the PDS.
 	for i, read := range []func() (*atproto.Record, error){
 		func() (*atproto.Record, error) { return n.Read(t.Context(), alice.DID, key) },
 		func() (*atproto.Record, error) { return n.Read(t.Context(), alice.DID, other) },

@@ -29,8 +29,8 @@ type Own interface {
 
 const (
 	// recordCacheTTL is how long a record is cached after a read or a write. A stale record is
-	// harmless, because every write is a compare-and-swap. The write fails with a Conflict, and the
-	// record is read again.
+	// harmless, because every write is a compare-and-swap. A write that is based on a stale record
+	// fails with a Conflict, and the record is then read again.
 	recordCacheTTL = time.Minute
 	// maxCachedRecords limits the size of the cache.
 	maxCachedRecords = 4096
@@ -72,7 +72,8 @@ type CachedRecords struct {
 	listings *atomic.Int64
 }
 
-// AssumeAbsent caches a record as absent without reading it. If the record exists, the next write causes a Conflict.
+// AssumeAbsent caches a record as absent without reading it. If the record does exist, the next
+// write to it fails with a Conflict.
 func (r *CachedRecords) AssumeAbsent(key atproto.Key) {
 	r.seen.Add(ownKey{r.account, key}, cacheEntry{nil, r.clock.Now(), r.listings.Load()})
 }

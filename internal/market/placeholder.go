@@ -9,9 +9,9 @@ import (
 )
 
 // Placeholder returns a ManagedDeployment that the hosting controller fills in from the provider's
-// ledger. A placeholder must never create a guest. It is therefore paused, in case the controller
-// does not support the rebuild annotation. Its workload has the minimum size, because a quota
-// rejects a workload without a size.
+// ledger. The rebuild annotation requests that. A controller that does not support the annotation
+// would create a new guest instead, so the placeholder is also paused. Its workload has the minimum
+// size, because a quota rejects a workload without a size.
 func Placeholder(name, identity, tenant, provider, region string) *v1alpha1.ManagedDeployment {
 	return &v1alpha1.ManagedDeployment{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{v1alpha1.AnnotationRebuild: v1alpha1.RebuildAndResume}},

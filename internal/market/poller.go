@@ -6,9 +6,10 @@ import (
 	"time"
 )
 
-// Schedule lists the times at which to poll for another account's response to a record. The unit is
-// the time that it took to write the record. That is a good estimate, because the other account
-// makes a known number of similar calls before it responds.
+// Schedule lists the times at which to poll for another account's response to a record that this
+// installation wrote. Each time is a multiple of the duration of that write. The duration is a
+// useful unit, because the other account makes a known number of similar PDS calls before it
+// responds.
 type Schedule []int
 
 // These are the schedules for the three waits in the market protocol.
@@ -18,16 +19,18 @@ var (
 	// AwaitAward starts polling once the requester has had time to read the bid, check the executor
 	// claim and write the award.
 	AwaitAward = Schedule{3, 4, 5, 7}
-	// AwaitGuest starts polling once the bidder has had time to claim the award, start a process
-	// and write the receipt. Its last poll comes sooner than a virtual machine can boot.
+	// AwaitGuest starts polling once the bidder has had time to claim the award, start a guest that
+	// is a local process, and write the receipt. The schedule does not cover a virtual machine,
+	// which takes longer to boot.
 	AwaitGuest = Schedule{6, 7, 8, 9, 11, 14, 18, 24}
 )
 
 const (
 	// minPollUnit and maxPollUnit limit the unit of a Schedule.
 	minPollUnit, maxPollUnit = 70 * time.Millisecond, 250 * time.Millisecond
-	// maxPolled is the maximum number of keys that can be waiting while polling is used. If more
-	// keys are waiting, the event streams are busy, and busy streams deliver events without delay.
+	// Polling is used only while at most maxPolled keys are waiting. If more keys are waiting, the
+	// PDSes are busy. Polling is unnecessary in that case, because only an idle PDS delays its
+	// events.
 	maxPolled = 4
 )
 

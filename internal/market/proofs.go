@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	// proofTTL is how long a record is reused after its proof has been verified. It must exceed one
-	// second, because an idle PDS can delay an event that long.
+	// proofTTL is how long a record is reused after its proof has been verified. The record should
+	// still be cached when its event arrives, and an idle PDS can delay an event by one second, so
+	// proofTTL must be longer than that.
 	proofTTL = 3 * time.Second
 	// maxProofs limits the size of the cache.
 	maxProofs = 1024
@@ -27,12 +28,12 @@ const (
 type proofCache struct {
 	mu      sync.Mutex // guards the entries and gaps
 	entries *lru.Cache // ownKey → *proof
-	// gaps counts how often events of any account may have been missed.
+	// The gaps field counts how often events may have been missed, across all accounts.
 	gaps int64
 }
 
-// proof is an entry of the cache. It exists from the start of a read, so that it receives the events that
-// arrive during the read.
+// proof is an entry of the cache. The entry is added before the read starts, so that an event that
+// arrives during the read can be recorded in the entry.
 type proof struct {
 	begun time.Time
 	gaps  int64

@@ -63,7 +63,8 @@ func KeepOpen(ctx context.Context, processes *process.Table, port int) {
 	}
 }
 
-// subscribe returns a socket that receives the changes to nftables, which include those of iptables-nft.
+// subscribe returns a socket that is notified of changes to nftables. This includes the changes
+// that iptables-nft makes.
 func subscribe() (*os.File, error) {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_NETFILTER)
 	if err != nil {

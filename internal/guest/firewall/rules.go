@@ -10,10 +10,10 @@ import (
 	"strings"
 )
 
-// comment marks the agent's rules in nftables.
+// comment is the text with which the agent labels its own rules in nftables.
 const comment = "infra-guest"
 
-// rules edits the packet filter with the guest's own programs.
+// A rules value edits the packet filter by running the guest's own firewall programs.
 type rules struct {
 	run  func(ctx context.Context, name string, args ...string) ([]byte, error)
 	port string
@@ -66,7 +66,8 @@ type (
 	}
 )
 
-// matches maps each hook to the packet field that contains the agent's port at that hook.
+// matches maps each netfilter hook to the packet field that contains the agent's port. That field
+// is the destination port for incoming packets, and the source port for outgoing packets.
 var matches = map[string]string{"prerouting": "dport", "input": "dport", "output": "sport", "postrouting": "sport"}
 
 func (r *rules) openNFTables(ctx context.Context) error {

@@ -101,8 +101,8 @@ func (l *Log) Write(p []byte) (int, error) {
 	return written, nil
 }
 
-// next starts a new segment. If this exceeds the number of segments to keep, it deletes the
-// second-oldest segment.
+// next starts a new segment. If the log now has too many segments, next deletes the second-oldest
+// one, because the beginning of the log is always kept.
 func (l *Log) next() error {
 	file, err := os.OpenFile(l.path(l.end), os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o600)
 	if err != nil {
@@ -126,8 +126,8 @@ func (l *Log) notifyFollowers() {
 	l.changed = make(chan struct{})
 }
 
-// Close closes the log. Calls of Copy that follow the log return after they have copied the
-// remaining data.
+// Close closes the log. Any call of Copy that is waiting for new data copies the remaining data and
+// returns.
 func (l *Log) Close() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -142,8 +142,8 @@ func (l *Log) Close() error {
 	return l.file.Close()
 }
 
-// Copy writes the log to w, and then streams new data until the stop channel or the log is closed.
-// If the channel is nil, Copy writes only the current contents.
+// Copy writes the log to w. It then keeps writing new data, until either the stop channel is closed
+// or the log is closed. If the channel is nil, Copy writes only the current contents.
 func (l *Log) Copy(ctx context.Context, w io.Writer, stop <-chan struct{}) error {
 	at := int64(0)
 	follow := stop != nil

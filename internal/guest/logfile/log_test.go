@@ -64,8 +64,8 @@ func read(t *testing.T, l *Log) string {
 	return b.String()
 }
 
-// A call of Copy that follows the log receives, exactly once, everything that is written before its
-// stop channel is closed.
+// Copy streams the log while the test writes to it. Everything that is written before the stop
+// channel is closed must arrive exactly once.
 func TestFollow(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -12,9 +12,10 @@ import (
 // keepInterval is how often KeepNetwork checks the address.
 const keepInterval = 2 * time.Second
 
-// KeepNetwork assigns an IPv4 address whenever no interface has that address, until ctx ends. The
-// gateway is the first address of the prefix. KeepNetwork is a substitute for the system's network
-// service, which may not be able to start.
+// KeepNetwork keeps an IPv4 address configured until ctx ends. Whenever no interface has the
+// address, KeepNetwork assigns it again, and uses the first host address of the subnet as the
+// gateway. KeepNetwork is a substitute for the system's network service, which may not be able to
+// start.
 func KeepNetwork(ctx context.Context, address netip.Prefix) {
 	reported := ""
 	for {

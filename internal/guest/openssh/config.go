@@ -58,8 +58,8 @@ func (s settings) admits(user string, groups []string) bool {
 }
 
 // contractOnly is an sshd_config block that lifts the restrictions on root, but accepts only the
-// contract's keys. A list in a Match block replaces the global list. The deny lists therefore
-// contain only "/", which matches no user or group.
+// contract's keys. A list in a Match block replaces the global list. To cancel the global deny
+// lists, the block sets them to "/", which matches no user or group.
 const contractOnly = `Match User root
 AuthorizedKeysFile ` + dir + "/" + rootKeysFile + `
 AuthorizedKeysCommand none
@@ -78,8 +78,8 @@ ChrootDirectory none`
 // map from file name to content. sshd uses the first value of each keyword, so the system's file is
 // included last.
 func configure(system settings, systemFile, hostKeyFile string, hasPAM bool) map[string]string {
-	// List the contract's key files first. cloud-init also writes the same keys to root's
-	// authorized_keys file, but with a forced command.
+	// List the contract's key files first, so that they take precedence over root's authorized_keys
+	// file. cloud-init writes the same keys to that file, but restricts them to a forced command.
 	keyFiles := append([]string{dir + "/" + keysPrefix + "%u", dir + "/" + authoritiesFile}, system["authorizedkeysfile"]...)
 	lines := []string{
 		`HostKey "` + hostKeyFile + `"`,
@@ -98,7 +98,8 @@ func configure(system settings, systemFile, hostKeyFile string, hasPAM bool) map
 	if hasPAM && system.has("usepam", "no") { // PAM must not add a way to log in with a password
 		lines = append(lines, "UsePAM yes", "KbdInteractiveAuthentication no")
 	}
-	// A Match block in an included file ends with that file.
+	// Put root's settings in a separate file. A Match block ends at the end of an included file, so
+	// it cannot extend to the system's settings that follow.
 	lines = append(lines, "Include "+dir+"/"+rootConfigFile, "Include "+systemFile)
 	files := map[string]string{configFile: strings.Join(lines, "\n"), rootConfigFile: ""}
 	if !system.admits("root", []string{"root"}) {

@@ -124,8 +124,8 @@ func makeDirs() error {
 }
 
 // Admits reports whether sshd would allow a user to open an ordinary session with a public key. It
-// also reports whether sshd would read the user's ~/.ssh/authorized_keys. The agent follows these
-// decisions when it has to serve a login instead of sshd.
+// also reports whether sshd would read the user's ~/.ssh/authorized_keys. When the agent has to
+// serve a login in place of sshd, it uses these results to apply the same rules.
 func (s *Server) Admits(ctx context.Context, user *account.Account, client net.IP) (admitted, ownKeys bool, err error) {
 	if err := makeDirs(); err != nil {
 		return false, false, err

@@ -12,8 +12,8 @@ import (
 // maxIncludeDepth limits the nesting of Include directives. sshd has the same limit.
 const maxIncludeDepth = 16
 
-// effective returns the system's settings for a user and a client. It runs sshd only if the result can differ
-// from the previous one.
+// effective returns the system's sshd settings for a user and a client. It gets them by running
+// sshd -T, but reuses the cached output if the settings cannot have changed.
 func (s *Server) effective(ctx context.Context, user string, client net.IP) (settings, error) {
 	system := systemConfig()
 	var inputs strings.Builder

@@ -26,7 +26,8 @@ type Process struct {
 	table *Table
 	ended chan struct{}
 	state syscall.WaitStatus
-	// interrupted is set under the table's lock, before ended is closed.
+	// The interrupted field is set while the Table's lock is held, and before the channel named
+	// ended is closed.
 	interrupted bool
 }
 

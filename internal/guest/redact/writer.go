@@ -54,8 +54,9 @@ func (w *Writer) write(p []byte, last bool) error {
 		if !last {
 			safe -= w.partialMatch(text)
 		}
-		// Do not mask a match that starts in the bytes that are held back, because it may turn out
-		// to be part of a longer secret.
+		// The end of the text is held back if it could be the beginning of a secret. Do not mask a
+		// match that starts in that part, because the next write may show that it belongs to a
+		// longer secret.
 		at, length := w.next(text)
 		if at >= safe {
 			out, w.held = append(out, text[:safe]...), bytes.Clone(text[safe:])

@@ -57,8 +57,8 @@ func endWithParent() {
 }
 
 // takeDisk opens the guest's home and state directories as detached mounts, and changes into the
-// disk directory. It runs before the switch to the guest's root user, which may not have access to
-// the parent directories.
+// disk directory. It must run before the process switches to the guest's root user, because that
+// user may not have access to the parents of these directories.
 func takeDisk() (home, state int, err error) {
 	const flags = unix.OPEN_TREE_CLONE | unix.OPEN_TREE_CLOEXEC | unix.AT_RECURSIVE
 	if home, err = unix.OpenTree(unix.AT_FDCWD, "home", flags); err != nil {

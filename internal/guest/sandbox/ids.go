@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// If the host's root user starts a guest, the guest's IDs map to this unused range. The guest's
-// root must not be the host's root, which can access privileged files in /proc and sockets in the
-// host's network. systemd reserves these IDs for containers.
+// If the host's root user starts a guest, the guest's IDs map to this range, which systemd reserves
+// for containers. The guest's root must not map to the host's root. Otherwise the guest could
+// access privileged files in /proc and privileged sockets in the host's network.
 const (
 	firstID = 0x6B48_0000
 	countID = 0x1_0000
@@ -58,8 +58,8 @@ func (i ids) attributes() *syscall.SysProcAttr {
 	return a
 }
 
-// own makes the guest's root the owner of a directory. The guest already owns the directory's
-// contents.
+// The own method makes the guest's root the owner of a directory. It is not recursive, because the
+// guest already owns the directory's contents.
 func (i ids) own(path string) error {
 	if !i.many {
 		return nil

@@ -37,8 +37,9 @@ const ExitRefused = 78
 // killed may still be exiting.
 const lockTime = 5 * time.Second
 
-// SeedDir is the directory of the seed. It is relative to the guest's directory, which is the
-// initial working directory of the child process.
+// SeedDir is the directory of the seed, which contains the guest's initial configuration. The path
+// is relative to the guest's directory. The child process starts with the guest's directory as its
+// working directory.
 const SeedDir = "seed"
 
 // StateDir is the path of the agent's state directory inside a guest.
@@ -105,9 +106,9 @@ func Start(dir string, args []string, stderr io.Writer) (int, error) {
 	return 0, err
 }
 
-// guestDirs maps the subdirectories that the guest owns to their modes. The guest can change their
-// contents, but cannot replace them. The "disk" subdirectory is the guest's root directory, so
-// every user in the guest needs access to it.
+// guestDirs maps the name of each subdirectory that the guest owns to its file mode. The guest can
+// change the contents of these directories, but cannot replace the directories themselves. The
+// "disk" subdirectory is the guest's root directory, so every user in the guest needs access to it.
 var guestDirs = map[string]os.FileMode{"home": 0o700, "state": 0o700, "disk": 0o755}
 
 // prepare locks the directory against a second guest, and creates the guest's subdirectories.

@@ -23,7 +23,8 @@ func TestMain(m *testing.M) {
 const nobody = 65534
 
 // A guest is isolated regardless of which user starts it. The guest's root user can write the
-// guest's files. Of the host's files, it sees only the programs, which are read-only.
+// guest's files. The only files of the host that the guest can see are the host's programs, and
+// those are read-only.
 func TestGuest(t *testing.T) {
 	t.Parallel()
 	users := map[string]int{"as the current user": -1}

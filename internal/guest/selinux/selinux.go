@@ -14,9 +14,9 @@ func Enabled() bool {
 	return err == nil
 }
 
-// Enforcing reports whether SELinux is in enforcing mode. In that mode, sshd cannot run a shell if
-// the agent has started it. sshd inherits the agent's SELinux domain, and that domain is not
-// allowed to transition to a user domain.
+// Enforcing reports whether SELinux is in enforcing mode. In that mode, an sshd that the agent has
+// started cannot run a shell. Such an sshd inherits the agent's SELinux domain, and that domain is
+// not allowed to transition to a user domain.
 func Enforcing() bool {
 	mode, _ := os.ReadFile(enforceFile) // the file is missing if SELinux is disabled
 	return bytes.HasPrefix(mode, []byte("1"))

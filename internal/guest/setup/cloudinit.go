@@ -21,12 +21,13 @@ func (s *Setup) awaitBoot(ctx context.Context) {
 	}
 }
 
-// defaultUserStep is the name of the first of the steps that prepare a run of cloud-init.
+// defaultUserStep is the name of the step that removes the image's default user. It is the first
+// step that prepares the guest for running cloud-init.
 const defaultUserStep = "default user"
 
-// withoutCloudInit returns a plan that skips cloud-init's three stages if they would only write
-// files that the agent can write itself. With SELinux, cloud-init is still required, because it
-// labels the files.
+// withoutCloudInit returns a plan that skips cloud-init's three stages, if those stages would only
+// write files that the agent can write itself. If SELinux is enabled, the stages are not skipped,
+// because cloud-init gives the files their SELinux labels.
 func withoutCloudInit(plan *userdata.Plan, journal *Journal) *userdata.Plan {
 	if plan.CloudInit == nil || plan.CloudInit.Files == nil || selinux.Enabled() || slices.Contains(journal.Finished, defaultUserStep) {
 		return plan
@@ -81,8 +82,8 @@ type cloudInitRun struct {
 
 func (r *cloudInitRun) stage(ctx context.Context, stage cloudinit.Stage) error {
 	var err error
-	// Every boot switches cloud-init back to the provider's instance, so a resumed run must also
-	// start with the first stage.
+	// Every boot makes cloud-init use the provider's configuration again. The first stage loads the
+	// requester's user data, so it must run again even if the plan resumes at a later stage.
 	if !r.started {
 		r.started, err = true, r.load(ctx)
 	}

@@ -19,7 +19,8 @@ import (
 type statement struct {
 	name string // the name of its first item, for messages
 	text string
-	// complete is false for trailing items that never become valid syntax.
+	// The complete field is false if the command list ends with items that do not form valid shell
+	// syntax.
 	complete bool
 }
 

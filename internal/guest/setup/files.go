@@ -15,8 +15,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/userdata"
 )
 
-// writeFile writes a file and creates its parent directories. When an append is retried, writeFile
-// does not append content that the file already ends with.
+// writeFile writes a file and creates its parent directories. If writeFile is retrying an append
+// and the file already ends with the content, it does not append the content again.
 func writeFile(f userdata.File, again bool) error {
 	uid, gid, err := owner(f.Owner)
 	if err != nil {

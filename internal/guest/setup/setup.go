@@ -108,8 +108,8 @@ func (s *Setup) doSteps(ctx context.Context, steps []step, journal *Journal) err
 	return nil
 }
 
-// Restart repeats bootcmd after the guest has started again. A failure appears only in the log,
-// because the result of the user data is final.
+// Restart runs bootcmd again after the guest has restarted. A failure is only logged, because the
+// guest has already reported the final result of the user data.
 func (s *Setup) Restart(ctx context.Context, plan *userdata.Plan, journal *Journal) {
 	var err error
 	if plan.CloudInit != nil && plan.CloudInit.Opaque {

@@ -45,7 +45,7 @@ const (
 	statusFailure    = 4
 )
 
-// maxPacket is the maximum packet size that OpenSSH and the library accept.
+// maxPacket is the maximum packet size that both OpenSSH and package sftp accept.
 const maxPacket = 256 << 10
 
 // message contains the leading fields of an SFTP packet. It is used for requests that name a path
@@ -60,7 +60,7 @@ type message struct {
 // server is the state of one client.
 type server struct {
 	library net.Conn
-	// appending contains the handles of the files that are open for appending.
+	// The appending map contains the handles of the files that were opened in append mode.
 	appending map[string]bool
 }
 
@@ -68,8 +68,8 @@ type server struct {
 // directory.
 func Serve(in io.Reader, out io.Writer) error {
 	ours, theirs := net.Pipe()
-	// Do not configure a working directory in the library. Without one, the library leaves paths
-	// such as link/.. to the kernel, which resolves them correctly.
+	// Do not give package sftp a working directory. Without one, it passes paths such as link/.. to
+	// the kernel unchanged, and the kernel resolves them correctly.
 	library, err := sftp.NewServer(theirs)
 	if err != nil {
 		return err

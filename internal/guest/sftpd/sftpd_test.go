@@ -20,8 +20,9 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// OpenSSH's sftp client works with the agent's SFTP server. The client starts that server directly,
-// because a guest would use OpenSSH's server instead.
+// OpenSSH's sftp client works with the agent's SFTP server. The test makes the client start that
+// server directly. If the client connected to a guest, the guest would run OpenSSH's sftp-server
+// instead.
 func TestOpenSSHClient(t *testing.T) {
 	t.Parallel()
 	const files = "umask 022; mkdir -p empty deep/er; echo content >file; ln -s deep/er link; echo inner >deep/file"

@@ -30,8 +30,8 @@ type Config struct {
 	// SFTP returns the command that serves SFTP on its standard streams.
 	SFTP func() []string
 	// Delegate, if set, can pass a new connection to another server. It returns true if that server
-	// has taken the connection, using its own file descriptor. ctx is canceled when the login
-	// timeout expires.
+	// has taken over the connection. That server uses its own file descriptor for the connection.
+	// ctx is canceled when the login timeout expires.
 	Delegate func(ctx context.Context, conn *net.TCPConn) bool
 	// Maintenance, if set, returns the mode that the server reports in its identification and at each login.
 	Maintenance func() guest.Maintenance

@@ -24,8 +24,8 @@ type session struct {
 	pty     *ptyRequest
 	// loginShell is true if the client requested a shell and no command is forced.
 	loginShell bool
-	// replying is locked while a request is handled. It ensures that the exit status is sent after
-	// the reply to the request that started the program.
+	// The mutex named replying is held while a request is handled. It ensures that the client
+	// receives the reply to its start request before it receives the program's exit status.
 	replying sync.Mutex
 
 	mu       sync.Mutex
@@ -126,8 +126,9 @@ func (s *session) handle(request *ssh.Request) error {
 	return errors.New("unsupported request")
 }
 
-// subsystem starts the SFTP server without a shell, because some images have none. A forced command
-// still takes precedence, and a user whose shell refuses logins still gets no access.
+// subsystem starts the SFTP server without a shell, because some images have no shell. It uses the
+// shell in two cases: if the key has a forced command, which takes precedence, and if the user's
+// shell refuses logins, so that the user gets no access.
 func (s *session) subsystem(name string) error {
 	if name != "sftp" {
 		return fmt.Errorf("unknown subsystem %q", name)

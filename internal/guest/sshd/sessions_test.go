@@ -29,7 +29,7 @@ func output(t *testing.T, cmd *exec.Cmd) string {
 	return string(out)
 }
 
-// started starts a client and waits for its first line of output.
+// The started helper runs a client and waits for the client's first line of output.
 func started(t *testing.T, cmd *exec.Cmd) (line string, stdout io.Closer) {
 	t.Helper()
 	pipe, err := cmd.StdoutPipe()

@@ -51,7 +51,8 @@ func (s *session) runInTerminal(cmd *exec.Cmd) (finish func(), err error) {
 }
 
 // openTerminal opens a pseudoterminal with a non-blocking master, so that Close interrupts a read.
-// Do not pass the master to package pty or call its Fd method: both can make it blocking.
+// Do not pass the master to package pty, and do not call the master's Fd method. Either can switch
+// the master to blocking mode.
 func openTerminal() (master, terminal *os.File, err error) {
 	blocking, terminal, err := pty.Open()
 	if err != nil {

@@ -11,9 +11,9 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// These limits apply to the total of all parts and encoding layers of the user data. A few
-// kilobytes of user data can expand without bound. If the agent ran out of memory, it would parse
-// the same data again at every start.
+// These limits apply to the total of all parts and encoding layers of the user data. Without them,
+// a few kilobytes of user data could expand until the agent runs out of memory. The agent parses
+// the same data at every start, so it would crash again each time.
 const (
 	maxSize  = 16 << 20
 	maxNodes = 100_000
@@ -74,8 +74,8 @@ func (b *budget) admitYAML(text []byte) error {
 	return nil
 }
 
-// spendYAML charges a node to the budget as if all its aliases were expanded. Once a node has
-// passed this check, other code can follow its aliases and merges without further checks.
+// spendYAML counts a node against the budget as if all its aliases were expanded. Once a node has
+// passed this check, other code can safely follow the node's aliases and merge keys.
 func (b *budget) spendYAML(node *yaml.Node, depth int) error {
 	line := node.Line
 	if depth > maxNesting {

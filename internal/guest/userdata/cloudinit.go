@@ -17,15 +17,17 @@ type CloudInit struct {
 	// template. In that case, the rest of the plan is empty. The agent gets its steps from
 	// [ParseRendered] after cloud-init's first stage has run.
 	Opaque bool
-	// Files is not nil if cloud-init would do nothing but write these files, which the agent can do much faster.
+	// Files is set only if cloud-init's sole task would be to write these files. The agent can
+	// write them much faster than cloud-init.
 	Files []File
 
 	unread map[string]string // see parser.unread
 	parts  int
 }
 
-// agentKeys are the keys that the agent applies even if the image has cloud-init. cloud-init would
-// report every failure as exit code 1, and would power off without waiting for the requester.
+// agentKeys are the cloud-config keys that the agent applies itself, even if the image has
+// cloud-init. If cloud-init applied them, it would report every failure as exit code 1, and would
+// power the guest off without waiting for the requester.
 var agentKeys = []string{"bootcmd", "runcmd", "final_message", "power_state"}
 
 // ParseForCloudInit is [Parse] for a guest with cloud-init. The plan contains only the commands,
@@ -39,8 +41,9 @@ func ParseForCloudInit(data []byte) (*Plan, error) {
 	return plan, err
 }
 
-// ParseRendered returns the steps that the agent runs itself for opaque user data. Its arguments
-// are cloud-init's output: the cloud-config, and the scripts as a map from file name to content.
+// ParseRendered returns the steps that the agent runs itself if only cloud-init could read the user
+// data; see CloudInit.Opaque. The arguments are cloud-init's output: the cloud-config, and the
+// scripts as a map from file name to content.
 func ParseRendered(config []byte, scripts map[string][]byte) (*Plan, error) {
 	plan, err := (&parser{cloudInit: true}).parse(config)
 	if err != nil {
@@ -115,9 +118,9 @@ var (
 	statusCommand = regexp.MustCompile(`cloud-init[\s,"']+status`)
 )
 
-// plainFiles returns the files of write_files if the agent can write them instead of cloud-init.
-// This requires that cloud-init has no other key to apply, and that the result is certain to be the
-// same. Otherwise plainFiles returns nil.
+// plainFiles returns the files of write_files if the agent can write them in place of cloud-init.
+// Otherwise it returns nil. The agent can do so only if cloud-init has no other key to apply, and
+// if the agent is certain to produce the same files as cloud-init.
 func (p *parser) plainFiles(keys []entry) []File {
 	configs := slices.DeleteFunc(slices.Clone(p.decoded), func(part decodedPart) bool { return part.mime == shellScript })
 	if len(keys) != 1 || keys[0].key != "write_files" || len(configs) != 1 {

@@ -46,8 +46,8 @@ func (p *parser) cloudConfig() error {
 
 func ignore(*yaml.Node, string) error { return nil }
 
-// only returns a function that reads a boolean key. The agent supports only the given value of the
-// key, so the function reports the opposite value as unsupported.
+// The only method returns a reader for a boolean key of which the agent supports just one value.
+// The argument is that value. The reader reports the opposite value as unsupported.
 func (p *parser) only(position bool) func(*yaml.Node, string) error {
 	return func(node *yaml.Node, path string) error {
 		value, err := boolean(node, path)
@@ -58,7 +58,8 @@ func (p *parser) only(position bool) func(*yaml.Node, string) error {
 	}
 }
 
-// names derives the plan's hostname and FQDN from the hostname and fqdn keys, as cloud-init does.
+// The names method derives the plan's hostname and FQDN from the hostname and fqdn keys, as
+// cloud-init does.
 func (p *parser) names(hostname, fqdn string, preferFQDN bool) error {
 	if fqdn == "" && strings.Contains(hostname, ".") {
 		fqdn, hostname = hostname, ""

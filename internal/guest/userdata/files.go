@@ -56,8 +56,8 @@ func (p *parser) files(node *yaml.Node, path string) error {
 	return nil
 }
 
-// missingZero matches modes such as 644, which are meant to be octal but lack the leading zero.
-// Read as decimal numbers, they would be useless modes such as 01204.
+// missingZero matches modes such as 644, which are meant to be octal but lack the leading zero. If
+// 644 were read as a decimal number, the result would be the useless mode 01204.
 var missingZero = regexp.MustCompile(`^[1-7]?[67][0-7]{2}$`)
 
 // permissions parses a file mode. A string is read as octal. A number is read as in YAML 1.1, so

@@ -39,9 +39,9 @@ func (p *parser) skipPart(name string, err error) error {
 	return p.skip(unusable("%s: %s", name, reason(err)))
 }
 
-// leaveUnread passes the current part to cloud-init when the agent cannot parse it. cloud-init's
-// YAML parser accepts more syntax, such as the escape \/ or a block that begins with a tab.
-// leaveUnread returns err if cloud-init will not run.
+// leaveUnread passes the current part to cloud-init when the agent cannot parse that part.
+// cloud-init's YAML parser accepts more syntax, such as the escape \/ or a block that begins with a
+// tab. If cloud-init will not run, leaveUnread returns the given parse error instead.
 func (p *parser) leaveUnread(err error) error {
 	if p.unread == nil {
 		return err
@@ -56,9 +56,10 @@ func (p *parser) leaveUnread(err error) error {
 	return nil
 }
 
-// Rejected describes the parts that neither the agent nor cloud-init could parse. config is the
-// cloud-config that cloud-init has produced. The comments in config list the parts that cloud-init
-// has merged. Rejected returns an error if all parts were rejected.
+// Rejected describes the parts of the user data that neither the agent nor cloud-init could parse.
+// It returns an error if that applies to all parts. The argument is the merged cloud-config that
+// cloud-init has produced. cloud-init names each merged part in a comment there, so a part without
+// such a comment was rejected.
 func (c *CloudInit) Rejected(config []byte) (problems []string, err error) {
 	for _, name := range slices.Sorted(maps.Keys(c.unread)) {
 		if !bytes.Contains(config, []byte("\n# "+name+"\n")) {
@@ -102,14 +103,15 @@ func (p *parser) dropDuplicates(node *yaml.Node) {
 	node.Content = kept
 }
 
-// closed appends a closing boundary to a multipart body, in case the body lacks one. The extra
-// boundary has no effect on a complete body.
+// The closed function appends a closing boundary to a multipart body, in case the body lacks one.
+// The extra boundary has no effect on a complete body.
 func closed(body io.Reader, boundary string) io.Reader {
 	return io.MultiReader(body, strings.NewReader("\n\n--"+boundary+"--\n"))
 }
 
-// argument returns one argument of a command. YAML reads an unquoted {} or [a] as a collection.
-// cloud-init passes such a collection to the program in Python's notation.
+// argument converts a YAML node to one argument of a command. If the user wrote {} or [a] without
+// quotes, the node is a mapping or a list instead of a string. cloud-init formats such a value in
+// Python's notation, so this method does the same.
 func (p *parser) argument(node *yaml.Node, path string) (string, error) {
 	node = resolve(node)
 	if node.Kind == yaml.ScalarNode || len(node.Content) > 0 && !p.cloudInit {

@@ -36,12 +36,13 @@ type Plan struct {
 
 	// Unsupported lists the keys and parts that are ignored.
 	Unsupported []string
-	// Invalid describes the parts and keys that cannot be used. The agent applies the rest of the
-	// user data, but reports the result as failed. A guest without cloud-init rejects the whole
-	// user data instead.
+	// Invalid describes the parts and keys that cannot be used. In a guest with cloud-init, the
+	// agent applies the rest of the user data, but reports the result as failed. A guest without
+	// cloud-init rejects the whole user data instead.
 	Invalid []string
-	// QueriesCloudInit is true if the user data runs `cloud-init status`. That command could end up
-	// waiting for the user data that runs it.
+	// QueriesCloudInit is true if the user data runs `cloud-init status`. The agent normally makes
+	// that command report "running" until the user data has finished. User data that runs
+	// `cloud-init status --wait` would then wait for itself.
 	QueriesCloudInit bool
 }
 
@@ -51,7 +52,8 @@ type Command struct {
 	Text string
 }
 
-// Script is a program with its interpreter in its first line, or the commands of runcmd.
+// Script is either a program that names its interpreter in its first line, or the list of commands
+// from runcmd.
 type Script struct {
 	Name     string
 	Content  []byte

@@ -58,7 +58,8 @@ type Watcher struct {
 
 // observation is what the polls have found for one workspace.
 type observation struct {
-	// at is the shard URL that last listed the workspace. It is empty if no shard has listed it.
+	// The at field is the URL of the shard that last listed the workspace. It is empty if no shard
+	// has listed the workspace.
 	at string
 	// absent is when the workspace was first found to be missing: the end time of the first
 	// complete poll that no longer listed it. It is zero if there has been no such poll since the

@@ -205,7 +205,7 @@ func TestShardWithoutWorkspaces(t *testing.T) {
 	l.kcp.Fail(nil)
 	l.after(0, Bound, Bound, Bound)
 	l.after(GracePeriod, Bound, Bound, Gone)
-	// Bound workspaces stay bound if the slice loses its endpoints.
+	// Bound workspaces stay bound even if the APIExportEndpointSlice no longer lists any shard.
 	l.kcp.Unlist(true)
 	l.after(time.Hour, Bound, Bound, Gone)
 	l.after(time.Hour, Bound, Bound, Gone)
@@ -228,8 +228,9 @@ func TestShardWithoutWorkspaces(t *testing.T) {
 	}
 }
 
-// After a start, an unlisted workspace is Unknown until GracePeriod has passed. The same applies to
-// a workspace whose first objects appear after a poll.
+// After the Watcher starts, a workspace that no shard lists is Unknown until GracePeriod has
+// passed. The same applies to a workspace that gets its first objects while the Watcher is already
+// running.
 func TestStart(t *testing.T) {
 	l := newWatcherFixture(t)
 	l.kcp.Shard(0).Unbind("w1")

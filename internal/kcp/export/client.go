@@ -20,8 +20,8 @@ type Client struct {
 	export string
 	// host is the URL of the workspace that contains the export, without a trailing slash.
 	host string
-	// provider is the client for the export's workspace, and views is the client for the virtual
-	// workspaces.
+	// The provider client sends requests to the export's workspace. The views client sends requests
+	// to the virtual workspaces.
 	provider, views *http.Client
 }
 
@@ -43,7 +43,8 @@ func New(config *rest.Config, export string) (*Client, error) {
 		c.views = c.provider
 		return c, nil
 	}
-	// ServerName applies only to the server in the config. Shards have their own names.
+	// The TLS ServerName in the config is valid only for the config's own server. Clear it for the
+	// shards, which have different names.
 	config = rest.CopyConfig(config)
 	config.ServerName = ""
 	c.views, err = clientOf(config)

@@ -20,8 +20,8 @@ const ClusterAnnotation = "kcp.io/cluster"
 type workspaceType struct {
 	Status struct {
 		// VirtualWorkspaces lists the virtual workspaces of each shard. A virtual workspace of type
-		// "terminating" serves the workspaces that are being deleted. Its URL ends with the name of
-		// the WorkspaceType's terminator.
+		// "terminating" serves the workspaces that are being deleted. The URL of that virtual
+		// workspace ends with the name of the WorkspaceType's terminator.
 		VirtualWorkspaces []struct{ URL, Type string }
 	}
 }
@@ -45,9 +45,9 @@ type Terminating struct {
 	view, terminator string
 }
 
-// Terminating lists the workspaces that are being deleted and whose WorkspaceType has the same name
-// as the export. The list is empty if that type does not exist. If there is an error, the list may
-// be incomplete.
+// Terminating lists the workspaces that are being deleted. It considers only workspaces whose
+// WorkspaceType has the same name as the export. The list is empty if that type does not exist. If
+// there is an error, the list may be incomplete.
 func (c *Client) Terminating(ctx context.Context) ([]Terminating, error) {
 	var of workspaceType
 	if err := get(ctx, c.provider, c.host+"/apis/tenancy.kcp.io/v1alpha1/workspacetypes/"+c.export, &of); err != nil {

@@ -248,8 +248,8 @@ func (s *fixture) login(a testpds.Account) *atproto.Client {
 	return repo
 }
 
-// flagged reports whether all deployments and ComputeContracts in the workspace "goes" have
-// WorkspaceBound=False.
+// flagged reports whether every deployment and ComputeContract in the workspace named "goes" has
+// the condition WorkspaceBound=False.
 func (s *fixture) flagged(ctx context.Context) (bool, error) {
 	infras, err := s.in("goes").Infras().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
 	if err != nil {
@@ -287,7 +287,8 @@ func (s *fixture) flagged(ctx context.Context) (bool, error) {
 func (s *fixture) versions(ws string) map[string]string {
 	s.Helper()
 	out := map[string]string{}
-	// Read at etcd's current revision, which also works during a PDS outage.
+	// List the AtprotoRepos to get etcd's current revision. Reads at that revision work even during
+	// a PDS outage.
 	now, err := s.in(ws).AtprotoRepos().List(s.Context(), metav1.ListOptions{Limit: 1})
 	if err != nil {
 		s.Fatal(err)

@@ -34,9 +34,10 @@ var withBoundCondition = []string{infras, ephemerals, collections, ephemeralCs, 
 // objects holds a workspace's objects by resource.
 type objects map[string][]item
 
-// read returns the current objects of a workspace. It lists the AtprotoRepos first, because they
-// are stored only in etcd, and uses that resourceVersion for the other lists. If the server does
-// not serve ComputeContracts, the result contains none.
+// read returns the current objects of a workspace, even during a PDS outage. It first lists the
+// AtprotoRepos, which are stored only in etcd, to get a current resourceVersion. It then lists the
+// other resources at that resourceVersion, which needs no PDS. If the server does not serve
+// ComputeContracts, the result contains none.
 func (s *Server) read(ctx context.Context, workspace string) (objects, error) {
 	out := objects{}
 	all, now, err := s.list(ctx, workspace, repos, "")

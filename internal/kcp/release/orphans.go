@@ -16,8 +16,8 @@ import (
 )
 
 // OrphanPolicy determines what a release does with orphans, which are guests that have no
-// ComputeContract. If this installation took the account over from another installation, the other
-// one may still use these guests. By default, releasing a workspace therefore does not end them.
+// ComputeContract. By default, releasing a workspace does not end its orphans. This installation
+// may have taken the account over from another installation that still uses those guests.
 type OrphanPolicy string
 
 const (
@@ -33,8 +33,8 @@ const (
 // ErrOrphans means that a release requires a decision about orphans.
 var ErrOrphans = errors.New("the account still rents guests that have no ComputeContract")
 
-// recheckSteps is the number of steps between two reads of an account's awards, while orphans block
-// a release.
+// While orphans block a release, the account's awards are read again after every recheckSteps
+// steps.
 const recheckSteps = 60
 
 // blockage describes the orphans that prevent the deletion of an AtprotoRepo.
@@ -44,7 +44,8 @@ type blockage struct {
 	steps   int    // counts the steps since the guests were listed
 }
 
-// hasAccount reports whether the workspace can rent guests with an AtprotoRepo.
+// hasAccount reports whether an AtprotoRepo gives the workspace an account with which it can rent
+// guests.
 func hasAccount(repo *item) bool {
 	return repo.Spec.CredentialsRef != nil && repo.Spec.Access != v1alpha1.AccessNone
 }
@@ -62,15 +63,15 @@ func hasGuest(c v1alpha1.ContractStatus) bool {
 }
 
 // showsUnmanagedGuest reports whether a deployment's status lists a guest, although the deployment
-// manages none. Such a deployment is deleted only after the OrphanPolicy is applied, so that its
-// record can still report that the guests ended.
+// has no ComputeContract. Such a deployment is deleted only after the OrphanPolicy has been
+// applied. If the policy ends the guest, the deployment can still publish that fact in its record.
 func showsUnmanagedGuest(o *item) bool {
 	return o.DeletionTimestamp == nil && o.Spec.Record != nil && len(o.Status.Requests) == 0 && slices.ContainsFunc(o.Status.Contracts, hasGuest)
 }
 
-// settleOrphans applies the OrphanPolicy to an AtprotoRepo. It runs when the workspace has no
-// ComputeContracts, so no live award is managed any more. It returns true if the account is known
-// to rent no guest.
+// settleOrphans applies the OrphanPolicy to an AtprotoRepo. It runs after all ComputeContracts of
+// the workspace are gone, so every guest that the workspace still rents is an orphan. It returns
+// true if the account is known to rent no guest.
 func (r *run) settleOrphans(ctx context.Context, repo *item) (empty bool, err error) {
 	name, report := title(repos, repo), reportedOrphans(repo)
 	if repo.Annotations[recovery.AnnotationLeaveOrphans] != "true" && r.Orphans == OrphansLeave {
@@ -118,8 +119,8 @@ type noRetry struct{ rest.Interface }
 // Get implements rest.Interface.
 func (c noRetry) Get() *rest.Request { return c.Interface.Get().MaxRetries(0) }
 
-// listGuests returns the keys of the awards for which the workspace is responsible. It also returns
-// the number of guests that belong to another installation.
+// listGuests returns the award keys of the guests for which the workspace sends heartbeats. It also
+// returns the number of guests that belong to another installation.
 func (r *run) listGuests(ctx context.Context, repo *item) (awards []string, others int, err error) {
 	c, err := r.Server.in(r.Workspace)
 	if err != nil {

@@ -27,10 +27,10 @@ func (s *fixture) requirePublished(name, phase string) {
 	require.Equal(s, phase, status["contracts"].([]any)[0].(map[string]any)["phase"], "status: %v", status)
 }
 
-// inherit simulates taking over an account from an installation that was lost. It writes the
-// records that the lost installation would have written for the named Infra. It then takes over the
-// account in a new workspace, which has the same name as the Infra. It returns the key of the
-// orphan's award.
+// inherit simulates taking over an account from an installation that was lost. It first writes the
+// records that the lost installation would have written for the named Infra. It then creates a
+// workspace with the same name as the Infra, and takes over the account there. The Infra's guest is
+// now an orphan, and inherit returns the key of that guest's award.
 func (s *fixture) inherit(name string) (award string) {
 	s.Helper()
 	const host, cid = "did:plc:aaaaaaaaaaaaaaaaaaaaaaaa", "bafyreidfayvfuwqa7qlnopdjiqrxzs6blmoeu4rujcjtnci5beludirz2a"
@@ -85,7 +85,7 @@ func (s *fixture) awaitTerminated(ws string) {
 	s.eventually("the end of workspace "+ws, func(context.Context) (bool, error) { return len(s.kcp.Shard(0).Awaited(ws)) == 1, nil })
 }
 
-// reportOrphans sets the condition that the requester would set.
+// reportOrphans sets the Orphans condition of the workspace's AtprotoRepo, as the requester would.
 func (s *fixture) reportOrphans(ws string) {
 	s.Helper()
 	_, err := s.in(ws).AtprotoRepos().Patch(s.Context(), "bob", types.JSONPatchType, []byte(`[{"op":"add","path":"/status/conditions/-","value":`+

@@ -88,8 +88,9 @@ func (r *run) stopped(ctx context.Context, left []string, last error) error {
 	return errors.Join(err, last)
 }
 
-// checkStillGone returns an error if an object reports that the workspace is bound again. It
-// ignores new objects without the condition, which the controller has not reconciled yet.
+// checkStillGone returns an error if any object has the condition WorkspaceBound=True, which means
+// that the workspace binds the APIExport again. An object without that condition is ignored,
+// because it may be too new for the controller to have reconciled it.
 func (r *run) checkStillGone(has objects) error {
 	var back []string
 	has.each(func(resource string, o *item) {
@@ -170,8 +171,8 @@ func (r *run) markReleasing(ctx context.Context, resource string, o *item) error
 }
 
 // deleteCollection deletes a collection with the Orphan propagation policy, which keeps the
-// collection's objects. The release deletes those objects itself, because it must retain their
-// records.
+// collection's objects. A later step deletes those objects, after it has set their deletion policy
+// to retain their records.
 func (r *run) deleteCollection(ctx context.Context, resource string, o *item) error {
 	if o.DeletionTimestamp != nil {
 		return nil
@@ -197,7 +198,8 @@ func awaitsPublication(o *item) bool {
 }
 
 // deleteDeployment sets a deployment's deletion policy to Retain and deletes the deployment. The
-// deletion has a precondition, so it fails if the policy has changed again.
+// delete request has a precondition, so it fails if someone changes the policy between these two
+// calls.
 func (r *run) deleteDeployment(ctx context.Context, resource string, o *item) error {
 	if !r.mayDelete(o) {
 		return nil

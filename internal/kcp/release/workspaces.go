@@ -14,8 +14,9 @@ import (
 type Workspace struct {
 	// Name is the name of the workspace.
 	Name string
-	// Reporting counts the Infras and EphemeralInfras, and all other objects that have a
-	// WorkspaceBound condition. Flagged counts the objects on which that condition is False.
+	// Reporting is the number of objects that are expected to show whether the workspace is bound.
+	// These are all Infras and EphemeralInfras, and any other object that has a WorkspaceBound
+	// condition. Flagged is the number of objects on which that condition is False.
 	Reporting, Flagged int
 	// Objects is the number of objects of each resource.
 	Objects map[string]int

@@ -20,7 +20,8 @@ func (w *workspace) adapt(ctx context.Context, objects []*unstructured.Unstructu
 	}
 	export, cached := ofKind(objects, "APIExport"), ofKind(objects, kindCached, kindClusterCached)
 	// The kcp version that removed identityHash also creates a ClusterCachedResource for each
-	// APIExport.
+	// APIExport automatically. If kcp rejects the field, Init therefore does not need to create
+	// that object.
 	automatic := w.rejectsIdentityHash(ctx, export)
 	if automatic {
 		if err := removeIdentityHash(export); err != nil {

@@ -57,8 +57,8 @@ func (w *workspace) apply(ctx context.Context, obj *unstructured.Unstructured, d
 }
 
 // content returns the parts of an object that are compared to detect whether an apply changed the
-// object. It omits the annotations, because kcp can write them at any time. For the same reason it
-// omits the status, unless the manifest has a status.
+// object. It omits the annotations, because kcp can write them at any time. kcp can also write the
+// status at any time, so the status is included only if the manifest sets it.
 func content(u, manifest *unstructured.Unstructured) map[string]any {
 	c := u.DeepCopy()
 	c.SetManagedFields(nil)

@@ -14,8 +14,8 @@ import (
 )
 
 // checkEndpoints reports a fault if the new URLs would direct shards away from a server that stores
-// objects. The workspaces would no longer see those objects. If the current server does not
-// respond, the check is inconclusive and does not block the change.
+// objects. After such a change, the workspaces would no longer see those objects. If the server at
+// the old URLs does not respond, the check is inconclusive and does not block the change.
 func (o *Options) checkEndpoints(ctx context.Context, w *workspace, manifest *unstructured.Unstructured, r *Report) error {
 	left, err := w.removedURLs(ctx, manifest, o.URLs)
 	if err != nil || len(left) == 0 || o.Force {

@@ -11,9 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/endpoint"
 )
 
-// checkShardCertificate sends a shard's discovery request to the shard endpoint. Without a shard
-// certificate, it reports the check as inconclusive, because no other check proves that shards are
-// accepted.
+// checkShardCertificate sends a discovery request to the shard endpoint, authenticated with a
+// shard's certificate. No other check proves that the endpoint accepts shards. If the options
+// contain no shard certificate, the check is therefore reported as inconclusive.
 func (o *Options) checkShardCertificate(ctx context.Context, r *Report) error {
 	if o.ShardCertificate == nil {
 		r.unknown(Finding{

@@ -13,7 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// shard contains the prefix by which a kcp shard selects one of this server's URLs.
+// shard describes a kcp shard. From this server's URLs, a shard uses the one that starts with the
+// shard's prefix.
 type shard struct {
 	// name identifies the shard in messages.
 	name string

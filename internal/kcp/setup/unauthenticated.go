@@ -39,8 +39,9 @@ func (o *Options) checkShardEndpoint(ctx context.Context, r *Report) error {
 }
 
 // checkAnonymous probes the shard endpoint without credentials. The endpoint must be reachable,
-// present a trusted certificate, and reject the request with one of the status causes of package
-// endpoint. A generic rejection could come from any server.
+// present a trusted certificate, and reject the request. The rejection must contain one of the
+// causes that package endpoint defines, because only such a cause proves that the response came
+// from this server.
 func (o *Options) checkAnonymous(ctx context.Context, r *Report) error {
 	client, err := o.probeClient(nil)
 	if err != nil {

@@ -21,8 +21,8 @@ const (
 var validName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 
 // Valid reports whether name is a valid workspace name. Like a kcp logical cluster name, it must be
-// a DNS-1123 label. This is the only validation before a name from a URL becomes part of an etcd
-// key.
+// a DNS-1123 label. Workspace names are taken from URLs and become part of etcd keys, and no other
+// function validates them.
 func Valid(name string) bool { return validName.MatchString(name) }
 
 type contextKey struct{}

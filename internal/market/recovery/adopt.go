@@ -60,8 +60,8 @@ func (a Account) Adoption(ctx context.Context, repo, rkey string, object metav1.
 			RFP:  v1alpha1.RecordReference{URI: market.URI(a.DID, rfpKey(rkey)), CID: award.Rfp.Cid},
 			Bid:  &v1alpha1.RecordReference{URI: award.Bid.Uri, CID: award.Bid.Cid},
 			Bids: []v1alpha1.ConsideredBid{{Bidder: summary.Bidder, Price: summary.Price}},
-			// The rfp merges the denied and the failed bidders into one list. Storing that list
-			// lets the requester rebuild the same rfp.
+			// The rfp has a single list for both the denied bidders and the bidders that failed
+			// earlier. Store the whole list here, so that the requester can rebuild the same rfp.
 			FailedBidders: rfp.DenyBidderDids,
 		},
 	}

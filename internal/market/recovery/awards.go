@@ -24,8 +24,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// These are the outcomes of a released award. An award has no outcome if its guest was released on
-// request, or if the guest was released before it could receive user data.
+// These are the outcomes of a released award. An award has no outcome if a user asked to release
+// its guest, or if the guest was released before it could receive user data.
 const (
 	// OutcomeEnded means that the contract is over and must not run again.
 	OutcomeEnded = "ended"
@@ -218,8 +218,10 @@ func (a Account) Release(ctx context.Context, rkey, reason string, now time.Time
 	}
 	award.Release = &socialweb.MarketAward_Release{At: now.UTC().Format(time.RFC3339), Reason: &reason, Outcome: new(OutcomeEnded)}
 	if award.Subject != nil && award.Subject.Record != nil {
-		// The orphan may be blocking a later request for the same contract. Advancing the revision
-		// ends that request too, because releasing one guest is not an instruction to rent another.
+		// The contract may have been requested again, with the new request on hold because of this
+		// orphan. Setting the award's revision to the current time makes the outcome "ended" apply
+		// to that request too. Otherwise, releasing the orphan would cause a new guest to be
+		// rented.
 		award.Subject.Rev = new(syntax.NewTIDFromTime(now, 0).String())
 	}
 	_, err = market.Put(ctx, a.Records, a.DID, AwardKey(rkey), award, cid)
@@ -240,8 +242,9 @@ func (a Account) AwardLost(ctx context.Context, contracts []v1alpha1.ComputeCont
 		if err != nil || record == nil {
 			return err == nil, err
 		}
-		// During an adoption, the award's subject changes before the receipt is accepted. The
-		// subjects are therefore compared only if the status has a receipt.
+		// During an adoption, the award gets its new subject before the ComputeContract's status
+		// has a receipt. A mismatch at that stage is not a rollback, so compare the subjects only
+		// if the status has a receipt.
 		if status.Receipt != nil && status.Attempt.Subject != nil && !ptr.Equal(SubjectIn(record), status.Attempt.Subject) {
 			return true, nil
 		}
@@ -249,9 +252,10 @@ func (a Account) AwardLost(ctx context.Context, contracts []v1alpha1.ComputeCont
 	return false, nil
 }
 
-// Unwitnessed reports whether a rollback of the deployment's record could go unnoticed. That is the
-// case if the contracts have unreleased guests, but none of their awards would disappear in the
-// rollback. See [Witnesses].
+// Unwitnessed reports whether a rollback of the deployment's record could go unnoticed. A rollback
+// is normally detected because it also removes a guest's award. Unwitnessed returns true if the
+// contracts have unreleased guests, but the rollback would remove none of their awards. See
+// [Witnesses].
 func Unwitnessed(contracts []v1alpha1.ComputeContract, record string, requestedSince map[string]string) bool {
 	guests := false
 	for i := range contracts {

@@ -23,8 +23,8 @@ const ExternalHolder = "external"
 var (
 	// ClaimKey is the key of the executor claim.
 	ClaimKey = atproto.Key{Collection: lexicons.MarketExecutor, RKey: "self"}
-	// IndexKey is the key of the index record. Other software, written by the owner of the
-	// lexicons, uses this record to list the deployments that it runs.
+	// IndexKey is the key of the index record. The authors of the lexicons have their own software,
+	// which lists the deployments that it runs in this record.
 	IndexKey = atproto.Key{Collection: lexicons.Infra, RKey: "self"}
 )
 
@@ -58,7 +58,8 @@ func (a Account) readClaim(ctx context.Context) (claim v1alpha1.ExecutorClaim, c
 	return v1alpha1.ExecutorClaim{Holder: value.Holder, Generation: value.Generation, TakenOverAt: ptr.Deref(value.TakenOverAt, "")}, record.CID, nil
 }
 
-// writeClaim replaces the record that has the given CID with the next generation of claim.
+// writeClaim stores the given claim with its generation incremented. The write succeeds only if the
+// existing record has the given CID.
 func (a Account) writeClaim(ctx context.Context, claim v1alpha1.ExecutorClaim, cid string) error {
 	value := &socialweb.MarketExecutor{Holder: claim.Holder, Generation: claim.Generation + 1}
 	if claim.TakenOverAt != "" {
@@ -68,8 +69,9 @@ func (a Account) writeClaim(ctx context.Context, claim v1alpha1.ExecutorClaim, c
 	return err
 }
 
-// Executor returns the claim that is in effect. An index record shows that other software runs
-// the account's deployments, and only a takeover overrides it.
+// Executor returns the claim that is in effect. If the account has an index record, other software
+// runs the account's deployments and counts as the executor, unless an installation has explicitly
+// taken over the account.
 func (a Account) Executor(ctx context.Context) (v1alpha1.ExecutorClaim, error) {
 	claim, _, err := a.readClaim(ctx)
 	if err != nil {
@@ -112,9 +114,9 @@ func (a Account) claim(ctx context.Context, checkIndex bool) (v1alpha1.ExecutorC
 	return claim, err
 }
 
-// incumbent returns the installation that already runs guests for the account. It considers the
-// live awards that may belong to the account's own deployments. If this installation holds one of
-// those awards, or if there are no such awards, incumbent returns this installation.
+// incumbent returns the installation that already runs guests for the account. It looks only at
+// live awards, and skips those that need no executor claim. If this installation holds one of the
+// remaining awards, or if no award remains, incumbent returns this installation.
 func (a Account) incumbent(awards []Award) string {
 	holder := a.Holder
 	for _, award := range awards {
@@ -171,8 +173,8 @@ func Reverted(current, seen v1alpha1.ExecutorClaim) bool {
 }
 
 // Reassert restores the claim that this installation held before the repository was rolled back. It
-// does not do so if another installation has taken over the account in the meantime. Writing the
-// claim also moves the repository's revision forward again.
+// does nothing if another installation has taken over the account in the meantime. The write is
+// also a new commit, which raises the repository's revision again after the rollback.
 func (a Account) Reassert(ctx context.Context, seen v1alpha1.ExecutorClaim) error {
 	current, cid, err := a.readClaim(ctx)
 	if err != nil || current != seen && !Reverted(current, seen) {

@@ -126,7 +126,8 @@ func (c Client) Release(ctx context.Context, repo, award string) error {
 // Keys exports the server's key ring, or adds keys to it.
 func (c Client) Keys(ctx context.Context, request KeyRequest) (KeyResponse, error) {
 	var response KeyResponse
-	// client-go logs bodies at high verbosity.
+	// Disable logging, because client-go would log the keys in the request and response bodies at
+	// high verbosity.
 	ctx = klog.NewContext(ctx, klog.Logger{})
 	err := call(ctx, c.API.Post().Resource("computecontracts").Name(AllContracts).SubResource(SubresourceKey), request, &response)
 	return response, err

@@ -9,9 +9,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// maxPages and maxListBytes limit how much is read when a collection is listed, because a tenant
-// chooses the PDS. Awards are kept for 30 days. In that time, the daily write limit of the
-// reference PDS does not let an account write enough awards to reach these limits.
+// maxPages and maxListBytes limit how much is read when a collection is listed. The PDS is
+// untrusted, because a user chooses it, and it could return pages forever. An ordinary account
+// cannot reach these limits: awards are kept for only 30 days, and the reference PDS limits the
+// number of writes per day.
 const maxPages, maxListBytes = 2000, 128 << 20
 
 // AccountOf returns an Account that calls the PDS directly. Only the API server can do that.

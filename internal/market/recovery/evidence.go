@@ -22,8 +22,8 @@ type Query struct {
 	// Claim confirms the executor claim at the PDS, and takes the claim if it is free.
 	Claim bool `json:"claim,omitempty"`
 	// Sync makes the server ingest the repository before it answers. The requester sets Sync before
-	// it rewrites a lost award, because the server can only detect the rollback while the award is
-	// missing.
+	// it writes a lost award again. The missing award is how the server detects that the repository
+	// was rolled back, so the server must look first.
 	Sync bool `json:"sync,omitempty"`
 	// Record and Contract select awards by their subject. An empty Contract selects all
 	// contracts of the record.
@@ -46,11 +46,12 @@ func (q Query) selects(award Award) bool {
 type Evidence struct {
 	// OtherExecutor is true if the query asked for the claim and another installation holds it.
 	OtherExecutor bool `json:"otherExecutor,omitempty"`
-	// Awards are the selected awards, oldest first. They include every award that the store may
-	// have missed, but may omit awards that this installation wrote recently.
+	// Awards are the selected awards, oldest first. They include every award that may be unknown to
+	// the store. They may omit awards that this installation wrote recently.
 	Awards []Award `json:"awards,omitempty"`
-	// Preexisting lists the keys of the awards that may be older than the server process. If the
-	// store was restored, these awards may have progressed beyond the state in the store.
+	// Preexisting lists the keys of the awards that may have been written before the API server
+	// started. If the store was restored from a backup, these awards may be newer than the store's
+	// ComputeContracts.
 	Preexisting []string `json:"preexisting,omitempty"`
 	// RecordInUse is true if Query.Record exists and has a guest or a finished contract.
 	RecordInUse bool `json:"recordInUse,omitempty"`
@@ -66,10 +67,13 @@ type RepoState struct {
 
 // Index answers queries for one AtprotoRepo. Its zero value is ready to use.
 //
-// Listing the awards before every request would exhaust the PDS's request limit. The store can
-// only miss an award across a restart of the server, a gap in the events or a change of executor,
-// so the index lists the awards once after each of these. It must live in the API server, because
-// a controller can keep running while the store is restored.
+// Listing the awards before every request would exhaust the PDS's request limit. An award can be
+// unknown to the store only after one of three events: a restart of the server, a gap in the
+// repository's event stream, or a change of executor. The index therefore lists the awards once
+// after each of these events.
+//
+// The index must be in the API server. A controller can keep running while the store is restored,
+// so an index in a controller would not notice the restore.
 type Index struct {
 	mu          sync.Mutex // guards the fields below, and serializes claims and listings
 	epoch       int64
@@ -134,8 +138,8 @@ func (x *Index) confirm(ctx context.Context, a Account, state RepoState) (v1alph
 	return a.claim(ctx, state.Observer)
 }
 
-// list returns the cached awards. The parameter claim is zero if the caller did not read the
-// executor claim.
+// list returns the cached awards. It lists the awards again if the epoch or the executor claim has
+// changed. If the caller did not read the executor claim, it passes the zero value.
 func (x *Index) list(ctx context.Context, a Account, epoch int64, claim v1alpha1.ExecutorClaim) ([]Award, sets.Set[string], error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

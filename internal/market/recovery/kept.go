@@ -67,7 +67,7 @@ type KeptDisk struct {
 	// awards are all awards for the disk, oldest first. origin is the rfp that created the disk.
 	awards []Award
 	origin *socialweb.MarketRfp
-	// receipt is the final receipt of Award, and hostKeys are the keys on the disk.
+	// The receipt field is the final receipt for Award. hostKeys are the SSH host keys on the disk.
 	receipt  v1alpha1.RecordReference
 	hostKeys []string
 }
@@ -127,8 +127,8 @@ func (a Account) disks(ctx context.Context) ([]KeptDisk, error) {
 	return disks, nil
 }
 
-// contractOf returns the contract that the undelete command creates for a disk. The contract's
-// guest does not end when it powers itself off.
+// contractOf returns the contract that the undelete command creates for a disk. With this contract,
+// a guest that powers itself off is only stopped, and does not end.
 func contractOf(rfp *socialweb.MarketRfp) v1alpha1.Contract {
 	spec := specOf(rfp)
 	return v1alpha1.Contract{
@@ -137,8 +137,8 @@ func contractOf(rfp *socialweb.MarketRfp) v1alpha1.Contract {
 	}
 }
 
-// user returns the award through which one of the ComputeContracts uses the disk. It returns nil if
-// none of them uses the disk.
+// The user method finds a ComputeContract that currently uses the disk, and returns that
+// ComputeContract's award. It returns nil if none of the ComputeContracts uses the disk.
 func (d *KeptDisk) user(contracts []v1alpha1.ComputeContract) *Award {
 	for i := range d.awards {
 		if c := Manager(contracts, d.awards[i].Key); c != nil && c.Status.Attempt.ClosedAt == nil && !c.Spec.Release {

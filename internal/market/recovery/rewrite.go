@@ -7,11 +7,14 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// When a lost award is written again, the evidence of the rollback must survive. The hold in the
-// store is not enough, because the store can be restored from a backup too. Each rewrite therefore
-// increments the revision in the award's subject, and the ComputeContract records the new value.
-// Only the clock ID part of the revision changes, so the revision keeps its position among the
-// repository's commits.
+// A missing award shows that the repository was rolled back. That evidence must survive when the
+// requester writes the award again. Putting the deployment on hold in the store is not enough,
+// because the store can be restored from a backup too. Each rewrite therefore increments the
+// revision in the award's subject, and the ComputeContract stores the new value. A restored
+// ComputeContract has the old value, and the mismatch reveals the rollback.
+//
+// The increment changes only the clock ID of the revision, not its timestamp. The revision
+// therefore keeps its position among the repository's commits.
 
 // RewrittenRev returns the revision for the subject of an award that is written again.
 func RewrittenRev(rev string) string {
@@ -25,10 +28,11 @@ func SameSubject(a, b *v1alpha1.AwardSubject) bool {
 }
 
 // Witnesses reports whether an award with the given subject can reveal a rollback of the
-// deployment's record. That is the case if the award was written while the contract was requested
-// in the record, because a rollback that removes the request then removes the award too. The result
-// is false for a guest that was requested before its deployment was last published. requestedSince
-// is the deployment's status.requestedSince.
+// deployment's record. It can if the award was written after the record began to request the
+// contract. A rollback that removes the request from the record must then remove the award too. If
+// the guest was requested before its deployment was last published, the award is older than the
+// request in the record, and the result is false. requestedSince is the deployment's
+// status.requestedSince.
 func Witnesses(subject *v1alpha1.AwardSubject, record string, requestedSince map[string]string) bool {
 	return subject != nil && subject.Record == record && subject.Rev >= requestedSince[subject.Contract]
 }

@@ -60,8 +60,9 @@ func (a Account) Undeletion(repo string, disk *KeptDisk, object metav1.ObjectMet
 	if err != nil {
 		return nil, err
 	}
-	// The key continues the attempt numbers of the ComputeContract that created the disk. If that
-	// ComputeContract is restored from a backup, the higher number shows that it is outdated.
+	// The new record key gets a higher attempt number than all earlier awards for the disk. The
+	// ComputeContract that created the disk may later be restored from a backup. The award with the
+	// higher number then shows that the restored ComputeContract is outdated.
 	_, number := ParseKey(authorizedkey.Principal(disk.origin.AuthorizedKey))
 	for _, award := range disk.awards {
 		_, n := ParseKey(award.Key)

@@ -42,7 +42,7 @@ type Provider struct {
 	// Observing is an optional hook that runs at the start of Observe and Kept. If the hook returns
 	// an error, the method returns that error.
 	Observing func() error
-	// Own is the result of OwnDisk.
+	// Own is the value that the OwnDisk method returns.
 	Own bool
 	// Clock provides the timestamps of kept disks. It defaults to the real clock.
 	Clock clock.PassiveClock

@@ -28,8 +28,9 @@ func (p *Provider) Apply(ctx context.Context, d *provider.Deployment, plan *prov
 	return o.end(ctx, o.apply(ctx))
 }
 
-// dropPrecaution clears StopOnPowerOff if the plan does not set it. Undeleting a guest sets that
-// field as a precaution. The field stays set if the guest may have powered itself off.
+// An undeleted guest gets StopOnPowerOff as a precaution. dropPrecaution clears that field in the
+// ledger if the new plan does not set it. If the guest may already have powered itself off, the
+// field stays set, so that the power-off does not end the guest.
 func (p *Provider) dropPrecaution(ctx context.Context, l *ledger, plan *provider.Plan) error {
 	if !l.DropsPrecaution(plan) {
 		return nil
@@ -105,8 +106,9 @@ func (p *Provider) Delete(ctx context.Context, r provider.Ref, token int64) erro
 	})
 }
 
-// endGuests deletes the guests of a deployment. Unless a deletion has already begun, it first calls
-// the given function, which records in the ledger whether a disk is kept.
+// endGuests deletes the guests of a deployment. Before it deletes anything, it calls the given
+// function, which stores in the ledger whether to keep a disk. It skips that function if an earlier
+// call has already begun the deletion.
 func (p *Provider) endGuests(ctx context.Context, r provider.Ref, token int64, decide func(*ledger) error) error {
 	o, err := p.admit(ctx, r, token, func(l *ledger) error {
 		if l.Deleting {
@@ -126,7 +128,8 @@ func (p *Provider) endGuests(ctx context.Context, r provider.Ref, token int64, d
 }
 
 // deleteAll deletes all objects of the guests, and then the root ConfigMaps that own them. If a
-// stale call creates an object later, the object has no owner and is garbage collected.
+// stale provider call creates an object later, that object names a deleted root as its owner, so
+// the cluster garbage collects it.
 func (o *operation) deleteAll(ctx context.Context) error {
 	if disk := o.ledger.Entry(o.config.Clock.Now()); disk != nil {
 		if err := o.keepDisk(ctx, disk); err != nil {

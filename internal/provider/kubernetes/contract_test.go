@@ -39,8 +39,9 @@ func (w *world) guestObjects() (guests, others []string) {
 	return guests, others
 }
 
-// disks returns one string for each claim, made of the claim's UID and its host key. The result
-// therefore also changes if the Secret with the host key is lost or left behind.
+// disks returns one string for each PersistentVolumeClaim, made of the claim's UID and the guest's
+// host key. Including the key lets tests detect that the Secret with the host key was lost or left
+// behind.
 func (w *world) disks() []string {
 	w.Helper()
 	c, cerr := w.cluster.CoreV1().PersistentVolumeClaims(w.namespace).List(w.Context(), metav1.ListOptions{})
@@ -89,8 +90,8 @@ func TestKeepContract(t *testing.T) {
 	})
 }
 
-// TestNetwork checks that the node enforces the guests' NetworkPolicies. It is not parallel,
-// because an emulated machine requires a core to start.
+// TestNetwork checks that the node enforces the guests' NetworkPolicies. The test does not run in
+// parallel, because an emulated machine needs a whole CPU core to boot.
 func TestNetwork(t *testing.T) {
 	for name, workload := range map[string]v1alpha1.Workload{"pods": {}, "virtual machines": machine()} {
 		t.Run(name, func(t *testing.T) {

@@ -99,7 +99,8 @@ func (w *world) checkConfigMaps(r provider.Ref, guests bool) error {
 	return err
 }
 
-// waitForGC waits until the garbage collector has processed the objects that exist now.
+// waitForGC waits until the garbage collector has processed all objects that exist when waitForGC
+// is called.
 func (w *world) waitForGC() {
 	w.Helper()
 	yes, api := true, w.cluster.CoreV1().ConfigMaps(w.namespace)

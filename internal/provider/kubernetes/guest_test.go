@@ -89,8 +89,8 @@ func (w *world) run(g *provider.Guest, key ssh.Signer, id, userData string) stri
 }
 
 // TestGuest checks that a guest keeps its files when its pod is deleted, receives the Secrets that
-// its tenant may use, and stays off after it powers itself off. It is not parallel, because an
-// emulated machine requires a core to start.
+// its tenant may use, and stays off after it powers itself off. The test does not run in parallel,
+// because an emulated machine needs a whole CPU core to boot.
 func TestGuest(t *testing.T) {
 	t.Run("pod", func(t *testing.T) {
 		t.Parallel()

@@ -95,8 +95,9 @@ func (o *operation) detach(ctx context.Context, claim *corev1.PersistentVolumeCl
 // Undelete implements provider.Keeper.
 func (p *Provider) Undelete(ctx context.Context, d *provider.Deployment, token int64) error {
 	for {
-		// The claim is read before this call passes the fencing check, and the later patch is
-		// conditional on that version of the claim. See fenceUndelete.
+		// Read the claim before this call passes the fencing check. The later patch succeeds only
+		// if the claim is still at that version, so a newer call can make the patch fail by
+		// changing the claim. See fenceUndelete.
 		var kept *keptClaim
 		o, err := p.admit(ctx, d.Ref, token, func(l *ledger) (err error) {
 			kept, err = p.beginUndelete(ctx, l, d)
@@ -160,8 +161,8 @@ func (o *operation) assign(ctx context.Context, kept *keptClaim, d *provider.Dep
 	return o.ledger.Inherit(&kept.disk, d)
 }
 
-// inherit checks whether an interrupted Undelete call has already assigned its claim. If so, it
-// completes the ledger and returns true.
+// inherit checks whether an interrupted Undelete call has already assigned the kept claim to the
+// deployment. If so, inherit copies the kept disk's details into the ledger and returns true.
 func (p *Provider) inherit(ctx context.Context, l *ledger, s *observedObjects, d *provider.Deployment) (bool, error) {
 	for _, claim := range s.claims {
 		disk, err := p.decodeEntry(ctx, claim)
@@ -176,8 +177,10 @@ func (p *Provider) inherit(ctx context.Context, l *ledger, s *observedObjects, d
 	return false, nil
 }
 
-// fenceUndelete changes the resourceVersion of the kept claim that an unfinished Undelete call has read.
-// Otherwise that call could later assign the claim to a deleted root, and the cluster would delete the disk.
+// fenceUndelete stops an unfinished Undelete call from assigning a kept claim. It changes the
+// claim's resourceVersion, so that the conditional patch of that call fails. Otherwise the call
+// could make a deleted root ConfigMap the claim's owner, and the cluster would garbage collect the
+// disk.
 func (p *Provider) fenceUndelete(ctx context.Context, l *ledger) error {
 	for {
 		kept, err := p.findKept(ctx, l.Workspace, l.KeptDisk)

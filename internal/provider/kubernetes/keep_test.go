@@ -43,7 +43,7 @@ func (w *world) keptIDs(p *Provider) (ids []string) {
 	return ids
 }
 
-// The test is not parallel, because an emulated machine requires a core to start.
+// The test does not run in parallel, because an emulated machine needs a whole CPU core to boot.
 func TestAnUndeletedGuestHasItsFiles(t *testing.T) {
 	for name, workload := range map[string]v1alpha1.Workload{"pod": {Name: "main"}, "virtual machine": machine()} {
 		t.Run(name, func(t *testing.T) {

@@ -34,8 +34,9 @@ type keptClaim struct {
 	disk provider.KeptDisk
 }
 
-// encodeEntry returns the value of annotationKept. If the disk's plan is too large for the
-// annotation, because it has many long keys, the plan is stored in the anchor ConfigMap instead.
+// encodeEntry returns the value of annotationKept. The disk's plan can be too large for an
+// annotation if it has many long SSH keys. In that case, the plan is stored in the anchor ConfigMap
+// instead.
 func (o *operation) encodeEntry(ctx context.Context, disk *provider.KeptDisk) (string, error) {
 	content, err := json.Marshal(disk)
 	if err != nil || len(content) <= maxEntry {

@@ -21,9 +21,10 @@ const (
 	machineLedgerKey = "machines-ledger.json"
 )
 
-// undeletedPrefix is prepended to the ledger's key while the deployment has an undeleted guest.
-// Older versions of this software, which do not support kept disks, then refuse to read the anchor.
-// Without the prefix, they would expect other objects after a downgrade, and would delete the disk.
+// undeletedPrefix is prepended to the ledger's key in the anchor ConfigMap while the deployment has
+// an undeleted guest. The prefix makes the ledger unreadable for older versions of this software,
+// which do not support kept disks. After a downgrade, such a version would not recognize the
+// guest's objects, and would delete the disk.
 const undeletedPrefix = "undeleted-"
 
 // ledger is the state that is stored in the anchor ConfigMap.

@@ -63,8 +63,8 @@ func (p *Provider) machine(meta metav1.ObjectMeta, s *start) *kubevirt.VirtualMa
 			DNSPolicy:        corev1.DNSNone, DNSConfig: p.nameservers(),
 			NodeSelector: p.nodeSelector(nil), Tolerations: p.config.Tolerations,
 			Networks: []kubevirt.Network{*kubevirt.DefaultPodNetwork()},
-			// KubeVirt has no StartupProbe. The high threshold makes this probe ignore failures
-			// after its first success.
+			// KubeVirt has no StartupProbe, so imitate one. With the highest possible
+			// FailureThreshold, the machine stays ready once this probe has succeeded.
 			ReadinessProbe: &kubevirt.Probe{
 				Handler:       kubevirt.Handler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt32(guest.MachinePort)}},
 				PeriodSeconds: 5, FailureThreshold: math.MaxInt32,

@@ -51,10 +51,10 @@ func (p *Provider) ensurePolicy(ctx context.Context, policy *networkingv1.Networ
 	return err
 }
 
-// policy returns the NetworkPolicy that lets guests reach the internet and their nameservers. It
-// has no ingress rules, so anyone can reach a guest. An ingress rule that allows everything is not
-// used, because some network plugins, such as kube-router, would then also let the guests reach
-// each other.
+// policy returns the NetworkPolicy that lets guests reach the internet and their nameservers. The
+// policy applies only to egress, so it does not restrict who can connect to a guest. Do not add an
+// ingress rule that allows everything. With such a rule, some network plugins, such as kube-router,
+// would also let the guests reach each other.
 func (p *Provider) policy() *networkingv1.NetworkPolicy {
 	block := func(cidr string, except ...string) networkingv1.NetworkPolicyPeer {
 		return networkingv1.NetworkPolicyPeer{IPBlock: &networkingv1.IPBlock{CIDR: cidr, Except: except}}

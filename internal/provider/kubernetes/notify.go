@@ -44,8 +44,8 @@ func (p *Provider) Notify(changed func(provider.Ref)) (stop func()) {
 		defer close(done)
 		guests.StartWithContext(ctx)
 		guests.WaitForCacheSyncWithContext(ctx)
-		// A guest may have been deleted before the informers started, so every deployment is
-		// reported once.
+		// The informers above send no event for a guest that was deleted before they started. The
+		// informer for anchors makes up for that by reporting every existing deployment once.
 		anchors.StartWithContext(ctx)
 		select {
 		case <-p.machines:

@@ -18,7 +18,8 @@ import (
 )
 
 const (
-	// labelDeployment is set on every object of a deployment. Its value is the name of the anchor.
+	// labelDeployment is set on every object of a deployment. Its value is the name of the
+	// deployment's anchor ConfigMap, which stores the ledger.
 	labelDeployment = "hosting.socialweb.computer/deployment"
 	// labelGuest is set on every object of a guest. Its value is the guest's name.
 	labelGuest = "hosting.socialweb.computer/guest"
@@ -141,7 +142,7 @@ func (s *observedObjects) hasMachine(uid types.UID) bool {
 	return false
 }
 
-// add records the items of a list in s.
+// add stores the items of a list in s.
 func add[T any, P interface {
 	*T
 	metav1.Object

@@ -218,8 +218,8 @@ func TestPoweredOff(t *testing.T) {
 	}
 }
 
-// A machine that stops during a provider call must not be restarted before its console has been
-// read.
+// A machine stops while a provider call is in progress. The call must not restart the machine,
+// because the console has not been read yet to find out whether the guest powered itself off.
 func TestMachineThatStopsDuringACallIsKept(t *testing.T) {
 	p, err := newProvider(t, nil)
 	if err != nil {
@@ -236,7 +236,8 @@ func TestMachineThatStopsDuringACallIsKept(t *testing.T) {
 	}
 }
 
-// TestLastEnd checks that a termination status from before the agent's last start is ignored.
+// TestLastEnd checks that a termination status on the console is ignored if the agent started again
+// after writing it.
 func TestLastEnd(t *testing.T) {
 	const starts, ends = "login: \r\n" + `{"hostKey":"k"}` + "\r\n", `{"end":{"reason":"poweroff"}}` + "\r\n"
 	for console, want := range map[string]bool{

@@ -61,9 +61,10 @@ func (p *Provider) admit(ctx context.Context, r provider.Ref, token int64, begin
 	}
 }
 
-// end finishes an operation. After a success, it clears Busy. After a failure, the anchor stays
-// busy, because a request to the cluster may still be in flight. If another call has started in the
-// meantime, end returns ErrStaleToken instead of the failure.
+// end finishes an operation. If the operation succeeded, end clears Busy in the ledger. If it
+// failed, Busy stays set, because a request to the cluster may still be in flight. If another
+// provider call has started in the meantime, end returns ErrStaleToken instead of the operation's
+// error.
 func (o *operation) end(ctx context.Context, failed error) error {
 	if failed != nil {
 		if err := o.checkCurrent(ctx); errors.Is(err, provider.ErrStaleToken) {

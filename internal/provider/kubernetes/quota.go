@@ -23,8 +23,8 @@ const quotaTimeout = 15 * time.Second
 // classInfix separates the storage class from the resource in the name of a ResourceQuota limit.
 const classInfix = ".storageclass.storage.k8s.io/"
 
-// createClaim creates a claim. If a ResourceQuota refuses the claim, createClaim evicts kept disks,
-// but only if that makes the claim fit.
+// createClaim creates a PersistentVolumeClaim. If a ResourceQuota refuses the claim, createClaim
+// evicts kept disks to make room. It evicts nothing if the claim would still not fit.
 func (o *operation) createClaim(ctx context.Context, claim *corev1.PersistentVolumeClaim) error {
 	timeout := time.After(quotaTimeout)
 	for pause := firstPause; ; pause = min(2*pause, lastPause) {
@@ -79,14 +79,16 @@ func (o *operation) evictForClaim(ctx context.Context, claim *corev1.PersistentV
 
 // claimLimit is one limit of a ResourceQuota on claims.
 type claimLimit struct {
-	// class is empty if the limit applies to all storage classes.
+	// The class field is the storage class that the limit applies to. It is empty if the limit
+	// applies to all classes.
 	class string
 	// bytes is true for a limit on storage, and false for a limit on the number of claims.
 	bytes bool
 	hard  int64
 }
 
-// amount returns how much of the limit a claim of the limit's class uses.
+// amount returns how much of the limit a claim would use. It does not check the claim's storage
+// class.
 func (l claimLimit) amount(claim *corev1.PersistentVolumeClaim) int64 {
 	if l.bytes {
 		return claim.Spec.Resources.Requests.Storage().Value()

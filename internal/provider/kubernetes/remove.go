@@ -17,7 +17,8 @@ const (
 	// removeTimeout is how long a provider call waits for objects to be deleted. A pod on an
 	// unreachable node remains until the node is declared lost.
 	removeTimeout = 2 * time.Minute
-	// destroyAfter is the grace period, in seconds, of a guest whose disk is also being deleted.
+	// destroyAfter is the termination grace period, in seconds, for a guest that is deleted
+	// together with its disk.
 	destroyAfter = 1
 )
 

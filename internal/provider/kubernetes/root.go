@@ -10,10 +10,11 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// labelRoot marks a ConfigMap as a root.
+// labelRoot marks a root ConfigMap, which owns the objects of a deployment's guests.
 const labelRoot = "hosting.socialweb.computer/root"
 
-// warning is stored in each root, for administrators who inspect it.
+// warning is a text that is stored in each root ConfigMap, for administrators who inspect the
+// ConfigMap.
 const warning = "Without this ConfigMap the cluster deletes the guests that name it as their owner, with their disks."
 
 // root identifies the ConfigMap that owns the objects that a provider call creates.

@@ -10,9 +10,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// TestRestricted checks a pod under the restricted Pod Security level. Every user in the guest is
-// root, with only NET_BIND_SERVICE, and can write even to paths that the image makes read-only; see
-// test/node/run.sh.
+// TestRestricted runs a guest under the restricted Pod Security level. Every user in the guest must
+// have user ID 0, and no capability except NET_BIND_SERVICE. The guest must still be able to write
+// to paths whose permissions in the image forbid it. test/node/run.sh builds that image.
 func TestRestricted(t *testing.T) {
 	t.Parallel()
 	w, key := newWorldAt(t, "restricted"), testguest.NewKey(t)

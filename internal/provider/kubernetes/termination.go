@@ -33,11 +33,13 @@ func endOnDisk(disk *corev1.PersistentVolumeClaim, boot int64) *terminationStatu
 	return e
 }
 
-// poweredOff reports whether a machine may have powered itself off. A machine that is stopped from
-// outside halts and does not reach the Succeeded phase, because userData configures the power
-// button that way. Some images ignore that configuration, so poweredOff also requires that neither
-// the machine nor its launcher pod is being deleted. The launcher succeeds a few seconds after the
-// machine. By that time, the launcher's log contains the complete console output.
+// poweredOff reports whether a machine may have powered itself off. Such a machine has the phase
+// Succeeded. A machine that is stopped from outside normally does not reach that phase, because
+// userData makes the power button halt the machine. Some images ignore that setting, so poweredOff
+// also requires that neither the machine nor its launcher pod is being deleted.
+//
+// The launcher pod must have succeeded too, which happens a few seconds later. Only then does the
+// pod's log contain the complete console output.
 func poweredOff(m *kubevirt.VirtualMachineInstance, launcher *corev1.Pod) bool {
 	return m.Status.Phase == kubevirt.Succeeded && m.DeletionTimestamp == nil &&
 		launcher != nil && launcher.DeletionTimestamp == nil && launcher.Status.Phase == corev1.PodSucceeded

@@ -21,8 +21,8 @@ import (
 
 const (
 	// keepFailure is how long the cache keeps returning the error of a failed download before it
-	// retries the download. Every deployment that waits for the image is reconciled within that
-	// time.
+	// retries the download. The period is long enough for every deployment that waits for the image
+	// to be reconciled and receive the error.
 	keepFailure = 15 * time.Second
 	// keepUnused is how long an image stays in the cache after the last guest that used it was
 	// deleted.

@@ -20,10 +20,10 @@ const (
 	ReasonOutdated   = "RestartRequired"
 )
 
-// These timeouts limit how long a machine may take to shut down. If a machine takes longer,
-// infra-vm kills QEMU, so infra-vm always exits within exitTimeout. The limit must allow for the
-// guest's systemd, which waits 90 seconds for a hanging service and then still has to unmount the
-// disks.
+// stopTimeout and emulatedStopTimeout limit how long a machine may take to shut down, with and
+// without KVM. After the timeout, infra-vm kills QEMU, so infra-vm always exits within exitTimeout.
+// The timeouts are long because the guest's systemd waits 90 seconds for a hanging service, and
+// then still has to unmount the disks.
 const (
 	stopTimeout         = 2 * time.Minute
 	emulatedStopTimeout = 3 * time.Minute
@@ -33,8 +33,8 @@ const (
 // host describes how this host can confine machines.
 type host struct {
 	accelerator string
-	// users is true if each machine gets its own user ID. scopes is true if each machine gets its
-	// own systemd scope.
+	// The users field is true if each machine gets its own user ID. The scopes field is true if
+	// each machine gets its own systemd scope.
 	users, scopes bool
 }
 

@@ -14,8 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// withIfupdown is a script that replaces the guest's network configuration with the configuration
-// that cloud-init generates for images without netplan.
+// withIfupdown is a script that switches the guest to ifupdown. It installs the network
+// configuration that cloud-init generates for images without netplan.
 const withIfupdown = `set -e
 mount -o ro /dev/disk/by-id/virtio-seed-part1 /mnt
 cloud-init devel net-convert --network-data /mnt/network-config --kind yaml --distro debian --output-kind eni --directory /tmp/eni

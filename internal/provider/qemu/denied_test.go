@@ -16,8 +16,9 @@ func TestTheDenyListFollowsTheHostsAddresses(t *testing.T) {
 	dir := t.TempDir()
 	deny, err := ParseDeny([]string{"11.9.0.1", "11.8.0.0/16"})
 	require.NoError(t, err)
-	// run simulates a provider that discovers the addresses, and returns the content of the deny
-	// list. An empty argument means that the address cannot be discovered.
+	// run simulates one start of the provider, and returns the content of the deny list. The
+	// arguments are the addresses that the provider discovers. An empty argument means that the
+	// provider cannot discover that address.
 	run := func(relay, public string) (content string) {
 		synctest.Test(t, func(t *testing.T) {
 			started := time.Now()

@@ -101,13 +101,14 @@ type availability struct {
 	// next is the time of the next attempt, and delay is the current backoff.
 	next  time.Time
 	delay time.Duration
-	// probing is true while a probe is running. downloadFailed is true if the last error came from
-	// a download, so that a successful probe must not clear it.
+	// The probing field is true while a probe is running. downloadFailed is true if the last error
+	// came from a download. A successful probe does not clear such an error, because a probe reads
+	// only the first byte of the image.
 	probing, downloadFailed bool
 }
 
-// record stores the result of an attempt and schedules the next attempt. received is the number of
-// downloaded bytes.
+// record stores the result of an attempt and schedules the next attempt. The last argument is the
+// number of bytes that the attempt downloaded.
 func (a *availability) record(err error, received int64) {
 	switch a.err = err; {
 	case err == nil:

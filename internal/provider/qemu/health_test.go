@@ -55,7 +55,8 @@ func TestAnImageIsCheckedBeforeAGuestNeedsIt(t *testing.T) {
 	}
 	require.Equal(t, [2]int32{3, 0}, [2]int32{requests.Load(), downloads.Load()}, "requests and downloads")
 
-	// Only a download can show that a wrong checksum has been corrected.
+	// After a download fails with a wrong checksum, the next check must download the image again. A
+	// probe could not show whether the problem has been fixed.
 	require.Error(t, c.ensure(i))
 	require.Contains(t, settle(c, i).Message, "has sha256")
 	require.EqualValues(t, 2, downloads.Load())

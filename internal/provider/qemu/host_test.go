@@ -84,8 +84,8 @@ func (r *rented) await(p *supervisor.Provider, what string, ok func(*provider.Gu
 	})
 }
 
-// read returns the content of the file whose path is the guest's directory plus suffix. If reading
-// fails, it returns the text of the error.
+// read appends the suffix to the path of the guest's directory, and returns the content of that
+// file. If reading fails, it returns the text of the error.
 func (r *rented) read(suffix string) string {
 	content, err := os.ReadFile(r.dir + suffix)
 	if err != nil {

@@ -39,8 +39,8 @@ func TestAKeptMachineOutlivesItsImage(t *testing.T) {
 	r.expect(&g, "cat /root/file", "unsynced")
 }
 
-// Kept disks are evicted when the host's disk fills up. If the host's disk is already full, Keep
-// must evict another kept disk in preference to the disk that it was asked to keep.
+// Kept disks are evicted when the host's disk fills up. If the host's disk is already full when
+// Keep is called, Keep must preserve the new disk and evict a previously kept disk instead.
 func TestKeptDisksOnAFullDisk(t *testing.T) {
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=512m"); err != nil {

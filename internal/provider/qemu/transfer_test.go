@@ -14,8 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// The test uses two MTUs, because a guest can lower its MTU, and an older kernel ignores the MTU
-// that the host announces.
+// The test uses two MTUs, because a guest does not always use the MTU that the host announces. A
+// user can lower the MTU, and older kernels ignore the announcement.
 func TestDataArrivesIntactWithAnyMTU(t *testing.T) {
 	dir, w := t.TempDir(), workload(t)
 	w.Ports = []v1alpha1.WorkloadPort{{Name: "echo", Port: 8080}}

@@ -60,8 +60,9 @@ func (c *command) block(format, path string, writable bool) object {
 	return object{"driver": format, "read-only": !writable, "file": object{"driver": "file", "filename": c.share(path, writable)}}
 }
 
-// overlay returns the description of the disk of a cloud image. The path of the base image in the
-// disk's header is ignored, because QEMU can overwrite the header.
+// overlay returns QEMU's description of the disk of a cloud image. The description names the base
+// image explicitly. The disk's header also contains that path, but is untrusted, because QEMU can
+// overwrite it.
 func (c *command) overlay(dir string) object {
 	disk := c.block("qcow2", filepath.Join(dir, overlayDisk), true)
 	disk["backing"] = c.block("qcow2", filepath.Join(dir, baseLink), false)
@@ -82,9 +83,9 @@ func (c *command) close() {
 	}
 }
 
-// CPUModel returns the CPU model that a machine uses by default with an accelerator. The model
-// hides the virtualization extensions, because they expose complex code of the host's kernel to the
-// tenant.
+// CPUModel returns the default CPU model for the given QEMU accelerator. The model hides the
+// virtualization extensions, because they would let the tenant reach complex code in the host's
+// kernel.
 func CPUModel(accelerator string) string {
 	model := nestingCPUModel(accelerator) + ",vmx=off,svm=off"
 	if accelerator == Emulation {
@@ -97,7 +98,7 @@ func CPUModel(accelerator string) string {
 
 // nestingCPUModel returns the CPU model that includes the virtualization extensions. For an
 // emulated CPU, it disables the flags for fast string instructions. Linux would use those
-// instructions to copy memory, and QEMU emulates them one byte at a time.
+// instructions to copy memory, which is slow because QEMU emulates them one byte at a time.
 func nestingCPUModel(accelerator string) string {
 	if accelerator == Emulation {
 		return "max,erms=off,fsrm=off"

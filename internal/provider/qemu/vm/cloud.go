@@ -14,9 +14,9 @@ import (
 const (
 	// seedDisk is the NoCloud disk, which also contains the agent.
 	seedDisk = "seed.img"
-	// legacyNetworkConfig is a file that exists only for machines that an earlier version created.
-	// These machines keep using the file, because with a different configuration cloud-init would
-	// rename the interface without configuring it again.
+	// legacyNetworkConfig is a file that exists only for machines that an earlier version of
+	// infra-vm created. These machines must keep using the file. With a different network
+	// configuration, cloud-init would rename their interface and leave it unconfigured.
 	legacyNetworkConfig = "cidata/network-config"
 )
 
@@ -26,8 +26,9 @@ var userData = guest.CloudConfig(netip.PrefixFrom(guest.Network.Address, guest.N
 	"install -m 755 /run/infra-seed/infra-guest /usr/local/sbin/infra-guest.new",
 })
 
-// networkConfig uses version 1 of cloud-init's format. Version 2 describes the gateway as a route.
-// On images with ifupdown, cloud-init adds routes with a program that most of these images lack.
+// networkConfig uses version 1 of cloud-init's format, because version 2 does not work on most
+// images with ifupdown. Version 2 describes the gateway as a route, and cloud-init adds routes with
+// a program that those images lack.
 const networkConfig = `version: 1
 config:
 - type: physical

@@ -29,8 +29,9 @@ const (
 	bootSize = 8 << 10
 	// saveInterval is how often new output is saved.
 	saveInterval = 2 * time.Second
-	// firstReport is the delay before bootFile is first written. The interval doubles after each
-	// write, because each update of the file costs the host a write to its PDS.
+	// firstReport is the delay before bootFile is first written. The delay doubles after each
+	// write, because the host publishes the file's content, so each update costs a write to the
+	// host's PDS.
 	firstReport = 30 * time.Second
 )
 
@@ -93,8 +94,9 @@ func (c *console) save(report bool) {
 		c.unsaved = true
 		c.mu.Unlock()
 	}
-	// The check for the host key comes after the output was copied. No client can log in before the
-	// key exists, so the copied output cannot contain anything that a tenant has sent.
+	// Check for the host key only after the output has been copied above. If the key still does not
+	// exist, no client can have logged in, so the copy cannot contain anything that a tenant has
+	// sent.
 	if report && !hasHostKey(c.dir) {
 		_ = atomicfile.WriteUnsynced(filepath.Join(c.dir, bootFile), last(tail, bootSize), 0o600)
 	}

@@ -34,8 +34,8 @@ func (d *Denied) leadsToHost(a netip.Addr) bool {
 	return a == d.Public || slices.Contains(d.Advertised, a)
 }
 
-// deniedReader rereads DeniedFile periodically. It still works after the process has switched to
-// the machine's user.
+// deniedReader rereads DeniedFile periodically. It keeps the file's directory open, so it can still
+// read the file after the process has switched to the machine's unprivileged user.
 type deniedReader struct {
 	dir *os.Root
 

@@ -75,8 +75,9 @@ func (m *Machine) makeRaw(ctx context.Context, path string) error {
 	return run(ctx, "mke2fs", "-q", "-F", "-t", "ext4", "-L", "root", path)
 }
 
-// linkBase creates baseLink from the overlay's header. It must run before QEMU starts, because the
-// unprivileged QEMU can change the header.
+// linkBase reads the path of the base image from the overlay's header, and creates baseLink with
+// that target. It must run before QEMU starts. QEMU can change the header, so the header cannot be
+// trusted once QEMU has run.
 func linkBase(dir string) error {
 	base, err := Base(dir)
 	if err != nil {

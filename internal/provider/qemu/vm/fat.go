@@ -7,7 +7,8 @@ import (
 	"os"
 )
 
-// The layout of the disk that writeFAT creates, in sectors. The number of clusters makes it FAT16.
+// These constants describe the layout of the disk that writeFAT creates, in sectors. The FAT type
+// depends on the number of clusters, which is chosen so that the type is FAT16.
 const (
 	sectorSize     = 512
 	partitionStart = 2048
@@ -24,9 +25,9 @@ const (
 
 var little = binary.LittleEndian
 
-// writeFAT creates a sparse disk with one FAT16 partition that contains the given files. Their
-// names must be ASCII. QEMU's vvfat driver could do the same, but Red Hat's builds omit that
-// driver, and it requires access to a directory.
+// writeFAT creates a sparse disk with one FAT16 partition that contains the given files. The file
+// names must be ASCII. QEMU's vvfat driver is not used, because Red Hat's builds omit it, and
+// because QEMU would need access to a directory.
 func writeFAT(path, label string, files []archiveFile) (err error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {

@@ -14,21 +14,24 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/freespace"
 )
 
-// pausedFile is locked while the machine is paused. Unlike a write, a lock works on a full disk and
-// disappears with the process.
+// pausedFile is locked while the machine is paused. A lock is used instead of writing to the file,
+// because locking works on a full disk, and the lock disappears when the process exits.
 const pausedFile = "paused"
 
-// resumeInterval is how often a paused machine retries its write.
+// resumeInterval is the minimum time for which a machine stays paused before it is resumed to retry
+// its write.
 const resumeInterval = 5 * time.Second
 
-// The host's free space is checked more often as it runs low. The interval assumes that a machine
-// can write writeRate bytes per millisecond.
+// The host's free space is checked more often as it runs low. The interval between checks is the
+// time in which a machine could fill the free space at writeRate bytes per millisecond, limited to
+// this minimum and maximum.
 const (
 	minSpaceInterval, maxSpaceInterval = 100 * time.Millisecond, time.Second
 	writeRate                          = 1 << 20
 )
 
-// usage contains the bytes that a machine's disk occupies, and the usable bytes of its file system.
+// usage contains the number of bytes that a machine's disk occupies, and the number of bytes that
+// can still be used in the host's file system.
 type usage struct{ allocated, usable int64 }
 
 // usageOf measures a disk in the file system of the working directory. If that fails, the machine keeps running.
