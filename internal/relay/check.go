@@ -38,8 +38,9 @@ func Check(ctx context.Context, c Config) (ssh.PublicKey, error) {
 }
 
 // checkForwarding forwards an unused port, and connects to that port as a requester would. The
-// connection is necessary because, by default, sshd reports success but listens only on its
-// loopback interface. The result is the address of this host as the relay saw it.
+// connection is necessary because sshd with its default settings grants the forwarding request, but
+// listens only on the relay's loopback interface. The result is the address of this host as the
+// relay saw it.
 func (c *Config) checkForwarding(s *session, used []int) (netip.Addr, error) {
 	slices.Sort(used)
 	var unused []int

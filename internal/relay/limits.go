@@ -8,8 +8,9 @@ const (
 	// maxGuaranteed is the number of connections that each port may always have, even if the other
 	// ports are busy.
 	maxGuaranteed = 8
-	// shareFactor limits one guest to three quarters of the connections that other guests are not
-	// using.
+	// shareFactor limits the connections of one guest to this multiple of the connections that are
+	// still free. One guest can therefore use at most three quarters of the connections that other
+	// guests are not using.
 	shareFactor = 3
 )
 
@@ -35,7 +36,8 @@ func (s *session) admits(f *forward) bool {
 	return owned < shareFactor*free
 }
 
-// acquire counts a new connection of a forward, or returns false if the forward has too many.
+// acquire counts a new connection to a forwarded port. It returns false instead if the port has too
+// many connections.
 func (s *session) acquire(f *forward) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -107,7 +107,7 @@ func TestTheTunnelFollowsTheRelaysName(t *testing.T) {
 }
 
 // The relay's sshd can still hold a port for a lost session. Each connection to that port restarts
-// the timeout after which sshd would free it.
+// the timeout after which sshd would free the port, so the tunnel must connect at most once.
 func TestAHeldPortIsContactedAtMostOnce(t *testing.T) {
 	for _, c := range []struct {
 		name    string

@@ -18,9 +18,11 @@ import (
 )
 
 const (
-	// timeout limits the login, each request to the relay, and how long the relay may send no data.
+	// timeout limits the duration of the login and of each request to the relay. A connection also
+	// fails if the relay sends no data for this long.
 	timeout = 15 * time.Second
-	// dialTimeout is short, because TCP retries less and less often while the network is down.
+	// dialTimeout is short, so that the tunnel soon starts a new attempt. Within one attempt, TCP
+	// retries less and less often, and would be slow to notice that the network is back.
 	dialTimeout = 10 * time.Second
 )
 
@@ -114,7 +116,8 @@ func (c watchedConn) Read(p []byte) (int, error) {
 	return c.Conn.Read(p)
 }
 
-// dialError explains a failed connection. The message is the same for each attempt, so that it is logged once.
+// dialError returns an error that explains a failed connection. The message is the same for each
+// attempt, so that a repeated failure is logged only once.
 func (c *Config) dialError(err error) error {
 	if lookup, ok := errors.AsType[*net.DNSError](err); ok && lookup.IsNotFound {
 		return fmt.Errorf("%w: the name %s was not found: check its DNS record, and this machine's network", errUnreachable, c.Server.Host)
@@ -157,7 +160,8 @@ func (c *Config) connect(ctx context.Context) (*ssh.Client, ssh.PublicKey, error
 	return nil, nil, fmt.Errorf("cannot log in to the relay %s: check that it is an SSH server (%s)", address, printable.Truncate(printable.Line(err.Error()), 300))
 }
 
-// hostKeyAlgorithms makes a relay with several host keys present the pinned one.
+// hostKeyAlgorithms returns the algorithms of the pinned key, so that a relay with several host
+// keys presents that key.
 func hostKeyAlgorithms(pinned ssh.PublicKey) []string {
 	rsa := []string{ssh.KeyAlgoRSASHA512, ssh.KeyAlgoRSASHA256}
 	switch {

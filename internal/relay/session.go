@@ -14,9 +14,9 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// session is one SSH connection to the relay. It accepts forwarded connections itself, because the
-// SSH library's listeners can deadlock if the SSH connection is lost while several forwarded
-// connections are waiting.
+// session is one SSH connection to the relay. It accepts forwarded connections itself instead of
+// using the listeners of golang.org/x/crypto/ssh. Those listeners can deadlock if the SSH
+// connection is lost while several forwarded connections are waiting.
 type session struct {
 	client *ssh.Client
 	// ctx is canceled when the connection closes.
@@ -39,7 +39,7 @@ type forward struct {
 }
 
 // handler serves a forwarded connection. The second context is canceled when the relay closes the
-// connection, although data may remain to be read.
+// connection. Unread data may remain at that point.
 type handler func(ctx, closed context.Context, conn ssh.Channel, client netip.Addr)
 
 // newSession serves a connection until it is lost or ctx is canceled. The caller must close the session.
@@ -71,7 +71,8 @@ func (s *session) request(name string, payload []byte) (granted bool, err error)
 	return granted, err
 }
 
-// forwardRequest returns the request for a port on all IPv4 addresses of the relay (RFC 4254, section 7.1).
+// forwardRequest returns the payload of a request to listen at a port on all IPv4 addresses of the
+// relay (RFC 4254, section 7.1).
 func forwardRequest(port int) []byte {
 	return ssh.Marshal(struct {
 		Address string
@@ -142,8 +143,8 @@ func (s *session) accept(open ssh.NewChannel) {
 			return
 		}
 		closed, cancel := context.WithCancel(f.ctx)
-		// The connection counts toward the limits until the relay closes it, which can take longer
-		// if the client does not read.
+		// The connection counts toward the limits until the relay closes it. If the client does not
+		// read, that can happen after the handler has returned.
 		var relayed sync.WaitGroup
 		relayed.Go(func() {
 			defer cancel()

@@ -50,7 +50,7 @@ type Tunnel struct {
 	public netip.Addr
 }
 
-// New returns a tunnel that forwards the ports that the given function returns.
+// New returns a tunnel. The tunnel calls the given function to find out which ports to forward.
 func New(c Config, ports func() ([]int, error)) *Tunnel {
 	c.setDefaults()
 	return &Tunnel{config: c, ports: ports, recheck: recheckInterval, err: errors.New("connecting to the relay " + c.Server.Host)}
@@ -205,12 +205,13 @@ type heldPorts struct {
 // explain returns the error for the refused ports, or nil if there are none.
 //
 // To free the ports, explain also connects to one of them. That makes the relay send data over the
-// previous SSH connection. TCP retransmits the data until this host resets the previous connection
-// or the relay's kernel times out.
+// previous SSH connection. The previous connection ends when this host answers the data with a TCP
+// reset, or when the relay's kernel gives up retransmitting.
 //
 // explain connects only once, because each connection to a held port restarts sshd's
 // ClientAliveInterval, which would keep the previous connection alive. If this host's public
-// address has changed, the host cannot send the reset, so it is faster to wait for sshd's timeout.
+// address has changed, the data never reaches this host, so no reset is sent. In that case, it is
+// faster to wait for sshd's timeout, and explain connects only after nudgeDelay.
 func (h *heldPorts) explain(ctx context.Context, taken []int) error {
 	if len(taken) == 0 {
 		h.addressChanged = false

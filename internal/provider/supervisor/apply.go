@@ -57,8 +57,8 @@ func (p *Provider) apply(ctx context.Context, at deploymentDir, l *provider.Ledg
 	return at.write(l)
 }
 
-// ensure creates a guest and brings it to the ledger's power state. It does not start a guest that has
-// powered itself off during the current boot.
+// ensure creates a guest, and starts or stops it to match the power state in the ledger. It does
+// not start a guest that has powered itself off during the current boot.
 func (p *Provider) ensure(ctx context.Context, at deploymentDir, planned *provider.PlannedGuest, l *provider.Ledger) error {
 	g, err := p.guestOrPooled(ctx, at, planned, l)
 	if err != nil {
@@ -104,7 +104,8 @@ func (p *Provider) describe(g *guest, planned *provider.PlannedGuest) *Guest {
 	return desc
 }
 
-// run writes a guest's seed and starts its process, unless the process is running with that seed.
+// run writes a guest's seed files and starts the guest's process. It does nothing if the process is
+// already running with the same seed files.
 func (p *Provider) run(at deploymentDir, g *guest, desc *Guest) error {
 	files, err := g.changedSeed(p.kind, desc)
 	if err != nil {
@@ -227,8 +228,8 @@ func (p *Provider) Delete(ctx context.Context, r provider.Ref, token int64) erro
 	})
 }
 
-// end deletes the guests of a deployment. The callback decide records in the ledger whether a disk
-// is kept.
+// end deletes the guests of a deployment. It first calls the given function, which sets in the
+// ledger whether a disk is kept.
 func (p *Provider) end(ctx context.Context, r provider.Ref, token int64, decide func(deploymentDir, *provider.Ledger) error) error {
 	return p.withLedger(ctx, r, token, func(at deploymentDir, l *provider.Ledger) error {
 		err := decide(at, l)

@@ -52,9 +52,9 @@ func (at deploymentDir) write(l *provider.Ledger) error {
 	return writeJSON(filepath.Join(at.dir, "ledger.json"), &storedLedger{l})
 }
 
-// storedLedger is the JSON encoding of a ledger. It wraps the ledger of an undeleted guest in an
-// array, so that older versions, which do not support kept disks, refuse to read it. Otherwise,
-// after a downgrade, they would expect a guest with another name and would delete the disk.
+// storedLedger is the JSON encoding of a ledger. The ledger of an undeleted guest is wrapped in an
+// array, so that older versions of this program fail to read it. Those versions do not support kept
+// disks. After a downgrade, they would expect a guest with another name, and would delete the disk.
 type storedLedger struct{ ledger *provider.Ledger }
 
 // MarshalJSON implements json.Marshaler.

@@ -45,8 +45,8 @@ func exists(path string) (bool, error) {
 }
 
 // GuestDirs returns the directories of all guests and kept disks in a provider's directory. It
-// fails if that directory contains neither deployments nor pools, because this can mean that the
-// volume is not mounted.
+// fails if that directory contains neither deployments nor pools, because such a directory may be
+// the mount point of a volume that is not mounted.
 func GuestDirs(dir string) ([]string, error) {
 	// A disk can move to or from the kept disks while the guests are being listed. The kept disks
 	// are therefore listed both before and after the guests.
@@ -82,9 +82,9 @@ func guestDirsIn(root string) ([]string, error) {
 	return dirsBelow(root, "", "", "guests") // workspaces, identities and guests
 }
 
-// dirsBelow descends one directory level from root for each element of levels, and returns the
-// directories at the last level. If an element is not empty, it names a subdirectory to enter
-// before listing that level. The subdirectory may be missing.
+// dirsBelow returns the directories that are len(levels) levels below root. If an element of levels
+// is not empty, dirsBelow enters the subdirectory with that name before it lists that level. The
+// subdirectory may be missing.
 func dirsBelow(root string, levels ...string) ([]string, error) {
 	dirs := []string{root}
 	for _, below := range levels {

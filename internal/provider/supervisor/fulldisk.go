@@ -12,8 +12,9 @@ import (
 func isFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
 // recordDeletion writes a ledger in which the deployment is marked as deleted. If the host's disk
-// is full, it first removes the guests' disks to free space. The guests' record files remain, so an
-// Apply call after a crash does not create new disks.
+// is full, it first removes the guests' disks to free space. The guests' record files remain. If
+// the controller crashes before the ledger is written, those files stop the next Apply call from
+// creating new disks.
 func (at deploymentDir) recordDeletion(l *provider.Ledger) error {
 	err := at.write(l)
 	if !isFull(err) {

@@ -23,18 +23,20 @@ type guest struct {
 	step   func(string)
 	record record
 	// inside is true while the guest's record and log are inside the guest's directory instead of
-	// next to it. That is the case for a guest in a pool.
+	// next to that directory. That is the case for a guest in a pool.
 	inside bool
 }
 
-// record is the state of a guest that is stored next to its disk.
+// record is a guest's state as it is stored in a JSON file next to the guest's disk. It is
+// unrelated to atproto records.
 type record struct {
 	// Port is the host port for SSH. Ports maps the names of the guest's declared ports to host ports.
 	Port  int            `json:"port"`
 	Ports map[string]int `json:"ports,omitempty"`
 	// Made is true once the disk has been created.
 	Made bool `json:"made,omitempty"`
-	// Starting is true if a process may have been started but is not recorded yet.
+	// Starting is true if a process may have been started, but the Process field does not show it
+	// yet.
 	Starting bool `json:"starting,omitempty"`
 	// Process is the guest's current or most recent process. It is nil if no process was started.
 	Process *process `json:"process,omitempty"`
@@ -137,7 +139,8 @@ func (g *guest) running() *process {
 }
 
 // awaitUnlocked waits until no process holds the guest's lock. If the guest's main process is
-// killed, its child exits slightly later, and can write to the disk until it does.
+// killed, its child process exits slightly later. Until it exits, the child can still write to the
+// disk.
 func (g *guest) awaitUnlocked() error {
 	lock, err := os.Open(filepath.Join(g.dir, "lock"))
 	if errors.Is(err, os.ErrNotExist) {

@@ -15,8 +15,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// A hand-over moves a running guest from a pool to a deployment. It has three steps, all under the
-// deployment's lock and after its ledger has admitted the fencing token:
+// A hand-over moves a running guest from a pool to a deployment. It has three steps. All of them
+// run under the deployment's lock, after the fencing token has been checked against the
+// deployment's ledger:
 //
 //  1. One rename moves the guest's directory, which contains its record. This step alone decides who owns
 //     the guest, and it is never undone.
@@ -80,8 +81,8 @@ func (p *Provider) takePooled(ctx context.Context, workspace string, wanted prov
 	return nil
 }
 
-// moveRecordOut moves a guest's record and log from inside the guest's directory to next to it. It
-// is called after the guest has left its pool.
+// moveRecordOut moves a guest's record and log out of the guest's directory, and puts them next to
+// that directory. It is called after the guest has left its pool.
 func (g *guest) moveRecordOut() error {
 	if !g.inside {
 		return nil

@@ -21,7 +21,7 @@ const (
 	// recheckInterval is how long Health caches an error of Kind.Check. The check is expensive,
 	// because it starts programs.
 	recheckInterval = 10 * time.Second
-	// maxCause limits the part of a message that quotes an error.
+	// maxCause is the maximum length of an error's text when a message quotes it.
 	maxCause = 600
 )
 
@@ -100,8 +100,8 @@ func (p *Provider) checkProblem(ctx context.Context) *provider.Problem {
 	}
 	problem, ok := errors.AsType[*provider.Problem](err)
 	if !ok {
-		// The error is only logged, because an unexpected error can contain anything and the
-		// problem's message is stored in the ComputeOffer.
+		// The error is logged, but is left out of the problem's message. That message is stored in
+		// the ComputeOffer, and an unexpected error can contain any data.
 		klog.FromContext(ctx).V(2).Info("The check of the host failed", "err", err)
 		code, _ := provider.CodeOf(err)
 		problem = &provider.Problem{Code: code, Message: "the check of the host failed: check that infra-guest can run, or use -v=2 to log the error"}
@@ -113,8 +113,8 @@ func (p *Provider) checkProblem(ctx context.Context) *provider.Problem {
 	return problem
 }
 
-// checkStart returns an error if a guest's process would fail immediately. Skipping such a start
-// reports the real cause, and does not increase the guest's backoff.
+// checkStart returns an error if a guest's process would fail immediately. The caller can then skip
+// the start and report the real cause, without increasing the guest's restart backoff.
 func (p *Provider) checkStart() error {
 	if space, err := p.config.space(p.config.Dir); err == nil && space.Usable() < 0 {
 		return p.diskProblem(syscall.ENOSPC)

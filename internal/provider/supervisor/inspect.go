@@ -79,8 +79,10 @@ func (p *Provider) inspect(at deploymentDir, o *provider.Observed) {
 }
 
 // noteReport stores a guest's report, and returns whether the report has changed since the last
-// poll. The parameter polled is false if the caller is Observe. Observe can see a temporary state
-// that is gone by the next poll, so such a state also counts as a change.
+// poll. The parameter polled is false if the caller is Observe.
+//
+// Observe can see a temporary state that is gone by the next poll. That poll must still report a
+// change, so that the controllers do not keep showing the temporary state.
 func (p *Provider) noteReport(dir string, report Report, polled bool) (changed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -93,7 +95,8 @@ func (p *Provider) noteReport(dir string, report Report, polled bool) (changed b
 	return changed
 }
 
-// pollReports notifies the controllers when the report of a running guest changes, until the provider is closed.
+// pollReports notifies the controllers whenever the report of a running guest changes. It runs
+// until the provider is closed.
 func (p *Provider) pollReports(k Inspector) {
 	wait.UntilWithContext(p.ctx, func(context.Context) {
 		p.mu.Lock()

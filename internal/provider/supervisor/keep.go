@@ -15,9 +15,9 @@ import (
 )
 
 // A kept disk is a guest's directory below keptDir. The directory contains keptFile, which
-// describes the disk. One rename moves the directory below keptDir, and another assigns it to a new
-// deployment. The ledger records each rename in advance, so that the next provider call can
-// complete an interrupted move.
+// describes the disk. Keeping a disk takes one rename, which moves the directory below keptDir.
+// Undeleting it takes another rename, which moves the directory to a new deployment. Each rename is
+// noted in the ledger in advance, so that the next provider call can complete an interrupted move.
 
 var _ provider.Keeper = (*Provider)(nil)
 
@@ -37,7 +37,8 @@ func (p *Provider) Keep(ctx context.Context, r provider.Ref, token int64, until 
 	})
 }
 
-// keepable returns the only guest of a ledger, or nil if there is no such guest or it has no disk.
+// keepable returns the guest whose disk can be kept. It returns nil unless the ledger has exactly
+// one guest and that guest has a disk.
 func (at deploymentDir) keepable(l *provider.Ledger) (*guest, error) {
 	planned := l.OnlyGuest()
 	if planned == nil {
@@ -105,8 +106,8 @@ func (p *Provider) moveToKept(ctx context.Context, at deploymentDir, l *provider
 	return at.moveDisk(g.dir, to)
 }
 
-// halt kills a guest whose disk is kept. If the Kind is a Flusher, the guest can first write its
-// cached data.
+// halt kills a guest whose disk is about to be kept. If the Kind is a Flusher, the guest can write
+// its cached data before it is killed.
 func (p *Provider) halt(g *guest) error {
 	if k, ok := p.kind.(Flusher); ok {
 		if err := g.running().endWith(k.FlushSignal()); err != nil {
@@ -184,8 +185,8 @@ func (at deploymentDir) completeUndelete(l *provider.Ledger, d *provider.Deploym
 	if err := l.Inherit(&e.KeptDisk, d); err != nil {
 		return false, fmt.Errorf("%s: %w", g.dir, err)
 	}
-	// The record gets the boot counter from before the disk was kept, so the next Apply call starts
-	// a new boot and discards any power-off report.
+	// Restore the boot counter that the guest had when it ended. As a result, the next Apply call
+	// starts a new boot and discards any power-off report.
 	g.record = record{Made: true, Boot: e.Boot, Origin: e.Origin}
 	return true, g.write()
 }

@@ -21,9 +21,9 @@ const (
 	// keptDir has a subdirectory for each workspace. That subdirectory contains the workspace's
 	// kept disks, each named after its ID.
 	keptDir = "kept"
-	// keptFile is the file in a kept disk's directory that describes the disk. It is called the
-	// disk's entry. Removing this file marks the disk as deleted, in one step that requires no free
-	// space. A disk's directory without this file is therefore garbage.
+	// keptFile is the file in a kept disk's directory that describes the disk. This file is called
+	// the disk's entry. Removing the file marks the disk as deleted, in one step that requires no
+	// free space. A disk's directory without this file is therefore garbage.
 	keptFile = "kept.json"
 )
 
@@ -196,8 +196,9 @@ func (p *Provider) DeleteKept(ctx context.Context, disk *provider.KeptDisk) erro
 	return err
 }
 
-// removeKept removes a directory below keptDir if the directory has no keptFile, or if its keptFile
-// belongs to the given deployment. It reports whether it removed a keptFile.
+// removeKept removes a directory below keptDir in two cases: if the directory has no keptFile, or
+// if the keptFile names the given deployment as the disk's owner. It reports whether it removed a
+// keptFile.
 func (p *Provider) removeKept(ctx context.Context, dir string, owner *provider.Ref) (bool, error) {
 	unlock, err := p.lockKept(ctx)
 	if err != nil {

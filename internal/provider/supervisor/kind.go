@@ -19,8 +19,9 @@ type Kind interface {
 	// Files returns the files that the guest's process reads when it starts, keyed by their paths in the guest's
 	// directory. If the files change, the provider restarts the guest.
 	Files(g *Guest) (map[string][]byte, error)
-	// Command returns the program and the arguments that run the guest until it stops. The arguments must include
-	// --dir followed by the guest's directory, because the provider uses them to find the process.
+	// Command returns the program and the arguments that run the guest until it stops. The
+	// arguments must include --dir followed by the guest's directory, because the provider finds
+	// the process by those two arguments.
 	//
 	// The process keeps the disk and the agent's reports in that directory. The reports are the public host key
 	// and, once the guest has powered itself off, state/end.json as defined by package guest.
@@ -44,7 +45,8 @@ type Guest struct {
 	// SSH is the host port for SSH. Ports maps the names of the guest's declared ports to host ports.
 	SSH   int
 	Ports map[string]int
-	// PoolName is the name that the guest had in a pool, or empty if it was not started in one.
+	// PoolName is the name that the guest had in a pool. It is empty if the guest was not started
+	// in a pool.
 	PoolName string
 	// Pooled is true while the guest is in the pool.
 	Pooled bool

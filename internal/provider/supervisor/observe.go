@@ -36,22 +36,25 @@ func (p *Provider) Observe(ctx context.Context, r provider.Ref) (*provider.Obser
 		}
 		o.Guests = append(o.Guests, *g)
 	}
-	// After this call read the ledger, another controller may have recorded a stop in it. That stop
-	// could be the cause of the power-off.
+	// Since this call read the ledger, another controller may have written a stop request to the
+	// ledger and stopped a guest. The guest would then wrongly appear to have ended by powering
+	// itself off, so check that the ledger is unchanged.
 	if slices.ContainsFunc(o.Guests, func(g provider.Guest) bool { return g.Phase == v1alpha1.GuestEnded }) {
 		if now, err := at.ledger(); err != nil || now == nil || now.Fingerprint != l.Fingerprint || now.Boot != l.Boot {
 			return nil, errors.Join(errors.New("the ledger changed while the guests were observed"), err)
 		}
 	}
 	p.inspect(at, o)
-	// If the volume was unmounted after the ledger was read, the disks only appear to be lost.
+	// Check the volume again. If it was unmounted after the ledger was read, the disks appear to be
+	// lost although they still exist.
 	if err := p.checkVolume(); err != nil {
 		return nil, err
 	}
 	return o, nil
 }
 
-// observeGuest returns the state of a guest, and starts to monitor its process if it is running.
+// observeGuest returns the state of a guest. If the guest is running, observeGuest also starts to
+// monitor the guest's process.
 func (p *Provider) observeGuest(ctx context.Context, at deploymentDir, l *provider.Ledger, planned *provider.PlannedGuest) (*provider.Guest, error) {
 	g, err := at.guest(planned.Name)
 	if err != nil {

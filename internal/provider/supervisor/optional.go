@@ -21,7 +21,8 @@ type SlowStopper interface {
 // Flusher is a Kind whose guests lose recent writes when they are killed.
 type Flusher interface {
 	// FlushSignal returns the signal that makes a guest's process flush its writes to the disk and
-	// exit, and how long that may take. The provider sends the signal before it keeps a disk.
+	// exit. It also returns how long the process may take to do so. The provider sends the signal
+	// before it keeps a disk.
 	FlushSignal() (syscall.Signal, time.Duration)
 }
 
@@ -45,7 +46,7 @@ func (p *Provider) stopTimeout() time.Duration {
 
 // Warmer is a Kind whose guests can boot in a pool and receive their identity while they run.
 type Warmer interface {
-	// Ready reports whether the running guest in a directory of a pool has finished booting.
+	// Ready reports whether the pooled guest that runs in the given directory has finished booting.
 	Ready(dir string) bool
 	// HandOver makes a running guest from a pool behave as if it had started with the files of g.
 	// The guest's directory has already moved to g.Dir. The call can be repeated. If the call

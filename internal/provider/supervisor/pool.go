@@ -158,7 +158,8 @@ func (p *Provider) pooledGuests(at deploymentDir) (ready, others []*guest, err e
 	return ready, others, nil
 }
 
-// upToDate reports whether a pooled guest was started completely, and with the provider's current settings.
+// upToDate reports whether the start of a pooled guest was completed, and the guest's seed files
+// match the provider's current settings.
 func (p *Provider) upToDate(g *guest) bool {
 	if g.record.Pooled == nil || g.record.Process == nil {
 		return false
@@ -168,8 +169,8 @@ func (p *Provider) upToDate(g *guest) bool {
 }
 
 // mayStillBoot reports whether to keep a pooled guest that is not ready. A guest that has exited is
-// not replaced until provider.Steady has passed since its start, so that a broken image does not
-// boot in a tight loop.
+// kept until the duration provider.Steady has passed since its start. Otherwise the pool would boot
+// a broken image in a tight loop.
 func (p *Provider) mayStillBoot(g *guest) bool {
 	age := p.config.Clock.Since(g.record.StartedAt)
 	return p.upToDate(g) && (age.Abs() < provider.Steady || age < poolBootTimeout && g.record.Process.alive())
@@ -182,7 +183,8 @@ func (p *Provider) describePooled(g *guest) *Guest {
 	return desc
 }
 
-// startPooled starts a guest in a pool. After a crash, trimPool deletes the incomplete guest.
+// startPooled starts a guest in a pool. If the controller crashes during the call, trimPool later
+// deletes the incomplete guest.
 func (p *Provider) startPooled(ctx context.Context, at deploymentDir, wanted provider.PooledGuest) error {
 	if problem := p.volumeProblem(); problem != nil {
 		return problem

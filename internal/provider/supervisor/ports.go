@@ -94,8 +94,8 @@ func (r *record) setPort(name string, port int) {
 }
 
 // choosePort allocates a port to an owner. For the same owner, the search always begins at the same
-// port. If a controller claimed a port and crashed before recording it, the next search therefore
-// finds that port again.
+// port. If a controller claimed a port and crashed before it wrote the port to the guest's record,
+// the next search therefore finds that port again.
 func (p *Provider) choosePort(ctx context.Context, owner string) (int, error) {
 	first, n := p.config.Ports[0], p.config.Ports[1]-p.config.Ports[0]
 	h := fnv.New32a()

@@ -12,7 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// stop shuts the guest down, and kills it after the grace period. The disk is kept.
+// stop shuts the guest down, and kills the guest if it is still running after the grace period. The
+// disk is not deleted.
 func (g *guest) stop(grace time.Duration) error {
 	defer g.step("process")
 	if err := g.running().end(grace); err != nil {
@@ -37,8 +38,9 @@ func (g *guest) powerOff(grace time.Duration) error {
 }
 
 // beginBoot stops the process of the previous boot, and discards that boot's power-off report. The
-// guest's record is updated last, so that the old report is still ignored if the controller crashes
-// in between.
+// new boot counter is written to the guest's record last. If the controller crashes before that,
+// the record still shows the previous boot, so the old report is not mistaken for a report of the
+// new boot.
 func (g *guest) beginBoot(boot int64, grace time.Duration) error {
 	if err := g.stop(grace); err != nil {
 		return err
@@ -72,9 +74,9 @@ func keepsPoweredOff(l *provider.Ledger) bool {
 }
 
 // consumePowerOff moves the power-off report of a Stopped guest from the state directory to the
-// guest's record. After a downgrade, a version without power states would otherwise treat the
-// report as the guest's end, and would delete the disk. The guest's state does not change, so no
-// fencing token is required.
+// guest's record. This protects the guest after a downgrade: a version of this program without
+// power states would treat the report as the guest's end, and would delete the disk. The guest's
+// state does not change, so no fencing token is required.
 func (at deploymentDir) consumePowerOff(ctx context.Context, name string) error {
 	unlock, err := lockFile(ctx, filepath.Join(at.dir, "lock"))
 	if err != nil {
@@ -97,8 +99,9 @@ func (at deploymentDir) consumePowerOff(ctx context.Context, name string) error 
 	return g.removeReportedEnd()
 }
 
-// dropPrecaution clears StopOnPowerOff if the plan does not set it. Undeleting a guest sets that
-// field as a precaution. The field stays set if the guest has powered itself off.
+// dropPrecaution clears the ledger's StopOnPowerOff field if the plan does not set it. An undelete
+// sets that field as a precaution, so that a power-off stops the guest instead of ending it. The
+// field stays set if the guest has already powered itself off.
 func (at deploymentDir) dropPrecaution(l *provider.Ledger, plan *provider.Plan) error {
 	if !l.DropsPrecaution(plan) {
 		return nil

@@ -71,7 +71,8 @@ func (p *process) open() (*os.File, error) {
 	return f, nil
 }
 
-// alive reports whether the process is running. It reaps a process that exited before it was monitored.
+// alive reports whether the process is running. If the process exited before the provider began to
+// monitor it, alive also reaps it.
 func (p *process) alive() bool {
 	if p == nil {
 		return false

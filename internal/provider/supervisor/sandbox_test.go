@@ -5,5 +5,6 @@ import (
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 )
 
-// The tests supervise real sandboxes. They cannot import package local themselves, because it imports this package.
+// The tests supervise real sandboxes from package local. That package imports this one, so only
+// this external test file can import it.
 func init() { supervisor.NewSandbox = local.NewKind }

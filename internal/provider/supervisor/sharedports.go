@@ -58,8 +58,8 @@ func declaredPorts(plan *provider.Plan) map[int32]int {
 	return ports
 }
 
-// addedPorts compares two plans. It returns each port that more guests declare in the new plan than
-// in the previous plan, mapped to the number of guests that declare it in the new plan.
+// addedPorts returns the ports that are declared by more guests in the new plan than in the
+// previous plan. The value for each port is the number of guests that declare it in the new plan.
 func addedPorts(last, next *provider.Plan) map[int32]int {
 	ports := declaredPorts(next)
 	for port, n := range declaredPorts(last) {

@@ -16,14 +16,15 @@ const (
 	// spaceInterval is how often the free space is checked once a disk has been kept.
 	spaceInterval = 500 * time.Millisecond
 	// Kept disks must leave a twentieth of the file system free. That reserve is capped at
-	// maxFreeBytes and maxFreeInodes, which is more than several guests can write in spaceInterval.
+	// maxFreeBytes and maxFreeInodes. Both caps exceed what several guests can write between two
+	// checks of the free space.
 	freeFraction  = 20
 	maxFreeBytes  = 1 << 30
 	maxFreeInodes = 1000
 )
 
 // reserve returns how many bytes must be free for the provider to keep disks or accept new guests.
-// The result is larger than the threshold at which running guests are paused.
+// Running guests are paused only if even fewer bytes are free.
 func reserve(s freespace.Space) int64 {
 	return max(min(s.Total/freeFraction, maxFreeBytes), s.Floor()+s.Floor()/4)
 }
@@ -67,8 +68,8 @@ func (p *Provider) checkSpace(ctx context.Context) {
 }
 
 // evict deletes kept disks until it has freed the given number of bytes, and reports whether any
-// kept disks existed. It computes the freed space from the sizes of the disks, because a file
-// system can be slow to report it.
+// kept disks existed. It adds up the sizes of the deleted disks, because a file system can be slow
+// to report freed space.
 func (p *Provider) evict(ctx context.Context, bytes int64) (bool, error) {
 	disks, err := p.tidyKept(ctx)
 	if err != nil || len(disks) == 0 {

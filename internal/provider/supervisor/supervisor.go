@@ -77,8 +77,8 @@ var _ provider.Provider = (*Provider)(nil)
 // errClosed is returned instead of starting new work after Close.
 var errClosed = errors.New("the provider is closed")
 
-// New creates a Provider that runs guests of the given Kind. It does not start or monitor any guest until a
-// controller requests it.
+// New creates a Provider that runs guests of the given Kind. The Provider starts or monitors a
+// guest only after a controller has made a call for that guest.
 func New(k Kind, c Config) (*Provider, error) {
 	if c.Dir == "" {
 		return nil, errors.New("the provider requires a directory")
@@ -120,7 +120,8 @@ func New(k Kind, c Config) (*Provider, error) {
 	return p, nil
 }
 
-// background runs f in a goroutine that Close waits for, unless the provider is closed.
+// background runs f in a goroutine, and Close waits for that goroutine. If the provider is already
+// closed, f does not run.
 func (p *Provider) background(f func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -160,7 +161,8 @@ func (p *Provider) stopAll() error {
 	for _, path := range records {
 		dirs.Insert(strings.TrimSuffix(path, ".json"))
 	}
-	// After an interrupted hand-over, the only record is in the guest's directory.
+	// After an interrupted hand-over, a guest's record is still inside the guest's directory, so
+	// search there too.
 	records, err = filepath.Glob(filepath.Join(p.config.Dir, "deployments", "*", "*", "guests", "*", pooledFile+".json"))
 	for _, path := range records {
 		dirs.Insert(filepath.Dir(path))

@@ -53,8 +53,8 @@ func TestNextProviderTakesOverGuests(t *testing.T) {
 	}
 }
 
-// A call with a lower token, for another deployment or with an invalid identity must not change
-// anything.
+// A call must not change anything if its fencing token is too low, if it is for another deployment,
+// or if its identity is invalid.
 func TestStaleAndForeignCallsAreRefused(t *testing.T) {
 	w := newWorld(t)
 	p := w.provider(stopping)

@@ -12,12 +12,12 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// volumePollInterval is how often the provider checks whether a volume has been mounted on its
-// empty directory.
+// volumePollInterval is how often the provider checks whether a volume has been mounted on the
+// provider's directory, while that directory is empty.
 const volumePollInterval = time.Second
 
 // checkVolume returns ErrStorageUnavailable if the deployments have disappeared from the directory.
-// The provider never removes a ledger, so this can only mean that the volume was unmounted or
+// The provider never removes a ledger, so they can disappear only if the volume was unmounted or
 // moved.
 func (p *Provider) checkVolume() error {
 	populated := p.populated.Load()

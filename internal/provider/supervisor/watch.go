@@ -77,8 +77,9 @@ func (p *Provider) follow(ctx context.Context, at deploymentDir, g *guest, runni
 	return hasResponded
 }
 
-// hasResponded reports whether a monitored process is known to respond. If the last argument is
-// true, it first records that the process has responded.
+// hasResponded reports whether a monitored guest is known to have responded to an SSH probe. The
+// caller passes true as the last argument if the guest has just responded, and hasResponded
+// remembers that.
 func (p *Provider) hasResponded(g *guest, running process, now bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -62,8 +62,8 @@ func readFile(path string) ([]byte, error) {
 }
 
 // checkNames rejects names that could refer to another workspace's credentials. The API also
-// validates both names, and this is the last check before they become part of a path or a Secret's
-// name.
+// validates both names. checkNames is the last check before the names become part of a path or of a
+// Secret's name.
 func checkNames(workspace, name string) error {
 	if msgs := validation.IsDNS1123Label(workspace); len(msgs) > 0 {
 		return fmt.Errorf("workspace %q: %s", workspace, msgs[0])

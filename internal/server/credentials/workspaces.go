@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// shardURLsTTL is how long the shards' URLs are cached. They are refreshed immediately if no
-	// known shard has a workspace.
+	// shardURLsTTL is how long the shards' URLs are cached. They are refreshed immediately if a
+	// requested workspace is on none of the known shards.
 	shardURLsTTL = time.Minute
 	// maxHomes limits the number of workspaces whose shard is cached.
 	maxHomes = 10_000
@@ -85,7 +85,8 @@ func (w *Workspaces) Secret(ctx context.Context, workspace, namespace, name stri
 	}
 	// Account credentials have the same label as Secrets for guests, so this Secret could contain
 	// an account's password. Such a Secret is never sent to a guest. The user who bound it to the
-	// guest may not be allowed to read it, and kcp does not identify that user.
+	// guest might lack the permission to read it. This server cannot check that permission, because
+	// kcp does not identify the user.
 	if len(secret.Data[IdentifierKey]) > 0 && len(secret.Data[PasswordKey]) > 0 {
 		return nil, fmt.Errorf("%w: Secret %s/%s contains an account password (keys %s and %s) and cannot be sent to a guest", ErrNotFound, w.namespace, name, IdentifierKey, PasswordKey)
 	}

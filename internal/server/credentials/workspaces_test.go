@@ -89,8 +89,9 @@ func TestWorkspacesFindTheirShard(t *testing.T) {
 	get("w3", "b")
 }
 
-// Get returns ErrNotFound only if the workspace reports that the Secret is missing. No other
-// failure exposes kcp's status code to this server's clients, and no error contains a secret.
+// Get returns ErrNotFound only if the workspace reports that the Secret is missing. For any other
+// failure, the error must not expose kcp's status code to this server's clients. No error may
+// contain a secret.
 func TestWorkspacesErrors(t *testing.T) {
 	k, w, _ := inKCP(t)
 	k.Shard(0).PutSecret("w1", "infra", "hidden", false, alice)

@@ -43,8 +43,9 @@ func (a Authenticator) AuthenticateRequest(r *http.Request) (*authenticator.Resp
 
 type mastersFilter struct{}
 
-// withoutMasters marks a request that must not be authenticated as system:masters, because its
-// client certificate is signed by the shard CA but does not belong to a shard.
+// withoutMasters marks a request so that it is not authenticated as a member of system:masters. It
+// is used if the request's client certificate is signed by the shard CA but does not belong to a
+// shard.
 func withoutMasters(ctx context.Context, v *requestLogInfo) context.Context {
 	return context.WithValue(ctx, mastersFilter{}, v)
 }

@@ -59,7 +59,8 @@ func TestShardCACannotGrantMasters(t *testing.T) {
 	}
 }
 
-// The audit event records the workspace, which is removed from the request path.
+// The audit event must contain the workspace, because the workspace is removed from the request
+// path.
 func TestAuditHasTheWorkspace(t *testing.T) {
 	for workspace, want := range map[string]string{"": "", "w1": "w1", "*": "*"} {
 		ctx := audit.WithAuditContext(t.Context())

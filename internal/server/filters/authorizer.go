@@ -50,7 +50,8 @@ func entryFrom(ctx context.Context) *entry {
 	return e
 }
 
-// annotate records the workspace in the audit log, because it has been removed from the path.
+// annotate adds the workspace to the audit event, because the workspace has been removed from the
+// request path.
 func (e *entry) annotate(ctx context.Context) {
 	audit.AddAuditAnnotation(ctx, "socialweb.computer/workspace", e.workspace)
 }
@@ -137,9 +138,9 @@ func (a Authorizer) decide(ctx context.Context, attrs authorizer.Attributes) aut
 	return a.deny(ctx, e, attrs, metrics.RejectedAccess, "the user needs the verb "+accessVerb+" on the non-resource URL "+path)
 }
 
-// deny returns a denial. It logs the denial only if attrs describes the request itself or an
-// impersonation. A failed check of some other permission is not logged, because it does not reject
-// the request.
+// deny returns a denial. The authorizer is also asked about other permissions during a request, and
+// denying one of those does not reject the request. deny therefore logs the denial only if attrs
+// describes the request itself or an impersonation.
 func (Authorizer) deny(ctx context.Context, e *entry, attrs authorizer.Attributes, why metrics.RejectionReason, reason string) authzResult {
 	info, ok := request.RequestInfoFrom(ctx)
 	same := ok && info.Verb == attrs.GetVerb() && info.Resource == attrs.GetResource() && info.Subresource == attrs.GetSubresource() && info.Name == attrs.GetName()

@@ -19,8 +19,9 @@ type concurrencyLimit struct {
 	total  int
 }
 
-// Share sets the limit for all workspaces together to half of the server's own concurrency limits.
-// The other half remains available to workspaces that are below their share.
+// Share sets the threshold above which each workspace is limited to an equal share. The threshold
+// is half of the server's own concurrency limits, so the other half remains available to workspaces
+// that are below their share.
 func (l *Limits) Share(reads, writes int) {
 	if l != nil {
 		l.reads.shared, l.writes.shared = reads/2, writes/2
@@ -39,7 +40,8 @@ func (l *Limits) limitsFor(info *genericapirequest.RequestInfo) []*concurrencyLi
 }
 
 // enter counts a request as in flight until [Limits.leave] is called. If one of the limits has been
-// reached, enter does not count the request, and returns an error message and that limit.
+// reached, enter does not count the request. Instead, it returns an error message and the limit
+// that was reached.
 func (l *Limits) enter(ws string, limits []*concurrencyLimit) (why string, full *concurrencyLimit) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -11,7 +11,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry/execution"
 )
 
-// ExecutePolicy lists the accounts whose records a kcp workspace may execute.
+// ExecutePolicy lists the accounts whose contracts a kcp workspace may run when it follows their
+// repositories.
 type ExecutePolicy map[workspaceDID]bool
 
 // workspaceDID identifies an account in one workspace. The workspace "*" matches all workspaces.

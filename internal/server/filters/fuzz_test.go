@@ -21,8 +21,8 @@ var (
 
 // FuzzDoors checks that an admitted request is assigned to exactly the workspace that its path
 // names. The rest of the path must have no dot segments or empty segments, and must not change if
-// it is decoded again. A request without a workspace path must be assigned to the default
-// workspace, keep its path, and not come from a shard.
+// it is decoded again. If a request without a workspace path is admitted, it must not be from a
+// shard. It must also keep its path and be assigned to the default workspace.
 func FuzzDoors(f *testing.F) {
 	for _, p := range []string{
 		"/services/infra/clusters/w1/apis/socialweb.computer/v1alpha1/infras/a/status?watch=1", "/clusters/w1/apis", "/clusters/%2A/apis", "/clusters/*/openapi/v3",

@@ -83,8 +83,8 @@ func (l *Limits) Handler(next http.Handler, resolver genericapirequest.RequestIn
 	})
 }
 
-// dryRun reports whether the query requests a dry run. It returns false for a DELETE, because
-// options in the request body override the query.
+// dryRun reports whether the URL's query asks for a dry run. It always returns false for a DELETE,
+// because the body of a DELETE can override the query and make the deletion real.
 func dryRun(r *http.Request) bool {
 	return r.Method != http.MethodDelete && r.URL.Query().Get("dryRun") != ""
 }
@@ -116,7 +116,8 @@ func (l *Limits) wait(ws string, r *http.Request, info *genericapirequest.Reques
 // sweepEvery is how often the buckets of idle workspaces are removed.
 const sweepEvery = time.Minute
 
-// sweepLocked removes full buckets, which are equivalent to new ones.
+// sweepLocked removes the token buckets that are full. That loses no information, because a new
+// bucket also starts full.
 func (l *Limits) sweepLocked(now time.Time) {
 	if now.Sub(l.swept) < sweepEvery {
 		return

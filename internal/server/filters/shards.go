@@ -54,9 +54,9 @@ func OpenToShards(c *genericapiserver.Config, authorities string, names []string
 	return &Shards{prefix: prefix + ClustersPrefix, names: names, authorities: ca.VerifyOptions}, nil
 }
 
-// kcpNamePrefix is the prefix of the common names in kcp's own certificates. A request is rejected
-// if its certificate has this prefix and is signed by the shard CA, but its name is not an allowed
-// shard name.
+// kcpNamePrefix is the prefix of the common names in kcp's own certificates. If a certificate from
+// the shard CA has such a name, the name must be an allowed shard name. Otherwise the request is
+// rejected.
 const kcpNamePrefix = "system:kcp:"
 
 // caller describes the client certificate of a request.
@@ -70,8 +70,8 @@ type caller struct {
 	masters bool
 }
 
-// cut removes the prefix that precedes the workspace from an escaped path. inWorkspace is true if
-// the path has such a prefix, and atPrefix is true if that prefix is reserved for kcp.
+// cut takes an escaped path, and removes the prefix that precedes the workspace name. inWorkspace
+// is true if the path has such a prefix, and atPrefix is true if that prefix is reserved for kcp.
 func (d *Shards) cut(escaped string) (rest string, atPrefix, inWorkspace bool) {
 	if d != nil && d.prefix != ClustersPrefix {
 		if rest, ok := strings.CutPrefix(escaped, d.prefix); ok {
@@ -136,7 +136,7 @@ func (d *Shards) admit(c caller, atPrefix, inWorkspace bool) *rejection {
 	}
 }
 
-// enter records the shard and its user in e.
+// enter stores in e the name of the shard and the user for whom the shard sent the request.
 func (d *Shards) enter(e *entry, c caller, r *http.Request) *rejection {
 	if e.workspace == workspaces.Default {
 		return refuse(metrics.RejectedWorkspace, c, forbidden("the workspace is not a kcp workspace"))

@@ -27,9 +27,9 @@ var remoteHeaders = headerrequest.NewDynamic(
 	headerrequest.StaticStringSlice{"X-Remote-Group"}, headerrequest.StaticStringSlice{"X-Remote-Extra-"},
 )
 
-// kcpUser returns the user that a shard's request identifies, or else a user that represents the
-// workspace. It renames system users and removes system groups, so that a kcp user gains no
-// privileges on this server.
+// kcpUser returns the user that is named in a shard's request. If the request names no user,
+// kcpUser returns a user that represents the workspace. It renames system users and removes system
+// groups, so that a kcp user gains no privileges on this server.
 func kcpUser(r *http.Request, ws, shard string) (user.Info, error) {
 	for _, h := range []string{"X-Remote-User", "X-Remote-Uid"} {
 		if len(r.Header[h]) > 1 {

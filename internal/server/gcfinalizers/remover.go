@@ -113,8 +113,8 @@ func (r *Remover) watch(ctx context.Context, resource schema.GroupVersionResourc
 	}
 }
 
-// remaining returns the finalizers that an object must keep, and reports whether its other
-// finalizers must be removed now.
+// remaining returns the finalizers that an object must keep. due is true if the object has garbage
+// collection finalizers that must be removed now.
 func (r *Remover) remaining(obj metav1.Object) (finalizers []string, due bool) {
 	if obj.GetDeletionTimestamp() == nil || r.HostCluster && obj.GetAnnotations()[workspaces.Annotation] == workspaces.Default {
 		return nil, false

@@ -77,7 +77,8 @@ func (w Warner) Deployment(ctx context.Context, change registry.Change) []string
 			continue
 		}
 		// A guest without a ComputeContract either belongs to another installation or is an orphan.
-		// Writes to the deployment do not end orphans.
+		// Warn only if the write reaches another installation, because a write to the deployment
+		// never ends an orphan.
 		if g.Elsewhere = request.ComputeContract == ""; g.Elsewhere && !w.reachesExecutor(ctx, old, updated) {
 			continue
 		}
@@ -100,9 +101,10 @@ func (w Warner) reachesExecutor(ctx context.Context, old, updated *deployment) b
 	return repo != nil && meta.IsStatusConditionFalse(repo.Status.Conditions, v1alpha1.ConditionExecutor)
 }
 
-// replaces reports whether a write causes the replace policy OnChange to replace the guest of a
-// contract that stays requested. That happens if the write changes the contract so that it needs a
-// new guest, or if the write sets the policy after such a change.
+// replaces reports whether a write triggers the replace policy OnChange for a contract that stays
+// requested. That happens in two cases:
+//   - The write changes the contract so that it needs a new guest.
+//   - The write sets the policy, and an earlier write has made such a change.
 func (w Warner) replaces(ctx context.Context, old, updated *deployment, status socialweb.ContractStatus, computeContract string) bool {
 	if updated.requested(status.Name).Replace != socialweb.ReplaceOnChange {
 		return false

@@ -26,7 +26,7 @@ type guest struct {
 	Award string
 	// KeepSeconds is how long the host keeps the disk. It is nil if that is unknown.
 	KeepSeconds *int32
-	// Replaced is true if the contract has another guest by the time this one ends.
+	// Replaced is true if the contract will have a replacement guest by the time this guest ends.
 	Replaced bool
 	// Elsewhere is true if another installation manages the guest.
 	Elsewhere bool

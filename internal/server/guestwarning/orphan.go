@@ -17,8 +17,8 @@ func Orphan(award string, subject *v1alpha1.AwardSubject) string {
 	if subject == nil {
 		return g.Warning()
 	}
-	// Anyone with the account's password can write an award's subject, so only valid names are
-	// included in the suggested command.
+	// An award's subject is untrusted, because anyone with the account's password can write it. The
+	// suggested command therefore includes names from the subject only if they are valid.
 	_, key := market.SplitURI(subject.Record)
 	if len(validation.IsDNS1123Subdomain(key.RKey))+len(validation.IsDNS1123Label(subject.Contract)) == 0 {
 		g.Deployment, g.Contract, g.Subject = key.RKey, subject.Contract, ""

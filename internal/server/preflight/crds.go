@@ -21,7 +21,8 @@ var (
 // reverts any attempt to point such an APIService at a Service.
 const automanaged = "kube-aggregator.kubernetes.io/automanaged"
 
-// checkHiddenCRDs reports CRDs that the APIService hides or would hide.
+// checkHiddenCRDs reports the CRDs whose objects become inaccessible when the APIService refers to
+// this server.
 //
 // If CRDs still serve the group and version, the result is a Finding, because registering this
 // server would hide their objects. If the APIService already refers to a Service, the result is
@@ -59,7 +60,7 @@ func (l checker) checkHiddenCRDs(ctx context.Context, r *Report, apiService stri
 }
 
 // owner reports whether the APIService is served by CRDs or by a Service. Both results are false if
-// the APIService does not exist or may not be read.
+// the APIService does not exist, or if the client lacks the permission to read it.
 func (l checker) owner(ctx context.Context, apiService string) (byCRDs, byService bool, err error) {
 	o, err := l.objects.Resource(apiServices).Get(ctx, apiService, metav1.GetOptions{})
 	switch {
@@ -74,7 +75,7 @@ func (l checker) owner(ctx context.Context, apiService string) (byCRDs, byServic
 }
 
 // crds returns the names of the group's CRDs that serve the version. It returns nothing if the
-// client may not list CRDs. The server's own service account lacks that permission.
+// client lacks the permission to list CRDs, as the server's own service account does.
 func (l checker) crds(ctx context.Context, group, version string) ([]string, error) {
 	list, err := l.objects.Resource(crds).List(ctx, metav1.ListOptions{})
 	switch {

@@ -23,8 +23,8 @@ type grant struct {
 	rights []permission
 	// remedy is the command that creates the object, with %s in place of the subject.
 	remedy string
-	// unless describes another way to provide the permissions, which cannot be checked here. If
-	// this field is set, a missing grant is only a warning.
+	// unless describes another way to provide the permissions. Preflight cannot detect that
+	// alternative, so if this field is set, a missing grant is only a warning.
 	unless string
 }
 
@@ -134,7 +134,8 @@ func (l checker) secrets() []grant {
 	if ns := l.CredentialsNamespace; ns != "" {
 		out = append(out, grant{
 			object: "Role or RoleBinding " + ns + "/infra-apiserver",
-			// The Secrets' names are unknown until objects refer to them.
+			// The permission covers all Secrets in the namespace, because their names are unknown
+			// until objects refer to them.
 			rights: verbs(permission{Namespace: ns, Resource: "secrets"}, "get"),
 			unless: ", unless a Role names each Secret that is used",
 			remedy: "kubectl -n " + ns + " create role infra-apiserver --verb=get --resource=secrets; kubectl -n " + ns +

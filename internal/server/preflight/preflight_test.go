@@ -128,9 +128,9 @@ func TestMissingRights(t *testing.T) {
 	}
 }
 
-// If the server may not get every Secret in the credentials namespace, the result is only a
-// warning. A Role that names each Secret would be sufficient, and the check cannot detect such a
-// Role.
+// If the server lacks the permission to get every Secret in the credentials namespace, the result
+// is only a warning. A Role that names each Secret would be sufficient, and the check cannot detect
+// such a Role.
 func TestCredentialsByNameAreEnough(t *testing.T) {
 	c := newCluster(t)
 	c.forbidden = []string{"get secrets in creds"}
@@ -145,8 +145,8 @@ func TestCredentialsByNameAreEnough(t *testing.T) {
 	}
 }
 
-// The permission to create TokenReviews or SubjectAccessReviews is checked only if the server sends
-// those reviews with the checked client.
+// The permission to create TokenReviews or SubjectAccessReviews is checked only if the server uses
+// Config.Client to send those reviews.
 func TestReviewsOfAnotherIdentity(t *testing.T) {
 	c := newCluster(t)
 	c.forbidden = []string{"create "}

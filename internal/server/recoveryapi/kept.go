@@ -41,7 +41,7 @@ func (s *Server) keptDisks(ctx context.Context, account recovery.Account, award 
 	return recovery.GuestList{Guests: []recovery.Guest{}, Kept: disks}, err
 }
 
-// undeletion returns the ComputeContract for a kept disk.
+// undeletion returns the ComputeContract that undeletes a kept disk.
 func (s *Server) undeletion(ctx context.Context, scope orphanScope, repo string, request recovery.AdoptRequest) (*v1alpha1.ComputeContract, error) {
 	disk, err := scope.account.KeptDisk(ctx, s.hosts(), scope.contracts, request.Award, s.Clock.Now())
 	if err != nil {

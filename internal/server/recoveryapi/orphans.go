@@ -107,7 +107,7 @@ func (s *Server) adopt(ctx context.Context, repo string, request recovery.AdoptR
 	})
 }
 
-// adoption returns the ComputeContract for an orphan.
+// adoption returns the ComputeContract that adopts an orphan.
 func (*Server) adoption(ctx context.Context, scope orphanScope, repo string, request recovery.AdoptRequest) (*v1alpha1.ComputeContract, error) {
 	deployment, err := getDeployment(ctx, scope.client, request)
 	if err != nil {
@@ -143,9 +143,9 @@ func getDeployment(ctx context.Context, client typed.SocialwebV1alpha1Interface,
 
 type adoptionKey struct{}
 
-// SetAdoptedStatus sets the status of a ComputeContract that an adoption creates. The object and
-// its status must be stored in one write, because the requester would rent a new guest for a
-// Pending ComputeContract.
+// SetAdoptedStatus sets the status of the ComputeContract that is created to adopt an orphan. The
+// object and its status must be stored in one write. Otherwise the requester could see the
+// ComputeContract as Pending, and would rent a new guest for it.
 func SetAdoptedStatus(ctx context.Context, obj, _ runtime.Object) {
 	if status, ok := ctx.Value(adoptionKey{}).(*socialweb.ComputeContractStatus); ok {
 		status.DeepCopyInto(&obj.(*socialweb.ComputeContract).Status)

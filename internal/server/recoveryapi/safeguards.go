@@ -58,8 +58,8 @@ func (*Server) HasUnmanagedGuests(obj runtime.Object) bool {
 	})
 }
 
-// ObserveOnly implements repostore.Safeguards. It reads the policy from the store, so that the policy
-// applies on every replica as soon as its write is acknowledged.
+// ObserveOnly implements repostore.Safeguards. It reads the execution policy from the store, so
+// that a change to the policy applies on every replica as soon as the change is acknowledged.
 func (s *Server) ObserveOnly(ctx context.Context, mount repostore.MountedRepo, obj runtime.Object) (bool, error) {
 	client, err := s.Client(mount.Workspace)
 	if err != nil {
@@ -109,7 +109,8 @@ func collectionOf(ctx context.Context, client typed.SocialwebV1alpha1Interface, 
 // CheckAwards implements repostore.Safeguards.
 func (s *Server) CheckAwards(ctx context.Context, mount repostore.MountedRepo, obj runtime.Object) (repostore.AwardEvidence, error) {
 	account, status := recovery.AccountOf(mount.Repo, ""), statusOf(obj)
-	// The awards of a followed repository are in another account.
+	// A followed repository does not contain the awards for its deployments. Another account
+	// publishes them.
 	followed := mount.Access != repostore.AccessReadWrite && !mount.Withheld
 	if s.Contracts == nil {
 		if followed {
@@ -140,8 +141,9 @@ func (s *Server) CheckAwards(ctx context.Context, mount repostore.MountedRepo, o
 	return repostore.AwardsIntact, nil
 }
 
-// checkReceipts checks the awards without reading ComputeContracts. The deployment's status names
-// each receipt, and a receipt's key is a digest of its rfp's URI.
+// checkReceipts checks the awards without reading ComputeContracts. It matches the awards with the
+// receipts that the deployment's status names. That is possible because a receipt's record key is a
+// digest of the rfp's URI.
 func checkReceipts(ctx context.Context, account recovery.Account, status *socialweb.InfraStatus) (repostore.AwardEvidence, error) {
 	receipts := sets.New[string]()
 	for _, c := range status.Contracts {

@@ -30,8 +30,8 @@ type Server struct {
 	Clock   clock.PassiveClock
 	// Client returns a loopback client for a workspace.
 	Client func(workspace string) (typed.SocialwebV1alpha1Interface, error)
-	// NewHosts returns a reader for the receipts of other accounts. Tenants choose these accounts, so a reader
-	// and its caches last for only one request.
+	// NewHosts returns a reader for the receipts of other accounts. These accounts are untrusted,
+	// because tenants choose them. A reader and its caches therefore last for only one request.
 	NewHosts func() recovery.Hosts
 	// Contracts creates ComputeContracts, and SSH is the signer for their guests. Both fields are
 	// nil if another server serves ComputeContracts.
@@ -104,8 +104,8 @@ func (s *Server) takeOver(ctx context.Context, name string, _ none) (any, error)
 	if err != nil {
 		return nil, err
 	}
-	// Before the takeover, ingest the last statuses that the previous executor published.
-	// Afterwards, this installation no longer takes statuses from the records.
+	// Before this installation becomes the executor, ingest the last statuses that the previous
+	// executor published. An executor does not copy statuses from the records.
 	if err := s.Hub.Sync(ctx, workspaceOf(ctx), name); err != nil {
 		return nil, err
 	}

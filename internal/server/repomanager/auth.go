@@ -11,7 +11,8 @@ import (
 )
 
 // rotatingAuth is an atproto.Auth whose credentials can change. If the PDS rejects the credentials,
-// rotatingAuth reloads them from the provider and retries if they have changed.
+// rotatingAuth reloads them from the credentials.Provider. If the reloaded credentials are
+// different, it retries.
 type rotatingAuth struct {
 	provider        credentials.Provider
 	workspace, name string

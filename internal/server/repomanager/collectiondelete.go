@@ -36,8 +36,9 @@ func (m *Manager) terminateCollection(ctx context.Context, client versioned.Inte
 	if err := m.Hub.CloseCollection(ctx, c.key().workspace, c.Name, c.UID); err != nil {
 		return 0, err
 	}
-	// Record the orphan policy in the status before orphaning anything. A garbage collector removes
-	// the orphan finalizer when it finishes, and the deletion would then look like a cascading one.
+	// Save the orphan policy in the status before orphaning any child. A garbage collector removes
+	// the orphan finalizer when it finishes. Without the status, the deletion would look like a
+	// cascading deletion from that point on.
 	orphan := slices.Contains(c.Finalizers, metav1.FinalizerOrphanDependents) || c.orphaning()
 	if orphan && !c.orphaning() {
 		return 0, m.writeDeletionStatus(ctx, client, c, v1alpha1.ReasonOrphaning, "the children are being orphaned and will outlive the collection")

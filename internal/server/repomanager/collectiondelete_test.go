@@ -56,8 +56,8 @@ func (c *collectionHub) Members(context.Context, string, string, string) (repost
 	return c.members, true, nil
 }
 
-// aCollection returns an InfraCollection for AtprotoRepo a, and a child that has its owner
-// reference and label.
+// aCollection returns an InfraCollection for the AtprotoRepo named "a". It also returns a child
+// that has the collection's owner reference and label.
 func aCollection(name string) (*v1alpha1.InfraCollection, *v1alpha1.Infra) {
 	c := &v1alpha1.InfraCollection{ObjectMeta: metav1.ObjectMeta{
 		Name: name, UID: types.UID("uid-" + name), Generation: 1, Finalizers: []string{v1alpha1.FinalizerChildren},
@@ -257,8 +257,8 @@ func TestStatusOfALargeCollection(t *testing.T) {
 	}
 }
 
-// A membership change is written promptly. Changes to only CIDs or messages are written every ten
-// seconds.
+// A change to the set of children is written promptly. Changes to only CIDs or messages are written
+// every ten seconds.
 func TestCollectionStatusIsThrottled(t *testing.T) {
 	hub := &collectionHub{members: repostore.Members{Compared: true, Items: []repostore.Member{{URI: "at://d/c/one", Name: "one", CID: "a", Child: true}}}}
 	clk := testclock.NewFakeClock(time.Unix(3000, 0))
@@ -299,9 +299,9 @@ func TestCollectionStatusIsThrottled(t *testing.T) {
 	}
 }
 
-// Two collections can refer to the same records, but only one serves them. If both were created in
-// the same second, the one that already serves the records continues to do so. A terminating
-// collection continues to serve them until it is gone.
+// Two collections can refer to the same records, but only one collection serves the records. If
+// both were created in the same second, the collection that already serves the records continues to
+// do so. A terminating collection continues to serve the records until it is gone.
 func TestSlotHolder(t *testing.T) {
 	hub := &collectionHub{}
 	c, _ := aCollection("z")

@@ -111,9 +111,10 @@ func (m *collectionMirror) setLocked(k collectionKey, c *collection) (was *colle
 	return was
 }
 
-// holder returns the collection that serves a slot, which is the oldest collection that refers to
-// the slot. A terminating collection keeps the slot until it is gone. Otherwise another collection
-// could recreate the children from read-only records, and the deletion would never finish.
+// holder returns the collection that serves a slot. That is the oldest of the collections that
+// refer to the slot. A terminating collection keeps the slot until the collection is gone.
+// Otherwise another collection could recreate the children from read-only records, and the deletion
+// would never finish.
 func (m *collectionMirror) holder(s collectionSlot) *collection {
 	var first *collection
 	for _, c := range m.at(s) {

@@ -29,7 +29,7 @@ const defaultMaxItems = 1000
 type collectionState struct {
 	mark  repostore.MembersMark // version of the members in the status
 	ready readiness             // readiness in the status
-	// workspace records whether the workspace existed when the status was computed.
+	// workspace is the presence of the workspace at the time that the status was computed.
 	workspace presence
 	read      time.Time // when the members were last read
 	wrote     time.Time // when the status was last written
@@ -56,8 +56,8 @@ func (m *Manager) repoChanged(k key) {
 	}
 }
 
-// syncSlot registers the slot's holder with the hub. A collection is registered only after it has
-// its finalizer, because otherwise nothing would clean up its children.
+// syncSlot registers the collection that serves a slot with the hub. A collection is registered
+// only after it has its finalizer, because otherwise nothing would clean up its children.
 func (m *Manager) syncSlot(s collectionSlot) {
 	c := m.collections.holder(s)
 	if c == nil || !c.serves() {

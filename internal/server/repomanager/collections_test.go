@@ -139,7 +139,7 @@ func (w *world) infras(t *testing.T) map[string]*v1alpha1.Infra {
 
 // A collection of a read-only repository creates its children once its AtprotoRepo exists, and
 // enforces maxItems. A second collection cannot serve the same records. Deleting the collection
-// deletes its children but not their records.
+// deletes the children, but leaves the children's records.
 func TestCollectionOfAReadRepo(t *testing.T) {
 	w := start(t)
 	bob := w.directClient(t, w.pds.Accounts[1])

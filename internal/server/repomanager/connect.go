@@ -54,8 +54,9 @@ type sourceError struct{ error }
 // Unwrap returns the cause.
 func (e *sourceError) Unwrap() error { return e.error }
 
-// tenantOf returns the name under which a workspace's requests share a PDS's request budget. The
-// name is empty for the default workspace, so each account in that workspace is queued separately.
+// tenantOf returns the name under which a workspace's requests are queued for a PDS's request
+// budget. Accounts with the same name share one queue. The name is empty for the default workspace,
+// which means that each of its accounts is queued separately.
 func tenantOf(workspace string) string {
 	if workspace == workspaces.Default {
 		return ""
@@ -145,7 +146,8 @@ func savedSwapResult(obj *v1alpha1.AtprotoRepo, rt route) checkResult {
 	return verdictOf(obj.Status.Conditions, v1alpha1.ConditionSwapSupported)
 }
 
-// mountWith mounts the repository as obj specifies, unless the hub already has that configuration.
+// mountWith mounts the repository as obj specifies, unless the hub already has the same
+// configuration.
 func (m *Manager) mountWith(k key, r *repo, obj *v1alpha1.AtprotoRepo) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

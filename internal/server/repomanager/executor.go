@@ -12,8 +12,9 @@ import (
 )
 
 // claimNeedsRepair reports whether this AtprotoRepo must write its executor claim again after a
-// rollback of the repository. That is necessary if the rollback reverted the claim, or if reads
-// will fail until the repository has a new commit.
+// rollback of the repository. That is necessary in two cases:
+//   - The rollback reverted the claim.
+//   - Reads fail until the repository has a new commit. Writing the claim creates that commit.
 func claimNeedsRepair(obj *v1alpha1.AtprotoRepo, state repostore.RepoState) bool {
 	held := obj.Status.Executor
 	if held == nil || held.Holder != string(obj.UID) || obj.DeletionTimestamp != nil || obj.Status.Access != v1alpha1.AccessReadWrite {
@@ -51,9 +52,9 @@ func resign(ctx context.Context, r *repo, obj *v1alpha1.AtprotoRepo) {
 	}
 }
 
-// orphanUsers returns an item for the InUse condition if the AtprotoRepo has orphans, because they
-// depend on its heartbeat. The item blocks the deletion of the AtprotoRepo, unless a user has
-// chosen to leave the orphans running.
+// orphanUsers returns an item for the InUse condition if the AtprotoRepo has orphaned guests,
+// because those guests depend on the AtprotoRepo's heartbeat. The item blocks the deletion of the
+// AtprotoRepo, unless a user has chosen to leave the orphans running.
 func orphanUsers(obj *v1alpha1.AtprotoRepo) []string {
 	leave := obj.Annotations[recovery.AnnotationLeaveOrphans] == "true"
 	orphans := meta.FindStatusCondition(obj.Status.Conditions, v1alpha1.ConditionOrphans)

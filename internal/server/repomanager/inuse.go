@@ -18,7 +18,8 @@ import (
 )
 
 const (
-	// useEvery is how often a terminating AtprotoRepo is checked for objects that use it.
+	// useEvery is how often the manager checks whether any object still uses a terminating
+	// AtprotoRepo.
 	useEvery = time.Second
 	// usersShown is the maximum number of objects that a condition lists by name.
 	usersShown = 10
@@ -195,7 +196,8 @@ func (m *Manager) offersWithGuests(ctx context.Context, k key) ([]string, error)
 			continue
 		}
 		// The offer's status counts a guest until the guest's final receipt is written. However, a
-		// new guest appears in that count only after a delay.
+		// new guest appears in that count only after a delay. If the count is zero, check the
+		// ManagedDeployments too.
 		used := o.Status.Guests > 0
 		if !used {
 			guests, err := api.ManagedDeployments().List(ctx, metav1.ListOptions{LabelSelector: hostingv1alpha1.LabelOffer})

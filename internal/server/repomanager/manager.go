@@ -30,11 +30,12 @@ import (
 
 const (
 	// workers is the base number of workers that reconcile AtprotoRepos. A reconcile can wait up to
-	// reconcileTimeout for an unreachable PDS, but it delays only its own workspace.
+	// reconcileTimeout for an unreachable PDS, but that delays only the AtprotoRepos of the same
+	// workspace.
 	workers          = 8
 	reconcileTimeout = 30 * time.Second
-	// statusPollInterval is how often each repository's state in the hub is compared with its
-	// status. The comparison sends no requests.
+	// statusPollInterval is how often each repository's state in the hub is compared with the
+	// status of its AtprotoRepo. The comparison sends no requests.
 	statusPollInterval = time.Second
 	// retryBase and retryMax are the minimum and maximum backoff after a failure.
 	retryBase, retryMax = time.Second, 2 * time.Minute
@@ -257,8 +258,8 @@ func (m *Manager) staleRepos() []key {
 	return out
 }
 
-// listed records the AtprotoRepos from the initial list. Consistent reads must wait until all of
-// them are mounted (invariant I7 of package repostore).
+// listed stores the keys of the AtprotoRepos from the initial list. Consistent reads must wait
+// until all of those AtprotoRepos are mounted (invariant I7 of package repostore).
 func (m *Manager) listed(keys []key) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -49,7 +49,8 @@ func (w *world) create(t *testing.T, name string, spec v1alpha1.AtprotoRepoSpec)
 	}
 }
 
-// credentials writes credentials to the server's credentials directory, optionally pinned to a PDS.
+// credentials writes credentials to the server's credentials directory. The optional last argument
+// restricts them to one PDS.
 func (w *world) credentials(t *testing.T, name, identifier, password string, pds ...string) *v1alpha1.CredentialsReference {
 	t.Helper()
 	dir := filepath.Join(w.dir, "credentials", "default", name)

@@ -51,8 +51,8 @@ func (m *mirror) follow(ctx context.Context, client versioned.Interface) {
 }
 
 // pagedListWatch makes a reflector use a consistent list instead of a streaming list. The reflector
-// collects a streaming list by namespace and name, so it would lose objects that have the same name
-// in different workspaces.
+// indexes the objects of a streaming list by namespace and name, so it would lose objects that have
+// the same name in different workspaces.
 type pagedListWatch struct{ *cache.ListWatch }
 
 // IsWatchListSemanticsUnSupported disables streaming lists in client-go's watchlist package.

@@ -26,14 +26,15 @@ type EventOptions struct {
 	Jetstream string
 	// DisablePublicJetstream keeps the source type Auto from using events.PublicJetstream.
 	DisablePublicJetstream bool
-	// Keys resolves the signing keys that verify the commits that the source type Auto polls.
+	// Keys resolves signing keys. The source type Auto uses them to verify the commits that it
+	// polls.
 	Keys atproto.KeyResolver
 	// PollInterval is the interval of the source type Poll. Zero selects the default.
 	PollInterval time.Duration
 	// Leading reports whether this replica should poll. If it is nil, the replica always polls.
 	Leading func() bool
-	// Dialer connects event streams, and HTTP sends polls. Both determine which addresses are
-	// allowed.
+	// Dialer opens the connections of event streams, and HTTP is the client for polling. Both
+	// restrict which addresses may be contacted.
 	Dialer pdsnet.Dialer
 	HTTP   *http.Client
 	// Budgets holds the request budget of each PDS host.

@@ -25,8 +25,8 @@ const permitTimeout = 10 * time.Second
 func (m *Manager) permit(ctx context.Context, k key, rt route, c credentials.Credentials) error {
 	ctx, cancel := context.WithTimeout(ctx, permitTimeout)
 	defer cancel()
-	// The owner may have changed the credentials since c was read. ErrUnauthorized makes the caller
-	// reload them.
+	// The credentials may have changed since c was read. In that case, return ErrUnauthorized,
+	// which makes the caller reload them.
 	now, err := find(ctx, m.Credentials, k.workspace, rt.credentials)
 	if err != nil {
 		return err
@@ -45,8 +45,8 @@ func (m *Manager) permit(ctx context.Context, k key, rt route, c credentials.Cre
 	return matches(rt, c, owner.DID.String(), pdsOf(owner))
 }
 
-// permitDID checks credentials whose identifier is a DID. It needs no network if the owner pinned
-// the PDS.
+// permitDID checks credentials whose identifier is a DID. It needs no network if the credentials
+// specify their PDS.
 func (m *Manager) permitDID(ctx context.Context, rt route, c credentials.Credentials) error {
 	if c.PDS != "" || c.Identifier != rt.did {
 		return matches(rt, c, c.Identifier, "")

@@ -22,8 +22,9 @@ const (
 	authEvery = 10 * time.Minute
 	// resolveEvery is how often an account's DID document is read while its PDS is failing.
 	resolveEvery = time.Minute
-	// resolveAnyway is how often the DID document is read while the PDS works. An account that has
-	// moved may have left a copy on its old PDS, which still accepts writes.
+	// resolveAnyway is how often the DID document is read while the PDS works. A working PDS does
+	// not prove that the account has not moved, because the old PDS may keep a copy of the
+	// repository and still accept writes.
 	resolveAnyway = 10 * time.Minute
 	// unsettledEvery is how often an AtprotoRepo is reconciled while its Ready condition is
 	// Unknown.
@@ -60,7 +61,8 @@ func (m *Manager) reconcile(ctx context.Context, k key) (requeueAfter time.Durat
 
 // mountKnown mounts a repository without network calls, if its DID and PDS are known from the spec
 // and the status. A writable repository is normally mounted only after its PDS has been probed for
-// swapRecord support. It is mounted earlier if the server cannot become ready without the mount.
+// swapRecord support. During startup, mountKnown does not wait for the probe, because the server
+// cannot become ready without the mount.
 func (m *Manager) mountKnown(k key, r *repo, obj *v1alpha1.AtprotoRepo) error {
 	a, ok := known(obj)
 	if !ok {

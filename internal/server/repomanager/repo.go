@@ -8,8 +8,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// repo is the manager's in-memory state for an AtprotoRepo. Only the worker that reconciles the
-// AtprotoRepo changes it.
+// repo is the manager's in-memory state for an AtprotoRepo. This state is changed only by the
+// worker that reconciles the AtprotoRepo.
 type repo struct {
 	mu sync.Mutex // guards the fields below
 	// conn is the connection to the account. It is nil until the account is resolved.
@@ -42,8 +42,8 @@ type repo struct {
 	// shown is the observed state from which the current status was computed. It is zero if that
 	// state is unknown.
 	shown observedState
-	// claimRepaired is the epoch in which the executor claim was last repaired, plus one. Zero
-	// means that the claim has never been repaired.
+	// claimRepaired is one more than the value that ExecutorState.Epoch had at the last repair of
+	// the executor claim. Zero means that the claim has never been repaired.
 	claimRepaired int64
 }
 
@@ -95,7 +95,7 @@ func (r *repo) snapshot(obj *v1alpha1.AtprotoRepo, state repostore.RepoState, wo
 	return s, s == r.shown
 }
 
-// markShown records the state that the status reflects.
+// markShown stores the inputs from which the current status was computed.
 func (r *repo) markShown(s observedState) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

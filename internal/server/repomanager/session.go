@@ -61,7 +61,8 @@ func (r *rotatingAuth) SetNonce(nonce string) {
 	}
 }
 
-// reloadSession switches to a newer login before the PDS refuses the current session.
+// reloadSession switches to a newer OAuth session from the credentials, without waiting for the PDS
+// to refuse the current session.
 func (r *rotatingAuth) reloadSession(ctx context.Context) {
 	if _, ok := r.session(); !ok {
 		return

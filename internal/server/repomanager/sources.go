@@ -16,8 +16,8 @@ type SourceKey struct {
 	Type v1alpha1.EventSourceType
 	// PDS is the PDS whose events the source delivers.
 	PDS string
-	// Jetstream is the address of the Jetstream server. It is empty for other source types, and if
-	// this API server's default Jetstream server is used.
+	// Jetstream is the address of the Jetstream server. It is empty for other source types. It is
+	// also empty if this API server's default Jetstream server is used.
 	Jetstream string
 }
 

@@ -155,8 +155,8 @@ func (c conditions) authorized(r *repo, obj *v1alpha1.AtprotoRepo) checkResult {
 // legacySwapAsLexicon is the form of swapAsLexicon that older versions store.
 const legacySwapAsLexicon = "also where no record must exist"
 
-// swapAsLexicon is the SwapSupported message for a PDS that needs no workarounds. The stored message is
-// compared after a restart to skip the probe.
+// swapAsLexicon is the message of the SwapSupported condition for a PDS that needs no workarounds.
+// After a restart, the manager skips the probe if the stored condition has this message.
 const swapAsLexicon = "the PDS enforces swapRecord, including when a record is created"
 
 func (c conditions) swap(r *repo) checkResult {

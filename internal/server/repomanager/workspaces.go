@@ -52,8 +52,8 @@ func (m *Manager) presenceOf(workspace string) presence {
 // messageGone is the condition message for an object whose workspace is gone.
 const messageGone = "the workspace no longer binds the APIExport or does not exist: the object is kept until the workspace is released"
 
-// workspaceBound sets the WorkspaceBound condition when the workspace is gone or has returned. The
-// condition is omitted if the workspace has never been gone.
+// workspaceBound sets the WorkspaceBound condition when the workspace is gone, or is back after it
+// was gone. The condition is omitted if the workspace has never been gone.
 func (c conditions) workspaceBound(is presence) {
 	const kind = v1alpha1.ConditionWorkspaceBound
 	switch is {

@@ -30,8 +30,8 @@ const (
 type Dependency struct {
 	// Name identifies the dependency in the log and at /readyz.
 	Name string
-	// Check returns nil once the dependency is available. Its error is logged, and is shown at
-	// /readyz only if it is a PublicError.
+	// Check returns nil once the dependency is available. Any error is logged. An error is also
+	// shown at /readyz, but only if it is a PublicError.
 	Check func(context.Context) error
 }
 
@@ -42,7 +42,7 @@ type PublicError string
 // Error implements error.
 func (t PublicError) Error() string { return string(t) }
 
-// WithCause returns an error that clients see as the PublicError alone. The log also shows the
+// WithCause adds a cause to the error. Clients see only the PublicError, and the log also shows the
 // cause.
 func (t PublicError) WithCause(cause error) error { return causedError{t, cause} }
 

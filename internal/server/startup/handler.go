@@ -32,8 +32,8 @@ func (g *Gate) Handler(codecs runtime.NegotiatedSerializer) http.Handler {
 		w.Header().Set("Retry-After", "1")
 		responsewriters.ErrorNegotiated(err, codecs, schema.GroupVersion{Version: "v1"}, w, r)
 	})
-	// Close the connection after each response, including in HTTP/2. Otherwise a connection that
-	// was accepted while the port was handed over would stay on this handler forever.
+	// Close the connection after each response, even in HTTP/2. Otherwise a client that connects
+	// while the port is handed over to the real server would keep reaching this handler forever.
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Connection", "close")
 		mux.ServeHTTP(w, r)

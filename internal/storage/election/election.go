@@ -46,9 +46,9 @@ func (v Elector) RunAsLeader(ctx context.Context, task string, f func(context.Co
 // releaseTimeout limits how long a stopping process tries to resign from an election.
 const releaseTimeout = 2 * time.Second
 
-// campaigner returns an etcd client that has its own context. That context is canceled when ctx has
-// been done for releaseTimeout. An interrupted campaign resigns using the client's context, so
-// without that limit an etcd outage would block shutdown forever.
+// campaigner returns an etcd client that has its own context. That context is canceled after ctx,
+// with a delay of releaseTimeout. An interrupted campaign uses the client's context to resign, so
+// without this limit an etcd outage would block shutdown forever.
 func campaigner(ctx context.Context, etcd *clientv3.Client) (client *clientv3.Client, release func()) {
 	last, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() { time.AfterFunc(releaseTimeout, cancel) })
@@ -70,8 +70,9 @@ func (v Elector) elected(ctx context.Context, task string, f func(context.Contex
 	}
 	defer func() {
 		session.Orphan()
-		// session.Close would use ctx, which is already canceled during shutdown. The next leader
-		// would then have to wait for the lease to expire.
+		// Do not call session.Close. It would revoke the lease with ctx, which is already canceled
+		// during shutdown. The revocation would fail, and the next leader would have to wait for
+		// the lease to expire.
 		release, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 		defer cancel()
 		_, _ = v.Etcd.Revoke(release, session.Lease()) // If this fails, the lease expires.

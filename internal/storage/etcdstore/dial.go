@@ -39,9 +39,9 @@ func Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	}
 }
 
-// Egress returns an egress selector that makes the upstream storage library's etcd clients use
-// Dial. It returns nil if a server is a Unix socket, because the library supports a custom dialer
-// only for network addresses.
+// Egress returns an egress selector that makes the etcd clients of k8s.io/apiserver use Dial. It
+// returns nil if one of the servers is a Unix socket, because k8s.io/apiserver supports a custom
+// dialer only for network addresses.
 func Egress(servers []string) egressselector.Lookup {
 	for _, s := range servers {
 		if strings.HasPrefix(s, "unix:") {

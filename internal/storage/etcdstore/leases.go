@@ -14,8 +14,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/lease"
 )
 
-// Leases stores each lease as a key that is attached to an etcd lease. Expiry therefore depends
-// only on etcd's clock, and is the same for all replicas.
+// Leases implements lease.Store. It represents each lease as an etcd key that is attached to one of
+// etcd's own leases. Expiry therefore depends only on etcd's clock, and is the same for all
+// replicas.
 type Leases struct{ Keys }
 
 // leaseValue is the value of a lease's key.

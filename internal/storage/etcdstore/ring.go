@@ -30,7 +30,8 @@ func (s *Secrets) Ring(ctx context.Context, name string) ([][]byte, error) {
 	}
 	ring := [][]byte{own}
 	for _, kv := range response.Kvs {
-		// Secret decrypts the value, and encrypts it again after a key rotation.
+		// Read the value through the Secret method, which decrypts it. After a key rotation, that
+		// method also encrypts the value with the new key.
 		secret, err := s.Secret(ctx, name+"/"+strings.TrimPrefix(string(kv.Key), s.ringPrefix(name)))
 		if err != nil {
 			return nil, err
@@ -40,7 +41,7 @@ func (s *Secrets) Ring(ctx context.Context, name string) ([][]byte, error) {
 	return ring, nil
 }
 
-// AddToRing stores the secrets that the ring does not contain yet, and returns their number.
+// AddToRing stores the secrets that the ring does not contain yet, and returns how many it stored.
 func (s *Secrets) AddToRing(ctx context.Context, name string, secrets [][]byte) (added int, err error) {
 	ring, err := s.Ring(ctx, name)
 	if err != nil {

@@ -110,7 +110,8 @@ func parseAddress(text string) (*pgx.ConnConfig, error) {
 	}
 	config, err := pgx.ParseConfig(text)
 	if err == nil && config.RuntimeParams["hostaddr"] != "" && filepath.IsAbs(config.Host) {
-		// Without a host, pgx has chosen a Unix socket and has set up no TLS.
+		// The address has hostaddr but no host, so pgx has chosen a Unix socket and has not set up
+		// TLS. Parse the address again with hostaddr as the host.
 		config, err = pgx.ParseConfig(withOption(text, "host="+config.RuntimeParams["hostaddr"]))
 	}
 	if err != nil {
@@ -188,8 +189,8 @@ func withoutValues(err error) error {
 	return errMalformed
 }
 
-// hidePasswordTail rewrites the server's complaint about an unknown option that follows the password.
-// In "password=a b=c", the option b is probably the rest of the password.
+// hidePasswordTail keeps the end of a password out of PostgreSQL's error about an unknown option.
+// In "password=a b=c", the unknown option b is probably the rest of the password.
 func hidePasswordTail(config *pgx.ConnConfig, text string) {
 	_, tail, _ := strings.Cut(text, "password")
 	next := config.OnPgError

@@ -60,7 +60,8 @@ func (c *changes) now() int64 {
 	return c.revision
 }
 
-// Changes implements mvcc.TxnWrite. Package txn only counts them.
+// Changes implements mvcc.TxnWrite. Package txn uses only the length of the result, so the elements
+// are nil.
 func (c *changes) Changes() []*mvccpb.KeyValue { return make([]*mvccpb.KeyValue, len(c.made)-c.began) }
 
 // Range implements mvcc.ReadView.

@@ -21,8 +21,8 @@ func (s *Server) Client() *clientv3.Client {
 }
 
 // watcher hides a context's values from the etcd client. The client formats the context as a string
-// to identify its watch streams, and that would race with changes to the values. etcd's own
-// in-process client also hides them.
+// to identify its watch streams. That reads the values, which would be a data race if they change.
+// etcd's own in-process client also hides the values.
 type watcher struct{ clientv3.Watcher }
 
 type valuelessContext struct{ context.Context }

@@ -153,7 +153,7 @@ func finish(batch []*write, err error) {
 	}
 }
 
-// retryable returns the writes that have not timed out, and fails the others. As with a timeout in
+// retryable fails the writes that have timed out, and returns the others. As with a timeout in
 // etcd, a write that fails this way may or may not have been committed.
 func retryable(batch []*write, err error) (left []*write) {
 	if isPermanent(err) {
@@ -181,8 +181,9 @@ func (s *Server) try(ctx context.Context, batch []*write, exclusive bool, sent *
 	if err != nil {
 		return false, sent, err
 	}
-	// Abandoned commits do not accumulate in PostgreSQL: one of them holds the log's lock, and the
-	// others fail after lock_timeout.
+	// If this commit is abandoned, let it keep waiting for the standbys. Such commits do not
+	// accumulate in PostgreSQL: one of them holds the log's lock, and the others fail after
+	// lock_timeout.
 	state := commitStateOf(conn.Conn())
 	state.keepWaiting.Store(true)
 	defer func() {

@@ -13,7 +13,8 @@ import (
 // transaction times out.
 const compactRows = 1000
 
-// batchEndSQL finds the revision that is $3 rows after revision $1, but not after revision $2.
+// batchEndSQL finds the revision of the row that comes $3 rows after revision $1. The result is
+// capped at revision $2.
 const batchEndSQL = "SELECT least($2::bigint, (SELECT revision FROM log WHERE revision > $1 ORDER BY revision OFFSET $3 LIMIT 1))"
 
 // compactSQL deletes superseded versions and deletion markers, unless a read or watch at revision
@@ -23,8 +24,8 @@ const compactSQL = `WITH since AS (SELECT revision, key, version, replaced FROM 
   gone AS (SELECT replaced AS revision, key FROM since WHERE replaced > 0 UNION SELECT revision, key FROM since WHERE version = 0 AND revision < $2)
 DELETE FROM log USING gone WHERE log.revision = gone.revision AND log.key = gone.key`
 
-// Compact implements pb.KVServer. Each batch is a complete compaction up to an earlier revision, so
-// an interrupted call keeps its progress.
+// Compact implements pb.KVServer. It works in batches. Each batch is a complete compaction up to an
+// intermediate revision, so an interrupted call keeps its progress.
 func (s *Server) Compact(ctx context.Context, r *pb.CompactionRequest) (*pb.CompactionResponse, error) {
 	v, err := s.current(ctx)
 	if err != nil {

@@ -23,7 +23,7 @@ var (
 const copyPageSize = 500
 
 // Copy atomically copies all keys below a prefix from etcd to an empty store. It preserves versions
-// and revisions, and later revisions are higher than any that etcd has issued.
+// and revisions. Writes after the copy get higher revisions than any that etcd has issued.
 func Copy(ctx context.Context, etcd *clientv3.Client, prefix string, c Config) (keys int, err error) {
 	c.complete()
 	if err := Migrate(ctx, c); err != nil {
@@ -35,7 +35,8 @@ func Copy(ctx context.Context, etcd *clientv3.Client, prefix string, c Config) (
 	}
 	defer conn.Close(context.WithoutCancel(ctx)) //nolint:errcheck // closing cannot change the outcome
 	err = pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
-		// The transaction is idle while it reads from etcd.
+		// Raise the timeouts, because the PostgreSQL transaction is idle while Copy reads from
+		// etcd.
 		if _, err := tx.Exec(ctx, "SET LOCAL idle_in_transaction_session_timeout = '1min'; SET LOCAL lock_timeout = '2min'"); err != nil {
 			return err
 		}

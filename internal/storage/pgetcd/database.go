@@ -19,10 +19,12 @@ const (
 	queryTimeout = 5 * time.Second
 )
 
-// sessionSQL configures each connection. It forces generic plans, because every statement finds its
-// rows by key. It overrides role and database defaults that would weaken commits or hide the
-// warning about an unreplicated commit. The timeouts prevent an abandoned session from holding or
-// waiting for a lock forever.
+// sessionSQL configures each connection:
+//   - It forces generic query plans. Every statement finds its rows by key, so the best plan does
+//     not depend on the arguments.
+//   - It overrides role and database defaults that would make commits less durable, or that would
+//     hide the warning about an unreplicated commit.
+//   - It sets timeouts, so that an abandoned session cannot hold or wait for a lock forever.
 const sessionSQL = `SET search_path = %s;
 SET default_transaction_isolation = 'read committed';
 SET plan_cache_mode = force_generic_plan; SET enable_seqscan = off; SET enable_bitmapscan = off; SET jit = off;
@@ -78,8 +80,8 @@ func (c *Config) pool(ctx context.Context) (*pgxpool.Pool, error) {
 			_ = conn.PgConn().Conn().Close()
 		}
 	}
-	// A ping is unnecessary, because the query itself detects a dead connection, and no request
-	// succeeds before its query does.
+	// Do not ping. On a dead connection, the query itself fails, so a request cannot wrongly
+	// succeed.
 	config.ShouldPing = func(context.Context, pgxpool.ShouldPingParams) bool { return false }
 	return pgxpool.NewWithConfig(ctx, config)
 }

@@ -12,9 +12,9 @@ import (
 // diagnoseTimeout is short because the database may be unreachable.
 const diagnoseTimeout = time.Second
 
-// diagnoseSQL reports whether commits are waiting for a standby. It also terminates any session of
-// this program that holds one of the store's locks while its client has stopped responding in the
-// middle of a request. PostgreSQL considers such sessions active, so
+// diagnoseSQL reports whether commits are waiting for a standby. It also terminates this program's
+// stuck sessions. A session is stuck if it holds one of the store's locks, and its client has
+// stopped responding in the middle of a request. PostgreSQL considers such sessions active, so
 // idle_in_transaction_session_timeout does not end them.
 const diagnoseSQL = `SELECT
   current_setting('synchronous_standby_names') <> '' AND NOT EXISTS (SELECT FROM pg_stat_replication)

@@ -72,8 +72,9 @@ func (r *requests) put() *pb.PutRequest {
 	return q
 }
 
-// delete returns a random deletion. Within a transaction the range is always bounded, because etcd
-// fails to detect that an unbounded range overlaps a put, and pgetcd rejects the overlap.
+// delete returns a random deletion. Within a transaction, the range is always bounded, because the
+// two servers differ if an unbounded range overlaps a put: etcd fails to detect the overlap, and
+// pgetcd rejects it.
 func (r *requests) delete(nested bool) *pb.DeleteRangeRequest {
 	q := &pb.DeleteRangeRequest{PrevKv: true}
 	if q.Key, q.RangeEnd = r.keys(); nested && len(q.RangeEnd) == 1 {

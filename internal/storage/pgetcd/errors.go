@@ -87,7 +87,7 @@ func Cause(err error) error {
 	}
 }
 
-// withCause adds the remedy to an error for the operator, if there is one.
+// withCause prepares an error for the operator, by adding the remedy if one is known.
 func withCause(err error) error {
 	if cause := Cause(err); (causes[sqlState(err)] != nil || errors.Is(cause, errReadOnly)) && !errors.Is(err, cause) {
 		return fmt.Errorf("%w (%w)", cause, err)

@@ -64,7 +64,7 @@ type querier interface {
 	Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error)
 }
 
-// catchUp updates the memory to include every commit that finished before the call.
+// catchUp updates the in-memory state to include every commit that finished before the call.
 func (s *Server) catchUp(ctx context.Context, q querier) error {
 	known, _ := s.memory.now()
 	err := s.catchUpFrom(ctx, q, known)
@@ -83,7 +83,7 @@ func (s *Server) catchUpFrom(ctx context.Context, q querier, known view) error {
 	return s.applyLog(ctx, known, rows)
 }
 
-// readAll reloads the memory from the whole log. It fails if the log ends before the known
+// readAll reloads the in-memory state from the whole log. It fails if the log ends before the given
 // revision.
 func (s *Server) readAll(ctx context.Context, q querier, known int64) error {
 	rows, err := q.Query(ctx, logUpdateSQL, 0, 0)
@@ -166,7 +166,8 @@ func (m *memory) applyLog(known view, n logUpdate) {
 	m.publishLocked(v)
 }
 
-// publish applies committed changes to the memory, unless they have already been read from the log.
+// publish applies committed changes to the in-memory state, unless they have already been read from
+// the log.
 func (m *memory) publish(c *changes) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -196,7 +197,7 @@ func (s *Server) fail(ctx context.Context, why error) {
 	})
 }
 
-// markLost records the missing revision in the store, which makes all servers reject it.
+// markLost writes the missing revision to the store, which makes all servers reject the store.
 func (s *Server) markLost(ctx context.Context, missing int64) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 	defer cancel()

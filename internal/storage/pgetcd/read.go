@@ -10,7 +10,7 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// syncRequest is a read that is waiting for the memory to catch up with the log.
+// syncRequest is a read that is waiting for the in-memory state to catch up with the log.
 type syncRequest struct {
 	until time.Time
 	err   error

@@ -20,8 +20,9 @@ import (
 //   - The server read the row, and then a later commit was replicated (confirm). Standbys receive
 //     commits in order, so they have the row too.
 
-// confirmSQL locks a row in the weakest mode. That changes no data, but it writes to the WAL, so its
-// commit waits for the standbys. It finds nothing if a failover has lost the row in the meantime.
+// confirmSQL locks a row in the weakest mode. The lock changes no data, but it is written to the
+// WAL, so the commit waits for the standbys. The statement finds nothing if a failover has lost the
+// row in the meantime.
 const confirmSQL = "SELECT FROM log WHERE revision = $1 AND batch = $2 LIMIT 1 FOR KEY SHARE"
 
 // confirm returns nil once the synchronous standbys have received all rows of the update. It also
@@ -52,7 +53,8 @@ type commitState struct {
 
 const commitStateKey = "commitState"
 
-// trackCommits attaches a commitState to the one connection that is made from config.
+// trackCommits attaches a commitState to the connection that is made from config. Use config for
+// only one connection.
 func trackCommits(config *pgx.ConnConfig) {
 	state, dial := &commitState{}, config.DialFunc
 	config.AfterConnect = func(_ context.Context, conn *pgconn.PgConn) error {
@@ -60,7 +62,8 @@ func trackCommits(config *pgx.ConnConfig) {
 		return nil
 	}
 	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {
-		// The warning has no code of its own, and its text is translated.
+		// Recognize the warning by the PostgreSQL function that raised it. The warning has no
+		// SQLSTATE code of its own, and its text depends on the locale.
 		if n.Routine == "SyncRepWaitForLSN" {
 			state.interrupted.Store(true)
 		}

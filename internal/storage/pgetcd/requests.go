@@ -98,8 +98,8 @@ type writeSet struct {
 }
 
 // put adds a key to the set. It rejects a key that is put twice, or both put and deleted. The
-// branch argument lists the keys that the transaction's other branch puts. Those keys may be put
-// again, because only one branch runs.
+// branch argument lists the keys that are put in the other branch (Then or Else) of the
+// transaction. Those keys may be put again, because only one branch runs.
 func (t *writeSet) put(key string, branch map[string]bool) error {
 	if t.puts[key] && !branch[key] {
 		return rpctypes.ErrGRPCDuplicateKey

@@ -98,7 +98,7 @@ func migrate(ctx context.Context, c Config) error {
 }
 
 // makeSchema creates the schema unless it exists. An administrator may have created the schema in
-// advance, because the server's role is not allowed to.
+// advance, if the server's role lacks the privilege to create schemas.
 func makeSchema(ctx context.Context, tx pgx.Tx, name string) error {
 	var exists bool
 	if err := tx.QueryRow(ctx, "SELECT EXISTS (SELECT FROM pg_namespace WHERE nspname = $1)", name).Scan(&exists); err != nil || exists {

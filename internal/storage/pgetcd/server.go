@@ -114,8 +114,8 @@ func Start(ctx context.Context, c Config) (_ *Server, err error) {
 	return s, nil
 }
 
-// skipRevisions advances the revision past any that were issued and then lost. It records the new
-// revision by writing the empty key, which clients cannot use.
+// skipRevisions advances the revision past any revisions that were issued and then lost. It stores
+// the new revision by writing the empty key, which clients cannot use.
 func (s *Server) skipRevisions(ctx context.Context) error {
 	return s.do(ctx, &write{apply: func(c *changes) error {
 		if c.revision > 1 {

@@ -185,8 +185,8 @@ func (w *watches) deliver(v view) error {
 	return nil
 }
 
-// events filters and converts events for the watch. As in etcd, an event at the oldest available
-// revision (first) has no previous value.
+// events filters and converts events for the watch. The parameter "first" is the oldest available
+// revision. As in etcd, an event at that revision has no previous value.
 func (w *watch) events(all []event, first int64) (out []*mvccpb.Event) {
 	for _, e := range all {
 		kind := mvccpb.Event_PUT

@@ -13,8 +13,8 @@ type account struct {
 	// intents holds the size in bytes of each open intent, by object. If the outcome of a create is
 	// unknown, only its intent exists until the PDS responds. An empty map is stored as nil.
 	intents map[id]int
-	// remains holds the size of each tombstone that a dropped intent left behind, and remainsBytes
-	// is the sum of those sizes. An empty map is stored as nil.
+	// remains holds the size of each tombstone that was left behind by a dropped intent.
+	// remainsBytes is the sum of those sizes. An empty map is stored as nil.
 	remains      map[id]int
 	remainsBytes int64
 	// pending holds this process's writes that the tracker may not have observed yet. Most

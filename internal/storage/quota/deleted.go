@@ -2,10 +2,10 @@ package quota
 
 import "time"
 
-// Views and intents are followed by separate watches. If the intent watch is behind, the intents of
-// a deleted object look like a create in progress, and would still count against the quota. A view
-// is deleted together with its intent. The deletion of the view therefore proves that all earlier
-// intents of the object are gone.
+// The tracker follows views and intents with separate watches. If the intent watch lags, an old
+// intent of a deleted object looks like a create in progress, and would still count against the
+// quota. However, a view is always deleted together with its intent. When the tracker sees a view's
+// deletion, it can therefore stop counting all earlier intents of that object.
 
 // objectKey identifies an object among all workspaces.
 type objectKey struct {
@@ -13,7 +13,7 @@ type objectKey struct {
 	id        id
 }
 
-// deletedView records the deletion of a view at a revision that the intent watch has not reached
+// deletedView describes the deletion of a view at a revision that the intent watch has not reached
 // yet.
 type deletedView struct {
 	key      objectKey
@@ -21,7 +21,8 @@ type deletedView struct {
 	until    time.Time // The watch never reaches a revision that changes no intent, so the entry expires.
 }
 
-// viewDeletedLocked stops counting the intents that an object had before its view was deleted at revision.
+// viewDeletedLocked is called when an object's view was deleted at the given revision. It stops
+// counting the object's earlier intents.
 func (t *Tracker) viewDeletedLocked(a *account, key objectKey, revision int64) {
 	if t.intents.revision >= revision {
 		return

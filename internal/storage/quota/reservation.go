@@ -190,7 +190,7 @@ func (t *Tracker) Freed(key string, revision int64) {
 	}
 }
 
-// parse splits a storage key. ok is false if the key is not of a tracked resource.
+// parse splits a storage key. ok is false if the key does not belong to a tracked resource.
 func (t *Tracker) parse(key string) (workspace string, i id, ok bool) {
 	parts := strings.Split(strings.Trim(key, "/"), "/")
 	if len(parts) != 3 {

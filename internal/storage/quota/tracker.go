@@ -62,8 +62,8 @@ const (
 	holdsRemains             // tombstones of dropped intents, possibly several for each object
 )
 
-// trackedPrefix is an etcd prefix that the tracker watches. Each of its keys consists of the string
-// in the cut field, followed by <resource>/<workspace>/<name>….
+// trackedPrefix is an etcd prefix that the tracker watches. Each key under the prefix starts with
+// the value of the field named "cut", and continues with <resource>/<workspace>/<name>….
 type trackedPrefix struct {
 	prefix, cut string
 	holds       contentKind

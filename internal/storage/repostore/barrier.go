@@ -19,9 +19,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// barrier waits until the views in the request's workspace include every commit that the
-// workspace's repositories had at the time of the call (invariant I7 in doc.go). It does nothing
-// for the wildcard workspace, or for internal callers, which have no workspace.
+// barrier waits until the views in the request's workspace are up to date. That means that they
+// include every commit that the workspace's repositories had at the time of the call (invariant I7
+// in doc.go). It does nothing for the wildcard workspace, or for internal callers, which have no
+// workspace.
 func (h *Hub) barrier(ctx context.Context) (err error) {
 	ws, ok := workspaces.From(ctx)
 	if !ok || ws == workspaces.All {
@@ -45,7 +46,8 @@ func (h *Hub) barrier(ctx context.Context) (err error) {
 	return g.Wait()
 }
 
-// staleOr converts a repository's error into a warning if its AtprotoRepo allows stale reads.
+// staleOr converts a repository's error into a warning if the AtprotoRepo allows stale reads.
+// Otherwise it returns an error.
 func (h *Hub) staleOr(ctx context.Context, m *mount, err error) error {
 	if err == nil {
 		return nil

@@ -92,7 +92,7 @@ func checkGone(t *testing.T, r *replica, name string, getFirst bool) {
 	}
 }
 
-// A caller never shares a run of the flight that started before its call.
+// A caller of flight.do must never get the result of a run that started before the call.
 func TestFlightNeverSharesAnEarlierRun(t *testing.T) {
 	f := flight{owner: newWorld(t).replica("A").hub, timeout: time.Minute}
 	var mu sync.Mutex
@@ -207,8 +207,9 @@ func TestUnavailableRepository(t *testing.T) {
 	}
 }
 
-// checkUnaffectedByOutage checks that the following work during a PDS outage: writes of an object's
-// private part, reads with a resourceVersion, watches, and requests to other workspaces.
+// checkUnaffectedByOutage checks the operations that must keep working during a PDS outage: writes
+// of an object's private part, reads with a resourceVersion, watches, and requests to other
+// workspaces.
 func checkUnaffectedByOutage(t *testing.T, r *replica, since int64) {
 	t.Helper()
 	opts := storage.ListOptions{ResourceVersion: fmt.Sprint(since), Recursive: true, Predicate: storage.Everything}

@@ -51,8 +51,8 @@ func TestManyDeletedElsewhere(t *testing.T) {
 	}
 }
 
-// When many records are changed and reverted, raising the watermark for one record also covers the
-// others.
+// Many records are changed and then reverted. The ingest of one record raises the watermark, and
+// that must be enough for the other records too.
 func TestManyChangedBack(t *testing.T) {
 	r := manyRecords(t)
 	for _, text := range []string{"y", "x"} {

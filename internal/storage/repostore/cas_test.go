@@ -34,8 +34,8 @@ type casOut struct {
 
 // casModel models each record as a register. A write succeeds only if the register has the value
 // that the write was based on, and a refused write changes nothing. A write with an unknown outcome
-// may apply at any later time, or never. Values are unique, so it cannot apply after another write
-// has replaced its base.
+// may apply at any later time, or never. Every written value is unique, so such a write can no
+// longer apply once another write has changed the register.
 var casModel = porcupine.Model{
 	Partition: func(history []porcupine.Operation) [][]porcupine.Operation {
 		by := map[string][]porcupine.Operation{}

@@ -13,8 +13,9 @@ import (
 
 // No replica binds a new object to an AtprotoRepo that is being deleted. See objectdb/db.go.
 
-// CloseRepo stops all replicas from binding objects to an AtprotoRepo. A binding that began before
-// the call is either complete, or is reported by Hub.Writing. CloseRepo is idempotent.
+// CloseRepo stops all replicas from binding objects to an AtprotoRepo. If a replica began to bind
+// an object before the call, that operation is either complete or reported by Hub.Writing.
+// CloseRepo is idempotent.
 func (h *Hub) CloseRepo(ctx context.Context, workspace, name string, uid types.UID) error {
 	return h.db.MarkClosing(ctx, workspace, name, uid)
 }
@@ -44,8 +45,8 @@ func (h *Hub) accepts(m *mount) error {
 	return nil
 }
 
-// unlessClosing ignores errClosing, because the records of an AtprotoRepo that is being deleted
-// are not imported.
+// unlessClosing returns nil for errClosing, and returns other errors unchanged. While an
+// AtprotoRepo is being deleted, its records are expected to get no new objects.
 func unlessClosing(err error) error {
 	if errors.Is(err, errClosing) {
 		return nil

@@ -38,8 +38,8 @@ func (c *Collection) adopt(obj metav1.Object) {
 }
 
 // adopts reports whether a record's new object becomes a child of the collection. That is the case
-// if the record has never been seen, or if the record's object was a child until the views were
-// lost.
+// if the record has never been seen. It is also the case if the object is being rebuilt after a
+// loss of the views, and was a child before that loss.
 func (c *Collection) adopts(id *objectdb.Identity) bool {
 	return c != nil && (id == nil || id.Owner == c.Owner.UID)
 }
@@ -50,8 +50,8 @@ type collectionKey struct{ workspace, repo, nsid string }
 // mountedCollection is a collection that is active on a mount.
 type mountedCollection struct {
 	Collection
-	// compared is true if a resync has completed since the collection was set, so every record
-	// within the limits has an object.
+	// compared is true if a resync has completed since the collection was set. In that case, every
+	// record within the limits has an object.
 	compared bool
 }
 
@@ -148,8 +148,8 @@ func (m *mount) collects() bool {
 }
 
 // A collection that is being deleted gets no new children. The deletion lists the children, and
-// a child created after that would reference an owner that no longer exists. The mechanism is the
-// same as for an AtprotoRepo; see closing.go.
+// would miss a child that is created later. Such a child would reference an owner that no longer
+// exists. The mechanism is the same as for an AtprotoRepo; see closing.go.
 
 // CloseCollection stops all replicas from creating children of the collection. The caller repeats
 // the call until the collection is deleted.

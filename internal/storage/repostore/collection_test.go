@@ -116,8 +116,8 @@ func (c *collector) isChild(name string, of *Collection) {
 func uri(rkey string) string { return objectdb.URIOf(sideDID, recordKey(rkey)).String() }
 
 // A collection creates children for existing and new records. It skips a record that is already
-// bound or was detached, or whose name belongs to another object. Deleting a record deletes its
-// child, and a recreated record gets a new child.
+// bound or was detached, or whose name belongs to another object. Deleting a record deletes the
+// corresponding child. If the record is recreated, it gets a new child.
 func TestCollection(t *testing.T) {
 	c := collecting(newWorld(t), "A", newMemRepo(sideDID), AccessReadWrite)
 	for _, name := range []string{"one", "bound", "taken", "Not_A_Name", "detached"} {
@@ -238,8 +238,8 @@ func TestCollectionBound(t *testing.T) {
 		t.Fatal(err)
 	}
 	full("bound by name", 0, "b", "c", "e", "f", "mine")
-	// If another object has a record's name, the record is not also listed as waiting for capacity,
-	// even after a resync.
+	// A record whose name belongs to another object is waiting for that name. It must not also be
+	// listed as waiting for capacity, even after a resync.
 	if _, err := c.create(c.ctx(), aWidget("z", "mine")); err != nil {
 		t.Fatal(err)
 	}
@@ -362,8 +362,8 @@ func TestWipedChildrenAreRebuilt(t *testing.T) {
 	}
 }
 
-// A replica that has not observed the deletion of a collection creates no children for it, either
-// by ingest or from an export.
+// A collection is being deleted, and one replica has not observed that yet. The replica must still
+// create no children for the collection, whether it ingests single records or reads an export.
 func TestClosedCollection(t *testing.T) {
 	for _, n := range []int{1, 60} {
 		w := newWorld(t)

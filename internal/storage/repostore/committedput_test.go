@@ -10,8 +10,8 @@ import (
 )
 
 // The PDS commits an update's put, but so many writes follow that the update cannot find its nonce
-// in the view. Every attempt to reapply the update's private part then conflicts with another
-// write. The update must return 504, never 409.
+// in the view. The update tries to write its private part again, and every attempt conflicts with
+// another write. Because the put was committed, the update must return 504, never 409.
 func TestContendedUpdateWithACommittedPutGets504(t *testing.T) {
 	t.Parallel()
 	a, b, _ := newReplicaPair(t)

@@ -16,8 +16,9 @@ import (
 // This file handles public writes (publicwrite.go) that race with another writer.
 
 // giveUp drops an intent whose put wrote nothing. held is false if another caller had already
-// settled the intent. That caller may have persisted this write's private part, if another writer
-// put identical bytes. done and err report the result.
+// settled the intent. In that case, the write may have taken effect anyway: if another writer put
+// identical bytes, the settlement has persisted this write's private part. done and err report the
+// write's result.
 func (s *Store) giveUp(ctx context.Context, w publicWrite, it *objectdb.Intent, out runtime.Object) (done outcome, held bool, err error) {
 	held, err = s.db.DropIntent(ctx, w.ref, it)
 	if err != nil || held {
@@ -31,8 +32,9 @@ func (s *Store) giveUp(ctx context.Context, w publicWrite, it *objectdb.Intent, 
 	return done, false, err
 }
 
-// lostSwap handles a put that failed because the record no longer matches the view. It ingests the record,
-// and may find that another caller rolled this write forward.
+// lostSwap handles a put that failed because the record no longer matches the view. It ingests the
+// record. It may find that another caller has already completed this write from its intent, which
+// is called rolling the write forward.
 func (s *Store) lostSwap(ctx context.Context, w publicWrite, it *objectdb.Intent, out runtime.Object) (outcome, error) {
 	s.hub.step(string(w.op) + ".lost-swap")
 	held, err := s.db.DropIntent(ctx, w.ref, it)
@@ -62,17 +64,23 @@ func (s *Store) afterLostSwap(ctx context.Context, w publicWrite, it *objectdb.I
 			return finished, err
 		}
 	}
-	// The swap failed, so a create that was rolled forward anyway has adopted another writer's
-	// record. Such a create must not be reported as successful.
+	// The compare-and-swap failed, so the record comes from another writer. If another caller
+	// nevertheless rolled this create forward, the new object has adopted that writer's record.
+	// Such a create must not be reported as successful.
 	if held || w.op != objectdb.OpCreate {
 		if ok, err := s.ownsView(ctx, w.ref, it, out); ok || err != nil {
 			return finished, err
 		}
 	}
 	if !held {
-		// Either the intent was dropped, or it was rolled forward because another writer put
-		// identical bytes, and the view was overwritten later. Do not report a conflict, because
-		// this write's private part may have been persisted.
+		// Another caller removed the intent, and the view does not have this write's nonce. There
+		// are two explanations:
+		//   - The intent was dropped.
+		//   - The intent was rolled forward because another writer put identical bytes, and a later
+		//     write replaced the view.
+		//
+		// Do not report a conflict, because in the second case this write's private part was
+		// persisted.
 		return finished, fmt.Errorf("%s %q: %w", s.db.Resource.Resource, w.ref.Name, ErrOvertaken)
 	}
 	return again, nil
@@ -104,12 +112,13 @@ func (s *Store) overtaken(ctx context.Context, w publicWrite, it *objectdb.Inten
 	}
 }
 
-// A committed put is written to the view at the rev of its commit. By then, the record may have
-// been reverted to match the old view. Another replica's full resync may then have declared the
-// view up to date, because a resync ignores intents. In that case the watermark is newer than the
-// put, and the put's state must no longer be exposed (invariant I7 in doc.go). Every transaction
-// that finishes a put therefore compares the watermark. If the watermark is newer than the put, the
-// record is read again, and the write succeeds only if the record still matches the put.
+// A committed put is written to the view at the rev of its commit. Before the view is written,
+// someone may revert the record, so that it matches the old view again. A resync ignores intents,
+// so another replica's full resync may declare that old view up to date. In that case the watermark
+// is newer than the put, and the put's state must no longer be exposed (invariant I7 in doc.go).
+// Every transaction that finishes a put therefore compares the watermark. If the watermark is newer
+// than the put, the record is read again, and the write succeeds only if the record still matches
+// the put.
 //
 // The fence need not be compared: while the intent is open, no other writer creates or deletes this
 // view, and no other object can bind the record (invariant I2).

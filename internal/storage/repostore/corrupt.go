@@ -13,7 +13,7 @@ import (
 
 // deleteCorrupt deletes a view that cannot be decoded. It also deletes the record, because the next
 // ingest would otherwise recreate the view. Like any deletion, it uses an intent and a
-// compare-and-swap. They prevent an ingest that has already read the record from recreating the
+// compare-and-swap. Without those, an ingest that has already read the record could recreate the
 // view.
 //
 // As in the upstream store, the preconditions and the validation receive a nil object, and the call

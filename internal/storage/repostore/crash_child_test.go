@@ -107,8 +107,8 @@ type crashScenario struct {
 	// The parent process calls the first function to prepare the state. The child process runs the
 	// second function, which is the operation under test.
 	before, act func(ctx context.Context, r *replica, name string) error
-	// late is true if the child's operation runs only after any intent that the preparation left
-	// open has expired.
+	// late is true if the child process must run its operation only after the intents from the
+	// preparation step have expired.
 	late bool
 	// applied reports whether the operation took effect completely. notApplied reports whether it
 	// had no effect.

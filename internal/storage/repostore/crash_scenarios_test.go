@@ -123,8 +123,8 @@ var crashScenarios = map[string]crashScenario{
 	"settling of a delete that did not land": {
 		before: inOrder(crashCreate, interruptedAt("delete.before-delete", erase)), act: sweepOnce, late: true, applied: is("created", "created"),
 	},
-	// A private write proceeds despite the open intent of a crashed process, whether or not that
-	// process's put was committed.
+	// A crashed process has left an intent open. A private write must proceed anyway, whether or
+	// not the put of the crashed process was committed.
 	"private update under an update that landed": {
 		before: inOrder(crashCreate, interruptedAt("update.before-view", change(public("updated", "updated")))), late: true,
 		act:     change(func(w *widget) error { setLabel(w, "private"); return nil }),

@@ -142,8 +142,8 @@ func (s *Store) createRecord(ctx context.Context, ref objectdb.Ref, m *mount, ur
 	return retryOr(s.occupied(ctx, m, ref, uri))
 }
 
-// occupied returns an error if the record already exists and no ingest will bind it to this object. A nil
-// result means that the create should be retried.
+// occupied returns an error if the record already exists and no ingest will bind the record to this
+// object. A nil result means that the create should be retried.
 func (s *Store) occupied(ctx context.Context, m *mount, ref objectdb.Ref, uri objectdb.URI) error {
 	_, sn, err := s.db.ReadByRecord(ctx, ref.Workspace, uri, &ref)
 	switch {
@@ -267,8 +267,8 @@ func (s *Store) bindView(ctx context.Context, m *mount, ref objectdb.Ref, v obje
 }
 
 // takeOver creates an object that adopts the detached record with the same name. The client did not
-// reference the record, so the object's declaration replaces the record's. Keeping the old
-// declaration could start guests that the user no longer wants.
+// ask to follow that record, so the new object's declaration overwrites the declaration in the
+// record. Keeping the old declaration could start guests that the user no longer wants.
 func (s *Store) takeOver(ctx context.Context, ref objectdb.Ref, m *mount, uri objectdb.URI, obj, out runtime.Object) (outcome, error) {
 	_, rec, rev, err := s.followable(ctx, ref, m, uri)
 	if err != nil {
@@ -314,7 +314,8 @@ func (s *Store) followable(ctx context.Context, ref objectdb.Ref, m *mount, uri 
 	return sn, rec, commit.Rev, err
 }
 
-// warnReplaced warns the client if the followed record's declaration replaced the one in the request.
+// warnReplaced warns the client if the declaration in its request was replaced by the declaration
+// of the followed record.
 func (s *Store) warnReplaced(ctx context.Context, declared []byte, obj runtime.Object, uri objectdb.URI) {
 	empty, err := s.translate.Declaration(s.mapper.New())
 	if err != nil || bytes.Equal(declared, empty) {

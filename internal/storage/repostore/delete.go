@@ -116,7 +116,7 @@ func (s *Store) deletePrivate(ctx context.Context, ref objectdb.Ref, sn objectdb
 }
 
 // deleteRecord deletes the record with a compare-and-swap, and then deletes the view. out is nil if
-// the view cannot be decoded. No record can be ingested into such a view.
+// the view cannot be decoded. An ingest cannot update such a view.
 func (s *Store) deleteRecord(ctx context.Context, ref objectdb.Ref, sn objectdb.Snapshot, pre *storage.Preconditions, out runtime.Object) (outcome, error) {
 	m, uri, err := s.mountFor(ref.Workspace, sn.Stamp.URI)
 	if err == nil {
@@ -207,9 +207,9 @@ func (s *Store) finishDeletion(ctx context.Context, ref objectdb.Ref, m *mount, 
 	}
 }
 
-// deletedByOthers handles a deletion whose intent was finished or dropped by another caller, after
-// the record was deleted. The returned object has a resourceVersion from after the intent was
-// removed.
+// deletedByOthers completes a deletion in which the record was deleted, but another caller then
+// finished or dropped the intent. The returned object has a resourceVersion from after the intent
+// was removed.
 func (s *Store) deletedByOthers(ctx context.Context, ref objectdb.Ref, m *mount, uri objectdb.URI, sn objectdb.Snapshot, pre *storage.Preconditions, out runtime.Object) (outcome, error) {
 	if err := s.ingest(ctx, m, uri.Key, ingestOptions{wait: true}); err != nil {
 		return finished, err
@@ -228,8 +228,9 @@ func (s *Store) deletedByOthers(ctx context.Context, ref objectdb.Ref, m *mount,
 
 // A record in a read-only repository cannot be deleted. If the record is served through a default
 // repository or a collection, its object cannot be deleted either, because the object would
-// reappear. Otherwise only the object is deleted. The record is not marked as detached, because it
-// gets a new object only when a user asks for one.
+// reappear. In any other read-only repository, the object is deleted and the record remains. The
+// record needs no detached marker, because a record in such a repository gets an object only when a
+// user asks for one.
 //
 // An ingest may have read the record before the view was deleted. That ingest recreates the view
 // only if the record's identity still exists, or if the record is served by a collection that is
@@ -272,8 +273,9 @@ func (s *Store) deletesOnlyView(ctx context.Context, ref objectdb.Ref, recordAt 
 	return true, nil
 }
 
-// mayTerminate rejects a deletion that would be unable to complete. It runs before finalizers can
-// free the object's resources.
+// mayTerminate rejects a deletion that would be unable to complete. The check runs before the
+// object starts terminating, so that finalizers do not free the resources of an object that cannot
+// be deleted.
 func (u *update) mayTerminate(ctx context.Context, sn objectdb.Snapshot, obj runtime.Object) error {
 	was, err := meta.Accessor(sn.Obj)
 	if err != nil {

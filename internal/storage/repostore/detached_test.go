@@ -13,7 +13,7 @@ func unbind(w *widget) error {
 }
 
 // checkStaysDetached performs an external edit, a resync and a restart, and calls the given
-// function after each. None of them may create an object for a detached record.
+// function after each step. No step may create an object for a detached record.
 func checkStaysDetached(t *testing.T, r *replica, name string, check func(what string, r *replica)) {
 	t.Helper()
 	check("immediately", r)

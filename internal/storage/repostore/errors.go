@@ -182,8 +182,8 @@ func isNonIdempotent(ctx context.Context, obj runtime.Object) bool {
 }
 
 // unanswered marks err as an unknown outcome if etcd may have committed the transaction. Use it for
-// a transaction that performs a complete write. The transaction that creates an intent does not
-// need it, because an intent has no effect without its put.
+// a transaction that performs a complete write. It is not needed for the transaction that creates
+// an intent, because an intent has no effect until its put is sent.
 func unanswered(err error) error {
 	if !maybeCommitted(err) {
 		return err

@@ -50,7 +50,8 @@ type claimCache struct {
 
 func (m *mount) executor() ExecutorState { return ptr.Deref(m.claim.state.Load(), ExecutorState{}) }
 
-// tracksClaim is false for a followed repository, which needs no claim.
+// tracksClaim reports whether the mount keeps track of the executor claim. A followed repository
+// needs no claim.
 func (m *mount) tracksClaim() bool { return m.hub.safeguards != nil && m.published() }
 
 // noteClaimChange marks the claim as stale if an event touches it.
@@ -81,9 +82,9 @@ func (m *mount) prepareSafeguards(ctx context.Context, gap backlog.Gap) error {
 }
 
 // absentAt returns the rev of the last deletion. That rev separates a new object from earlier
-// objects with the same record key. Deletions found by the first resync are ignored, because a
-// store that was restored from a backup has no information about what happened around those
-// deletions.
+// objects with the same record key. absentAt ignores the deletions that the first resync finds. The
+// store may have been restored from a backup, and in that case it has no information about what
+// happened around those deletions.
 func (m *mount) absentAt(lastDeletion string) string {
 	if m.progress.KnownRev() == "" {
 		return ptr.Deref(m.fenceAtStart.Load(), "")
@@ -163,9 +164,9 @@ func (h *Hub) Holders(workspace, name string) (holder string, all []string) {
 	return string(m.UID), all
 }
 
-// followStatus copies the status from a record to its object, if another writer published that
-// status. It keeps the status's original JSON in the stamp. previous is the stamp from before the
-// record was applied to the object.
+// followStatus copies the status from a record to the record's object, if another writer published
+// that status. It keeps the status's original JSON in the stamp. The parameter "previous" is the
+// stamp from before the record was applied to the object.
 func (s *Store) followStatus(m *mount, obj runtime.Object, previous objectdb.Stamp, st *objectdb.Stamp, rec *atproto.Record) (err error) {
 	follower, ok := s.mapper.(mapping.StatusFollower)
 	if !ok || m == nil || !m.tracksClaim() || st.Invalid != "" || st.Status == previous.Status {
@@ -184,8 +185,9 @@ func (s *Store) followStatus(m *mount, obj runtime.Object, previous objectdb.Sta
 	return err
 }
 
-// preserveStatus copies the status that another writer published into a record that is about to be
-// written. The executor does this only while its own object still shows that status.
+// preserveStatus copies another writer's status into a record that is about to be written, so that
+// the write does not overwrite that status. An observer always does this. The executor does it only
+// while the executor's own object still shows that status.
 func preserveStatus(w publicWrite, record map[string]any, st *objectdb.Stamp) error {
 	base, observer := w.base.Stamp, w.mount.executor().Observer
 	if base.Foreign == nil {

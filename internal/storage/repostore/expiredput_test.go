@@ -6,7 +6,7 @@ import (
 )
 
 // If an intent expires before its put is sent, the intent must be dropped without effect. This
-// holds even if the record once had the content that the intent would write, whether for the same
+// holds even if the record had the intent's content at some earlier time, either for the same
 // object or for an earlier object.
 func TestExpiredPutThatWasNeverSent(t *testing.T) {
 	t.Run("an earlier state", func(t *testing.T) {

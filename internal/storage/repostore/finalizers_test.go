@@ -71,8 +71,9 @@ func TestDeletedElsewhereWithFinalizers(t *testing.T) {
 	}
 }
 
-// If a record is recreated while its old object is terminating, the record is kept. It gets a new
-// object once the old object is gone, even if the process crashes in between.
+// If a record is recreated while its old object is terminating, the new record is kept. The record
+// gets a new object once the old object is gone, even if the process crashes between those two
+// steps.
 func TestRecreatedWhileTerminating(t *testing.T) {
 	for _, crash := range []bool{false, true} {
 		r := newReplicaWithFinalizer(t)

@@ -11,9 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// A GET starts to fetch the record that the object was bound to when it was last read. If the view
-// turns out to have no record any more, the fetch is canceled, so an unresponsive PDS does not
-// block the GET.
+// A GET fetches a record in advance, based on the binding that the object had at its last read. If
+// the view shows that the object is no longer bound to a record, the GET must cancel the fetch. An
+// unresponsive PDS therefore does not block the GET.
 func TestGetCancelsAnUnneededFetch(t *testing.T) {
 	r := newReplicaWithFinalizer(t)
 	if _, err := r.get(r.ctx(), "o"); err != nil { // This caches the record's URI.

@@ -293,7 +293,7 @@ func TestWaitingWriteEndsAtItsDeadline(t *testing.T) {
 	}
 }
 
-// Disowning or dropping an intent that no longer exists has no effect.
+// An attempt to disown or to drop an intent has no effect if the intent no longer exists.
 func TestDisowningADeletedIntent(t *testing.T) {
 	r := newReplicaWithObject(t)
 	ref := r.ref("o")
@@ -307,8 +307,8 @@ func TestDisowningADeletedIntent(t *testing.T) {
 	}
 }
 
-// An identity is deleted only if it has neither a view nor an intent, and is not newer than the
-// resync.
+// A record's identity is deleted only if the record has neither a view nor an intent, and the
+// identity is not newer than the resync.
 func TestForgetIdentities(t *testing.T) {
 	r := newReplicaWithObject(t)
 	forget := func(before int64) int {

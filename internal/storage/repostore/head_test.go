@@ -26,7 +26,8 @@ func (b *fakeHeadRepo) LatestCommit(ctx context.Context) (atproto.Commit, error)
 	return c, err
 }
 
-// An implausible head is treated as an outage, which ends with the next valid response.
+// If the PDS returns an implausible head, the repository is treated as unavailable until the PDS
+// returns a valid head.
 func TestImplausibleHead(t *testing.T) {
 	r := newReplicaWithObject(t)
 	b := &fakeHeadRepo{memRepo: r.repo}

@@ -61,8 +61,8 @@ const (
 	resumeAccept     = "accept"
 )
 
-// noteRollback is called when the repository has returned to a revision before rev. Until a resync
-// has passed rev, any change to a record may be a result of the rollback.
+// noteRollback is called when the repository has been rolled back to a revision before rev. Until a
+// resync has reached rev again, any change to a record may be a result of the rollback.
 func (m *mount) noteRollback(ctx context.Context, rev string) {
 	if m.hub.safeguards == nil || !m.rolledBackFrom.CompareAndSwap(nil, &rev) {
 		return
@@ -72,8 +72,10 @@ func (m *mount) noteRollback(ctx context.Context, rev string) {
 	m.progress.RequestResync("the repository was rolled back")
 }
 
-// endRollback is called when a resync has reached the revision head. The resync must have begun
-// during the given rollback.
+// endRollback is called when a resync has brought the views up to the given head. It ends the
+// rollback if that head has reached the rev from which the repository was rolled back. The first
+// argument is the value that m.rolledBackFrom had when the resync began, so the call has no effect
+// on a later rollback.
 func (m *mount) endRollback(from *string, head string) {
 	if from != nil && head >= *from && m.rolledBackFrom.CompareAndSwap(from, nil) {
 		m.heldAt = ""
@@ -81,9 +83,9 @@ func (m *mount) endRollback(from *string, head string) {
 	}
 }
 
-// holdAll resyncs a repository that was rolled back. It does so once for each head revision. The
-// resync stores which objects are on hold, before the next commit hides the rollback. The caller
-// must have locked m.syncing.
+// holdAll resyncs a repository that was rolled back, once for each head revision. The resync puts
+// the affected objects on hold in etcd. That must happen before the next commit, whose higher rev
+// hides the rollback. The caller must have locked m.syncing.
 func (m *mount) holdAll(ctx context.Context, head string) error {
 	if m.hub.safeguards == nil || m.heldAt == head {
 		return nil
@@ -150,8 +152,8 @@ func (s *Store) handleOlderRecord(ctx context.Context, m *mount, ref objectdb.Re
 	return rolledBack
 }
 
-// holdReason returns why a record that differs from its view must not be ingested, or "" if it can
-// be. rec is nil if the record is gone.
+// holdReason is called for a record that differs from its view. It returns the reason to put the
+// object on hold, or "" if the record can be ingested. rec is nil if the record is gone.
 func (s *Store) holdReason(ctx context.Context, m *mount, sn objectdb.Snapshot, rec *atproto.Record, rev string, o ingestOptions) (string, error) {
 	guards := s.hub.safeguards
 	if guards == nil || !sn.Exists() || sn.Stamp.Orphaned() || sn.Stamp.CID == cidIn(rec) {
@@ -192,13 +194,14 @@ func (s *Store) holdReason(ctx context.Context, m *mount, sn objectdb.Snapshot, 
 	return mapping.ReasonRolledBack, nil
 }
 
-// revives reports whether a rollback restored a record for which this installation would rent a
+// revives reports whether a rollback has restored a record that would make this installation rent a
 // guest.
 func (m *mount) revives(rec *atproto.Record) bool {
 	return m.rolledBackFrom.Load() != nil && rec != nil && !m.executor().Observer && m.hub.safeguards.RequestsGuests(rec.Value)
 }
 
-// hold puts an object on hold. The object's view keeps its highest rev (invariant I6 in doc.go).
+// hold puts an object on hold. The rev of the object's view never decreases (invariant I6 in
+// doc.go).
 func (s *Store) hold(ctx context.Context, ref objectdb.Ref, sn objectdb.Snapshot, rec *atproto.Record, rev, reason string, g objectdb.Guard) error {
 	st := sn.Stamp.Next("")
 	st.Held, st.HoldReason, st.CID, st.Rev = true, reason, cidIn(rec), max(st.Rev, rev)

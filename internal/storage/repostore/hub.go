@@ -52,7 +52,8 @@ type HubConfig struct {
 	// Quota limits how many records become objects in each workspace. If it is nil, there is no
 	// limit.
 	Quota Quota
-	// Safeguards protect guests from rollbacks and second installations. Nil disables them.
+	// Safeguards protects guests from rollbacks, and from a second installation that uses the same
+	// account. If it is nil, guests have no such protection.
 	Safeguards Safeguards
 }
 
@@ -89,8 +90,8 @@ type Hub struct {
 	// failpoint, if set, is called with the name of each step, so that tests can pause, reorder or
 	// kill a write. If it returns true, the caller skips the wait that normally follows the step.
 	failpoint func(point string) bool
-	// keepContext, if set, replaces runContext, because tests identify their actors by context
-	// values.
+	// keepContext, if set, replaces runContext. Tests use it to preserve the context values by
+	// which they identify each caller.
 	keepContext func(context.Context) context.Context
 
 	// collecting is a lock that serializes changes to collections. Each such change updates both

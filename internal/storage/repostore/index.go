@@ -11,12 +11,12 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// An index record (see mapping.Indexed) has no object. An index can replace the record of an object
-// that has finalizers, and such an object may have guests. The object is therefore kept, as for any
-// invalid record. Deleting the object does not delete the index.
+// An index record (see mapping.Indexed) normally has no object. However, an index can overwrite a
+// record that already has an object. If that object has finalizers, it may have guests, so it is
+// kept like the object of any invalid record. Deleting the object does not delete the index.
 
-// holdsIndex reports whether the record at uri is an index. It calls the PDS only for the key
-// of the index.
+// holdsIndex reports whether the record at uri is an index. It calls the PDS only if uri has the
+// record key that an index uses.
 func (s *Store) holdsIndex(ctx context.Context, m *mount, uri objectdb.URI) (bool, error) {
 	if !s.translate.IsIndexKey(uri.RKey) {
 		return false, nil

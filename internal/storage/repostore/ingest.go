@@ -18,13 +18,13 @@ import (
 // ingestOptions configures one ingest.
 type ingestOptions struct {
 	// reach is the rev that the view must reach. If the view is already at that rev, the PDS is not
-	// called. That is the case for the event of this server's own write.
+	// called. That happens when the event for one of this server's own writes is ingested.
 	reach string
 	// If wait is true, the ingest waits for a write in flight instead of failing with ErrBusy.
 	wait bool
 	// object, if set, is the object whose open intent should be settled.
 	object *objectdb.Ref
-	// lost, if set, is the write that lost to an external edit.
+	// lost, if set, is a write that was rejected because an external edit changed the record first.
 	lost *lostWrite
 	// caughtUp is true if no event is still expected for the change, as in a resync. Such an ingest
 	// never runs the barrier, because the barrier may be waiting for this ingest.
@@ -174,8 +174,8 @@ func (s *Store) syncView(ctx context.Context, m *mount, ref objectdb.Ref, uri ob
 }
 
 // sameAgain handles a record that has the same content as the view, but a later rev. The record may
-// have had other content in between, so sameAgain raises the watermark to stop any ingest that read
-// that content.
+// have had other content in between, and a slow ingest may have read that content. sameAgain raises
+// the watermark, so that such an ingest cannot write the outdated content to the view.
 func (s *Store) sameAgain(ctx context.Context, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, rev string, o ingestOptions) error {
 	if o.reach <= max(sn.Stamp.Rev, sn.Watermark) {
 		return nil
@@ -183,9 +183,9 @@ func (s *Store) sameAgain(ctx context.Context, ref objectdb.Ref, uri objectdb.UR
 	return s.db.RaiseWatermarkForView(ctx, ref, uri.DID, sn, rev)
 }
 
-// stillAbsent handles a record that was created and deleted without ever getting an object. It
-// raises the watermark to stop any ingest that read the record while it existed, unless the fence
-// already stops such an ingest.
+// stillAbsent handles a record that was created and deleted without ever getting an object. A slow
+// ingest may have read the record while it existed, and must not create an object for it.
+// stillAbsent raises the watermark to stop such an ingest, unless the fence already stops it.
 func (s *Store) stillAbsent(ctx context.Context, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, rev string, o ingestOptions) error {
 	if o.reach <= max(sn.Deleted, sn.Watermark) {
 		return nil
@@ -232,7 +232,7 @@ func (s *Store) editedElsewhere(ctx context.Context, ref objectdb.Ref, sn object
 	return s.db.PutView(ctx, ref, sn.View, obj, st, g, nil)
 }
 
-// edited returns sn's object and stamp, updated from the record at rev.
+// edited applies the record at rev to the snapshot, and returns the updated object and stamp.
 func (s *Store) edited(sn objectdb.Snapshot, rec *atproto.Record, rev string, o ingestOptions) (runtime.Object, objectdb.Stamp, error) {
 	before, err := s.translate.Declaration(sn.Obj)
 	if err != nil {
@@ -275,16 +275,17 @@ func (s *Store) forgetDetached(ctx context.Context, ws string, uri objectdb.URI)
 	return s.db.Attach(ctx, ws, uri)
 }
 
-// proof holds the state of a record as the PDS proved it during an ingest. It also holds the etcd
-// snapshot that was read before the PDS was called.
+// proof holds the verified state of a record, which an ingest has read from the PDS. It also holds
+// the etcd snapshot that was read before the PDS was called.
 type proof struct {
 	before objectdb.Snapshot
 	rec    *atproto.Record
 	rev    string
 }
 
-// holds reports whether the proof is still usable for the later snapshot sn. Without this reuse, an
-// object whose status changes faster than the PDS responds would never catch up with its record.
+// holds reports whether the proof is still usable for the later snapshot sn. If so, an ingest can
+// retry without calling the PDS again. Otherwise, an object whose status changes faster than the
+// PDS responds would never catch up with its record.
 //
 // The proof is usable if it is newer than the view and only the private part has changed. That
 // means that the view exists and reflects the same record state, no intent is open, and the

@@ -128,9 +128,9 @@ func TestPublicWriteUnderAnUnknownOutcome(t *testing.T) {
 	})
 }
 
-// An intent's owner is paused until the intent expires, and a private write bypasses the intent.
-// When the owner resumes, the private write's change must survive. If the owner has a
-// resourceVersion precondition, its write must fail.
+// A public write is paused until its intent expires. A private write then changes the view despite
+// the open intent. When the public write resumes, it must not undo that change. If the public write
+// has a resourceVersion precondition, it must fail.
 func TestOwnerResumesAfterPrivateWriteBypassedIt(t *testing.T) {
 	for name, withRV := range map[string]bool{"with a resourceVersion": true, "without": false} {
 		for _, point := range []string{"update.before-put", "update.before-view"} {
@@ -203,8 +203,8 @@ func TestPrivateWritesUnderADeletion(t *testing.T) {
 	}
 }
 
-// A deletion with a resourceVersion precondition must not succeed if a private write bypassed its
-// intent.
+// A private write changes the view while a deletion's intent is open. If the deletion has a
+// resourceVersion precondition, the deletion must not succeed.
 func TestDeletionResumesAfterPrivateWriteBypassedIt(t *testing.T) {
 	a, b, obj := newReplicaPair(t)
 	gate := a.gates.stop("delete.before-view")

@@ -144,8 +144,8 @@ func TestWipeForgetsDeletedRecords(t *testing.T) {
 }
 
 // After the views are lost, the status is not restored from a record in a read-only repository,
-// because the account's owner wrote that status. The status is restored if write access was
-// requested but is not granted yet.
+// because this installation did not write that status. However, the status is restored if the
+// AtprotoRepo requests write access and has not been granted it yet.
 func TestWipeTakesNoForeignStatus(t *testing.T) {
 	for withheld, want := range map[bool]string{false: "", true: "Held"} {
 		w, side := newWorld(t), newMemRepo(sideDID)

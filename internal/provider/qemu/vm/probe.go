@@ -25,8 +25,8 @@ var probe = append([]byte{0xb0, 42, 0xe6, 0xf4, 0xf4}, append(make([]byte, 505),
 
 // Accelerator returns KVM if a test machine boots with KVM and is not much slower than with
 // emulation. The test is necessary because, inside another hypervisor, /dev/kvm can exist and be
-// unusable. If the test fails, Accelerator returns Emulation, or an error if QEMU does not work at
-// all. The test machine runs as the given user, where 0 means the current user.
+// unusable. If the test fails, Accelerator returns Emulation. It returns an error if QEMU does not
+// work at all. The test machine runs as the given user, where 0 means the current user.
 func Accelerator(ctx context.Context, user int) (string, error) {
 	disk, err := os.CreateTemp("", "infra-vm-")
 	if err != nil {

@@ -14,7 +14,8 @@ import (
 // emulator is QEMU's main program.
 const emulator = "qemu-system-x86_64"
 
-// programs lists the required programs, their locations outside the PATH and their packages.
+// programs lists the required programs. For each program, it gives the locations to search besides
+// the PATH, and the packages that provide it.
 var programs = map[string]struct {
 	others   []string
 	packages string

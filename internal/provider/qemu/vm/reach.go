@@ -16,7 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/publicaddr"
 )
 
-// network listens on the machine's ports and returns its network.
+// network opens the listeners for the machine's ports, and returns the machine's network.
 func (m *Machine) network(ctx context.Context, c *Config) (*network.Network, error) {
 	p := &policy{reach: m.Reach, blocked: c.Limits.BlockedPorts, own: ofThisHost}
 	if c.Denied != "" {
@@ -50,7 +50,8 @@ func (m *Machine) network(ctx context.Context, c *Config) (*network.Network, err
 	})
 }
 
-// openShared opens a directory that all machines use, so that the machine's user can look up its entries.
+// openShared opens a directory that all machines use. It sets the directory's mode so that the
+// machine's user can look up files in it.
 func openShared(dir string) (*os.Root, error) {
 	if err := os.Chmod(dir, 0o711); err != nil { //nolint:gosec // the directory contains no secrets
 		return nil, err
@@ -66,8 +67,8 @@ type policy struct {
 	denied func() *Denied
 	// own reports whether an address belongs to the host.
 	own func(netip.Addr) bool
-	// published is a directory with a file for each port on the host address that is forwarded to a
-	// guest. It may be nil.
+	// published is a directory that has one file for each host port that is forwarded to a guest.
+	// It may be nil.
 	published *os.Root
 	host      netip.Addr
 }
@@ -98,8 +99,8 @@ func (p *policy) route(protocol string, to netip.AddrPort) (netip.AddrPort, bool
 }
 
 // toGuest returns the address to dial if the destination is the published port of a guest. A
-// machine cannot reach the host's loopback address directly, so it uses the gateway's address
-// instead.
+// machine cannot reach the host's loopback address directly, so the machine connects to the
+// gateway's address instead.
 func (p *policy) toGuest(to netip.AddrPort) (netip.AddrPort, bool) {
 	if !p.isPublished(to.Port()) {
 		return to, false
@@ -140,7 +141,8 @@ func ofThisHost(a netip.Addr) bool {
 func listen(ctx context.Context, ports []Port) (map[net.Listener]uint16, error) {
 	out := map[net.Listener]uint16{}
 	for _, p := range ports {
-		// The Unix socket is opened first, so that DialFor never finds only the TCP port.
+		// Open the Unix socket before the TCP port. If DialFor found only the TCP port, it would
+		// fall back to a plain connection, which does not pass on the client's address.
 		l, err := (&net.ListenConfig{}).Listen(ctx, "unix", clientSocket(p.Host.String()))
 		if err == nil {
 			out[trustedListener{l}] = p.Machine

@@ -18,8 +18,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm/network"
 )
 
-// lockTime is how long to wait for the directory's lock. If the previous infra-vm was killed, its
-// QEMU holds the lock until it exits.
+// lockTime is how long to wait for the directory's lock. If the previous infra-vm process was
+// killed, its QEMU process holds the lock until QEMU exits.
 const lockTime = 5 * time.Second
 
 // stateDir is the only part of a guest's directory that the machine's user owns.
@@ -34,7 +34,8 @@ type Config struct {
 	Agent string
 	// Accelerator is KVM or Emulation.
 	Accelerator string
-	// NestedVirtualization lets the machine run virtual machines of its own with the CPU's extensions.
+	// NestedVirtualization lets the machine use the CPU's virtualization extensions to run virtual
+	// machines of its own.
 	NestedVirtualization bool
 	// User is the user and group ID that this process and QEMU switch to. Zero keeps the current user.
 	User int
@@ -55,8 +56,9 @@ type Config struct {
 	Log io.Writer
 }
 
-// Run runs the machine until it exits. When ctx is canceled, it shuts the machine down. Run changes the
-// working directory and the user of the process, and the machine never outlives the process.
+// Run runs the machine until the machine exits. When ctx is canceled, Run shuts the machine down.
+// Run changes the working directory and the user of the current process. The machine never outlives
+// that process.
 func Run(ctx context.Context, c Config) error {
 	lock, err := hold(c.Dir)
 	if err != nil {
@@ -158,7 +160,7 @@ type process struct {
 	monitor *monitor
 }
 
-// run starts QEMU and serves its sockets until it exits.
+// run starts QEMU and serves QEMU's sockets until QEMU exits.
 func (p *process) run(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return nil
@@ -174,7 +176,8 @@ func (p *process) run(ctx context.Context) error {
 		ours[i], theirs = here, append(theirs, there)
 	}
 	p.cmd.ExtraFiles = append(theirs[:len(theirs):len(theirs)], p.cmd.ExtraFiles...)
-	// The kernel kills QEMU when the thread that started it exits.
+	// The kernel kills QEMU when the thread that started QEMU exits, so this goroutine must keep
+	// its thread.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	err := startDependent(p.cmd)
@@ -210,9 +213,8 @@ func (p *process) run(ctx context.Context) error {
 	return err
 }
 
-// powerCutFile exists in the state directory if the machine was killed at the end of its last run
-// because it did not shut down in time. The file is empty, so it can usually be created on a full
-// disk.
+// powerCutFile exists in the state directory if the machine's last shutdown timed out, so that the
+// machine was killed. The file is empty, so it can usually be created on a full disk.
 const powerCutFile = "power-cut"
 
 // PowerWasCut reports whether the machine in a guest's directory was killed because it did not shut down in time.
@@ -229,7 +231,8 @@ func (p *process) stopWith(ctx, running context.Context) error {
 		return nil
 	case <-ctx.Done():
 	}
-	// A machine without a cloud image can be killed safely until its agent has started.
+	// Shut down gracefully only if that is necessary. If the machine has no cloud image and its
+	// agent has not started yet, it is safe to kill the machine immediately.
 	if p.cloud || p.line.agentStarted() {
 		p.line.stop()
 		button := time.AfterFunc(min(powerButtonDelay, p.stopTimeout/2), func() { p.monitor.execute("system_powerdown") })

@@ -29,8 +29,8 @@ type serialLine struct {
 	last    *guest.End
 }
 
-// read handles the agent's messages until QEMU exits. Root in the machine can send anything, so
-// invalid messages are ignored.
+// read handles the agent's messages until QEMU exits. The machine's root user can send arbitrary
+// data, so invalid messages are ignored.
 func (l *serialLine) read(running context.Context) {
 	saved := ""
 	for lines := bufio.NewScanner(l.conn); lines.Scan(); {
@@ -90,8 +90,9 @@ func (l *serialLine) send(m guest.HostMessage) {
 	}
 }
 
-// end records that the machine has powered itself off. While the host's disk is full, it retries
-// until ctx is canceled, because without that file the provider would start the machine again.
+// end writes the file that shows that the machine has powered itself off. Without that file, the
+// provider would start the machine again. If the host's disk is full, end therefore retries until
+// ctx is canceled.
 func (l *serialLine) end(ctx context.Context) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -8,8 +8,8 @@ import (
 	"syscall"
 )
 
-// credential returns the identity of a machine's user, or nil for user 0. The user's only
-// supplementary group is the one that owns /dev/kvm.
+// credential returns the user and group IDs with which a machine runs, or nil for user 0. The only
+// supplementary group is the group that owns /dev/kvm.
 func credential(user int) *syscall.Credential {
 	if user == 0 {
 		return nil
@@ -34,8 +34,8 @@ func grant(f *os.File, user int, writable bool) error {
 	return f.Chmod(0o644)
 }
 
-// enterState makes the state directory the working directory, and switches this process to the user.
-// From then on, the process can write only to that directory.
+// enterState makes the state directory the working directory, and switches this process to the
+// given user. After the switch, the process can write only to that directory.
 func enterState(dir string, user int) error {
 	state := filepath.Join(dir, stateDir)
 	if err := os.MkdirAll(state, 0o700); err != nil {

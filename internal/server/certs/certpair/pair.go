@@ -1,4 +1,4 @@
-// Package certpair generates and signs certificates with their keys, and reads and writes them as PEM.
+// Package certpair generates keys and signed certificates, and reads and writes both as PEM.
 // Callers choose a certificate's contents, lifetime and renewal time.
 package certpair
 

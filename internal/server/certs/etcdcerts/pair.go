@@ -31,7 +31,8 @@ func newAuthority(now time.Time) (*certpair.Pair, error) {
 }
 
 // newServer generates etcd's server certificate. The certificate is also valid for client
-// authentication, because etcd's gateway presents it when connecting to etcd.
+// authentication, because etcd's built-in gRPC gateway uses it as a client certificate to connect
+// to etcd.
 func newServer(now time.Time, ca *certpair.Pair, names []string) (*certpair.Pair, error) {
 	return sign(now, ca, x509.Certificate{
 		Subject:     pkix.Name{CommonName: names[0]},

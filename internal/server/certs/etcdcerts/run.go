@@ -33,7 +33,7 @@ func Run(ctx context.Context, o Options) error {
 	return write(o.Dir, files)
 }
 
-// write replaces each file atomically. Only the owner can read the files.
+// write replaces each file atomically. The files are readable only by the user that owns them.
 func write(dir string, files map[string][]byte) error {
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		if err := atomicfile.Write(filepath.Join(dir, name), files[name], 0o600); err != nil {

@@ -25,9 +25,9 @@ const automanaged = "kube-aggregator.kubernetes.io/automanaged"
 // errServedByCRDs means that the APIService belongs to CRDs instead of referring to a Service.
 var errServedByCRDs = errors.New("the APIService belongs to CustomResourceDefinitions and is not modified")
 
-// registration identifies the APIServices whose caBundle is kept in sync with the Secret. There is
-// one for each API group. The zero value has no APIServices. In that case, clients must get the CA
-// in another way.
+// registration identifies the APIServices whose caBundle is kept in sync with the Secret. Each API
+// group has one APIService. The zero value has no APIServices. In that case, clients must get the
+// CA in another way.
 type registration struct {
 	client dynamic.ResourceInterface
 	names  []string

@@ -8,14 +8,14 @@ import (
 )
 
 const (
-	// leafLifetime is the validity period of a serving certificate, and leafRenewal is how long
-	// before its expiry it is replaced. Replicas that are stopped for a month therefore still start
-	// with a valid certificate.
+	// leafLifetime is the validity period of a serving certificate. The certificate is replaced
+	// when only leafRenewal of that period remains. Replicas that are stopped for a month therefore
+	// still start with a valid certificate.
 	leafLifetime = 90 * 24 * time.Hour
 	leafRenewal  = 30 * 24 * time.Hour
-	// authorityLifetime is the validity period of a CA, and authorityRenewal is how long before its
-	// expiry it is replaced. authorityRenewal exceeds leafLifetime, so a CA's expiry never shortens
-	// a leaf.
+	// authorityLifetime is the validity period of a CA. The CA is replaced when only
+	// authorityRenewal of that period remains. authorityRenewal exceeds leafLifetime, so a leaf's
+	// validity never has to be cut short because its CA expires.
 	authorityLifetime = 2 * 365 * 24 * time.Hour
 	authorityRenewal  = 180 * 24 * time.Hour
 	// overlap is how long a new CA is trusted before it signs the replacement for a valid leaf. A
@@ -26,7 +26,7 @@ const (
 	maxTrusted = 4
 )
 
-// change describes one step of a plan in the log.
+// change is the text that is logged for one step of a plan.
 type change string
 
 const (
@@ -77,8 +77,8 @@ func (s state) leafDue(now time.Time, names []string, published bool) bool {
 }
 
 // leafNames returns the DNS names for the next leaf. If the current leaf is not due for renewal,
-// its names are included. Otherwise replicas with different flags, as during a rolling update,
-// would keep removing each other's names.
+// the result includes the current leaf's names. Replicas can be configured with different names, as
+// during a rolling update, and would otherwise keep removing each other's names.
 func (s state) leafNames(now time.Time, names []string) []string {
 	out := slices.Clone(names)
 	if s.leaf != nil && now.Before(s.leaf.Cert.NotAfter.Add(-leafRenewal)) {

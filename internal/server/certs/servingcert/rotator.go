@@ -95,8 +95,8 @@ func New(c Config) (*Rotator, error) {
 	return r, nil
 }
 
-// Ready returns an error until the Rotator serves a certificate from the Secret. Later failures do
-// not affect readiness, because that certificate remains valid.
+// Ready returns an error until the Rotator serves a certificate from the Secret. If a later
+// reconcile fails, the Rotator stays ready, because that certificate remains valid.
 func (r *Rotator) Ready() error { return *r.ready.Load() }
 
 // Run keeps the Secret, the APIServices and the served certificate up to date until ctx is
@@ -144,8 +144,9 @@ func (r *Rotator) reconcile(ctx context.Context) error {
 // reconcileOnce reads the current state, plans changes, writes the Secret, publishes the CA bundle
 // and serves the certificate, in that order. It returns a conflict if another replica wrote first.
 //
-// The APIServices are read before the Secret and written after it, so the Secret is never older
-// than the bundle that was read. Otherwise a slow replica could restore old CAs.
+// The APIServices are read before the Secret is read, and are written after the Secret is written.
+// The CAs from the Secret are therefore never older than the caBundle that they replace. With
+// another order, a slow replica could restore old CAs.
 func (r *Rotator) reconcileOnce(ctx context.Context) error {
 	registered, registrationErr := r.register.get(ctx)
 	r.unregistered = r.register.client != nil && len(registered) < len(r.register.names) && registrationErr == nil
@@ -202,7 +203,8 @@ func (r *Rotator) serve(ctx context.Context, leaf *certpair.Pair) error {
 }
 
 // published reports whether all APIServices contain the CA bundle of s. If the Rotator manages no
-// APIServices, it returns true, and only the overlap period protects clients.
+// APIServices, published returns true. In that case, clients have only the overlap period to load a
+// new CA.
 func (r *Rotator) published(s state, now []registered, err error) bool {
 	if r.register.client == nil {
 		return true

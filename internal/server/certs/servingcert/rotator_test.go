@@ -158,8 +158,9 @@ func (c *cluster) settled(t *testing.T, before string, replicas ...*Rotator) (se
 	return served
 }
 
-// renewed advances the clock by d, and keeps advancing it until the replicas have settled. A
-// replica that was reconciling during the first step needs its next timer to fire.
+// renewed advances the clock by d, and keeps advancing it until the replicas have settled. The
+// extra steps are needed because a replica that was busy during the first step sets its timer only
+// after that step.
 func (c *cluster) renewed(t *testing.T, before string, d time.Duration, replicas ...*Rotator) (served string) {
 	t.Helper()
 	c.pass(t, d, len(replicas))
@@ -196,7 +197,7 @@ func eventually(t *testing.T, ok func() bool) {
 	}
 }
 
-// pass advances the clock by d once the given number of timers are waiting.
+// pass waits until the given number of timers are pending, and then advances the clock by d.
 func (c *cluster) pass(t *testing.T, d time.Duration, waiting int) {
 	t.Helper()
 	eventually(t, func() bool { return c.clock.Waiters() >= waiting })

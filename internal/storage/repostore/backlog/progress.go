@@ -95,8 +95,9 @@ func (p *Progress) Add(e events.Event, now time.Time, wanted func(collection str
 		p.last = ""
 		return
 	}
-	// Every change up to this rev is either queued or already in the views. Including p.known, and
-	// not only p.last, detects an event that is missed directly after a resync.
+	// Every change up to this rev is either queued or already in the views. A resync can advance
+	// p.known past p.last, so use the higher of the two. That also detects an event that is missed
+	// directly after a resync.
 	before := max(p.last, p.known)
 	if before != "" && e.Since != "" && e.Since != before && e.Rev > before {
 		p.openGapLocked("an event was missed before rev " + e.Rev)
@@ -107,7 +108,8 @@ func (p *Progress) Add(e events.Event, now time.Time, wanted func(collection str
 			c.open.Insert(atproto.Key{Collection: op.Collection, RKey: op.RKey})
 		}
 	}
-	// A late or repeated event is still queued as a hint, but it does not lower p.last.
+	// A late or repeated event is still queued, so that its records are checked. However, it does
+	// not lower p.last.
 	p.last = max(p.last, e.Rev)
 	p.pending = append(p.pending, c)
 	p.advanceLocked()
@@ -136,8 +138,8 @@ const revAhead = 5 * time.Minute
 type Task struct {
 	Key atproto.Key
 	Rev string
-	// Wanted is true if the task was created for a record that waited for capacity. It is false if
-	// the task was created by an event.
+	// Wanted is true if the task is for a record that had no object because a limit was reached. It
+	// is false if the task was created by an event.
 	Wanted bool
 }
 
@@ -173,8 +175,8 @@ func (p *Progress) Done(t Task) {
 }
 
 // Resynced is called when a resync has ingested every change up to rev. The busy argument lists the
-// records that the resync had to skip, and Resynced queues them. It closes the gap g, but a gap
-// that opened during the resync stays open.
+// records that the resync had to skip, and Resynced queues those records. Resynced also closes the
+// gap g. A gap that opened during the resync stays open.
 func (p *Progress) Resynced(rev string, g Gap, busy []atproto.Key) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -190,7 +192,7 @@ func (p *Progress) Resynced(rev string, g Gap, busy []atproto.Key) {
 }
 
 // advanceLocked moves p.known past the queued commits that are fully ingested. It does not advance
-// during a gap, because events do not prove that nothing was missed.
+// during a gap, because the queue may lack the commits of missed events.
 func (p *Progress) advanceLocked() {
 	n := 0
 	for _, c := range p.pending {

@@ -7,9 +7,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// Unpublished tracks, for the metrics and the publisher, how long each object has been in the
-// publisher's queue. An object is removed when its status is published, or cannot be published for
-// now. An object that is retried stays in the set.
+// Unpublished tracks how long each object has been in the queue of the status publisher. The
+// metrics and the publisher use this information. An object is removed when its status is
+// published, or when its status cannot be published for now. An object that is retried stays in the
+// set.
 type Unpublished[K comparable] struct {
 	mu         sync.Mutex // guards the fields below
 	publishing bool

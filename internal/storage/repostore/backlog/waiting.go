@@ -51,8 +51,8 @@ func (b *Waiting) Remove(key atproto.Key) {
 	delete(b.keys, key)
 }
 
-// Replace replaces the set with the sorted records that a resync found. Calls to Add and Remove
-// since Begin take precedence.
+// Replace replaces the set with the records that a resync found, which must be sorted. Changes that
+// Add and Remove have made since the call to Begin take precedence.
 func (b *Waiting) Replace(found []atproto.Key) {
 	touched, known := b.touched, b.keys
 	*b = Waiting{}

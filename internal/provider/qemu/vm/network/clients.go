@@ -10,13 +10,13 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest"
 )
 
-// Address ranges that netip has no predicate for.
+// These are the address ranges for which package netip has no method such as IsPrivate.
 var (
 	thisNetwork = netip.MustParsePrefix("0.0.0.0/8")
 	carrierNAT  = netip.MustParsePrefix("100.64.0.0/10")
-	// StandIns contains the substitute addresses that the machine sees if a client's real address
-	// is unusable or must be hidden. The range is reserved, so it is neither private nor in use on
-	// the internet.
+	// StandIns contains substitute addresses. The machine sees one of them if a client's real
+	// address is unusable or must be hidden. The range is reserved, so it is not a private range,
+	// and no host on the internet uses it.
 	StandIns = netip.MustParsePrefix("240.0.0.0/5")
 )
 
@@ -35,7 +35,8 @@ func AnnounceClient(conn io.Writer, client netip.Addr) error {
 func clientOf(conn net.Conn) (netip.Addr, error) {
 	if remote, ok := conn.RemoteAddr().(*net.TCPAddr); ok {
 		client := remote.AddrPort().Addr().Unmap()
-		// A connection from the host itself can belong to another tenant's guest.
+		// Hide a private address if the connection comes from the host itself, because the real
+		// client can be another tenant's guest.
 		return visibleAddress(client, !remote.IP.Equal(conn.LocalAddr().(*net.TCPAddr).IP)), nil
 	}
 	if err := conn.SetReadDeadline(time.Now().Add(dialTimeout)); err != nil {
@@ -50,7 +51,8 @@ func clientOf(conn net.Conn) (netip.Addr, error) {
 	return visibleAddress(netip.AddrFrom16(address).Unmap(), false), conn.SetReadDeadline(time.Time{})
 }
 
-// visibleAddress returns the address of a client, or a substitute address from StandIns.
+// visibleAddress returns the client's address if the machine may see it. Otherwise it returns a
+// substitute address from StandIns.
 func visibleAddress(client netip.Addr, allowPrivate bool) netip.Addr {
 	usable := client.Is4() && client.IsGlobalUnicast() && !thisNetwork.Contains(client) && !guest.Network.Prefix.Contains(client)
 	private := client.IsPrivate() || carrierNAT.Contains(client)

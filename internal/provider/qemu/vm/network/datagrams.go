@@ -26,8 +26,8 @@ type flow struct {
 
 func (f *flow) close() { _, _ = f.here.Close(), f.there.Close() }
 
-// flowTable contains the open flows. When it is full, a new flow replaces the one that has been idle
-// the longest, because UDP does not announce the end of a flow.
+// flowTable contains the open flows. UDP does not announce the end of a flow, so the table can fill
+// up. In that case, a new flow replaces the flow that has been idle the longest.
 type flowTable struct {
 	limit int // zero means no limit
 	idle  time.Duration
@@ -68,7 +68,8 @@ func (t *flowTable) closeAll() {
 	}
 }
 
-// exchange opens a flow for a datagram of the machine. Dialing UDP does not block.
+// exchange opens a flow for a datagram that the machine has sent. Dialing a UDP address does not
+// block.
 func (n *Network) exchange(r *udp.ForwarderRequest) {
 	target := n.target("udp", r.ID())
 	if target == "" {
@@ -113,7 +114,8 @@ func (t *flowTable) relay(f *flow, from, to net.Conn, buffer []byte) {
 			f.used.Store(time.Now().UnixNano())
 			_, _ = to.Write(buffer[:size]) // datagrams can be lost
 		case errors.As(err, &timeout) && timeout.Timeout():
-			// The other direction may have been active.
+			// Keep going. Only this direction has timed out, and the other direction may have been
+			// active.
 		case !errors.Is(err, syscall.ECONNREFUSED): // the destination may start listening later
 			return
 		}

@@ -28,7 +28,8 @@ const (
 	drainTime = 5 * time.Second
 )
 
-// target returns the address to dial for a destination of the machine, or "" if it is not allowed.
+// target returns the address to dial for a destination that the machine wants to reach. It returns
+// "" if the destination is not allowed.
 func (n *Network) target(protocol string, id stack.TransportEndpointID) string {
 	to := netip.AddrPortFrom(netip.AddrFrom4(id.LocalAddress.As4()), id.LocalPort)
 	if to == netip.AddrPortFrom(guest.Network.Gateway, 53) && n.config.Nameserver != "" {
@@ -99,7 +100,8 @@ func (n *Network) forward(ctx context.Context, l net.Listener, port uint16) erro
 	return nil
 }
 
-// dialMachine connects to a port of the machine from the address of an inbound connection's client.
+// dialMachine connects to a port of the machine. The source address of the new connection
+// represents the client of the given inbound connection.
 func (n *Network) dialMachine(ctx context.Context, inbound net.Conn, port uint16) (net.Conn, error) {
 	client, err := clientOf(inbound)
 	if err != nil {
@@ -112,7 +114,7 @@ func (n *Network) dialMachine(ctx context.Context, inbound net.Conn, port uint16
 	return gonet.DialTCPWithBind(ctx, n.stack, from, machine, ipv4.ProtocolNumber)
 }
 
-// relay copies data in both directions until both are closed.
+// relay copies data between two connections until both directions are closed.
 func relay(a, b net.Conn) {
 	var flows sync.WaitGroup
 	flow := func(from, to net.Conn) {

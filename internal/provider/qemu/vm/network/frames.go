@@ -23,7 +23,8 @@ const (
 	maxBatch = batchSize + 4 + maxFrame
 )
 
-// newLimiter returns the limiter for one direction. It allows a burst of a tenth of a second.
+// newLimiter returns the bandwidth limiter for one direction. Its burst size is a tenth of a
+// second's worth of traffic.
 func (n *Network) newLimiter() *rate.Limiter {
 	if n.config.Bandwidth == 0 {
 		return rate.NewLimiter(rate.Inf, 0)
@@ -69,7 +70,8 @@ func (n *Network) inject(frame *buffer.View) {
 	packet.DecRef()
 }
 
-// send passes the stack's frames to QEMU. It writes the frames that are waiting with one system call.
+// send passes the stack's frames to QEMU. If several frames are waiting, it uses one system call to
+// write them together.
 func (n *Network) send(ctx context.Context, wire net.Conn) error {
 	var batch []byte
 	for limiter := n.newLimiter(); ; batch = batch[:0] {

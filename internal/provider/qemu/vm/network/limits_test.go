@@ -18,7 +18,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// anywhere is a destination that the tests' dialers replace with their own server.
+// anywhere is a placeholder destination. The tests' dialers connect to a test server instead.
 var anywhere = netip.MustParseAddrPort("192.0.2.1:7")
 
 func allow(_ string, to netip.AddrPort) (netip.AddrPort, bool) { return to, true }
@@ -112,7 +112,8 @@ func TestAOneWayFlowLastsUntilItIsIdle(t *testing.T) {
 	})
 }
 
-// The clock of synctest advances only while the limiter waits.
+// The fake clock of synctest advances only while the limiter waits, so the elapsed time measures
+// the limiter alone.
 func TestBandwidthIsLimited(t *testing.T) {
 	n, err := New(Config{Bandwidth: 100_000})
 	if err != nil {

@@ -37,8 +37,9 @@ const (
 )
 
 // MTU returns the MTU of the link for a value of Config.Bandwidth. Large frames save CPU time in
-// the machine, in QEMU and in this process, and they never leave the host. If the bandwidth is low,
-// the MTU is reduced so that a frame still passes within 10 milliseconds.
+// the machine, in QEMU and in this process. They are safe to use, because they never leave the
+// host. If the bandwidth is low, the MTU is reduced so that sending one frame takes at most 10
+// milliseconds.
 func MTU(bandwidth int64) int {
 	if bandwidth == 0 {
 		return maxMTU
@@ -54,8 +55,9 @@ type Config struct {
 	// Nameserver receives the DNS queries that the machine sends to its gateway, regardless of Route. If it is
 	// empty, the gateway does not resolve names.
 	Nameserver string
-	// Listeners maps each listener on the host to the machine's port that it forwards to. The machine sees the
-	// address of each client. A connection to a Unix listener must start with [AnnounceClient].
+	// Listeners maps each listener on the host to a port of the machine, to which the listener's
+	// connections are forwarded. The machine sees the address of each client. A connection to a
+	// Unix listener must start with [AnnounceClient].
 	Listeners map[net.Listener]uint16
 	// Ping is the socket through which the machine's echo requests are sent. Run closes it. If Ping
 	// is nil, only the gateway replies to echo requests.
@@ -83,13 +85,14 @@ type Network struct {
 	ended chan struct{}   // closed when Run no longer accepts listeners
 }
 
-// forwarding is a listener on the host and the machine's port that it forwards to.
+// forwarding is a listener on the host, and the port of the machine to which its connections are
+// forwarded.
 type forwarding struct {
 	listener net.Listener
 	port     uint16
 }
 
-// New creates a Network. Run releases its resources when it returns.
+// New creates a Network. The Network's resources are released when Run returns.
 func New(c Config) (*Network, error) {
 	n := &Network{config: c, link: channel.New(queued, uint32(MTU(c.Bandwidth)+header.EthernetMinimumSize), gatewayMAC), dial: (&net.Dialer{Timeout: dialTimeout}).DialContext}
 	n.outbound, n.added, n.ended = n.newSlots(), make(chan forwarding), make(chan struct{})
@@ -99,7 +102,8 @@ func New(c Config) (*Network, error) {
 		NetworkProtocols:   []stack.NetworkProtocolFactory{ipv4.NewProtocol, arp.NewProtocol},
 		TransportProtocols: []stack.TransportProtocolFactory{tcp.NewProtocol, udp.NewProtocol, icmp.NewProtocol4},
 	})
-	// The link is a socket, which cannot corrupt a frame. With segmentation offload, TCP passes many frames at once.
+	// Checksums need no verification, because the link is a socket, which cannot corrupt a frame.
+	// Segmentation offload lets TCP pass many frames at once.
 	n.link.LinkEPCapabilities, n.link.SupportedGSOKind = stack.CapabilityRXChecksumOffload, stack.GVisorGSOSupported
 	gateway := guest.Network.Gateway
 	// The machine sends all traffic through the gateway, so this stack must answer for every destination address.

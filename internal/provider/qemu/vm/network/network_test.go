@@ -23,7 +23,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest"
 )
 
-// machine starts a Network and returns a TCP/IP stack that simulates the machine connected to it.
+// machine starts a Network. It returns a TCP/IP stack that is connected to the Network and
+// simulates the virtual machine.
 func machine(t *testing.T, c Config, dial func(ctx context.Context, network, address string) (net.Conn, error)) *stack.Stack {
 	t.Helper()
 	m := &Network{link: channel.New(queued, minMTU+14, "\x02\x00\x00\x00\x00\x02")}

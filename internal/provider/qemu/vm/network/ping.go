@@ -33,9 +33,9 @@ func OpenPingSocket() (net.PacketConn, error) {
 	return raw, nil
 }
 
-// pings delays the machine's echo requests, because the stack would answer them for any address.
-// The host sends a copy of each request, and the stack receives the original only after the
-// destination has replied.
+// pings holds back the machine's echo requests. Otherwise the TCP/IP stack would answer every
+// request itself, even for an unreachable address. The host sends a copy of each request, and the
+// stack receives the original only after the destination has replied.
 type pings struct {
 	conn net.PacketConn
 	// ident identifies this machine's replies on a raw socket. On a datagram socket, the kernel
@@ -63,8 +63,8 @@ func newPings(conn net.PacketConn) *pings {
 	return &pings{conn: conn, ident: uint16(rand.Uint32()), raw: raw}
 }
 
-// holdPing reports whether a frame is an echo request that the stack must not answer yet, and forwards the
-// request if its destination is allowed.
+// holdPing reports whether a frame is an echo request that the stack must not answer yet. It also
+// forwards such a request if the destination is allowed.
 func (n *Network) holdPing(frame []byte) bool {
 	if len(frame) < header.EthernetMinimumSize || header.Ethernet(frame).Type() != header.IPv4ProtocolNumber {
 		return false
@@ -104,7 +104,8 @@ func (p *pings) send(to netip.Addr, request header.ICMPv4, frame []byte) {
 	_, _ = p.conn.WriteTo(request, address) // an unreachable destination does not reply
 }
 
-// answered returns the frame of the request that a message replies to, or nil.
+// answered returns the stored frame of the echo request to which a reply belongs, or nil if there
+// is no such request.
 func (p *pings) answered(from net.Addr, reply header.ICMPv4) []byte {
 	if len(reply) < header.ICMPv4MinimumSize || reply.Type() != header.ICMPv4EchoReply || p.raw && reply.Ident() != p.ident {
 		return nil
