@@ -31,7 +31,8 @@ var provider = []string{
 }
 
 // Provider returns the objects of the provider workspace in the order in which they must be
-// applied. Each object comes after the objects that it refers to. The caller may modify them.
+// applied. Each object comes after the objects that it refers to. The caller may modify the
+// returned objects.
 func Provider() ([]*unstructured.Unstructured, error) {
 	var out []*unstructured.Unstructured
 	for _, pattern := range provider {

@@ -24,7 +24,8 @@ import (
 // Go types of the other two kinds would require an extra module.
 var untyped = []string{"InfraEndpointSlice", "Workspace", "WorkspaceType"}
 
-// decoder returns a strict decoder for all other kinds in the manifests.
+// decoder returns a strict decoder for every kind in the manifests, except for the kinds in the
+// variable untyped.
 func decoder(t *testing.T) runtime.Decoder {
 	t.Helper()
 	scheme := runtime.NewScheme()
@@ -103,8 +104,8 @@ func only[T runtime.Object](t *testing.T) T {
 	return all[0]
 }
 
-// TestProvider checks that Provider returns every manifest except the examples, in an order that
-// can be applied.
+// TestProvider checks that Provider returns every manifest except the examples, and that each
+// object comes after the objects that it refers to.
 func TestProvider(t *testing.T) {
 	objects, err := kcp.Provider()
 	if err != nil {

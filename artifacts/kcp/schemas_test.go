@@ -40,7 +40,7 @@ func kinds() map[string]registry.Kind {
 }
 
 // kcp turns each schema into a CustomResourceDefinition, so each schema must be valid and
-// structural. Its name must also follow kcp's rules.
+// structural. The schema's name must also follow kcp's naming rules.
 func TestSchemas(t *testing.T) {
 	name := regexp.MustCompile(`^[a-z]([-a-z0-9]*[a-z0-9])?$`)
 	schemas := decoded[*apisv1alpha1.APIResourceSchema](t)
@@ -111,7 +111,8 @@ func TestNames(t *testing.T) {
 	}
 }
 
-// Each schema must contain every field of its Go type, so that pruning removes nothing.
+// kcp prunes the fields that a schema does not list, so each schema must contain every field of its
+// Go type.
 func TestSchemasHaveEveryField(t *testing.T) {
 	scheme := runtime.NewScheme()
 	install.Install(scheme)

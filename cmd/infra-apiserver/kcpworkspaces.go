@@ -105,7 +105,8 @@ func printWorkspaces(out io.Writer, all []release.Workspace, showBindings bool, 
 }
 
 // binds returns the value of the BINDS column, which shows whether a workspace binds the APIExport.
-// It returns "no" only if the list of bound workspaces is complete.
+// If listErr is set, the map of bound workspaces may be incomplete, so a workspace that is missing
+// from the map is shown as "unknown" instead of "no".
 func binds(ws string, bound map[string]bool, listErr error) string {
 	switch {
 	case ws == "default":

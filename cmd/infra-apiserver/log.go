@@ -20,8 +20,8 @@ func quietConsole(dataDir string) (flush func(), err error) {
 		return nil, fmt.Errorf("log: %w", err)
 	}
 	path := filepath.Join(dataDir, "server.log")
-	// The data directory is not locked yet, so another process may be using the log. The log is
-	// therefore opened for appending instead of being truncated.
+	// The data directory is not locked yet, so another process may still be writing to the log. The
+	// log is therefore never truncated. It is renamed if it is too large, and opened for appending.
 	if st, err := os.Stat(path); err == nil && st.Size() > maxLog {
 		if err := os.Rename(path, path+".old"); err != nil {
 			return nil, fmt.Errorf("log: %w", err)

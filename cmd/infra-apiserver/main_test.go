@@ -38,7 +38,7 @@ type process struct {
 	stderr testbinary.Buffer
 }
 
-// startDev starts dev in a separate process and waits until it is ready.
+// startDev runs the dev command in a separate process and waits until the server is ready.
 func startDev(t *testing.T, dir string) *process {
 	t.Helper()
 	p := &process{cmd: command(t.Context(), "dev", "--data-dir", dir, "--secure-port", "0", "--pds-port", "0")}

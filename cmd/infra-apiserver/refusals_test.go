@@ -53,7 +53,8 @@ func file(t *testing.T, dir, name, content string) string {
 	return path
 }
 
-// usedPort returns a port that is in use until the test ends.
+// usedPort returns a port on which the test listens until it ends, so that the server cannot listen
+// there.
 func usedPort(t *testing.T) string {
 	t.Helper()
 	var config net.ListenConfig

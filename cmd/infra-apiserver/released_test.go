@@ -39,7 +39,8 @@ func TestReleasedFlags(t *testing.T) {
 				if word == "" {
 					word = strings.TrimSpace(line)
 				}
-				// flags.txt also lists the program's own name, which comes from the usage line.
+				// Skip the program's own name. flags.txt lists it only because it appears in the
+				// usage line of the help.
 				if seen++; word != "" && word != strings.Fields(command)[0] && word != "kubectl" && !slices.Contains(known, word) {
 					t.Errorf("%s: %s has no %s", file, command, word)
 				}

@@ -10,10 +10,12 @@ import (
 )
 
 // virtualWorkspaces is the program name that kcp's operator uses to start a VirtualWorkspace. The
-// operator passes flags but no subcommand. The image contains a link with this name.
+// operator passes flags but no subcommand. The container image has a symbolic link with this name
+// that points to infra-apiserver.
 const virtualWorkspaces = "virtual-workspaces"
 
-// newCommand returns the root command for the path that the program was started with.
+// newCommand returns the root command. Which command that is depends on the program name in
+// programPath.
 func newCommand(ctx context.Context, programPath string) *cobra.Command {
 	if filepath.Base(programPath) != virtualWorkspaces {
 		return newRoot(ctx)

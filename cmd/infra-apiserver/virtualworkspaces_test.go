@@ -35,9 +35,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// fakeKCP acts as the cluster to which the server delegates. Of the APIs that the server uses in
-// that cluster, fakeKCP serves only reviews and namespaces. Like kcp, it has no kube-system
-// objects, and no flowcontrol or admissionregistration API.
+// fakeKCP acts as the cluster to which the server delegates authentication and authorization. It
+// serves only the review APIs and namespaces. Like kcp, it has no kube-system objects, and no
+// flowcontrol or admissionregistration API.
 func fakeKCP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	answer := func(code int, o apiruntime.Object) {
@@ -109,8 +109,8 @@ func newPKI(t *testing.T) pki {
 	}
 	p.sign(t, "server", "server-ca", x509.Certificate{ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, DNSNames: []string{"localhost"}, IPAddresses: []net.IP{loopback()}})
 	p.sign(t, "vw", "client-ca", x509.Certificate{Subject: pkix.Name{CommonName: "infra-virtual-workspace", Organization: []string{"system:masters"}}, ExtKeyUsage: client})
-	// This name and group resemble those that kcp's operator puts in a shard's certificate. The CA
-	// that signs all client certificates also signs this one.
+	// kcp's operator puts a similar name and group in a shard's certificate. Shards have no CA of
+	// their own, so the common client CA signs this certificate.
 	p.sign(t, "shard", "client-ca", x509.Certificate{Subject: pkix.Name{CommonName: "shard-theseus", Organization: []string{"system:masters"}}, ExtKeyUsage: client})
 	return p
 }
@@ -141,8 +141,9 @@ func (p pki) client(name string) *http.Client {
 	return &http.Client{Transport: &http.Transport{ForceAttemptHTTP2: true, TLSClientConfig: c}}
 }
 
-// loopback returns a loopback address for this process. On Linux it is derived from the PID, so
-// that no other process takes a free port before the server listens on it.
+// loopback returns a loopback address for this process. The test picks a free port some time before
+// the server listens on it, and another process could take the port in between. To prevent that on
+// Linux, each process derives its own address from its PID.
 func loopback() net.IP {
 	if runtime.GOOS != "linux" {
 		return net.IPv4(127, 0, 0, 1)
@@ -165,7 +166,8 @@ func ownAddress(ctx context.Context, t *testing.T) *net.TCPAddr {
 }
 
 // TestVirtualWorkspace starts the program as kcp's operator does, against a fake kcp. It checks
-// that shards can reach workspaces, and that the group system:masters grants no other access.
+// that a shard can access the objects of a workspace and nothing else. Another client in the group
+// system:masters must be refused.
 func TestVirtualWorkspace(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
@@ -261,8 +263,8 @@ func send(ctx context.Context, t *testing.T, c *http.Client, method, url, body s
 	return a.Status, string(a.Body)
 }
 
-// TestOperatorFlags checks that the flags that kcp's operator passes exist only if the program is
-// started as virtual-workspaces, and that they are hidden.
+// TestOperatorFlags checks the flags that kcp's operator passes. They must exist only if the
+// program is started under the name virtual-workspaces, and they must be hidden from the help.
 func TestOperatorFlags(t *testing.T) {
 	for started, want := range map[string]bool{"/virtual-workspaces": true, "virtual-workspaces": true, "/infra-apiserver": false, "/virtual-workspaces/infra-apiserver": false} {
 		cmd := newCommand(t.Context(), started)

@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// maxSize is the maximum size of the program in bytes. It is copied into every guest.
+// maxSize is the maximum size of the program in bytes. The size matters because the program is
+// copied into every guest.
 const maxSize = 15 << 20
 
 // TestProgram checks that the program is small and statically linked, so that it runs in any image.

@@ -6,8 +6,9 @@ import (
 	"testing"
 )
 
-// The linter checks only direct imports, so this test checks the indirect ones. It detects the
-// storage layer by its etcd and k8s.io/apiserver dependencies.
+// The plugin must not import the storage layer. The linter checks only direct imports, so this test
+// checks the indirect ones. An import of etcd or of k8s.io/apiserver/pkg/storage counts as an
+// import of the storage layer.
 func TestPluginDoesNotImportStorage(t *testing.T) {
 	out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", ".").CombinedOutput()
 	if err != nil {

@@ -87,7 +87,7 @@ func (g guest) create(ctx context.Context) error {
 	return errors.Join(listener.Close(), writeFile(g.file("address"), []byte(listener.Addr().String())))
 }
 
-// beginBoot records a new boot counter and discards the power-off status of an earlier boot.
+// beginBoot stores a new boot counter and discards the power-off status of an earlier boot.
 func (g guest) beginBoot(boot int64) error {
 	next := strconv.FormatInt(boot, 10)
 	if g.read("boot") == next {
@@ -109,7 +109,8 @@ func (g guest) start() error {
 	if err := os.RemoveAll(g.file("pid")); err != nil {
 		return err
 	}
-	// The process writes its own ID, so a crash of the controller cannot lose it.
+	// The new process writes its own ID to the pid file. If the controller wrote the file, a crash
+	// just after the start would leave a process with an unknown ID.
 	cmd := exec.Command("sh", "-c", `echo $$ > "$0"; exec "$@"`, //nolint:gosec,noctx // the guest outlives the call
 		g.file("pid"), g.agent, "sandbox", "--dir", g.home, "--listen", g.read("address"))
 	cmd.ExtraFiles, cmd.SysProcAttr = []*os.File{held}, &syscall.SysProcAttr{Setsid: true}
@@ -120,7 +121,7 @@ func (g guest) start() error {
 	return nil
 }
 
-// stop shuts the guest down, and kills it after ten seconds.
+// stop shuts the guest down. If the guest still runs after ten seconds, stop kills it.
 func (g guest) stop() error {
 	defer g.step("stop")
 	for began, signal := time.Now(), syscall.SIGTERM; g.running(); time.Sleep(50 * time.Millisecond) {

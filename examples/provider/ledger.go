@@ -20,8 +20,8 @@ func (s *sandboxes) path(r provider.Ref, name ...string) string {
 	return filepath.Join(s.dir, r.Workspace, r.Identity, filepath.Join(name...))
 }
 
-// change locks a deployment's ledger, checks the fencing token, and then calls the function do with
-// the ledger.
+// change locks a deployment's ledger, checks the fencing token, and then passes the ledger to the
+// given function.
 func (s *sandboxes) change(ctx context.Context, r provider.Ref, token int64, do func(*provider.Ledger) error) error {
 	if err := errors.Join(ctx.Err(), os.MkdirAll(s.path(r), 0o700)); err != nil {
 		return err

@@ -16,7 +16,8 @@ import (
 // take over: DIR/WORKSPACE/IDENTITY contains the ledger and one directory for each guest.
 type sandboxes struct {
 	dir, agent string
-	// step is called after each durable change. The conformance suite simulates crashes there.
+	// step is called after each durable change. The conformance suite uses this hook to simulate a
+	// crash.
 	step func(string)
 }
 

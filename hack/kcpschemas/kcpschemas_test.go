@@ -10,8 +10,8 @@ import (
 	"k8s.io/kube-openapi/pkg/validation/spec"
 )
 
-// Verification accepts freshly generated files, and reports a changed, missing or extra file.
-// Generating again repairs each case.
+// Verification accepts freshly generated files, and reports a changed, missing or extra file. In
+// each of these cases, verification passes after the files are generated again.
 func TestDrift(t *testing.T) {
 	dir := t.TempDir()
 	if err := run(dir, true); err == nil {

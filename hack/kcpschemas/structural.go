@@ -135,9 +135,9 @@ func extensions(in spec.Extensions, out *apiextensionsv1.JSONSchemaProps) error 
 	return json.Unmarshal(raw, out)
 }
 
-// setDefault copies a default that the type's author specified. It skips zero values, which the
-// OpenAPI generator sets as the default of every non-pointer field. Such a default is meaningless,
-// and invalid for a schema with required fields.
+// setDefault copies a default that the type's author specified. It skips zero values, because the
+// OpenAPI generator sets the zero value as the default of every non-pointer field. A zero default
+// is meaningless, and it is invalid if the schema has required fields.
 func setDefault(value any, out *apiextensionsv1.JSONSchemaProps) error {
 	if value == nil || reflect.ValueOf(value).IsZero() {
 		return nil

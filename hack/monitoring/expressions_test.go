@@ -119,8 +119,9 @@ var variables = strings.NewReplacer("$__rate_interval", "5m", "$__range", "1h", 
 // variableQuery is the query of a dashboard's variable: label_values(metric, label).
 var variableQuery = regexp.MustCompile(`^label_values\((.*), *[a-z_]+\)$`)
 
-// TestExpressions checks that every expression in the rules and the dashboard parses and uses only
-// existing metrics and labels, and that every infra_apiserver metric is used.
+// TestExpressions checks that every expression in the rules and the dashboard can be parsed, and
+// refers only to existing metrics and labels. It also checks that every infra_apiserver metric
+// appears in some expression.
 func TestExpressions(t *testing.T) {
 	metrics, used := known(t), map[string]bool{}
 	var faults []string
@@ -178,8 +179,8 @@ func TestExpressions(t *testing.T) {
 	}
 }
 
-// asCounters treats every metric as a counter. A variable's query selects series rather than
-// values, so the metric's type is irrelevant.
+// asCounters marks every metric as a counter. It is used for the queries of dashboard variables,
+// which select series rather than values, so that the metric's real type is irrelevant.
 func asCounters(all map[string]metric) map[string]metric {
 	out := map[string]metric{}
 	for name, m := range all {
@@ -188,7 +189,7 @@ func asCounters(all map[string]metric) map[string]metric {
 	return out
 }
 
-// TestCheckFindsFaults checks that the function check reports each kind of mistake.
+// TestCheckFindsFaults checks that check() reports each kind of mistake.
 func TestCheckFindsFaults(t *testing.T) {
 	metrics := map[string]metric{"a_total": {"counter", []string{"code"}}, "g": {"gauge", nil}}
 	for expr, want := range map[string]string{

@@ -78,8 +78,8 @@ func TestRunbooks(t *testing.T) {
 	}
 }
 
-// TestServiceMonitor checks that the ServiceMonitor produces the job name that the expressions use,
-// and verifies the server's certificate.
+// TestServiceMonitor checks two properties of the ServiceMonitor. It must produce the job name that
+// the expressions use, and it must make Prometheus verify the server's certificate.
 func TestServiceMonitor(t *testing.T) {
 	monitor, _, _ := strings.Cut(string(read(t, "servicemonitor.yaml")), "\n---\n")
 	var m struct {

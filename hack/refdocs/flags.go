@@ -32,8 +32,8 @@ This page contains the help of each command. The flags that all commands of the 
 
 `
 
-// flagReference documents the programs in dir. It reads their help, because main packages cannot
-// be imported.
+// flagReference documents the flags of the programs in dir. It parses each program's help text,
+// because main packages cannot be imported.
 func flagReference(ctx context.Context, dir string) (string, error) {
 	var index, body strings.Builder
 	queue := [][]string{{"kubectl-infra"}, {"infra-apiserver"}, {"infra-controller"}, {"infra-guest"}, {"infra-vm"}}
@@ -118,8 +118,8 @@ func writeUsage(out *strings.Builder, usage string) {
 	fmt.Fprintf(out, "```text\n%s\n```\n", strings.TrimSpace(usage))
 }
 
-// writeFlags writes a table for each section of flags. It skips the flags that are listed in omit,
-// and sections that have no other flags.
+// writeFlags writes a table for each section of flags. It skips the flags in the omit argument. If
+// that leaves a section empty, it skips the section too.
 func writeFlags(out *strings.Builder, flags string, omit []string) {
 	sections := flagHeading.Split(flags, -1)
 	for n, title := range flagHeading.FindAllString(flags, -1) {

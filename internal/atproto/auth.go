@@ -12,9 +12,9 @@ type Auth interface {
 	// Authorize adds credentials to req. If there is no session, it opens one first. The returned
 	// generation number identifies the credentials that were used.
 	Authorize(ctx context.Context, req *http.Request) (generation uint64, err error)
-	// Renew replaces the credentials with the given generation number after the PDS has rejected
-	// them. It returns immediately if they were already replaced, so that concurrent callers with
-	// the same expired token cause only one refresh.
+	// Renew replaces credentials that the PDS has rejected. The generation number identifies the
+	// rejected credentials. If they were already replaced, Renew returns immediately, so that
+	// concurrent callers with the same expired token cause only one refresh.
 	Renew(ctx context.Context, generation uint64) error
 }
 

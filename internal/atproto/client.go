@@ -55,7 +55,8 @@ func (c *Client) Budget() *budget.Budget { return c.cfg.Budget }
 func (c *Client) Keys() KeyResolver { return c.cfg.Keys }
 
 // CheckAuth calls com.atproto.server.getSession to verify that the credentials belong to this
-// account. It returns ErrUnauthorized if they do not, or if the client has no credentials.
+// account. It returns ErrUnauthorized if the credentials are not valid for the account, or if the
+// client has none.
 func (c *Client) CheckAuth(ctx context.Context) error {
 	if c.cfg.Auth == nil {
 		return c.noAuth()
@@ -109,8 +110,9 @@ func (c *Client) checkCommit(id, rev string) (Commit, error) {
 	return Commit{CID: id, Rev: rev}, nil
 }
 
-// checkRepoStatus finds the cause of errNotLocated by requesting the latest commit. It returns nil
-// if the repository exists and is active.
+// checkRepoStatus requests the latest commit to find out why a call returned errNotLocated. If the
+// repository is missing or inactive, that request fails with a specific error. checkRepoStatus
+// returns nil if the repository exists and is active.
 func (c *Client) checkRepoStatus(ctx context.Context) error {
 	_, err := c.LatestCommit(ctx)
 	return err

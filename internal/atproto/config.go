@@ -53,7 +53,8 @@ type Config struct {
 	Tenant string
 	// Clock is used for backoff, pauses and the key cache. It defaults to the real clock.
 	Clock clock.WithTicker
-	// Timeout limits one call, and always uses the real clock. It defaults to DefaultTimeout.
+	// Timeout limits one call. It is measured in real time, even if Clock is set. It defaults to
+	// DefaultTimeout.
 	Timeout time.Duration
 	// ExportTimeout limits one export. It defaults to DefaultExportTimeout.
 	ExportTimeout time.Duration

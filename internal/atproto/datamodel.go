@@ -54,7 +54,8 @@ func checkValue(v any, path string, depth int) error {
 			if !utf8.ValidString(k) {
 				return fmt.Errorf("%w: %s: a field name is not UTF-8", ErrInvalidRecord, path)
 			}
-			// In JSON these would be read as a link or as bytes.
+			// In JSON, an object with one of these keys would be decoded as a link or as a byte
+			// string.
 			if k == "$link" || k == "$bytes" {
 				return fmt.Errorf("%w: %s: reserved field name %s", ErrInvalidRecord, path, k)
 			}

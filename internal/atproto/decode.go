@@ -11,9 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/recordcid"
 )
 
-// DecodeRecord decodes a DAG-CBOR record from a commit. id is the expected CID, and DecodeRecord
-// returns ErrBadData if the bytes do not match it. If the bytes match but are not valid atproto
-// data, the returned Record has no Value.
+// DecodeRecord decodes a DAG-CBOR record from a commit. id is the expected CID. DecodeRecord
+// returns ErrBadData if the bytes do not match that CID. If the bytes match but are not valid
+// atproto data, the returned Record has no Value.
 func DecodeRecord(id string, data []byte) (*Record, error) {
 	is, err := recordcid.OfBytes(data)
 	if err != nil {

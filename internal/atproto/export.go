@@ -18,8 +18,8 @@ func (c *Client) Export(ctx context.Context, collections []string) (map[Key]Reco
 	}
 	selection, err := t.load(bounded)
 	if err != nil && bounded.Err() != nil && ctx.Err() == nil {
-		// Another export would also time out. ErrIncomplete makes the caller list the records, with
-		// a timeout for each page.
+		// A second export would time out too, so return ErrIncomplete. The caller then falls back
+		// to ListRecords, where each page has its own timeout.
 		err = fmt.Errorf("%w: not finished after %s", ErrIncomplete, c.cfg.ExportTimeout)
 	}
 	if err != nil {

@@ -91,7 +91,7 @@ func (c *Client) signedBeforeMigration(ctx context.Context, commit *repo.Commit)
 	return false
 }
 
-// history returns an account's PDS and former keys. The result is cached together with the
+// history returns an account's PDS and former keys. The result is cached in the same entry as the
 // account's current key.
 func (k *Keys) history(ctx context.Context, did string) (home string, former []atcrypto.PublicKey, err error) {
 	source, ok := k.source.(FormerKeySource)

@@ -27,8 +27,9 @@ func (c *Client) GetRecord(ctx context.Context, key Key) (*Record, error) {
 		return nil, err
 	}
 	rec, err := c.getJSON(ctx, key)
-	// Older PDSes return errNotLocated for a missing record, so read the proof to find out whether
-	// the record exists.
+	// Read the record's proof in two cases. If the JSON is inexact, the proof has the exact bytes.
+	// If the error is errNotLocated, which older PDSes return for a missing record, the proof shows
+	// whether the record exists.
 	if errors.Is(err, errNotLocated) || errors.Is(err, errInexact) {
 		return c.getProven(ctx, key)
 	}
@@ -38,7 +39,9 @@ func (c *Client) GetRecord(ctx context.Context, key Key) (*Record, error) {
 // errInexact means that a record's JSON does not match its CID.
 var errInexact = fmt.Errorf("%w: the record does not match its CID", ErrBadData)
 
-// getJSON calls com.atproto.repo.getRecord. It returns errNotLocated only if the repository is active.
+// getJSON calls com.atproto.repo.getRecord. If the PDS cannot locate the record, getJSON checks
+// whether the repository is missing or inactive, and returns that more specific error. It therefore
+// returns errNotLocated only for an active repository.
 func (c *Client) getJSON(ctx context.Context, key Key) (*Record, error) {
 	var out recordOutput
 	err := c.rpc.call(ctx, &call{

@@ -52,8 +52,9 @@ func ResolveAccount(ctx context.Context, ids Identities, name string) (string, e
 	return "", fmt.Errorf("%q: the lookup failed: check the spelling and the network, or use the account's DID (%w)", name, err)
 }
 
-// These constants limit the size, lookups and retention of a Handles cache. Limits are necessary
-// because other accounts control which names the cache looks up.
+// These constants limit a Handles cache: its size, the number and duration of lookups, and how long
+// results are kept. The limits are necessary because untrusted accounts control which names the
+// cache looks up.
 const (
 	maxHandles        = 4096
 	maxHandleLookups  = 32
@@ -74,7 +75,8 @@ type Handles struct {
 	lookups *lru.Cache // DID → *handleLookup
 }
 
-// handleLookup is one attempt to find a handle. Its other fields are valid after done is closed.
+// handleLookup is one attempt to find a handle. Read its other fields only after the done channel
+// is closed.
 type handleLookup struct {
 	done    chan struct{}
 	handle  string

@@ -17,8 +17,8 @@ import (
 
 // KeyResolver finds the key that signs an account's commits.
 type KeyResolver interface {
-	// SigningKey returns an account's key. After a signature fails to verify, pass true for the
-	// argument fresh. The key is then read again in case it was rotated.
+	// SigningKey returns an account's key. If the last argument is true, the key is read again in
+	// case it was rotated. Pass true after a signature has failed to verify.
 	SigningKey(ctx context.Context, did string, fresh bool) (atcrypto.PublicKey, error)
 }
 
@@ -35,11 +35,11 @@ const (
 	// keyRefreshInterval is the minimum time between lookups that are caused by invalid signatures.
 	keyRefreshInterval = 10 * time.Second
 	// A failed lookup is cached for minKeyRetry, and the period doubles with each failure up to
-	// maxKeyRetry. An unavailable DID document therefore causes little delay for callers and for
-	// later events in a stream.
+	// maxKeyRetry. While a DID document is unavailable, most callers therefore get the error
+	// immediately, and do not hold up the later events of a stream.
 	minKeyRetry, maxKeyRetry = time.Second, time.Minute
-	// maxCachedKeys limits the cache, because tenants change over time. The least recently used
-	// account is evicted, and costs one lookup if it is needed again.
+	// maxCachedKeys limits the size of the cache, which would otherwise grow as tenants come and
+	// go. The least recently used account is evicted, and costs one lookup if it is needed again.
 	maxCachedKeys = 32768
 )
 

@@ -6,9 +6,9 @@ import (
 	"io"
 )
 
-// limitedReader limits the number of bytes that can be read. The field left is the remaining
-// number. It stores read errors, so that callers can distinguish a broken connection from invalid
-// content.
+// limitedReader limits the number of bytes that can be read. Its "left" field is the number of
+// bytes that remain. The reader also stores read errors, so that callers can distinguish a broken
+// connection from invalid content.
 type limitedReader struct {
 	r      io.Reader
 	left   int64

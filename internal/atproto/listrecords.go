@@ -50,8 +50,8 @@ func (c *Client) ListRecords(ctx context.Context, collection, cursor string, lim
 		}
 		records = append(records, rec)
 	}
-	// The reference PDS also returns a cursor with the last page, so an empty page always ends the
-	// list.
+	// The reference PDS returns a cursor even with the last page, so a cursor does not prove that
+	// more records follow. Treat an empty page as the end of the list.
 	if len(out.Records) == 0 {
 		out.Cursor = ""
 	}

@@ -82,8 +82,11 @@ func (a *PasswordAuth) Authorize(ctx context.Context, req *http.Request) (uint64
 // token, they also share one login.
 func (a *PasswordAuth) Renew(ctx context.Context, generation uint64) error {
 	// The renewal ignores the caller's cancellation, because an interrupted refresh would lose the
-	// rotated refresh token for all callers. Only callers with the same generation share a renewal,
-	// because renewing an older generation does nothing.
+	// new refresh token for all callers.
+	//
+	// Only callers with the same generation share a renewal. The renewal of an older generation
+	// does nothing, so a caller with the current generation would get no new tokens if it joined
+	// such a renewal.
 	ch := a.flight.DoChan(strconv.FormatUint(generation, 10), func() (any, error) {
 		return nil, a.renew(context.WithoutCancel(ctx), generation)
 	})
@@ -162,7 +165,8 @@ func (a *PasswordAuth) adopt(ctx context.Context, s session) error {
 	return nil
 }
 
-// holdOff delays the next login if the PDS rejected this one. It ignores network failures.
+// holdOff delays the next login if err shows that the PDS rejected a login. It ignores network
+// failures.
 func (a *PasswordAuth) holdOff(err error) {
 	wait := loginHoldOff
 	switch {

@@ -45,9 +45,10 @@ func (c *Client) ProveRecord(ctx context.Context, key Key) (*Record, Commit, err
 	return rec, at, nil
 }
 
-// proveMissing handles a PDS that returns RecordNotFound instead of a proof of absence. That error
-// has no rev and can predate the latest commit, so proveMissing reads the latest commit first and
-// then reads the record again.
+// proveMissing handles a PDS that returns RecordNotFound instead of a proof of absence. The caller
+// needs a commit at which the record is absent, but the error names no commit. Reading the latest
+// commit after the error is not enough, because the record could have been created in between.
+// proveMissing therefore reads the latest commit, and then reads the record again.
 func (c *Client) proveMissing(ctx context.Context, key Key) (*Record, Commit, error) {
 	at, err := c.LatestCommit(ctx)
 	if err != nil {

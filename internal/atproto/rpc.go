@@ -71,9 +71,9 @@ type call struct {
 	// If secret is true, errors omit the PDS's message, because the message could quote the
 	// request.
 	secret bool
-	// Exactly one of the fields out and consume must be set. If out is set, the JSON response is
-	// decoded into it. If consume is set, it reads the response as a stream, and the call returns
-	// the error from consume.
+	// Exactly one of call.out and call.consume must be set. If out is set, the JSON response is
+	// decoded into that value. If consume is set, that function reads the response as a stream, and
+	// its error becomes the result of the call.
 	out     any
 	consume func(io.Reader) error
 	// timeout is the maximum duration of the call, and limit is the maximum size of the response.
@@ -101,8 +101,8 @@ func (r *rpc) call(ctx context.Context, c *call) error {
 }
 
 // encode returns the JSON body of a request, or nil if v is nil. It disables Go's HTML escaping of
-// <, > and &. That escaping could triple the size of a script, so that the record would exceed the
-// PDS's size limit.
+// <, > and &. That escaping could triple the size of a script in a record, and make the record
+// exceed the PDS's size limit.
 func encode(v any) ([]byte, error) {
 	if v == nil {
 		return nil, nil
@@ -116,7 +116,8 @@ func encode(v any) ([]byte, error) {
 	return bytes.TrimSuffix(buf.Bytes(), []byte("\n")), nil
 }
 
-// maxDPoPRetries allows one retry for each of these causes:
+// maxDPoPRetries limits the retries of a call that uses OAuth (DPoP) credentials. It is high enough
+// for one retry for each of these causes:
 //
 //   - The PDS requires a new nonce.
 //   - The tokens that another replica stored have expired.

@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// keyIterations slows down guessing a password from a copy of the store.
+	// keyIterations is the work factor for deriving the encryption key from the password. It slows
+	// down an attacker who has a copy of the store and tries to guess the password.
 	keyIterations = 100_000
 	// sessionStoreTimeout limits each access to the store. It is short because a failure costs only
 	// an additional login.

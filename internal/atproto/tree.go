@@ -134,9 +134,12 @@ func (t *tree) missing() (*carproof.Selection, []cid.Cid, error) {
 	return selection, missing.Keys(), nil
 }
 
-// readHead reads the latest commit, and the tree's nodes on the path to the start of the first
-// collection. Bluesky's collections sort before this project's collections. If a Bluesky post or
-// like replaces a node that t requires, that node is therefore on this path.
+// readHead reads the latest commit. It also reads the tree's nodes on the path from the root to the
+// start of the first selected collection.
+//
+// Bluesky's collections sort before this project's collections, so they share only the nodes on
+// this path with the selected collections. After a Bluesky post or like, t therefore needs no other
+// new nodes.
 func (t *tree) readHead(ctx context.Context) error {
 	c, first := t.client, "com.example.none" // any proof contains the commit
 	if len(t.collections) > 0 {
@@ -148,9 +151,9 @@ func (t *tree) readHead(ctx context.Context) error {
 	if !errors.Is(err, ErrRecordNotFound) {
 		return err
 	}
-	// This PDS does not prove that a record is absent, so it did not return the path. Without the
-	// path, every Bluesky post would cause a download of the recent changes, so skip those
-	// downloads.
+	// This PDS does not prove that a record is absent, so it did not return the nodes on the path.
+	// Those nodes would be missing after every Bluesky post, which would trigger a download of all
+	// recent changes each time. Disable such downloads.
 	t.skipChanges = true
 	latest, err := c.LatestCommit(ctx)
 	if err != nil {
@@ -258,7 +261,8 @@ func (c *Client) getBlocks(ctx context.Context, ids []cid.Cid, limit int64) (b *
 	case err == nil, refused && refusal.Status == http.StatusBadRequest && errors.Is(err, ErrUnavailable):
 		return nil, errBlocksGone
 	case errors.Is(err, ErrUnavailable), errors.Is(err, errNotLocated), errors.Is(err, ErrUnauthorized):
-		// The PDS may not implement the method. The caller's fallback finds out whether the PDS is unavailable.
+		// The PDS may be down, or may just not implement getBlocks. ErrIncomplete makes the caller
+		// use another method, which also fails if the PDS is down.
 		return nil, fmt.Errorf("%w: %s", ErrIncomplete, err.Error())
 	}
 	return nil, err

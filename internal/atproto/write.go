@@ -11,9 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/recordcid"
 )
 
-// putRecordInput is the body of com.atproto.repo.putRecord. Neither of indigo's types can express
-// all three forms of swapRecord (absent, null or a CID): one omits a null, and the other never
-// omits the field.
+// putRecordInput is the body of com.atproto.repo.putRecord. swapRecord has three forms: absent,
+// null or a CID. indigo has two types for this body, but neither can express all three forms. One
+// type omits a null, and the other type never omits the field.
 type putRecordInput struct {
 	Repo       string          `json:"repo"`
 	Collection string          `json:"collection"`
@@ -176,8 +176,8 @@ func (c *Client) DeleteRecord(ctx context.Context, key Key, swap Swap) (*Commit,
 
 // detectSwapFailure handles a PDS that reports a failed swap as an internal error. Its last two
 // arguments are the CID that the write expected and the CID that the write would have stored. It
-// reads the record, and converts err to ErrInvalidSwap if the record has neither CID. For other
-// PDSes and other errors, it returns err.
+// reads the record. If the record has neither CID, the swap must have failed, and detectSwapFailure
+// returns ErrInvalidSwap. For other PDSes and other errors, it returns err.
 func (c *Client) detectSwapFailure(ctx context.Context, key Key, err error, was, written string) error {
 	if !errors.Is(err, ErrUnknownOutcome) || !c.swapFailureIs5xx.Load() {
 		return err
@@ -208,8 +208,8 @@ func (c *Client) checkWriteCommit(m *commitMeta) (*Commit, error) {
 	return &commit, nil
 }
 
-// writeError adds context to the error of a write. It replaces errNotLocated, which implies that
-// nothing was written, with the actual cause.
+// writeError adds context to the error of a write. If the error is errNotLocated, nothing was
+// written, and writeError looks up the actual cause and returns that instead.
 func (c *Client) writeError(ctx context.Context, what string, key Key, err error) error {
 	if errors.Is(err, errNotLocated) {
 		if why := c.checkRepoStatus(ctx); why != nil {

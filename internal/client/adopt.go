@@ -88,9 +88,9 @@ func awardOf(d *Deployment, contract string, guests []UnmanagedGuest) (string, e
 	return matches[0], nil
 }
 
-// requestedFor reports whether a guest was requested for a contract. Awards that older versions
-// wrote do not name their contract, so such a guest is matched by the receipt in the deployment's
-// status.
+// requestedFor reports whether a guest was requested for a contract. An award from an older version
+// of this project does not name its contract. In that case, the guest matches if the deployment's
+// status lists the guest's receipt for the contract.
 func requestedFor(d *Deployment, contract string, g UnmanagedGuest) bool {
 	if d.requestedPrivately(g.Award, contract) {
 		return true

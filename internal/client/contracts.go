@@ -92,8 +92,8 @@ func (c *Client) ChangeContracts(ctx context.Context, t Target, change *Contract
 	return &ChangeResult{Deployment: d, Selected: contracts, Changed: changed}, nil
 }
 
-// toChange returns those of the given contract names whose contracts require a change. It fails if
-// a name is unknown.
+// toChange filters the given contract names, and returns the names of the contracts that require a
+// change. It fails if a name is unknown.
 func (change *ContractChange) toChange(d *Deployment, contracts []string) ([]string, error) {
 	declared := d.ContractNames()
 	if len(declared) == 0 {
@@ -116,8 +116,9 @@ func (change *ContractChange) toChange(d *Deployment, contracts []string) ([]str
 }
 
 // send patches the changed contracts, and fails with a conflict if the deployment has changed since
-// it was read. The patch merges contracts by name, so it preserves fields that this version does
-// not know. It also preserves the order of the contracts, which is published in the record.
+// it was read. The patch merges contracts by name, so it preserves fields that this client does not
+// know. It also preserves the order of the contracts, because that order is part of the published
+// record.
 func (change *ContractChange) send(ctx context.Context, c *Client, d *Deployment, changed []string) error {
 	var order, states []map[string]string
 	for i := range d.Spec.Contracts {

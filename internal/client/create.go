@@ -42,8 +42,8 @@ func (o *GuestOptions) contract() v1alpha1.Contract {
 }
 
 // TemporaryDeployment returns a private EphemeralInfra that has one guest and ends after ttl. The
-// client chooses the name instead of the server, so that the caller can delete the object even if
-// the response to the create request is lost.
+// object has a fixed name instead of a name that the server generates. The caller can therefore
+// delete the object even if the response to the create request is lost.
 func TemporaryDeployment(guest *GuestOptions, ttl time.Duration) *v1alpha1.EphemeralInfra {
 	return &v1alpha1.EphemeralInfra{
 		ObjectMeta: metav1.ObjectMeta{Name: "run-" + rand.String(8)},
@@ -59,7 +59,8 @@ func TemporaryDeployment(guest *GuestOptions, ttl time.Duration) *v1alpha1.Ephem
 // it retries during an outage until ctx is canceled.
 func (c *Client) DeleteTemporary(ctx context.Context, name string, retryOutage bool) (err error) {
 	_ = wait.PollUntilContextCancel(ctx, time.Second, true, func(ctx context.Context) (bool, error) {
-		// Ending the guest is the purpose of this request, so the server's warning about it is not shown.
+		// The server warns that the deletion ends a guest. Hide that warning, because ending the
+		// guest is the purpose of this request.
 		err = c.API.RESTClient().Delete().Resource("ephemeralinfras").Name(name).WarningHandler(rest.NoWarnings{}).Do(ctx).Error()
 		return !retryOutage || !IsOutage(err), nil
 	})

@@ -139,9 +139,9 @@ func (d *Deployment) managedElsewhere() error {
 	return nil
 }
 
-// requestedPrivately reports whether an award belongs to a contract of this deployment, and was
-// published while the deployment was private. Such an award is matched by the deployment's UID. If
-// the deployment was restored from a backup, its earlier UID also matches.
+// requestedPrivately reports whether an award was published for a contract of this deployment while
+// the deployment was private. Such an award identifies the deployment by its UID. If the deployment
+// was restored from a backup, the UID that it had before the restore also matches.
 func (d *Deployment) requestedPrivately(award recovery.Award, contract string) bool {
 	return award.For("", recovery.PrivateContract(d.Meta.UID, contract)) ||
 		award.For("", recovery.PrivateContract(restored.In(d.Meta.Annotations, d.Meta.Name), contract))

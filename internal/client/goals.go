@@ -16,10 +16,10 @@ type Goal struct {
 	// deployment itself must reach that phase.
 	contract string
 	phase    string
-	// If the field guest is true, the phase is ignored. The goal is reached when the contract has a
-	// guest or is no longer waiting for one.
+	// If the "guest" field is true, the phase is ignored. Instead, the goal is reached when the
+	// contract has a guest or is no longer waiting for one.
 	guest bool
-	// If the function custom is set, it decides whether the goal is reached, and the phase is
+	// custom is optional. If it is set, it decides whether the goal is reached, and the phase is
 	// ignored. It is called each time the deployment changes.
 	custom func(*Deployment) (reached bool, err error)
 }
@@ -83,8 +83,8 @@ func (g Goal) check(d *Deployment) error {
 	return NoSuchContract(d, fmt.Sprintf("%q", g.contract))
 }
 
-// unreachable returns an error if the goal cannot be reached until the deployment is edited. That
-// is the case if the goal's phase is Deployed, but a requested contract has already failed or been
+// unreachable returns an error if the goal can only be reached by editing the deployment. That is
+// the case if the goal's phase is Deployed, but a requested contract has already failed or been
 // released.
 func (g Goal) unreachable(d *Deployment) error {
 	if g.phase != string(v1alpha1.ContractPhaseDeployed) || d.Status.ObservedGeneration < d.Meta.Generation {

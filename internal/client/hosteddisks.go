@@ -24,8 +24,8 @@ type HostedDisk struct {
 	offer *v1alpha1.ComputeOffer
 }
 
-// HostedDisks returns the kept disks in the status of the workspace's ComputeOffers. It returns
-// each disk once, although all offers with the same provider list the same disks.
+// HostedDisks returns the kept disks in the status of the workspace's ComputeOffers. All offers
+// with the same provider list the same disks, so HostedDisks removes the duplicates.
 func (c *Client) HostedDisks(ctx context.Context) ([]HostedDisk, error) {
 	offers, err := c.hosting.ComputeOffers().List(ctx, metav1.ListOptions{})
 	if err != nil {

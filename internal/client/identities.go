@@ -34,8 +34,8 @@ type Identities struct {
 	local []*atproto.PDSIdentity
 }
 
-// NewIdentities returns a resolver for accounts. It calls the function connect at most once, to
-// find the cluster's private PDSes. If connect is nil, all lookups use the given DIDResolver.
+// NewIdentities returns a resolver for accounts. The resolver calls connect() at most once, to find
+// the cluster's private PDSes. If connect is nil, all lookups use the given DIDResolver.
 func NewIdentities(resolver *atproto.DIDResolver, connect func() (*Client, error)) *Identities {
 	return &Identities{DIDResolver: resolver, connect: connect}
 }

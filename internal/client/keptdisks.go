@@ -51,10 +51,11 @@ func (k *KeptDisk) recordTarget() (t Target, ok bool) {
 
 // contractIn returns the name of the contract that last used the disk, if that contract belongs to
 // the deployment t. Otherwise it returns an empty string. d is the deployment's object, or nil if
-// it no longer exists.
+// the object no longer exists.
 //
-// The award of a private deployment contains only a digest of the contract's name. That digest is
-// compared with the names of d's contracts and with the candidate name.
+// The award of a private deployment contains only a digest of the contract's name. To recover the
+// name, contractIn looks for a matching digest among the names of d's contracts and the candidate
+// argument.
 func (k *KeptDisk) contractIn(t Target, d *Deployment, candidate string) string {
 	named, public := k.recordTarget()
 	switch {

@@ -17,8 +17,8 @@ import (
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
-// These constants limit the concurrency and the duration of reading offerings. Limits are necessary
-// because anyone can publish an offering.
+// These constants limit the concurrency and the duration of reading offerings. Anyone can publish
+// an offering, so there can be many accounts to read, and their PDSes are untrusted.
 const (
 	concurrentOffers = 8
 	offerTimeout     = 20 * time.Second
@@ -35,8 +35,9 @@ type Offer struct {
 	Region string
 	// RefreshedAt is zero if the offering's timestamp is invalid.
 	RefreshedAt time.Time
-	// Kept is the number of contracts for which the account provided a guest, and Failed is the
-	// number that it reported as failed. Each ends in "+" if it is a lower bound.
+	// Kept is the number of contracts for which the account provided a guest. Failed is the number
+	// of contracts that the account reported as failed. Each number ends in "+" if it is a lower
+	// bound.
 	Kept, Failed string
 }
 
@@ -126,9 +127,9 @@ func sizeOf(s *socialweb.MarketRfp_Size) string {
 	return strings.Join(parts, ", ")
 }
 
-// trackRecord counts an account's receipts. The first count includes the states held, released and
-// ended, and the second count includes the state failed. The counts end in "+" if the account has
-// too many receipts to list.
+// trackRecord counts an account's receipts by state. The first result counts the states "held",
+// "released" and "ended". The second result counts the state "failed". The counts end in "+" if the
+// account has too many receipts to list.
 func trackRecord(ctx context.Context, repo *atproto.Client) (kept, failed string, err error) {
 	count, cursor, more := map[string]int{}, "", "+"
 	for range maxReceiptPages {

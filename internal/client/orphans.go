@@ -18,7 +18,8 @@ type UnmanagedGuest struct {
 }
 
 // UnmanagedGuests returns the guests that have an award but no ComputeContract. It reads the awards
-// of every account for which the workspace has credentials. server is the client for ComputeContracts.
+// of every account for which the workspace has credentials. The last argument is the client for the
+// cluster that serves ComputeContracts.
 func (c *Client) UnmanagedGuests(ctx context.Context, server *Client) ([]UnmanagedGuest, error) {
 	repos, err := c.ownRepos(ctx)
 	if err != nil {

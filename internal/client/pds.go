@@ -77,8 +77,8 @@ func FetchRecord(ctx context.Context, pds, uri string) (*atproto.Record, error) 
 	}
 	config := atproto.Config{PDS: pds, DID: at.Authority().String(), HTTP: pdsnet.NewHTTPClient(true), UserAgent: "kubectl-infra"}
 	defer config.HTTP.CloseIdleConnections()
-	// The goal is to show what this PDS stores, so the PDS is also trusted for the account's
-	// signing key.
+	// The caller wants to see what this PDS stores, so get the account's signing key from the same
+	// PDS instead of from a DID directory.
 	identity, err := atproto.NewPDSIdentity(config)
 	if err != nil {
 		return nil, err

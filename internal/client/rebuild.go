@@ -57,9 +57,10 @@ func (c *Client) RequestRebuild(ctx context.Context, name string, o *LedgerRef) 
 	return err
 }
 
-// RequestOfferRebuild creates a placeholder ManagedDeployment for each of an offer's receipts that
-// is in the state "held" and has no ManagedDeployment. If one creation fails, it continues with the
-// others. It returns the names of the ManagedDeployments to wait for, together with any errors.
+// RequestOfferRebuild looks for an offer's receipts that are in the state "held" but have no
+// ManagedDeployment. It creates a placeholder ManagedDeployment for each of them. If one creation
+// fails, it continues with the other receipts. It returns the names of the ManagedDeployments to
+// wait for, together with any errors.
 func (c *Client) RequestOfferRebuild(ctx context.Context, name string) (names []string, refused error) {
 	offer, err := c.hosting.ComputeOffers().Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
@@ -100,8 +101,9 @@ func (c *Client) RequestOfferRebuild(ctx context.Context, name string) (names []
 }
 
 // AwaitRebuild waits until the hosting controller has removed the rebuild annotation, or the
-// ManagedDeployment has been deleted. It never deletes a placeholder itself, because the deletion
-// would destroy the guests if the provider's ledger became available at the same moment.
+// ManagedDeployment has been deleted. AwaitRebuild never deletes a placeholder itself. The
+// provider's ledger could become available at the same moment, and deleting the ManagedDeployment
+// would then destroy its guests.
 func (c *Client) AwaitRebuild(ctx context.Context, name string, deadline time.Time) (deleted bool, err error) {
 	err = wait.PollUntilContextCancel(ctx, rebuildPollInterval, true, func(ctx context.Context) (bool, error) {
 		d, err := c.hosting.ManagedDeployments().Get(ctx, name, metav1.GetOptions{})

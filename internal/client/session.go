@@ -10,7 +10,8 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// SaveSession writes a session to a Secret. If session is nil, it makes a dry run.
+// SaveSession writes an OAuth session to a Secret. If session is nil, SaveSession only performs a
+// dry run.
 func (c *Client) SaveSession(ctx context.Context, namespace, name string, session []byte) error {
 	send := func(r *rest.Request, data map[string]any) error {
 		body, err := json.Marshal(map[string]any{"apiVersion": "v1", "kind": "Secret", "metadata": map[string]string{"name": name}, "data": data})

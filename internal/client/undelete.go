@@ -41,8 +41,9 @@ type undeletion struct {
 	client *Client
 }
 
-// Undelete restores a guest from a kept disk, and waits until it is deployed. It returns the
-// deployment and the contract that received the guest, which can differ from the options.
+// Undelete restores a guest from a kept disk, and waits until the guest is deployed. It returns the
+// deployment and the contract that received the guest. They can differ from the deployment and the
+// contract in the options.
 func (c *Client) Undelete(ctx context.Context, o UndeleteOptions) (t Target, contract string, err error) {
 	u := &undeletion{UndeleteOptions: o, client: c}
 	err = u.run(ctx)
@@ -95,8 +96,9 @@ func (u *undeletion) run(ctx context.Context) error {
 	return u.finish(ctx, name)
 }
 
-// holder returns the name of the contract's ComputeContract if an earlier undelete has already
-// assigned the disk to that ComputeContract. Otherwise it returns an empty string.
+// holder checks whether an earlier undelete has already assigned the disk to the contract's
+// ComputeContract. If so, it returns the name of that ComputeContract. Otherwise it returns an
+// empty string.
 func (u *undeletion) holder(ctx context.Context, d *Deployment, disk *KeptDisk) string {
 	if d == nil || disk.State != recovery.DiskInUse {
 		return ""

@@ -42,8 +42,8 @@ func (u *undeletion) settled(ctx context.Context) (d *Deployment, err error) {
 	return d, err
 }
 
-// settleOwner is like the settled method, but waits for the deployment that owns the selected
-// award. That deployment can differ from the target of the undelete.
+// settleOwner is like settled(), but waits for the deployment that owns the selected award. That
+// deployment can differ from the target of the undelete.
 func (u *undeletion) settleOwner(ctx context.Context) error {
 	if u.Award == "" {
 		return nil

@@ -58,8 +58,8 @@ func (c *Client) Await(ctx context.Context, t Target, goals []Goal, timeout time
 	return nil
 }
 
-// NotReadyReason returns the message of a deployment's Ready=False condition as a suffix for an error, or
-// an empty string if there is no such message.
+// NotReadyReason returns text to append to an error message. The text is the message of the
+// deployment's Ready=False condition. It is empty if there is no such condition.
 func (c *Client) NotReadyReason(ctx context.Context, t Target) string {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()

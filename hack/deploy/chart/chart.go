@@ -43,8 +43,8 @@ var parts = []struct {
 	{"components/cert-manager", []string{"cert-manager.yaml"}, Values{"certManager": Values{"enabled": true}}},
 }
 
-// Render renders the chart below dir as `helm template` does, and returns the files by name. If
-// values specifies no image, the constant Image is used.
+// Render renders the chart below dir as `helm template` does, and returns a map from file name to
+// content. If the Helm values specify no image, Render uses the constant Image.
 func Render(dir, namespace string, values Values) (map[string]string, error) {
 	chart, err := loader.LoadDir(filepath.Join(dir, chartDir))
 	if err != nil {

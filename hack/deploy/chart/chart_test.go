@@ -108,7 +108,8 @@ func kustomize(t *testing.T, components ...string) map[string]any {
 	return kustomizeText(t, "resources: ["+dir+"base]\ncomponents: ["+dir+"components/"+strings.Join(components, ", "+dir+"components/")+"]\n")
 }
 
-// kustomizeText builds a kustomization that is two directories below the root of a checkout.
+// kustomizeText builds the kustomization with the given text. Relative paths in the text must
+// assume that the file is two directories below the root of a checkout.
 func kustomizeText(t *testing.T, text string) map[string]any {
 	t.Helper()
 	memory := filesys.MakeFsInMemory()

@@ -194,7 +194,8 @@ func selects(selector, labels map[string]string) bool {
 	return len(selector) > 0
 }
 
-// The component label of a pod selects no pod of another component.
+// The pods of the different components must have different component labels, so that one
+// component's selector never matches another component's pods.
 func TestSelectorsAreDisjoint(t *testing.T) {
 	components := map[string]string{server: "apiserver", etcd: "etcd", controller: "controller"}
 	for name, p := range pods(t) {

@@ -21,8 +21,8 @@ func rules(t *testing.T, account string) map[string][]rbacv1.PolicyRule {
 			roles["Role/"+r.Namespace+"/"+r.Name] = r.Rules
 		}
 	}
-	// Every aggregated API server binds these two built-in roles. The cluster defines their rules,
-	// so use placeholders.
+	// Every aggregated API server is bound to these two built-in roles. Their rules are defined by
+	// the cluster and not by the chart, so the test gives each role a placeholder rule.
 	for key, name := range map[string]string{
 		"ClusterRole/system:auth-delegator":                          "system:auth-delegator",
 		"Role/kube-system/extension-apiserver-authentication-reader": "extension-apiserver-authentication-reader",
@@ -89,8 +89,8 @@ func TestLeastPrivilege(t *testing.T) {
 	}
 }
 
-// The server and etcd manage their own certificates. The rules that list resource names must grant
-// them access to exactly the Secrets and APIServices below.
+// The server and etcd manage their own certificates. Their RBAC rules with resource names must
+// cover exactly the Secrets and APIServices below.
 func TestCertificatePermissions(t *testing.T) {
 	var got []string
 	for _, account := range []string{server, etcd} {
@@ -186,8 +186,8 @@ func TestControllerPermissions(t *testing.T) {
 // reading lists the read-only verbs.
 var reading = []string{"get", "list", "watch"}
 
-// The requester and bidder roles are not bound by default. They cannot access Secrets, or write
-// AtprotoRepos, Infras or ComputeContracts.
+// By default, the requester and bidder roles have no role binding. Neither role allows access to
+// Secrets, or writes to AtprotoRepos, Infras or ComputeContracts.
 func TestMarketRoles(t *testing.T) {
 	roles := []string{"infra-requester", "infra-bidder"}
 	for name, b := range find[*rbacv1.ClusterRoleBinding](t) {

@@ -17,7 +17,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
-// User is the user and group ID of the process. It matches the ID that the Deployment requires.
+// User is the user and group ID of the container's process. It matches the ID that the Kubernetes
+// Deployment requires.
 const User = 65532
 
 // Programs lists the binaries in the image's root directory. The first binary is the entrypoint.

@@ -32,12 +32,13 @@ type Options struct {
 }
 
 // Budget limits the requests from this process to one PDS host. All clients and event sources of
-// the host share it, so that many workspaces on a hosted PDS do not exhaust the limit for the
-// server's IP address. After a 429, all requests fail immediately, without being sent, until the
-// PDS's limit resets.
+// the host share the Budget, so that many workspaces on a hosted PDS do not exhaust the limit for
+// the server's IP address. After a 429, all requests fail immediately, without being sent, until
+// the PDS's limit resets.
 //
 // Waiting requests are served round-robin by tenant. A tenant with a long queue delays other
-// tenants by at most one round, and its own requests are the ones that are rejected.
+// tenants by at most one round. If requests must be rejected, they are therefore the requests of
+// that busy tenant.
 type Budget struct {
 	host    string
 	clock   clock.WithTicker
@@ -49,15 +50,17 @@ type Budget struct {
 	lead chan struct{}
 
 	mu sync.Mutex // guards the fields below
-	// queue contains the waiting requests. While the queue is not empty, the field turn holds the
-	// rate limiter's reservation for the next request. That request can be sent at turnAt.
+	// queue contains the waiting requests. While the queue is not empty, b.turn holds the rate
+	// limiter's reservation for the next request, and b.turnAt is the time at which that request
+	// can be sent.
 	queue  fairQueue
 	turn   *rate.Reservation
 	turnAt time.Time
 	// paused is the time until which requests to the host are paused after a 429.
 	paused time.Time
 	// accounts maps the DIDs of accounts that wrote recently to their *WritePoints. If an account
-	// is evicted, its next write is allowed, and the response adds the account again.
+	// is evicted from this cache, its next write is allowed, and the response to that write adds
+	// the account to the cache again.
 	accounts *lru.Cache
 }
 
@@ -124,8 +127,8 @@ func (b *Budget) WritePoints(did string) (WritePoints, bool) {
 	return *p, true
 }
 
-// WritesUnlimited reports whether the PDS has answered a write of the account and has never
-// reported a limit.
+// WritesUnlimited reports whether the account seems to have no write limit. That is the case if the
+// PDS has answered a write of the account and has never reported a limit.
 func (b *Budget) WritesUnlimited(did string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

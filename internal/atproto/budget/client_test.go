@@ -17,9 +17,9 @@ import (
 
 const testDID = "did:plc:test"
 
-// TestEachCallIsQueuedInItsTenantsFlow checks where each kind of call waits in the fair queue.
-// Calls that the client makes on its own, such as logins, must wait in the tenant's flow.
-// Housekeeping calls must not wait there.
+// TestEachCallIsQueuedInItsTenantsFlow checks in which flow of the fair queue each kind of call
+// waits. Even calls that the client makes automatically, such as logins, must wait in the tenant's
+// flow. Housekeeping calls must wait in a separate flow.
 func TestEachCallIsQueuedInItsTenantsFlow(t *testing.T) {
 	t.Parallel()
 	b, clk := budget.Emptied(budget.Options{Rate: 0.001, MaxWait: 24 * time.Hour})

@@ -14,11 +14,11 @@ import (
 // waits at most for the rest of the current round, however long the other queues are. Budget.mu
 // guards the queue.
 type fairQueue struct {
-	// now is the virtual time. It advances by one turn in each round.
+	// now is the queue's virtual time. It advances by one turn in each round.
 	now int64
-	// flows contains the flows that have waiting requests. It also keeps an idle flow whose start
-	// time is later than the queue's virtual time, so that the flow is not treated as new. The map
-	// is empty if no request is waiting.
+	// flows contains the flows that have waiting requests. An idle flow also stays in the map while
+	// its start time is later than the queue's virtual time. Otherwise its next request would be
+	// treated as the request of a new flow. The map is empty if no request is waiting.
 	flows   map[string]*flow
 	waiting int    // number of waiting requests
 	events  uint64 // counter for flow.served and flow.joined
@@ -34,9 +34,9 @@ type flow struct {
 	name string
 	// due is the virtual time at which the flow's next turn starts.
 	due int64
-	// served is the value of fairQueue.events when the flow was last served, or 0 if it has never
-	// been served. joined is the value when the flow joined the queue. Both break ties between
-	// flows with the same due time.
+	// served is the value of fairQueue.events when the flow was last served, or 0 if the flow has
+	// never been served. joined is the value of fairQueue.events when the flow joined the queue.
+	// Both fields break ties between flows with the same due time.
 	served, joined uint64
 	// lines has one queue for each queueClass. The flow alternates between these queues, so that
 	// neither class can starve the other.
@@ -77,8 +77,8 @@ func (f *flow) position(l queueClass, i int) int {
 	return i + min(other, i+1)
 }
 
-// flow returns the flow with this name, which a new request would join. If the flow is new, it is
-// not added to the queue.
+// flow returns the flow that a new request with this flow name would join. If no such flow exists,
+// it returns a new flow without adding it to the queue.
 func (t *fairQueue) flow(name string) *flow {
 	f := t.flows[name]
 	if f == nil {

@@ -8,8 +8,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 )
 
-// Registry holds one Budget for each PDS host. It uses weak references, because tenants can
-// configure any number of hosts over time.
+// Registry holds one Budget for each PDS host. Tenants can configure any number of hosts over time,
+// so the Registry uses weak references, which let unused budgets be garbage collected.
 type Registry struct {
 	options Options
 

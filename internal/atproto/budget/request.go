@@ -24,10 +24,11 @@ func Housekeeping(ctx context.Context) context.Context {
 	return context.WithValue(ctx, housekeepingKey{}, true)
 }
 
-// flow returns the name of the request's flow. The name is "" for housekeeping. Otherwise it is the
-// tenant, or the account if there is no tenant. A tenant's accounts share one flow because reading
-// an account requires no credentials, so a tenant could otherwise get a larger share by adding
-// accounts.
+// flow returns the name of the request's flow. The name is "" for housekeeping. Any other request
+// belongs to the flow of its tenant, or of its account if it has no tenant.
+//
+// A tenant can add any account, because reading an account requires no credentials. All accounts of
+// a tenant therefore share one flow, so that adding accounts does not increase the tenant's share.
 func (r Request) flow(ctx context.Context) string {
 	if ctx.Value(housekeepingKey{}) != nil {
 		return ""

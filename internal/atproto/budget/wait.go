@@ -35,8 +35,8 @@ func (b *Budget) reserve(now time.Time) {
 	}
 }
 
-// untilTurn returns the expected wait of a request that has the given number of requests before it.
-// The caller must hold b.mu.
+// untilTurn returns how long a request is expected to wait if the given number of requests are
+// ahead of it. The caller must hold b.mu.
 func (b *Budget) untilTurn(now time.Time, before int) time.Duration {
 	later := time.Duration(float64(before) / float64(b.limiter.Limit()) * float64(time.Second))
 	if b.turn != nil {
@@ -48,8 +48,8 @@ func (b *Budget) untilTurn(now time.Time, before int) time.Duration {
 }
 
 // dispatch unblocks the requests that can be sent now, and then rejects the requests that have
-// timed out. A request can time out if flows that have had fewer turns overtake it. The caller must
-// hold b.mu.
+// timed out. A request can wait longer than predicted, and time out, because it can be overtaken by
+// flows that have had fewer turns. The caller must hold b.mu.
 func (b *Budget) dispatch(now time.Time) {
 	for b.queue.waiting > 0 && !now.Before(b.turnAt) {
 		w := b.queue.pop()

@@ -51,7 +51,8 @@ func TestBusyAccountDelaysOnlyItself(t *testing.T) {
 		}
 		greedy = append(greedy, w)
 	}
-	// The account's queue is full, and the error reports when there will be capacity.
+	// The account's queue is full. The error reports how long the caller must wait until the queue
+	// has room.
 	if _, err := b.enqueue("did:greedy", bulk); retryAfter(err) != 10100*time.Millisecond {
 		t.Errorf("request to a full queue: got %v, want a refusal with a delay of 10.1s", err)
 	}

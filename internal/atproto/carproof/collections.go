@@ -75,7 +75,8 @@ type Selection struct {
 	Records map[string]cid.Cid
 	// Nodes contains the nodes that were visited.
 	Nodes *Blocks
-	// Missing lists the absent nodes that can contain records of the collections.
+	// Missing lists the nodes that are not among the blocks but may contain records of the selected
+	// collections.
 	Missing []cid.Cid
 	// Inside estimates how many records belong to the selected collections, and Outside estimates
 	// how many do not. A missing subtree that can contain records of both kinds is counted in
@@ -142,8 +143,9 @@ func (s *selector) walk(c *cid.Cid, height int, upper []byte) error {
 		if err := s.walk(child, n.height-1, e.key); err != nil {
 			return err
 		}
-		// If a subtree is referenced twice, this check fails at its first key on the second visit.
-		// That limits the length of the walk.
+		// The keys must increase. If a malformed tree refers to a subtree twice, the second visit
+		// fails this check at the subtree's first key. Such a tree therefore cannot prolong the
+		// walk.
 		if bytes.Compare(e.key, s.last) <= 0 || upper != nil && bytes.Compare(e.key, upper) >= 0 {
 			return fmt.Errorf("%w: node %s: keys out of order", ErrInvalid, c)
 		}

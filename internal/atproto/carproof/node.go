@@ -23,7 +23,8 @@ type node struct {
 	height  int
 }
 
-// anyHeight is the expected height of a root node, whose keys determine its actual height.
+// anyHeight is passed as the expected height of a root node. The height of a root is not known in
+// advance, and is computed from its keys.
 const anyHeight = -1
 
 // load decodes the node with the CID c. The node must have the given height, unless the argument is

@@ -58,8 +58,9 @@ var slowConsumerCases = []testCase{
 		waitConnected(t, f)
 		writeUntilReceived(t, c, rec)
 		slow.Store(true)
-		// The handler blocks on the next commit. Write enough to fill the kernel's socket buffers,
-		// which hold a few megabytes, and then the PDS's buffer.
+		// The handler blocks when it receives the next commit, so unread events pile up. Write
+		// enough data to fill the kernel's socket buffers, which hold a few megabytes, and then the
+		// PDS's buffer.
 		big := strings.Repeat("x", 500_000)
 		var last atproto.PutResult
 		for i := range 60 {

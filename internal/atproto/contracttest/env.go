@@ -61,7 +61,7 @@ func (e *env) login(t *testing.T, name string) *atproto.Client {
 	if err != nil {
 		t.Fatalf("log in: %v", err)
 	}
-	// The server also probes the PDS before its first write.
+	// Probe the PDS before the first write, as the API server does.
 	if ok, err := atproto.ProbeSwap(t.Context(), c, collection); err != nil || !ok {
 		t.Fatalf("ProbeSwap = %v, %v; want true", ok, err)
 	}
@@ -78,7 +78,7 @@ func (e *env) config(did string) atproto.Config {
 	return atproto.Config{PDS: e.URL, DID: did, HTTP: e.http, PLCURL: e.PLCURL, Timeout: waitTimeout}
 }
 
-// session opens a session without the client, and returns its access token.
+// session opens a session directly, without atproto.Client, and returns the access token.
 func (e *env) session(t *testing.T, name string) string {
 	t.Helper()
 	a := e.accounts[name]
@@ -117,7 +117,7 @@ func (e *env) post(t *testing.T, method, bearer string, body, out any) int {
 	return e.do(t, req, out)
 }
 
-// If adminAuth is passed to the post method as the bearer token, the request uses the admin's
+// adminAuth is a special bearer token for env.post. It makes the request use the admin's
 // credentials.
 const adminAuth = "admin"
 

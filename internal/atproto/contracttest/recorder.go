@@ -84,7 +84,8 @@ func run(t *testing.T, s events.Source) (stop func()) {
 	return stop
 }
 
-// firehose runs a firehose that starts at cursor and records did's events.
+// firehose runs a firehose that starts at the given cursor, and collects the events of the account
+// with the given DID.
 func (e *env) firehose(t *testing.T, did string, cursor int64) (*events.Firehose, *recorder, func()) {
 	t.Helper()
 	f, err := events.NewFirehose(events.FirehoseOptions{

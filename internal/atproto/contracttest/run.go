@@ -16,7 +16,7 @@ import (
 type Start func(t testing.TB, o testpds.Options) *testpds.Server
 
 // testCase checks one property. The cases of a group share a server, so each case must use its own
-// records, and its own account if it changes the account's state.
+// records. A case that changes an account's state must also use its own account.
 type testCase struct {
 	name string
 	run  func(t *testing.T, e *env)

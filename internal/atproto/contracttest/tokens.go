@@ -85,7 +85,8 @@ func (f fixedToken) Authorize(_ context.Context, req *http.Request) (uint64, err
 // Renew implements atproto.Auth.
 func (f fixedToken) Renew(context.Context, uint64) error { return nil }
 
-// invalidFirstToken is an Auth that invalidates the token of its first generation.
+// invalidFirstToken is an Auth that sends an invalid token until the credentials have been renewed
+// once.
 type invalidFirstToken struct {
 	atproto.Auth
 	spoil func(token string) string

@@ -10,7 +10,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/recordcid"
 )
 
-// absent is the swap condition that the record must not exist.
+// absent makes a write succeed only if the record does not exist.
 var absent = atproto.Swap{}
 
 var writeCases = []testCase{
@@ -70,7 +70,8 @@ var writeCases = []testCase{
 		mustPut(t, c, k, "B", atproto.Swap{Any: true})
 		wantRecord(t, c, k, "B")
 	}},
-	// A response without a commit means that nothing was written and the swap was not checked.
+	// If a put would not change the record, the PDS writes nothing, does not check the swap
+	// condition, and responds without a commit.
 	{"NoOpPutHasNoCommitAndNoSwapCheck", func(t *testing.T, e *env) {
 		c, k := e.login(t, alice), key(t)
 		mustPut(t, c, k, "A", absent)

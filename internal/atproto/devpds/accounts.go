@@ -75,8 +75,8 @@ func (s *Server) nextCreatedAt() time.Time {
 	return at
 }
 
-// publishInitial makes the first commit of a new account, with its events, in the
-// order of the reference PDS: #identity, #account, #commit, #sync.
+// publishInitial makes the first commit of a new account. It publishes the events in the same order
+// as the reference PDS: #identity, #account, #commit, #sync.
 func (s *Server) publishInitial(ctx context.Context, r *repository.Repository, a *account) error {
 	first, err := r.Commit(ctx, s.clock.Now(), nil)
 	if err != nil {
@@ -100,8 +100,8 @@ func (s *Server) publishInitial(ctx context.Context, r *repository.Repository, a
 	})
 }
 
-// updateAccount calls edit on a copy of an account, stores the copy, and publishes the events that
-// edit returns.
+// updateAccount passes a copy of an account to the given function, stores the modified copy, and
+// publishes the events that the function returns.
 func (s *Server) updateAccount(ctx context.Context, did string, edit func(*account) ([]firehose.Message, error)) (*account, error) {
 	return s.updateAccountAndRevoke(ctx, did, false, edit)
 }

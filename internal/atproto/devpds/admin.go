@@ -58,8 +58,8 @@ func (s *Server) updateSubjectStatus(r *request) (any, error) {
 	return out, nil
 }
 
-// setAccountStatus applies the requested takedown and deactivation. If the request contains
-// neither, it publishes an event with the current status.
+// setAccountStatus applies the requested takedown and deactivation. If the request contains neither
+// change, setAccountStatus publishes an event with the account's current status.
 func (s *Server) setAccountStatus(ctx context.Context, did string, takedown bool, ref string, deactivated, off bool) error {
 	if err := checkDID(did, "$.subject.did"); err != nil {
 		return err

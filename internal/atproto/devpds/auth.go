@@ -14,7 +14,8 @@ type credentials struct {
 	did, scope, tokenID string
 }
 
-// isUserOrAdmin reports whether the caller can read the repository even if it is inactive.
+// isUserOrAdmin reports whether the caller is the account with this DID or the administrator. Only
+// these callers can read an inactive repository.
 func (c *credentials) isUserOrAdmin(did string) bool {
 	return c != nil && (c.admin || c.did == did)
 }

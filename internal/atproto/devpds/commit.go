@@ -25,8 +25,8 @@ type write struct {
 	data []byte
 	// blob is the CID of a blob that the record refers to, if any.
 	blob string
-	// swap is the expected CID of the record. If it is nil, the write is unconditional. An
-	// undefined CID means that the record must not exist.
+	// swap is the expected CID of the record. If swap is nil, the write is unconditional. If it
+	// points to cid.Undef, the record must not exist.
 	swap *cid.Cid
 }
 

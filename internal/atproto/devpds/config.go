@@ -21,7 +21,8 @@ type Config struct {
 	// PublicURL is the server's URL for clients and in DID documents. It defaults to
 	// http://localhost:PORT, with the listener's port.
 	PublicURL string
-	// Accounts are created if they do not exist. The default is one account, "alice.test".
+	// Accounts lists the accounts that the server creates if they do not exist. The default is one
+	// account, "alice.test".
 	Accounts []AccountConfig
 	// AdminPassword protects the com.atproto.admin methods. If it is empty, a random password is
 	// generated. See Server.AdminPassword.
@@ -71,8 +72,9 @@ type Limits struct {
 	PerIP int
 	// GetRepo limits getRepo requests per client address in 5 minutes. It defaults to 6,000.
 	GetRepo int
-	// LoginDay and LoginFive limit createSession calls per identifier and client address in a day
-	// and in 5 minutes. They default to 300 and 30.
+	// LoginDay limits the createSession calls in a day, and LoginFive limits them in 5 minutes.
+	// Both limits apply to each pair of login identifier and client address. They default to 300
+	// and 30.
 	LoginDay, LoginFive int
 	// Signup limits createAccount calls per client address in 5 minutes. It defaults to 100.
 	Signup int

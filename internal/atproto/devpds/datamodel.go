@@ -74,7 +74,7 @@ func (d *decoder) fromJSON(v any, path string) (any, error) {
 	}
 }
 
-// noteBlob records v's CID if v is a blob reference.
+// noteBlob saves v's CID in the decoder if v is a blob reference.
 func (d *decoder) noteBlob(v map[string]any) {
 	mimeType, _ := v["mimeType"].(string)
 	if mimeType == "" {

@@ -8,8 +8,9 @@ import (
 	"github.com/ipfs/go-cid"
 )
 
-// TestEmptiedRepository checks that a repository that is emptied and filled again has the canonical
-// tree, whatever the height of the deleted key.
+// TestEmptiedRepository deletes the last record of a repository and then writes to the repository
+// again. The resulting Merkle search tree must be canonical, whatever the height of the deleted key
+// was.
 func TestEmptiedRepository(t *testing.T) {
 	for _, reopened := range []bool{false, true} {
 		dir := t.TempDir()

@@ -64,7 +64,7 @@ func TestReopen(t *testing.T) {
 	verifyEvents(t, second, c.did)
 }
 
-// TestFileModes checks that only the owner can read the data directory.
+// TestFileModes checks that only the Unix user who owns the data directory can read it.
 func TestFileModes(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "new")
 	s := open(t, Config{Dir: dir})
@@ -120,8 +120,8 @@ func TestNewPassword(t *testing.T) {
 	}
 }
 
-// TestIdentityResolves checks that indigo resolves an account's handle, key and PDS with this
-// server as the did:plc directory.
+// TestIdentityResolves uses this server as the did:plc directory for indigo. indigo must be able to
+// resolve an account's handle, key and PDS.
 func TestIdentityResolves(t *testing.T) {
 	s, _ := memory(t, Config{ListenAddr: "127.0.0.1:0"})
 	a := s.Accounts()[0]

@@ -8,8 +8,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/devpds/firehose"
 )
 
-// publish persists a change and its events, applies the change in memory by calling the given
-// function, and then notifies the subscribers.
+// publish performs three steps in order. It persists a change and its events, calls the given
+// function to apply the change in memory, and notifies the subscribers.
 func (s *Server) publish(ctx context.Context, c change, messages []firehose.Message, visible func()) error {
 	s.publishMu.Lock()
 	defer s.publishMu.Unlock()
@@ -37,7 +37,7 @@ func (s *Server) publish(ctx context.Context, c change, messages []firehose.Mess
 	return nil
 }
 
-// forgetEvery is the number of events between two calls of forgetOld.
+// forgetEvery is how many events are published between one call of forgetOld and the next.
 const forgetEvery = 1024
 
 // forgetOld drops the events that are older than the back-fill window.

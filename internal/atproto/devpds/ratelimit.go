@@ -10,8 +10,9 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// limiter counts points per key in fixed windows that start with the first request. As in the
-// reference PDS's library, rate-limiter-flexible, rejected requests also cost points.
+// limiter counts points per key in fixed windows that start with the first request. Rejected
+// requests also cost points. This matches rate-limiter-flexible, the npm package that the reference
+// PDS uses.
 type limiter struct {
 	points int
 	window time.Duration

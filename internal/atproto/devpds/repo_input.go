@@ -159,7 +159,8 @@ func (w *inputWrite) parseValue(body object, key, at string) error {
 		return err
 	}
 	w.unencodable, w.blobs, w.legacyBlobs = d.unencodable, d.blobs, d.legacyBlobs
-	// {"$link": …} and {"$bytes": …} are decoded to other types, so they are also rejected here.
+	// The record must be an object. This check also rejects {"$link": …} and {"$bytes": …}, because
+	// fromJSON has decoded them to a link and to bytes.
 	if w.value, ok = v.(object); !ok {
 		return invalidRequest("Expected object value type (got %s) at %s", jsonText(raw), at)
 	}

@@ -59,8 +59,7 @@ type Server struct {
 	// life is the server's context. Close cancels it.
 	life context.Context
 	end  context.CancelFunc
-	// enterMu ensures that no request is added to the running WaitGroup after the server's context
-	// is canceled.
+	// enterMu ensures that no request is added to s.running after the server's context is canceled.
 	enterMu sync.Mutex
 	// running counts requests and goroutines; Close waits for them.
 	running sync.WaitGroup

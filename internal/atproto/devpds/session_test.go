@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// TestTokensExpire checks when tokens expire, and which errors they then cause.
+// TestTokensExpire checks when tokens expire, and which error each expired token causes.
 func TestTokensExpire(t *testing.T) {
 	now := newFakeClock()
 	s, c := memory(t, Config{Clock: now, AccessTTL: time.Minute, RefreshTTL: time.Hour})
@@ -22,7 +22,8 @@ func TestTokensExpire(t *testing.T) {
 	c.token = next.text("accessJwt")
 	c.put("a", object{}).want(t, 200, "")
 
-	// During the grace period, a used refresh token yields the same successor.
+	// During the grace period, using a refresh token again returns a new token with the same ID as
+	// the first time.
 	again := refresh.post("com.atproto.server.refreshSession", nil).want(t, 200, "")
 	if tokenID(t, s, again) != tokenID(t, s, next) {
 		t.Error("a used refresh token gave another successor")

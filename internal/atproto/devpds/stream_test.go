@@ -169,8 +169,8 @@ func TestSlowSubscriber(t *testing.T) {
 	}
 }
 
-// TestMemoryForgets checks that an in-memory server responds to an outdated cursor with an #info
-// message and its oldest remaining event.
+// TestMemoryForgets checks how an in-memory server responds to an outdated cursor. It must send an
+// #info message, followed by the oldest event that it still has.
 func TestMemoryForgets(t *testing.T) {
 	s, c := memory(t, Config{ListenAddr: "127.0.0.1:0"})
 	s.log.Keep(8)

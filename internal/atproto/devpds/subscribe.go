@@ -27,8 +27,8 @@ type subscriber struct {
 	conn   *websocket.Conn
 	// sent is the sequence number of the last event that was sent. Initially it is the cursor.
 	sent uint64
-	// live is true once the subscriber has caught up. After that, it can lag by at most MaxBuffer
-	// events.
+	// live is true once the subscriber has caught up. From then on, the subscriber is disconnected
+	// if it lags by more than MaxBuffer events.
 	live bool
 }
 
@@ -45,8 +45,8 @@ const closeTimeout = time.Minute
 // subscribeRepos serves com.atproto.sync.subscribeRepos. It returns an error only if an HTTP
 // response can still be written.
 //
-// It chooses the starting position before it completes the handshake. Unlike with the reference
-// PDS, a client therefore receives every event that occurs after it has connected.
+// It chooses the starting position before it completes the handshake, so a client receives every
+// event that occurs after the client has connected. The reference PDS does not guarantee this.
 func (s *Server) subscribeRepos(w http.ResponseWriter, r *http.Request) error {
 	last, forgotten, _ := s.log.State()
 	upgrader := websocket.Upgrader{CheckOrigin: func(*http.Request) bool { return true }}

@@ -51,7 +51,7 @@ type endpoint struct {
 	params []string
 	// auth authenticates the caller. If it is nil, anyone can call the method.
 	auth func(*Server, *http.Request) (*credentials, error)
-	// If the function charges is set, it returns the request's costs for rate limits other than the
+	// charges is optional. It returns what the request costs for each rate limit other than the
 	// per-address limit.
 	charges func(*Server, *request) []charge
 	// uncounted exempts the call from the per-address limit.

@@ -13,8 +13,8 @@ import (
 
 const (
 	// allowancePerAccount is the rate, in bytes per second, at which the allowance grows for each
-	// subscribed account. It is about 2 MB per day, which is the cost of polling the account
-	// instead.
+	// subscribed account. This amounts to about 2 MB per day, which is as much traffic as polling
+	// the account would cause.
 	allowancePerAccount = 24
 	// maxAllowance is both the initial and the maximum balance of the allowance, in bytes.
 	maxAllowance = 256 << 10
@@ -23,9 +23,10 @@ const (
 
 	// namespace is the prefix of this project's collections.
 	namespace = "computer.socialweb."
-	// If an account without a subscriber commits to this project's collections, the cost of the
-	// event is divided by namespaceDiscount. Other installations on the same PDS write in short
-	// bursts, which do not justify a switch to polling.
+	// namespaceDiscount is a divisor for the cost of some events. It applies if an account has no
+	// subscriber but commits to this project's collections. Such commits come from other
+	// installations on the same PDS. They occur in short bursts, which do not justify a switch to
+	// polling.
 	namespaceDiscount = 128
 )
 

@@ -25,7 +25,8 @@ const (
 	// While Auto polls, it periodically probes whether the firehose has become quiet. The interval
 	// starts at firstProbe and doubles up to lastProbe.
 	firstProbe, lastProbe = 5 * time.Minute, 30 * time.Minute
-	// probeDuration is how long a probe listens, and probeBytes is how much it can read.
+	// probeDuration is how long a probe listens to the firehose, and probeBytes is the most that a
+	// probe may read.
 	probeDuration, probeBytes = 20 * time.Second, 8 << 10
 )
 
@@ -43,11 +44,12 @@ type AutoOptions struct {
 }
 
 // Auto is a Source that switches between the firehose and polling to limit network traffic. It
-// reads the firehose until events without a subscriber exceed an allowance. It then polls the
-// subscribed repositories until the firehose is quiet again.
+// reads the firehose until the events that no subscriber wants exceed an allowance of bytes. It
+// then polls the subscribed repositories until the firehose is quiet again.
 //
-// While it polls, a Jetstream only triggers an early poll. Subscribers therefore get the same verified and
-// complete events if the Jetstream is down, lags or does not carry an account.
+// While Auto polls, it uses a Jetstream event only as a signal to poll early. Subscribers therefore
+// get the same verified and complete events even if the Jetstream is down, lags or does not carry
+// an account.
 type Auto struct {
 	o         AutoOptions
 	hub       *hub
@@ -59,8 +61,8 @@ type Auto struct {
 	poller   atomic.Pointer[poller]
 
 	mu sync.Mutex // guards active
-	// active maps each subscribed DID to the time at which a change of its repository was last
-	// seen, or was last announced with Expect.
+	// active maps each subscribed DID to the time of its last activity. An activity is an observed
+	// change of the repository, or a call of Expect.
 	active map[string]time.Time
 }
 
@@ -221,8 +223,8 @@ func (a *Auto) jetstream() string {
 	return a.o.Jetstream
 }
 
-// pdsStream returns the options for connecting to the PDS. Their dialer records in a.public whether
-// the PDS's address is public.
+// pdsStream returns the options for connecting to the PDS. On each connection, the dialer in these
+// options sets a.public to whether the PDS's address is public.
 func (a *Auto) pdsStream() Stream {
 	s := a.o.Stream
 	s.Dialer = addressRecorder{Dialer: s.Dialer, public: &a.public}

@@ -21,11 +21,12 @@ const (
 	// idleInterval is the time between two polls of a repository in which nothing happens. It is shorter than the
 	// idle timeout of an HTTP connection, so a poll does not require a TLS handshake.
 	idleInterval = 25 * time.Second
-	// activeInterval is the time between two polls right after a change. Later, the interval grows:
-	// it is the time since the change, divided by the constant slowdown.
+	// activeInterval is the time between two polls right after a change. As the change gets older,
+	// the interval grows to the age of the change divided by the slowdown constant.
 	activeInterval, slowdown = 500 * time.Millisecond, 16
-	// idleSpacing and activeSpacing are the minimum average intervals between two polls on the same
-	// PDS. Bluesky allows ten requests per second from one address.
+	// idleSpacing and activeSpacing limit the total rate of polls on one PDS, because Bluesky
+	// allows only ten requests per second from one address. They are the minimum average times
+	// between polls of idle repositories and of recently changed repositories, respectively.
 	idleSpacing, activeSpacing = 500 * time.Millisecond, 200 * time.Millisecond
 	// triggerBurst is the number of polls that a Jetstream can trigger at once. After such a burst,
 	// the Jetstream can trigger at most one poll per activeInterval.
@@ -62,8 +63,8 @@ type polledRepo struct {
 	progress chan struct{}
 
 	index *atproto.Index
-	// indexed is true if the index reflects the repository at rev. After a failed update, the index
-	// is not used until the time retryIndex.
+	// indexed is true if the index reflects the repository at the revision in the rev field. After
+	// a failed update, the index is not used until the time in retryIndex.
 	indexed      bool
 	retryIndex   time.Time
 	indexBackoff time.Duration
@@ -207,9 +208,9 @@ func (p *poller) pollOnce(ctx context.Context, client *atproto.Client, r *polled
 	return at.Rev, nil
 }
 
-// reportAccount delivers an event if err, the result of a call to the PDS, shows that the account's
-// state has changed. It returns true if the PDS responded that the repository is inactive or
-// missing.
+// reportAccount delivers an event if the result of a call to the PDS shows that the account's state
+// has changed. err is that result. reportAccount returns true if the PDS responded that the
+// repository is inactive or missing.
 func (p *poller) reportAccount(r *polledRepo, err error) bool {
 	inactive, missing := errors.Is(err, atproto.ErrRepoInactive), errors.Is(err, atproto.ErrRepoNotFound)
 	switch {
@@ -277,7 +278,8 @@ func (r *polledRepo) trigger() {
 
 // catchUp polls a repository immediately, and waits until its events up to rev have been delivered.
 func (p *poller) catchUp(ctx context.Context, did, rev string) error {
-	// The first poll to finish may have begun before the commit.
+	// Wait for up to two polls. The first poll to finish may have begun before the commit, and may
+	// therefore have missed it.
 	for polls := 0; ; polls++ {
 		p.mu.Lock()
 		r := p.repos[did]

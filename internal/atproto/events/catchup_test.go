@@ -24,8 +24,8 @@ func TestCatchUp(t *testing.T) {
 	}
 	h.want(t, Commit, a.Rev)
 	h.want(t, Commit, b.Rev)
-	// The main connection receives the same two commits later. They must not be delivered again,
-	// but the commit that follows them must be.
+	// The main connection receives the same two commits later. They must not be delivered again.
+	// The next commit must be delivered as usual.
 	h.sendCommit(t, main, a)
 	h.sendCommit(t, main, b)
 	d := h.acct.commit(8, "d", "D")

@@ -26,8 +26,8 @@ type Stream struct {
 	// closed. It defaults to three times PingEvery.
 	ReadTimeout time.Duration
 	// MinBackoff and MaxBackoff bound the delay between connection attempts, and default to 200 ms
-	// and 4 seconds. After a PDS outage, this delay also postpones the delivery of changes to
-	// watches.
+	// and 4 seconds. After a PDS outage, Kubernetes watches receive no changes from the stream
+	// until this delay has passed.
 	MinBackoff, MaxBackoff time.Duration
 }
 

@@ -30,8 +30,9 @@ type Firehose struct {
 	o        FirehoseOptions
 	hub      *hub
 	errorLog throttledLogger
-	// meter is called with the size of each frame on the main connection, and with the cost of each
-	// refused handshake. m is the decoded message, or nil if there is none.
+	// meter is called with the size of each frame on the main connection. After a refused
+	// handshake, it is called with handshakeBytes. m is the decoded message, or nil if there is
+	// none.
 	meter func(bytes int, m *message)
 	// lastFrameAt is when the main connection last received a frame. Only Run uses it.
 	lastFrameAt time.Time
@@ -139,7 +140,8 @@ func (f *Firehose) session(ctx context.Context) (received bool, err error) {
 // the events of all accounts.
 const maxReplay = 10 * time.Minute
 
-// forgetCursor makes the next connection start with the live events, and therefore with a Gap.
+// forgetCursor clears the cursor. The next connection then starts at the newest event, and
+// subscribers receive a Gap for the skipped events.
 func (f *Firehose) forgetCursor() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -163,8 +165,9 @@ const reasonNoCursor = "connected without a cursor"
 const secondGapDelay = 2 * time.Second
 
 // scheduleSecondGap sends another Gap shortly after the firehose has connected without a cursor. A
-// PDS can complete the handshake before it subscribes to its own events, and never sends the events
-// that occur between those two steps. The returned function cancels the Gap.
+// PDS can complete the handshake before it subscribes to its own events, and it never sends the
+// events that occur between those two steps. The second Gap makes subscribers resync, so that they
+// see those changes. The returned function cancels the Gap.
 func (f *Firehose) scheduleSecondGap(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})

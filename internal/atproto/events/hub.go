@@ -30,8 +30,8 @@ func newHub() *hub {
 	return &hub{subs: map[string][]*subscription{}, changed: make(chan struct{}, 1)}
 }
 
-// subscribe adds a handler. The cancel function waits for a running call of h, so h must not call
-// cancel.
+// subscribe adds a handler. The returned cancel function waits until any running call of the
+// handler has returned. The handler must therefore not call cancel.
 func (u *hub) subscribe(did string, h Handler) (cancel func()) {
 	s := &subscription{did: did, h: h}
 	u.mu.Lock()

@@ -56,8 +56,8 @@ func TestEventsReachOnlyTheirSubscribers(t *testing.T) {
 	}
 }
 
-// TestDIDsClearsTheChangeSignal checks that the dids method clears the pending change signal.
-// Otherwise a source would reconnect for a change that it has already seen.
+// TestDIDsClearsTheChangeSignal checks that dids() clears the pending change signal. Otherwise a
+// source would reconnect for a change that it has already seen.
 func TestDIDsClearsTheChangeSignal(t *testing.T) {
 	u := newHub()
 	signaled := func() bool {

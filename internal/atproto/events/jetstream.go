@@ -19,9 +19,9 @@ import (
 // JetstreamOptions configures NewJetstream.
 type JetstreamOptions struct {
 	Stream
-	// Overlap is how far a new connection rewinds from the time of the last event. Rewinding is
-	// necessary because each Jetstream server has its own clock. Events in the overlap are
-	// delivered twice. Overlap defaults to 5 seconds.
+	// Overlap is how much earlier than the last received event a new connection starts. The overlap
+	// is necessary because the new connection may reach another Jetstream server, and each server
+	// has its own clock. Events in the overlap are delivered twice. Overlap defaults to 5 seconds.
 	Overlap time.Duration
 	// MaxDowntime is the longest disconnection that does not cause a Gap. It defaults to 10
 	// minutes. A Jetstream keeps events for at least a day.
@@ -32,8 +32,8 @@ type JetstreamOptions struct {
 
 // Jetstream is a Source that reads JSON events from a Jetstream server
 // (https://github.com/bluesky-social/jetstream). The server filters the events by DID and
-// collection. They contain no proofs and no previous rev, so they cannot be verified and a missing
-// event cannot be detected.
+// collection. The events contain no proofs and no previous rev, so they cannot be verified and a
+// missing event cannot be detected.
 type Jetstream struct {
 	o        JetstreamOptions
 	hub      *hub
@@ -116,8 +116,8 @@ func (j *Jetstream) session(ctx context.Context, dids []string) (received bool, 
 			return false, fmt.Errorf("send the filter: %w", err)
 		}
 	}
-	// The watcher closes the connection when the filter changes, which ends the
-	// read below.
+	// The following goroutine closes the connection when the set of DIDs changes. That interrupts
+	// the read below.
 	ctx, cancel := context.WithCancel(ctx)
 	changed := make(chan bool, 1)
 	go func() {
@@ -155,8 +155,8 @@ func (j *Jetstream) session(ctx context.Context, dids []string) (received bool, 
 // does not accept a filter with more than maxDIDs.
 const maxDIDsInURL, maxDIDs = 100, 10_000
 
-// filter returns the options_update message, which Jetstream waits for if the URL contains
-// requireHello.
+// filter returns the options_update message. If the URL contains requireHello, Jetstream sends no
+// events until it has received this message.
 func (j *Jetstream) filter(dids []string) any {
 	return map[string]any{"type": "options_update", "payload": map[string]any{
 		"wantedCollections": j.o.Collections, "wantedDids": dids, "maxMessageSizeBytes": 0,
@@ -186,9 +186,9 @@ func (j *Jetstream) resume(dids []string) (path string, missed bool) {
 	return "/subscribe?" + q.Encode(), missed
 }
 
-// recordDisconnect stores the time at which a connection ended. If the machine was suspended since
-// the connection was opened, the suspension counts as downtime, because a lost connection is
-// detected only after the machine resumes.
+// recordDisconnect stores the time at which a connection ended. If the machine was suspended during
+// the connection, the loss of the connection is detected only after the machine resumes. The stored
+// time is therefore moved back by the duration of the suspension.
 func (j *Jetstream) recordDisconnect(connected time.Time) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -28,17 +28,18 @@ type PollOptions struct {
 	Clock clock.WithTicker
 }
 
-// Poll is a Source that periodically reads the latest commit of each repository, for use if no
-// stream is available. It reports a new rev as a Gap, because the rev does not reveal what changed.
+// Poll is a Source that periodically reads the latest commit of each repository. It is intended for
+// a PDS that has no usable event stream. It reports a new rev as a Gap, because the rev does not
+// reveal what changed.
 //
-// It polls several repositories concurrently, so a repository whose requests hang delays only its
-// own next poll.
+// Poll reads several repositories concurrently. If the request for one repository hangs, only that
+// repository's next poll is delayed.
 type Poll struct {
 	o   PollOptions
 	hub *hub
 
-	// Only Run accesses the fields below. It also has exclusive access to each account's state,
-	// except while that account is being polled.
+	// Only Run accesses the fields below. Run also owns the state of each account, except during a
+	// poll of that account.
 	accounts  map[string]*polled
 	queue     pollQueue
 	held      []*polled // slow repositories that are due and wait for a free slot
@@ -190,7 +191,7 @@ func (p *Poll) finishPoll(a *polled) {
 	}
 }
 
-// requeue records the result of a poll and schedules the repository's next poll.
+// requeue stores the result of a poll and schedules the repository's next poll.
 func (p *Poll) requeue(a *polled, found pollState, wait time.Duration) {
 	p.in[a.state]--
 	p.in[found]++

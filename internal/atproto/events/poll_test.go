@@ -155,8 +155,8 @@ func TestPollKeepsToItsInterval(t *testing.T) {
 	}
 }
 
-// TestPollStandsBy checks that only the leader polls, and that a new leader reports the changes
-// that occurred while it was on standby.
+// TestPollStandsBy checks that only the leader polls. When a standby replica becomes the leader, it
+// must report the changes that occurred while it was not polling.
 func TestPollStandsBy(t *testing.T) {
 	p, f, clk := newPoll(t)
 	leading := false

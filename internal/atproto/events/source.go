@@ -36,7 +36,8 @@ type Op struct {
 }
 
 // Event reports a change in one repository. It is only a hint, so the receiver must read the
-// record. An event can arrive late or twice, or describe a commit that the PDS later lost.
+// changed record from the PDS. An event can arrive late or twice, or describe a commit that the PDS
+// later lost.
 type Event struct {
 	Kind Kind
 	// DID identifies the repository.

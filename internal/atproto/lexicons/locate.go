@@ -9,10 +9,11 @@ import (
 	"github.com/bluesky-social/indigo/atproto/lexicon"
 )
 
-// locate returns the path of the first invalid field of a record, in alphabetical order. indigo's
-// validator decides whether a record is valid, but its error has no path. locate therefore
-// validates each value against the same schema nodes. It returns a nil error if it finds no invalid
-// field.
+// locate returns the path of a record's invalid field. If several fields are invalid, it returns
+// the first in alphabetical order. It returns a nil error if it finds no invalid field.
+//
+// indigo's validator decides whether a record is valid, but does not report the path of the invalid
+// field. locate therefore validates each value separately against its part of the lexicon.
 func locate(cat lexicon.Catalog, nsid string, record map[string]any) (string, error) {
 	def, err := cat.Resolve(nsid)
 	if err != nil {

@@ -16,11 +16,12 @@ import (
 )
 
 const (
-	// lockTime is how long a refresh blocks other replicas. It is long enough for two requests,
-	// plus a margin for differences between the replicas' clocks.
+	// lockTime is how long a replica locks the stored tokens for a refresh. It is long enough for
+	// two requests, plus a margin for differences between the replicas' clocks.
 	lockTime = 3 * time.Minute
-	// graceTime is a one-time extension of an expired lock. After an outage of the store, the
-	// lock's holder may be about to save new tokens.
+	// graceTime is a one-time extension of an expired lock. The lock may have expired during an
+	// outage of the store. In that case, the replica that holds the lock may still have new tokens,
+	// and needs time to save them.
 	graceTime = 15 * time.Second
 	// renewTimeout limits the wait for the lock. saveTimeout limits the retries to save the result
 	// of a refresh.
@@ -105,8 +106,8 @@ func (a *Auth) session(t tokens) *indigo.ClientSession {
 	}
 }
 
-// Renew implements atproto.Auth. The renewal continues even if ctx ends, because the session would
-// be lost if a refresh were abandoned.
+// Renew implements atproto.Auth. The renewal continues even if ctx ends. A refresh token works only
+// once, so abandoning a refresh would lose the new tokens and with them the session.
 func (a *Auth) Renew(ctx context.Context, generation uint64) error {
 	result := a.flight.DoChan(strconv.FormatUint(generation, 10), func() (any, error) {
 		return nil, a.renew(context.WithoutCancel(ctx), generation)
@@ -153,8 +154,8 @@ func (a *Auth) renew(ctx context.Context, generation uint64) error {
 	}
 }
 
-// lockIfCurrent returns the stored tokens. If they equal the tokens that the PDS rejected, it also
-// tries to lock them.
+// lockIfCurrent returns the stored tokens. If the stored tokens are the ones that the PDS rejected,
+// it also tries to lock them for a refresh.
 func (a *Auth) lockIfCurrent(ctx context.Context, refused tokens) (stored tokens, locked bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, atproto.DefaultTimeout)
 	defer cancel()

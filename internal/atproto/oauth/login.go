@@ -160,10 +160,10 @@ func readCallbacks(ctx context.Context, in io.Reader, callbacks chan<- callback)
 	}
 }
 
-// awaitCode starts an authorization request. When the URL of that request expires, it starts a
-// second request. It returns the request that the user approves, with the authorization code. The
-// first request can still succeed after its URL has expired, because a page that is already open
-// remains valid.
+// awaitCode starts an authorization request. When the URL of that request expires, awaitCode starts
+// a second request. It returns the request that the user approves, with the authorization code. The
+// user can still approve the first request after its URL has expired, because a page that is
+// already open remains valid.
 func awaitCode(ctx context.Context, start func(instruction string) (*indigo.AuthRequestData, error), expired <-chan time.Time,
 	callbacks <-chan callback, out io.Writer,
 ) (*indigo.AuthRequestData, string, error) {

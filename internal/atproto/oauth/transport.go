@@ -18,8 +18,8 @@ import (
 // maxResponse limits a response of an authorization server, in bytes.
 const maxResponse = 64 << 10
 
-// requestTimeout is long because the session is lost if the client stops waiting for the response
-// to a refresh.
+// requestTimeout is long because a refresh cannot be repeated. If the client stops waiting for the
+// response, it never receives the new tokens, and the session is lost.
 const requestTimeout = time.Minute
 
 var errorCode = regexp.MustCompile(`^[a-z_]{1,40}$`)

@@ -89,7 +89,8 @@ func (v *vault) replace(ctx context.Context, sent, received tokens) error {
 }
 
 // storeError converts an error of the store to ErrUnavailable. It hides the original error type,
-// because callers could mistake that error for the result of their own request.
+// because a caller could otherwise mistake the store's error for the result of the caller's own
+// request.
 func storeError(err error) error {
 	if err == nil {
 		return nil

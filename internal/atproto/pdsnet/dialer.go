@@ -23,8 +23,9 @@ type Dialer interface {
 }
 
 // NewDialer returns a dialer. Unless allowPrivate is true, the dialer connects only to public
-// unicast addresses, because tenants choose the PDS hosts and a name can resolve to any address.
-// The check applies to the resolved address that is actually dialed, which prevents DNS rebinding.
+// unicast addresses. Tenants choose the PDS hosts, and could otherwise reach the server's private
+// network with a name that resolves to a private address. The check applies to the resolved address
+// that is actually dialed, which prevents DNS rebinding.
 func NewDialer(allowPrivate bool) Dialer {
 	d := &net.Dialer{Timeout: 5 * time.Second, KeepAlive: 30 * time.Second}
 	if !allowPrivate {

@@ -50,8 +50,9 @@ func TestConnectionsAreBounded(t *testing.T) {
 	})
 }
 
-// TestConnectionsAreReused checks that sequential calls share one connection. It runs in a synctest
-// bubble, because net/http discards a connection that is not idle within 50 ms of its response.
+// TestConnectionsAreReused checks that sequential calls share one connection. net/http discards a
+// connection that is not idle within 50 ms of its response. The test therefore runs in a synctest
+// bubble, whose fake clock is not affected by a slow machine.
 func TestConnectionsAreReused(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

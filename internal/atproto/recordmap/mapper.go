@@ -29,9 +29,9 @@ type Mapper interface {
 	// If Decode fails, obj is unchanged. The error is an *InvalidRecordError if the record is not
 	// valid for this kind.
 	Decode(record map[string]any, obj runtime.Object) (remainder map[string]any, err error)
-	// FirstSight initializes an object that was created through the API, or decoded from its first
-	// valid record. It sets the values that are computed only once, such as the expiry. It also
-	// applies the initialization that the kind's strategy performs on creation.
+	// FirstSight initializes a new object. The object was either created through the API or decoded
+	// from its first valid record. FirstSight sets the values that are computed only once, such as
+	// the expiry. It also applies the initialization that the kind's strategy performs on creation.
 	FirstSight(obj runtime.Object, s Sight)
 
 	// Binding returns the record that obj's spec selects. The zero value means that obj has no
@@ -66,9 +66,9 @@ type Binding struct {
 type Sight struct {
 	// Record is the source of the object. It is nil if the object is created through the API.
 	Record map[string]any
-	// Ours is true if this server already served the record, and then lost its views (the copies of
-	// the objects in etcd). In that case the status in the record was written by this server, and
-	// is restored.
+	// Ours is true if this server has served the record before, but has since lost its views (the
+	// copies of the objects in etcd). In that case, this server wrote the status in the record, so
+	// that status is copied back to the object.
 	Ours bool
 	// Now is the time of the observation.
 	Now time.Time
@@ -79,7 +79,8 @@ type Sight struct {
 	// were computed from an earlier valid record are kept.
 	Late bool
 	// AbsentAt is set if the record was created outside this server. It is a repository revision
-	// that is later than all stored information about earlier objects with the same record key.
+	// that separates this object from earlier objects with the same record key. All stored
+	// information about those earlier objects is older than this revision.
 	AbsentAt *string
 }
 

@@ -7,8 +7,8 @@ import "k8s.io/apimachinery/pkg/runtime"
 type Indexed interface {
 	// IsIndexKey reports whether the record with this key can be an index.
 	IsIndexKey(rkey string) bool
-	// IsIndex reports whether a record is an index. It applies to records for whose key IsIndexKey
-	// returns true.
+	// IsIndex reports whether a record is an index. Call it only if IsIndexKey returns true for the
+	// record's key.
 	IsIndex(record map[string]any) bool
 }
 
@@ -38,7 +38,8 @@ type Concluder interface {
 // StatusFollower is a Mapper whose objects can show a status that another writer published.
 type StatusFollower interface {
 	// FollowStatus copies the relevant part of a record's status to obj, and reports whether it
-	// copied anything. observer is true if another installation is the executor. unseen is true
-	// if the status was written while this store was not watching the record.
+	// copied anything. The observer argument is true if another installation is the executor. The
+	// unseen argument is true if the status was written while this store was not watching the
+	// record.
 	FollowStatus(record map[string]any, obj runtime.Object, observer, unseen bool) bool
 }

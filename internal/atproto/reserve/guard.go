@@ -21,8 +21,9 @@ type Guard struct {
 	repo   atproto.Repo
 	budget *budget.Budget
 	clock  clock.PassiveClock
-	// turn is a lock that serializes all writes except those with Essential priority. Each decision
-	// can therefore use the remaining points that the PDS reported for the previous write.
+	// turn is a lock that serializes all writes except those with Essential priority. When the
+	// Guard decides whether to admit a write, the response to the previous write has therefore
+	// already reported the remaining points.
 	turn chan struct{}
 
 	mu sync.Mutex // guards the scans and their contents
@@ -41,7 +42,8 @@ func (g *Guard) Serializes(p Priority) bool {
 	return g != nil && p != Essential && !g.budget.WritesUnlimited(g.repo.DID())
 }
 
-// Do performs the write w by calling send, unless w would spend reserved points.
+// Do performs the write w by calling the given function. It refuses the write if w would spend
+// reserved points.
 func (g *Guard) Do(ctx context.Context, w Write, send func() error) error {
 	if g == nil || g.budget.WritesUnlimited(g.repo.DID()) {
 		return send()

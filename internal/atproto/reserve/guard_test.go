@@ -128,8 +128,9 @@ func TestStartedDealsFinish(t *testing.T) {
 	}
 }
 
-// TestLargeFleet uses an account with many guests. It checks that reading the account's records can
-// be spread over several writes, and that the account can write again after the rate limit resets.
+// TestLargeFleet uses an account with many guests, and therefore with too many records to scan
+// before a single write. The scan must continue during the next writes. After the rate limit
+// resets, the account must be able to write again.
 func TestLargeFleet(t *testing.T) {
 	a := newAccount(t, Window{5000, 3000})
 	for n := range 2000 {

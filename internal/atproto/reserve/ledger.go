@@ -37,9 +37,9 @@ const (
 	finished
 )
 
-// reservedPoints contains the write points that must remain available. The field guests covers
-// releasing all guests. The field requests covers fulfilling all open requests and then releasing
-// their guests.
+// reservedPoints contains the write points that must remain available. Its "guests" field is the
+// cost of releasing all guests. Its "requests" field is the cost of fulfilling all open requests
+// and then releasing their guests.
 type reservedPoints struct{ guests, requests int }
 
 func (d deal) owed() reservedPoints {
@@ -102,8 +102,8 @@ func (l *Ledger) owedAfter(w Write) reservedPoints {
 	return reservedPoints{l.total.guests - before.guests + after.guests, l.total.requests - before.requests + after.requests}
 }
 
-// closesUnpublished reports whether w writes an award without a bid, which closes an rfp, although
-// that rfp was never written.
+// closesUnpublished reports whether w closes an rfp that was never published. A write closes an rfp
+// if it stores an award that has no bid.
 func (l *Ledger) closesUnpublished(w Write) bool {
 	return w.Key.Collection == lexicons.MarketAward && w.Value["bid"] == nil && !l.deals[dealKey{rkey: w.Key.RKey}].published
 }

@@ -33,9 +33,10 @@ const (
 // These constants are measured in the write points of the reference PDS.
 const (
 	putCost, deleteCost = 2, 1
-	// margin is the number of extra points for heartbeats, for failed swaps, and for the first
-	// write after a start or a pause. Before that first write, the remaining points are unknown.
-	// The reserve for guests and the reserve for open requests each include one margin.
+	// margin is the number of extra points in a reserve. They pay for heartbeats, for failed swaps,
+	// and for the first write after a start or a pause. That first write cannot be checked against
+	// the reserve, because the remaining points are unknown until the PDS responds. The reserve for
+	// guests and the reserve for open requests each include one margin.
 	margin = 20
 	// requestHeadroom and backgroundHeadroom are the points that writes with Request and Background
 	// priority must leave for higher priorities.
@@ -88,9 +89,9 @@ func Allow(window Window, l *Ledger, w Write) bool {
 	return window.leaves(l.owedAfter(w), w)
 }
 
-// leaves reports whether the points that remain after w cover the reserve o. The reserve is capped
-// at less than the window's limit. Without the cap, an account could never write again if releasing
-// all of its guests cost more points than one window provides.
+// leaves() reports whether the points that remain after w cover the given reserve. The reserve is
+// capped at less than the window's limit. Releasing all guests of a large account can cost more
+// points than one window provides, and without the cap such an account could never write again.
 func (window Window) leaves(o reservedPoints, w Write) bool {
 	percent := func(n int) int { return window.Limit * n / 100 }
 	guests := min(o.guests+min(margin, percent(5)), percent(80))

@@ -17,11 +17,12 @@ const (
 	// pagesPerWrite is the maximum number of pages of records that are read before one write. If a
 	// scan requires more pages, later writes continue it.
 	pagesPerWrite = 16
-	// pausePerPage delays the next scan for each page beyond pagesPerWrite, so that scanning a long
-	// history uses about 5% of the reference PDS's request limit.
+	// pausePerPage is how much the next scan is delayed for each page that the last scan read
+	// beyond pagesPerWrite. With this delay, scanning an account with many records uses about 5% of
+	// the reference PDS's request limit.
 	pausePerPage = 2 * time.Second
-	// owedPerPoint is the most by which one spent point can increase the reserve. For example, an
-	// rfp costs one put and requires three more puts later.
+	// owedPerPoint is the maximum number of points by which the reserve grows for each point that
+	// is spent. For example, an rfp costs one put and requires three more puts later.
 	owedPerPoint = 3
 )
 
@@ -29,7 +30,8 @@ const (
 // later writes also update that Ledger.
 type scan struct {
 	ledger Ledger
-	// expected is what the PDS would report if nothing else had written since the scan began.
+	// expected contains the write points that the PDS would report if no other client had written
+	// since the scan began.
 	expected budget.WritePoints
 
 	remaining []string // collections that are not fully read
@@ -38,8 +40,8 @@ type scan struct {
 	finished  time.Time
 }
 
-// outdated reports whether the scan must be repeated, because writes by other clients may have
-// changed whether w is allowed.
+// outdated reports whether the scan must be repeated before deciding on w. That is the case if
+// other clients may have written records that change the decision.
 func (s *scan) outdated(points budget.WritePoints, w Write, now time.Time) bool {
 	age := awake.Elapsed(s.finished, now)
 	if age < time.Duration(s.pages-pagesPerWrite)*pausePerPage {

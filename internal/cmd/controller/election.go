@@ -17,10 +17,11 @@ import (
 // errLost means that the lease was lost, so another replica may be the leader now.
 var errLost = errors.New("the lease was lost")
 
-// lead waits until this replica is elected, and then calls the run function. It releases the lease
-// after that function returns. It returns errLost if the lease was not renewed in time.
+// lead waits until this replica is elected, and then calls run(). It releases the lease after run()
+// returns. It returns errLost if the lease was not renewed in time.
 func lead(ctx context.Context, cluster kubernetes.Interface, c *config.LeaderElectionConfiguration, h *health, run func(context.Context) error) error {
-	// The election outlives ctx, so that the lease is released only after run has returned.
+	// The election continues after ctx is canceled, so that the lease is released only after run()
+	// has returned.
 	candidate, resign := context.WithCancel(context.WithoutCancel(ctx))
 	defer resign()
 	elected := make(chan context.Context, 1)

@@ -63,7 +63,7 @@ func TestLeaseIsReleased(t *testing.T) {
 	}
 }
 
-// If the lease cannot be renewed, lead stops the controllers and then returns errLost.
+// If the lease cannot be renewed, lead() stops the controllers and then returns errLost.
 func TestLostLease(t *testing.T) {
 	cluster := fake.NewClientset()
 	var unavailable atomic.Bool

@@ -91,8 +91,8 @@ func (o *Options) config(file string) (*rest.Config, error) {
 	return rest.AddUserAgent(c, programName), nil
 }
 
-// managerConfig returns the configuration of the controllers, without the providers. The host cluster is the default
-// server.
+// managerConfig returns the configuration of the controllers, without the providers. The
+// controllers reach the API through the host cluster, unless the options name another kubeconfig.
 func (o *Options) managerConfig(host *rest.Config, cluster kubernetes.Interface) (*manager.Config, error) {
 	m := &o.Market
 	c := &manager.Config{

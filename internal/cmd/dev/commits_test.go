@@ -18,7 +18,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// commits counts an account's commits on the firehose of its PDS.
+// commits is a counter of an account's commits, which it reads from the firehose of the account's
+// PDS.
 type commits struct {
 	mu      sync.Mutex
 	revs    []string // the revs received after counted
@@ -61,9 +62,9 @@ func watchCommits(t *testing.T, d *testdev.Dev) *commits {
 	return c
 }
 
-// since returns the number of commits that the repository has received since the previous call. It
-// waits until the firehose delivers the latest commit, because a commit is readable before its
-// event arrives.
+// since() returns the number of commits that the repository has received since the previous call. A
+// commit is readable before its event arrives, so since() first waits until the firehose has
+// delivered the latest commit.
 func (c *commits) since(t *testing.T, d *testdev.Dev) (n int) {
 	t.Helper()
 	eventually(t, "the head commit on the firehose", func(ctx context.Context) (bool, error) {

@@ -32,7 +32,7 @@ func eventually(t *testing.T, what string, is func(ctx context.Context) (bool, e
 	})
 }
 
-// soon is like the eventually helper, but it advances the controller's clock slightly at each poll,
+// soon() is like eventually(), but it advances the controller's clock slightly at each poll,
 // because the controller's retries use that clock. The steps are too small to reach a deployment's
 // deadline.
 func soon(t *testing.T, clk *testclock.FakeClock, what string, is func(ctx context.Context) (bool, error)) {
@@ -140,9 +140,9 @@ func TestLifecycle(t *testing.T) {
 	}
 }
 
-// While the AtprotoRepo's policy is ObserveOnly, no guest is requested for a contract in the
-// Requested state. Changing the policy makes the controller reconcile the deployment again.
-// Changing it back to ObserveOnly does not release an existing request.
+// While the AtprotoRepo's execution policy is ObserveOnly, no guest is requested for a contract in
+// the Requested state. When the policy changes, the controller must reconcile the deployment again.
+// Setting the policy back to ObserveOnly must not release an existing request.
 func TestExecutionWaits(t *testing.T) {
 	data := t.TempDir()
 	d := testdev.Start(t, testdev.Options{DataDir: data})
@@ -154,8 +154,8 @@ func TestExecutionWaits(t *testing.T) {
 		}
 	}
 	execution(`"ObserveOnly"`)
-	// Start the controller only now. A running controller could see the new deployment before it
-	// sees the new policy.
+	// Start the controller only after the policy is set. A controller that was already running
+	// could see the new deployment before it sees the new policy.
 	d.Stop(t)
 	d = testdev.Start(t, testdev.Options{DataDir: data, Controller: true})
 	l.api = d.Client.SocialwebV1alpha1()

@@ -12,9 +12,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 )
 
-// A collection that is allowed to run contracts keeps that permission if its AtprotoRepo is
-// recreated, even for another account. Creating that AtprotoRepo therefore requires the "execute"
-// permission too. A request through a workspace endpoint never has this permission.
+// A collection refers to an AtprotoRepo by name. If the collection is allowed to run contracts, it
+// keeps that permission when the AtprotoRepo is recreated, even for another account. Creating an
+// AtprotoRepo with that name must therefore also require the "execute" permission. A request
+// through a workspace endpoint never has this permission.
 func TestGrantedCollectionsGetNoOtherRepo(t *testing.T) {
 	d := testdev.Start(t, testdev.Options{Workspaces: true})
 	workspace := rest.CopyConfig(d.Config)

@@ -18,8 +18,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The installation becomes the account's executor even if it runs no requester. If other software
-// already runs a record's guest, the installation does not request a second guest.
+// The installation becomes the account's executor even if it runs no requester controller. If a
+// record's status shows that other software already runs the guest, the installation must not
+// request a second guest.
 func TestExecutorClaimAndForeignStatus(t *testing.T) {
 	d := testdev.Start(t, testdev.Options{Controller: true})
 	ctx, api := t.Context(), d.Client.SocialwebV1alpha1()

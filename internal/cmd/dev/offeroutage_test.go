@@ -25,7 +25,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// fillingProvider reports a full disk while full is set.
+// fillingProvider is a provider that reports a full disk while its "full" field is true.
 type fillingProvider struct {
 	provider.Provider
 	full atomic.Bool

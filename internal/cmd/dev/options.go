@@ -62,9 +62,9 @@ type Options struct {
 	Identifier string
 	// PasswordFile holds the account's password, or an app password.
 	PasswordFile string
-	// PLC is the URL of the did:plc directory for the account on the external PDS. If it is empty,
-	// the public directory is used. As an exception, a PDS on a loopback address is then trusted to
-	// resolve its own accounts.
+	// PLC is the URL of the did:plc directory for the account on the external PDS. If it is empty
+	// and the PDS has a loopback address, the PDS is trusted to resolve its own accounts. If it is
+	// empty for any other PDS, the public directory is used.
 	PLC string
 	// DisablePublicJetstream disables the fallback to Bluesky's Jetstream, which is otherwise used
 	// if the external PDS is busy and has a public address.
@@ -76,8 +76,8 @@ type Options struct {
 	Clock clock.PassiveClock
 	// Deadlines is the controller's clock. If it is nil, the real clock is used.
 	Deadlines clock.WithTicker
-	// The given function reports whether a flag was set on the command line. It is nil if AddFlags
-	// was not called.
+	// given() reports whether a flag was set on the command line. The field is nil if AddFlags was
+	// not called.
 	given func(flag string) bool
 	// Ready, if set, is called once when the server is ready.
 	Ready func(Info)

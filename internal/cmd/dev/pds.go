@@ -46,7 +46,8 @@ type pds struct {
 	PDSInfo
 	creds atproto.Credentials
 	// plc is the URL of the account's did:plc directory. If it is empty, the public directory is
-	// used. If the ids and keys fields are set, they replace the directory.
+	// used. If the "ids" and "keys" fields are set, they resolve accounts and signing keys, and no
+	// directory is used.
 	plc  string
 	ids  repomanager.Identities
 	keys atproto.KeyResolver
@@ -108,8 +109,8 @@ func openPDS(ctx context.Context, o *Options) (*pds, error) {
 	return p, nil
 }
 
-// loginPDS logs in to an external PDS. If the PDS is unreachable, it still succeeds, provided that
-// an earlier start recorded the account's DID.
+// loginPDS logs in to an external PDS. If an earlier start has saved the account's DID, loginPDS
+// succeeds even if the PDS is unreachable.
 func loginPDS(ctx context.Context, o *Options) (*pds, error) {
 	password, err := readPassword(o.PasswordFile)
 	if err != nil {
@@ -167,7 +168,8 @@ func (p *pds) findAccount(ctx context.Context, o *Options, trust bool) error {
 	return nil
 }
 
-// previousPDS returns the account that the previous start found at a PDS, or the zero value.
+// previousPDS returns the account that the dev server used at this PDS during its previous run. It
+// returns the zero value if there is no such account.
 func previousPDS(dataDir, host string) PDSInfo {
 	var info PDSInfo
 	if b, err := os.ReadFile(filepath.Join(dataDir, "pds.json")); err != nil || json.Unmarshal(b, &info) != nil || info.URL != host {

@@ -51,8 +51,8 @@ func (p *pds) embedBidder(o *Options) error {
 	return nil
 }
 
-// splitIdentitySource resolves one DID with a separate resolver, and all other accounts with the
-// embedded Identities.
+// splitIdentitySource resolves one particular DID with a separate resolver. It passes all other
+// accounts to the resolver that the struct embeds.
 type splitIdentitySource struct {
 	repomanager.Identities
 	did string

@@ -4,5 +4,6 @@ package dev_test
 
 import "testing"
 
-// The data that each published version stored is still complete after a migration to PostgreSQL.
+// For each published version of this project, the data that the version stored must still be
+// complete after a migration to PostgreSQL.
 func TestReleasedDataOnPostgres(t *testing.T) { testReleases(t, true) }

@@ -25,8 +25,8 @@ import (
 // the objects and the OpenAPI documents of a dev server of that version.
 const releases = "../../../test/released"
 
-// The data that each published version stored is still fully readable, and that version's API
-// routes and fields still exist.
+// For each published version of this project, the current server must be able to read all data that
+// the version stored. The API routes and fields of that version must still exist.
 func TestReleasedDataAndAPI(t *testing.T) { testReleases(t, false) }
 
 func testReleases(t *testing.T, postgres bool) {

@@ -155,7 +155,8 @@ func manifest(obj runtime.Object, k *client.Kind, format string) ([]byte, error)
 		if err != nil {
 			return nil, err
 		}
-		// The converter rejects the control characters that encoding/json leaves unescaped.
+		// JSONToYAML rejects some control characters that encoding/json leaves unescaped, so
+		// printable.Line escapes them first.
 		return yaml.JSONToYAML([]byte(printable.Line(string(text))))
 	}
 	text, err := json.MarshalIndent(obj, "", "    ")

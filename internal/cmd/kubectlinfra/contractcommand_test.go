@@ -65,8 +65,7 @@ func testStateCommands(t *testing.T, p plugin) {
 	}
 }
 
-// afterRead records the HTTP method of every request, and calls its do callback before the first
-// PATCH.
+// afterRead stores the HTTP method of every request. Just before the first PATCH, it calls do().
 type afterRead struct {
 	http.RoundTripper
 	once sync.Once

@@ -29,9 +29,9 @@ const diskHelp = "A contract's guest ends at once. Its host keeps the disk for a
 // endsGuests reports whether the verb can end a guest.
 func (v verb) endsGuests() bool { return v.name == "stage" || v.name == "release" }
 
-// confirm asks for confirmation before a change ends guests, if the user is at a terminal. The
-// confirmed set contains the guests that the user has already agreed to end, so that a retry asks
-// only about additional guests.
+// confirm asks for confirmation before a change ends guests, if the user is at a terminal. The last
+// argument is the set of guests that the user has already agreed to end, so that a retry asks only
+// about additional guests.
 func (m *contractCommand) confirm(ctx context.Context, d *client.Deployment, changed []string, confirmed sets.Set[string]) error {
 	if !m.endsGuests() || m.yes || m.dryRun != "none" || !isTerminal(m.In) {
 		return nil
@@ -91,7 +91,8 @@ func isTerminal(in io.Reader) bool {
 }
 
 // readLine returns the next line, or "" at the end of the input. A read from a terminal cannot be
-// interrupted, so it continues in the background if ctx is canceled.
+// interrupted. If ctx is canceled, readLine therefore returns while the read continues in the
+// background.
 func readLine(ctx context.Context, in io.Reader) (string, error) {
 	lines := make(chan string, 1)
 	go func() {

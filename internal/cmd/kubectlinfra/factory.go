@@ -82,8 +82,8 @@ func (f *factory) clientFor(config *rest.Config) (*client.Client, error) {
 }
 
 // identities returns the resolver for accounts. Other people control the host names in handles and
-// DIDs, so the resolver connects to private addresses only if the user has chosen a did:plc
-// directory.
+// DIDs, and could point them at the user's private network. The resolver therefore connects to
+// private addresses only if the user has specified a did:plc directory.
 func (f *factory) identities() *atproto.DIDResolver {
 	return &atproto.DIDResolver{PLCURL: f.plc, HTTP: pdsnet.NewHTTPClient(f.plc != ""), DialDNS: f.dialDNS}
 }

@@ -13,7 +13,8 @@ import (
 )
 
 // addLine inserts a line at the top of a user's file, unless the file already contains that line.
-// In an OpenSSH configuration, the top is the only place that is outside all Host and Match blocks.
+// The line goes at the top because anywhere else in an OpenSSH configuration, it could become part
+// of a Host or Match block.
 func addLine(path, line string) error {
 	return editLines(path, func(lines []string) []string {
 		if slices.ContainsFunc(lines, isLine(line)) {
@@ -32,8 +33,9 @@ func isLine(want string) func(string) bool {
 	return func(line string) bool { return strings.TrimSpace(line) == want }
 }
 
-// editLines changes a user's file, and creates it if necessary. It keeps the file's mode and any
-// symbolic link to it, and does not replace a read-only file. Each line includes its line break.
+// editLines changes a user's file, and creates the file if necessary. It keeps the file's mode and
+// any symbolic link to the file, and does not replace a read-only file. The lines that are passed
+// to edit() include their line breaks.
 func editLines(path string, edit func([]string) []string) error {
 	old, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -25,9 +25,9 @@ func ownedByUser(info fs.FileInfo) bool {
 	return ok && int(stat.Uid) == os.Geteuid()
 }
 
-// checkConfigurable prevents root from configuring another user's directory, which happens when
-// sudo preserves HOME. That user would be unable to read the included file, and every ssh command
-// would fail.
+// checkConfigurable returns an error if root is about to configure another user's directory. That
+// happens when sudo preserves HOME. The user's SSH configuration would then include a file that
+// only root can read, and every ssh command of that user would fail.
 func checkConfigurable(file string) error {
 	if os.Geteuid() != 0 {
 		return nil

@@ -69,7 +69,8 @@ func TestOAuthClientAcceptsBothNamesOfTheKeyFlag(t *testing.T) {
 	require.Equal(t, current, runOffline(t, "oauth-client", id, "--client-key", key))
 }
 
-// Each case names key files that do not exist, so the error shows how --client-key was used.
+// The flag --client-key can be either the OAuth key or the TLS key. Each case names key files that
+// do not exist, so the error message shows which of the two keys the plugin tried to read.
 func TestLoginClientKey(t *testing.T) {
 	pds := testpds.StartDev(t, testpds.Options{Accounts: []string{"alice"}})
 	cluster := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))

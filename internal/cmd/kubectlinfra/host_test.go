@@ -18,8 +18,9 @@ import (
 	hostingv1alpha1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// A host wins an award, but its API server rejects the guest that the rfp describes. The receipt
-// must report a permanent failure, and must not quote the requester's text.
+// A host wins an award, but the host's API server rejects the guest that the rfp describes. The
+// receipt must report a permanent failure. It must name the invalid field without quoting the value
+// that the requester sent.
 func TestHostFailsAnInvalidRFP(t *testing.T) {
 	w, ctx := newHostWorld(t), t.Context()
 	now := time.Now().UTC().Format(time.RFC3339)
@@ -52,8 +53,8 @@ func TestHostCountsDefaultsAgainstQuota(t *testing.T) {
 	}
 }
 
-// If the AtprotoRepo of an offer is deleted, it remains until the release of the offer's last guest
-// is confirmed.
+// If the AtprotoRepo of an offer is deleted, the AtprotoRepo object must remain until the release
+// of the offer's last guest is confirmed.
 func TestHostKeepsItsAccountForItsGuests(t *testing.T) {
 	w, ctx := newHostWorld(t), t.Context()
 	w.rent()

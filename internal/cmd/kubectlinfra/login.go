@@ -31,7 +31,9 @@ func newLogin(f *factory, s Streams) *cobra.Command {
 		Example: "  kubectl infra login alice.example.com --secret=infra-credentials/default.alice",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			// With --secret and without --client-id, --client-key can only be the TLS key for the cluster.
+			// --client-key is also the former name of --oauth-client-key. However, with --secret
+			// and without --client-id, the command connects to the cluster and needs no OAuth key.
+			// In that case, --client-key keeps its usual meaning as the TLS key for the cluster.
 			if oauthClient.ID != "" || secret == "" {
 				f.takeOAuthKey(&oauthClient)
 			}
@@ -78,7 +80,8 @@ func newLogin(f *factory, s Streams) *cobra.Command {
 	return cmd
 }
 
-// saveSessionFile replaces a file atomically. If session is nil, it only checks that this is possible.
+// saveSessionFile atomically writes a session to a file. If session is nil, it only checks that the
+// file can be written.
 func saveSessionFile(path string, session []byte) error {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return fmt.Errorf("%s is not a regular file", path)

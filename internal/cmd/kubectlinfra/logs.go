@@ -108,8 +108,9 @@ func (f *factory) awaitGuest(ctx context.Context, s Streams, d *client.Deploymen
 	return c.Deployment(ctx, d.Target)
 }
 
-// printLiveLog prints the log from the guest. A job can power off before or during the connection. In
-// that case, the rest of the output comes from the stored log of the named ComputeContract.
+// printLiveLog prints the log from the guest. A guest that runs a job can power off before or
+// during the connection. In that case, the rest of the output comes from the stored log of the
+// named ComputeContract.
 func printLiveLog(ctx context.Context, c *client.Client, s Streams, g client.GuestRef, name string, follow bool) error {
 	printed, live := &prefix{}, s
 	live.Out = io.MultiWriter(s.Out, printed)
@@ -126,8 +127,9 @@ func printLiveLog(ctx context.Context, c *client.Client, s Streams, g client.Gue
 	return err
 }
 
-// prefix is a writer that keeps the first bytes of a stream. It keeps one byte more than a stored
-// log can contain, so that a longer stream never matches a stored log.
+// prefix is a writer that keeps the first bytes of a stream. printLiveLog uses it to check that the
+// stored log starts with the bytes that were already printed. The writer keeps up to maxStoredLog+1
+// bytes, so this check fails if the stream was longer than any stored log can be.
 type prefix struct{ bytes []byte }
 
 // Write implements io.Writer.

@@ -54,7 +54,7 @@ func (p plugin) run(t *testing.T, args ...string) string {
 	return r.out
 }
 
-// The fails method runs a command, and checks that it fails with the given exit code and message.
+// fails() runs a command, and checks that the command fails with the given exit code and message.
 func (p plugin) fails(t *testing.T, code int, want string, args ...string) {
 	t.Helper()
 	if r := p.do(t.Context(), args...); r.code != code || r.err != want+"\n" || r.out != "" {

@@ -33,7 +33,7 @@ func newOAuthClient(f *factory, s Streams) *cobra.Command {
 }
 
 // addOAuthFlags adds the flags of an OAuth client. It omits the OAuth flag --client-key, because
-// that flag would hide kubectl's global flag of the same name.
+// that flag would shadow kubectl's global flag of the same name.
 func addOAuthFlags(cmd *cobra.Command, c *oauth.Client) {
 	var all pflag.FlagSet
 	c.AddFlags(&all)

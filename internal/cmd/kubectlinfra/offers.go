@@ -27,8 +27,9 @@ type offerSearch struct {
 
 	// places maps the accounts that have an AtprotoRepo to their PDSes.
 	places map[string]string
-	// dids lists the accounts to show. It starts with the accounts from the arguments or the
-	// cluster, and the known field is their number. The remaining accounts come from the directory.
+	// dids lists the accounts to show. The first entries come from the arguments or the cluster,
+	// and the "known" field is the number of those entries. The remaining entries come from the
+	// directory.
 	dids  []string
 	known int
 }
@@ -51,7 +52,8 @@ func newOffers(f *factory, s Streams) *cobra.Command {
 			if o.dids, err = f.clusterIdentities().ResolveAccounts(cmd.Context(), args); err != nil {
 				return err
 			}
-			// The command also works before an installation exists.
+			// Ignore an empty kubeconfig, so that the command also works for a user who has no
+			// installation yet.
 			if err := o.readCluster(cmd.Context()); err != nil && !clientcmd.IsEmptyConfig(err) {
 				return err
 			}

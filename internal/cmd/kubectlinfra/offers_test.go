@@ -18,7 +18,8 @@ import (
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
-// serveDirectory lists one account on each page, and never stops returning a cursor.
+// serveDirectory starts a fake directory that returns one account per page. Every page has a
+// cursor, so the list never ends.
 func serveDirectory(t *testing.T, dids ...string) string {
 	t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -65,7 +65,9 @@ func TestPowerCommandsKeepTheDisk(t *testing.T) {
 		_, err := deployments.Patch(t.Context(), before.Items[0].Name, types.MergePatchType, []byte(`{"spec":{"suspension":`+suspension+`}}`), metav1.PatchOptions{})
 		require.NoError(t, err)
 	}
-	// The start time of PID 1 identifies a boot, so mkdir fails unless the guest has booted again.
+	// expectNewBoot creates a directory that is named after the start time of the guest's PID 1. If
+	// the guest has not booted since the previous call, that directory already exists and mkdir
+	// fails.
 	expectNewBoot := func() {
 		t.Helper()
 		require.Equal(t, "once\n", p.run(t, "ssh", "web", "front", "--", `mkdir boot-$(cut -d" " -f22 /proc/1/stat) && cat kept`))
@@ -135,7 +137,8 @@ func TestGuestsFindTheirPeers(t *testing.T) {
 	connect := `set -- $(grep "^back ssh " /etc/infra/peers); bash -c "head -c 4 </dev/tcp/$3/$4"`
 	require.Equal(t, "SSH-", p.run(t, "ssh", "web", "front", "--", connect))
 
-	// Local guests share the host's ports, so this replacement is refused and the old guest stays.
+	// Local guests share the host's ports, and the old guest still holds the port that its
+	// replacement needs. The replacement is therefore refused, and the old guest stays.
 	p.patchWeb(t, `{"name":"back","vmName":"next"}`)
 	expectPeers("ReplacementFailed")
 	require.Contains(t, p.run(t, "tree", "web"), "PortTaken")

@@ -148,7 +148,8 @@ func TestHostLosesItsStore(t *testing.T) {
 	}
 }
 
-// Applying an outdated manifest to an empty store must not remove any guest.
+// The store loses a ManagedDeployment, which is then recreated from an outdated manifest with fewer
+// replicas. No guest may be removed as a result.
 func TestRebuildOutdatedDeployment(t *testing.T) {
 	w, ctx := newHostWorld(t), t.Context()
 	api := w.Hosting.ManagedDeployments()

@@ -54,8 +54,8 @@ func testRecord(t *testing.T, p plugin) {
 	p.fails(t, 2, "error: infra shown: the deployment is private and has no record", "record", "shown", "--exit-code")
 }
 
-// testRecordUnknownFields adds a field to a record that the kind does not define. The output must
-// mark the field, but must not count it as a difference.
+// testRecordUnknownFields edits a record to add a field that the kind does not define. The output
+// must mark the field, but must not count it as a difference.
 func testRecordUnknownFields(t *testing.T, p plugin) {
 	p.create(t, "beyond", contracts("a")...)
 	p.edit(t, "beyond", func(r map[string]any) {

@@ -73,9 +73,9 @@ func (p *pair) compare() ([]row, error) {
 	return rowsOf(inRecord, inObject, sets.KeySet(inKind)), nil
 }
 
-// rowsOf returns one row for each field in the record or the object, in sorted order. The known set
-// contains the paths that the object itself defines, as opposed to the extra fields that the server
-// preserves.
+// rowsOf returns one row for each field in the record or the object, in sorted order. The last
+// argument contains the paths of the object's own fields. It excludes the unknown fields that the
+// server only preserves in the record.
 func rowsOf(inRecord, inObject map[string]string, known sets.Set[string]) []row {
 	paths := sets.KeySet(inRecord).Union(sets.KeySet(inObject)).UnsortedList()
 	slices.SortFunc(paths, comparePaths)

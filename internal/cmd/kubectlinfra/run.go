@@ -103,8 +103,8 @@ func (o *runOptions) run(cmd *cobra.Command, f *factory, s Streams, command []st
 	if apierrors.IsAlreadyExists(err) || apierrors.IsInvalid(err) || apierrors.IsForbidden(err) {
 		return err
 	}
-	// After any other error, the object may still have been created, so the cleanup below tries to
-	// delete it.
+	// The create request may have succeeded even if it returned some other error, so the cleanup
+	// below always tries to delete the object.
 	created := err == nil
 	session := &runSession{Streams: s, options: o, client: c, contracts: contracts, target: t, progress: p, command: command}
 	defer func() {

@@ -12,8 +12,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 )
 
-// expiry returns the time at which the guest's lifetime ends. The result has no monotonic clock
-// reading, because the monotonic clock stops while this machine sleeps.
+// expiry returns the time at which the guest's lifetime ends. Round(0) strips the monotonic clock
+// reading, so that comparisons use the wall clock. The monotonic clock stops while this machine
+// sleeps, but the guest's lifetime keeps running.
 func (r *runSession) expiry() time.Time { return r.progress.started.Round(0).Add(r.options.ttl) }
 
 func (r *runSession) lifetime() string { return duration.HumanDuration(r.options.ttl) }

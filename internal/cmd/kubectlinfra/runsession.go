@@ -129,7 +129,8 @@ func (r *runSession) connect(ctx context.Context, d *client.Deployment) (outcome
 
 	path := filepath.Join(l.dir, "log")
 	terminal := slices.Repeat([]string{"-t"}, min(max(r.options.terminal, 0), 2))
-	// ssh uses the first value of a setting.
+	// ssh uses the first value that it gets for a setting, so LogLevel must come before the login's
+	// options.
 	err = r.raw().run(ctx, "ssh", slices.Concat(terminal, []string{"-E", path, "-o", "LogLevel=DEBUG1"}, l.options(), []string{"--", l.Address}, r.command))
 	text, _ := os.ReadFile(path) // see sshLog for the meaning of an empty log
 	log := parseSSHLog(text)

@@ -51,7 +51,8 @@ func (p plugin) startRun(t *testing.T, setup string, command ...string) *runProc
 	}
 	blocking, err := pty.Start(r.Cmd)
 	require.NoError(t, err)
-	// Close interrupts a read only on a non-blocking file.
+	// Reopen the terminal in non-blocking mode, because Close cannot interrupt a read from a
+	// blocking file.
 	fd, err := unix.FcntlInt(blocking.Fd(), unix.F_DUPFD_CLOEXEC, 0)
 	require.NoError(t, err)
 	require.NoError(t, errors.Join(unix.SetNonblock(fd, true), blocking.Close()))
@@ -68,7 +69,7 @@ func (p plugin) startRun(t *testing.T, setup string, command ...string) *runProc
 	return r
 }
 
-// The shows method waits for output that matches a regular expression, and returns the first match.
+// shows() waits for output that matches a regular expression, and returns the first match.
 func (r *runProcess) shows(t *testing.T, pattern string) (match string) {
 	t.Helper()
 	testwait.Until(t, "the output "+pattern, func() error {

@@ -48,7 +48,8 @@ func newSSH(f *factory, s Streams) *cobra.Command {
 			options = append(options, slices.Repeat([]string{"-t"}, min(max(terminal, 0), 2))...)
 			return f.withLogin(cmd.Context(), target, func(l *sshLogin) error {
 				l.useAgent = forwardAgent
-				// ssh uses the first value of a setting, so the user's options come first.
+				// ssh uses the first value that it gets for a setting. The user's options come
+				// first, so that they override the login's options.
 				args := slices.Concat(options, l.options(), []string{"--", l.Address}, command)
 				return s.raw().run(cmd.Context(), "ssh", args)
 			})

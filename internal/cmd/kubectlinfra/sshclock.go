@@ -22,7 +22,8 @@ const explainTimeout = 3 * time.Second
 // agent's own client, which receives the guest's time.
 func (l *sshLogin) explain(ctx context.Context, failure error) error {
 	result, ok := errors.AsType[*exit](failure)
-	// A certificate normally expires during a long session, so a late failure does not indicate a
+	// Do not diagnose a failure that occurs more than a minute after the certificate was issued. A
+	// certificate normally expires during a long session, and that expiry would be mistaken for a
 	// wrong clock.
 	if !ok || result.code != sshFailed || time.Since(l.created) > time.Minute {
 		return failure

@@ -94,8 +94,8 @@ func sshConfigPath(file string) (string, error) {
 }
 
 // pluginPath returns the path of this program. It prefers the path that is found through $PATH.
-// Package managers keep that path stable as a symbolic link, while the link's target changes with
-// every version.
+// With a package manager, that path is a symbolic link that stays the same after an upgrade,
+// whereas the link's target changes with every version.
 func pluginPath() (string, error) {
 	self, err := os.Executable()
 	if err != nil {

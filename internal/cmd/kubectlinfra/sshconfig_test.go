@@ -54,8 +54,9 @@ func newWorkstation(t *testing.T) *workstation {
 		program, err := exec.LookPath(name)
 		require.NoError(t, err)
 		script := fmt.Sprintf("#!/bin/sh\nexec %s -F \"$HOME/.ssh/config\" \"$@\"\n", shellQuote(program))
-		// A child process writes the script. If this process wrote it, a fork in a parallel test
-		// could inherit the open file, and the script could not be executed.
+		// A child process writes the script. If this process wrote it, a process that a parallel
+		// test forks could inherit the open file. Linux refuses to execute a file that is open for
+		// writing.
 		write := exec.Command("sh", "-c", `printf %s "$1" >"$0" && chmod +x "$0"`, filepath.Join(bin, name), script)
 		require.NoError(t, write.Run())
 	}
@@ -85,7 +86,7 @@ func (w *workstation) run(t *testing.T, script string, args ...string) string {
 	return r.out
 }
 
-// The fails method runs a script, and checks its exit code and its error message.
+// fails() runs a script, and checks the script's exit code and error message.
 func (w *workstation) fails(t *testing.T, code int, want, script string, args ...string) {
 	t.Helper()
 	if r := w.do(t.Context(), script, args...); r.code != code || !strings.Contains(r.err, want) {
@@ -158,7 +159,8 @@ func TestOrdinaryTools(t *testing.T) {
 	})
 	t.Run("agent forwarding requires -A", func(t *testing.T) {
 		w.run(t, "ssh-keygen -q -t ed25519 -N '' -C forwarded-key -f own")
-		// The agent's socket requires a short path.
+		// Set TMPDIR, because ssh-agent creates its socket there and the path of a Unix socket must
+		// be short.
 		withAgent := `TMPDIR=/tmp ssh-agent sh -ec 'ssh-add -q own; exec "$@"' sh "$@"`
 		for _, ssh := range [][]string{{"ssh", "web.infra"}, {"kubectl-infra", "--kubeconfig=kubeconfig", "ssh", "web"}} {
 			assert.Contains(t, w.run(t, withAgent, append(ssh, "-A", "--", "ssh-add -l")...), "forwarded-key")
@@ -190,8 +192,9 @@ func TestOrdinaryTools(t *testing.T) {
 		assert.Equal(t, "worker\n", w.run(t, "ssh job.nightly.batch.ephemeral-infra hostname"))
 	})
 	t.Run("another host key is refused", func(t *testing.T) {
-		// ssh uses the first value of a setting, so this sends the connection for the guest "front"
-		// to the guest of the previous test.
+		// Send a connection for the guest "front" to the wrong guest, by overriding its port with
+		// the port of the previous test's guest. The override works because ssh uses the first
+		// value that it gets for a setting.
 		port := strings.TrimSpace(w.run(t, "ssh -TG job.nightly.batch.ephemeral-infra | sed -n 's/^port //p'"))
 		w.fails(t, 255, "Host key verification failed", `ssh -p "$1" front.web.infra true`, port)
 	})

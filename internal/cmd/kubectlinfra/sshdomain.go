@@ -18,8 +18,8 @@ import (
 )
 
 // ephemeralPrefix is prepended to the domain in the host name of an EphemeralInfra's guest. The
-// prefix is not a separate DNS label, because that would be ambiguous: the name of an Infra can
-// contain dots.
+// prefix is not a separate DNS label. The name of an Infra can contain dots, so a separate label
+// could be mistaken for the end of an Infra's name.
 const ephemeralPrefix = "ephemeral-"
 
 // domainConfig is the format string for a domain's OpenSSH configuration. Its arguments are the
@@ -157,8 +157,9 @@ func checkQuotable(path, remedy string) error {
 }
 
 // includePattern returns the argument for an Include directive that matches the given pattern in
-// the given directory. Only some OpenSSH versions expand % in that argument, so each % and each
-// glob character in the directory's path is replaced with the ? wildcard.
+// the given directory. Each % and each glob character in the directory's path is replaced with the
+// ? wildcard, which matches any one character. Escaping % would not work, because only some OpenSSH
+// versions expand % in that argument.
 func includePattern(dir, pattern string) string {
 	return `"` + strings.NewReplacer("%", "?", "*", "?", "[", "?").Replace(dir) + "/" + pattern + `"`
 }

@@ -31,7 +31,8 @@ func (l sshLog) neverLoggedIn() bool {
 	return len(l) > 0 && !l.has("Authenticated to ", "Authentication succeeded", "Entering interactive session")
 }
 
-// permanent reports whether a failed login would fail again, because of the user's configuration or a key.
+// permanent reports whether a login failed because of the user's configuration or a key. Retrying
+// such a login would fail again.
 func (l sshLog) permanent() bool {
 	return l.has("Permission denied (", "Host key verification failed") || !l.has("Connecting to ", "Executing proxy ", "Could not resolve ")
 }

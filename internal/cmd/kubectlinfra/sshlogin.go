@@ -68,8 +68,8 @@ func newSSHLogin(ctx context.Context, c *client.Client, g client.GuestRef) (*ssh
 func (l *sshLogin) close() error { return os.RemoveAll(l.dir) }
 
 // options returns the options for ssh, scp and sftp. The user's own settings for reaching a host,
-// such as ProxyJump, still apply. Connection sharing is disabled, because different guests can have
-// the same address.
+// such as ProxyJump, still apply. Connection sharing is disabled. Different guests can have the
+// same address, so a shared connection could lead to the wrong guest.
 func (l *sshLogin) options() []string {
 	settings := append(sshSettings(l.SSHAccess, loginAlias, l.files), "IdentitiesOnly=yes", "ControlPath=none", "LogLevel=ERROR")
 	if !l.useAgent {
@@ -94,7 +94,8 @@ func sshSettings(a *client.SSHAccess, alias string, files loginFiles) []string {
 		// The guest may run on a stranger's machine, so forwarding must stay off even if the user's
 		// configuration enables it for all hosts.
 		"ForwardAgent=no", "ForwardX11=no",
-		// ConnectTimeout also covers the banner, which a frozen guest never sends.
+		// ConnectTimeout also limits the wait for the SSH banner, so ssh does not hang if the guest
+		// is frozen.
 		"ConnectTimeout=" + strconv.Itoa(connectTimeoutSeconds), "ServerAliveInterval=15", "ServerAliveCountMax=4",
 	}
 }

@@ -19,7 +19,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
-// prepareTimeout limits the API requests before a connection. ssh waits for them without a timeout.
+// prepareTimeout limits the API requests of the ssh-prepare command. ssh itself would wait for that
+// command forever.
 const prepareTimeout = 30 * time.Second
 
 // guestFileRetention is how long a guest's files are kept after their last use. The period is much
@@ -97,9 +98,10 @@ func (d sshDomain) parseHost(host string) (t client.Target, contract string, err
 	return t, contract, nil
 }
 
-// writeGuest publishes a guest's files while other ssh processes may be reading them. Each file is
-// replaced atomically, and the names of the certificate and host key files depend on the guest. A
-// process that has read the settings of a replaced guest therefore never gets the new guest's keys.
+// writeGuest writes a guest's files while other ssh processes may be reading them. Each file is
+// replaced atomically. In addition, each guest's certificate and host keys have their own file
+// names. If a guest is replaced after a process has read its settings, that process therefore never
+// gets the new guest's keys.
 func (d sshDomain) writeGuest(host string, a *client.SSHAccess) error {
 	knownHosts := a.KnownHosts(host)
 	prefix := d.guestPath(knownHosts)
@@ -119,8 +121,8 @@ func (d sshDomain) guestPath(id []byte) string {
 }
 
 // prune deletes the files of guests that have not been used recently, because ssh parses the
-// settings of all guests for every connection. It ignores errors, because they must not prevent a
-// login. The next login tries again.
+// settings of all guests for every connection. It ignores errors, because a failed cleanup must not
+// prevent a login. The next login tries again.
 func (d sshDomain) prune() {
 	entries, _ := os.ReadDir(d.guestsDir())
 	for _, e := range entries {

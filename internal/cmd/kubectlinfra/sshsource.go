@@ -12,7 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client"
 )
 
-// guestSource records where the guests of a domain are looked up. It contains no credentials.
+// guestSource identifies the clusters in which the guests of an SSH domain are looked up. It
+// contains no credentials.
 type guestSource struct {
 	Deployments pinnedContext `json:"deployments"`
 	// Contracts is set if another cluster serves the ComputeContracts.
@@ -88,10 +89,10 @@ func (s *guestSource) connect(f *factory) (deployments, contracts *client.Client
 	return deployments, contracts, err
 }
 
-// connect returns a client that uses the context's current credentials. It keeps the pinned URL
-// path, because kcp's plugin switches workspaces by changing the path in a context's URL. If the
-// host in the URL has changed, the credentials belong to another server and must not be sent to the
-// pinned server.
+// connect returns a client that uses the context's current credentials with the pinned URL. The
+// path in the context's URL may have changed since the context was pinned, because kcp's plugin
+// switches workspaces by changing that path. If the host has changed too, the credentials belong to
+// another server and must not be sent to the pinned server.
 func (p pinnedContext) connect(f *factory) (*client.Client, error) {
 	rules := &clientcmd.ClientConfigLoadingRules{Precedence: p.Kubeconfigs}
 	config, err := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &p.Overrides).ClientConfig()

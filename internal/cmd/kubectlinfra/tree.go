@@ -97,8 +97,9 @@ func (f *forest) findContracts(ctx context.Context, d *client.Deployment) error 
 		return nil
 	}
 	o := metav1.ListOptions{}
-	// If the name is too long for a label value, the label contains a hash instead. The label
-	// selector therefore works only for shorter names.
+	// A label on each ComputeContract contains the deployment's name. If the name is too long for a
+	// label value, the label contains a hash instead. Selecting by name therefore works only for
+	// shorter names.
 	if d != nil && len(d.Name) <= validation.LabelValueMaxLength {
 		o.LabelSelector = labels.Set{v1alpha1.LabelName: d.Name}.String()
 	}

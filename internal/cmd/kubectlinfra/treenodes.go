@@ -55,8 +55,8 @@ func (f *forest) deployment(d *client.Deployment) *node {
 	return root
 }
 
-// contractNames returns the contracts in the spec, followed by removed contracts that still have a
-// status or a ComputeContract.
+// contractNames returns the names of the contracts in the spec. It then adds the contracts that
+// were removed from the spec but still have a status or a ComputeContract.
 func contractNames(d *client.Deployment, owned []*v1alpha1.ComputeContract) []string {
 	names := d.ContractNames()
 	add := func(name string) {

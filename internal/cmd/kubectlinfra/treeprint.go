@@ -31,8 +31,8 @@ func (f *forest) print(w io.Writer) error {
 	return nil
 }
 
-// appendRows appends the rows for a node and its descendants. head is the prefix of the node's own
-// row, and lead is the prefix of its descendants' rows.
+// appendRows appends the rows for a node and its descendants. The "head" argument is the prefix of
+// the node's own row, and the "lead" argument is the prefix of the descendants' rows.
 func appendRows(rows [][]string, n *node, head, lead string) [][]string {
 	rows = append(rows, []string{head + n.name, n.state, n.phase, n.ready, n.age, n.detail})
 	for i, c := range n.children {

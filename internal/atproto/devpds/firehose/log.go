@@ -25,8 +25,8 @@ type Log struct {
 	mu sync.Mutex // guards the fields below
 	// keep is how many events stay in memory.
 	keep int
-	// tail contains the newest events. Their sequence numbers are consecutive and end with the
-	// value of the field last.
+	// tail contains the newest events. Their sequence numbers are consecutive, and the highest one
+	// equals Log.last.
 	tail []Event
 	last uint64
 	// forgotten is the sequence number of the newest event that is no longer available.
@@ -35,11 +35,12 @@ type Log struct {
 	changed chan struct{}
 }
 
-// NewLog returns a log. The argument last is the sequence number of the newest event, and the
-// argument forgotten is the sequence number of the newest event that is no longer available.
+// NewLog returns a log. Call Keep to set the number of events in memory. The arguments are:
 //
-// The function stored reads up to limit events after a sequence number from the store. It is nil if
-// there is no store. Call Keep to set the number of events in memory.
+//   - last: the sequence number of the newest event.
+//   - forgotten: the sequence number of the newest event that is no longer available.
+//   - stored: a function that reads from the store up to limit events that follow a sequence
+//     number. It is nil if there is no store.
 func NewLog(last, forgotten uint64, stored func(after uint64, limit int) ([]Event, error)) *Log {
 	return &Log{stored: stored, last: last, forgotten: forgotten, changed: make(chan struct{})}
 }
@@ -112,7 +113,7 @@ func (l *Log) FirstSince(seq uint64, t time.Time) (Event, bool, error) {
 	}
 }
 
-// Forget records that the events up to seq were deleted from the store.
+// Forget informs the log that the events up to seq were deleted from the store.
 func (l *Log) Forget(seq uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -14,8 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/devpds/repository"
 )
 
-// Message is an event that has no sequence number yet. It returns the event's frame for a sequence
-// number and a time.
+// Message is an event that has no sequence number yet. It is a function that takes a sequence
+// number and a time, and returns the event's encoded frame.
 type Message func(seq int64, at string) ([]byte, error)
 
 // timeFormat is RFC 3339 with milliseconds.

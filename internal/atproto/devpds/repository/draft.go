@@ -2,7 +2,8 @@ package repository
 
 import "github.com/ipfs/go-cid"
 
-// draft builds the next snapshot, and records the same changes for the store.
+// draft builds the next snapshot. It also collects its changes in a Change, which the store
+// persists.
 type draft struct {
 	next   *Snapshot
 	change Change
@@ -15,7 +16,8 @@ func newDraft(cur *Snapshot, rev string) *draft {
 	return d
 }
 
-// put adds a block. An existing block keeps its rev.
+// put adds a block. If the block already exists, put does nothing, so the block keeps the rev of
+// the commit that added it.
 func (d *draft) put(c cid.Cid, data []byte) {
 	if d.next.has(c) {
 		return
@@ -31,9 +33,9 @@ func (d *draft) drop(c cid.Cid) {
 	d.change.Drop = append(d.change.Drop, c)
 }
 
-// records applies ops to the record index and the record blocks, and deletes each block that no
-// path refers to anymore. refs contains the number of paths that refer to each record CID. The
-// method returns the changes to those numbers.
+// records() applies ops to the record index and the record blocks. If no path refers to a block
+// anymore, the block is deleted. refs maps each record CID to the number of paths that refer to it.
+// The result contains the changes to those reference counts.
 func (d *draft) records(ops []Op, refs map[string]int) map[string]int {
 	delta := make(map[string]int, 2*len(ops))
 	for _, o := range ops {

@@ -40,12 +40,13 @@ func children(data []byte) ([]cid.Cid, error) {
 	return out, nil
 }
 
-// treeDiff compares two trees. The added nodes exist only in the new tree, and the removed nodes
-// exist only in the old tree. root is the new tree's root, and the map named fresh contains the
-// nodes of the new tree that may have been added.
+// treeDiff compares two trees. It returns the nodes that exist only in the new tree (added), and
+// the nodes that exist only in the old tree (removed). root is the new tree's root. The map
+// argument contains the new tree's nodes that may have been added.
 //
-// A node occurs at most once in a tree. treeDiff therefore walks the new tree until it reaches
-// nodes that both trees share, and then walks the old tree until it reaches the same nodes.
+// treeDiff walks down the new tree and stops at each node that the old tree also has. Such a node
+// is the root of a shared subtree. It then walks down the old tree and stops at the same nodes.
+// This is sufficient because a node occurs at most once in a tree.
 func treeDiff(old *Snapshot, root cid.Cid, fresh map[string][]byte) (added, removed []cid.Cid, err error) {
 	shared := map[string]bool{}
 	var walkNew func(c cid.Cid) error

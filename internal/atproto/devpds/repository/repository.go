@@ -22,15 +22,15 @@ type Repository struct {
 	cur     atomic.Pointer[Snapshot]
 
 	mu sync.Mutex // guards the fields below
-	// tree is the complete MST of cur. It is nil at startup and after a failed write, and is then
-	// loaded from cur's blocks.
+	// tree is the complete MST of the current snapshot. It is nil at startup and after a failed
+	// write. In that case, load() rebuilds it from the snapshot's blocks.
 	tree *mst.Tree
 	// refs counts the paths that refer to each record CID. Its keys are the CIDs' KeyStrings.
 	refs map[string]int
 }
 
-// New returns a repository whose current state is s. key signs the commits, and clockID is part of
-// their revs.
+// New returns a repository whose current state is s. The repository signs its commits with the
+// given key, and includes clockID in their revs.
 func New(key *atcrypto.PrivateKeyK256, s *Snapshot, clockID uint) (*Repository, error) {
 	r := &Repository{did: s.DID, key: key, clockID: clockID}
 	if s.Commit.Defined() {
@@ -67,7 +67,7 @@ func (r *Repository) Accept(c *Commit) {
 // Discard abandons a commit that was not accepted.
 func (r *Repository) Discard() { r.tree = nil } // the commit modified the tree, so it must be reloaded
 
-// load builds tree and refs if necessary. The caller must hold r.mu.
+// load builds r.tree and r.refs if necessary. The caller must hold r.mu.
 func (r *Repository) load(ctx context.Context) error {
 	if r.tree != nil {
 		return nil

@@ -47,8 +47,8 @@ type Snapshot struct {
 	Rev string
 	// records is ordered by path.
 	records *btree.BTree[Record]
-	// blocks is ordered by CID. It contains exactly the current commit, MST nodes and records, so a
-	// node belongs to the current tree if it is in blocks.
+	// blocks is ordered by CID. It contains exactly the current commit, MST nodes and records.
+	// Every MST node in this field therefore belongs to the current tree.
 	blocks *btree.BTree[Block]
 }
 
