@@ -89,13 +89,18 @@ func Start(dir string, args []string, stderr io.Writer) (int, error) {
 	ended := make(chan struct{})
 	defer close(ended)
 	go func() {
+		// The child is the first process of its PID namespace, so the kernel discards a signal that
+		// arrives before the child has a handler. The signal is therefore repeated.
+		var repeat <-chan time.Time
 		for {
 			select {
 			case <-stop:
-				_ = cmd.Process.Signal(syscall.SIGTERM) // fails if the child has already exited
+			case <-repeat:
 			case <-ended:
 				return
 			}
+			_ = cmd.Process.Signal(syscall.SIGTERM) // fails if the child has already exited
+			repeat = time.After(time.Second)
 		}
 	}()
 	err = cmd.Wait()

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"socialweb.computer/infra-apiserver/internal/guest/sandbox"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
@@ -193,5 +194,18 @@ func BenchmarkLogin(b *testing.B) {
 		}
 		g.Kill()
 		b.StartTimer()
+	}
+}
+
+// The delays cover the time in which the sandbox's first process has no signal handler yet.
+func TestStopDuringTheStart(t *testing.T) {
+	t.Parallel()
+	g := testguest.New(t, nil)
+	for delay := time.Duration(0); delay < 20*time.Millisecond; delay += time.Millisecond / 2 {
+		if err := g.Launch(); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(delay)
+		g.Terminate(t)
 	}
 }

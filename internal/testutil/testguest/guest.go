@@ -140,6 +140,13 @@ func (g *Guest) Launch() error {
 // Stop stops the guest gracefully, as its provider does.
 func (g *Guest) Stop() { g.signal(syscall.SIGTERM) }
 
+// Terminate is like Stop, but fails the test if the guest does not exit.
+func (g *Guest) Terminate(t testing.TB) {
+	t.Helper()
+	_ = g.cmd.Process.Signal(syscall.SIGTERM) // it may have ended
+	g.Wait(t)
+}
+
 // Kill kills the guest's supervisor, to simulate a crash of the machine. The guest is expected to
 // stop too.
 func (g *Guest) Kill() { g.signal(syscall.SIGKILL) }
