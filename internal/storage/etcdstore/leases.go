@@ -14,7 +14,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/lease"
 )
 
-// Leases implements lease.Store. It represents each lease as an etcd key that is attached to one of
+// Leases implements manageddeployment.Leases. It represents each lease as an etcd key that is attached to one of
 // etcd's own leases. Expiry therefore depends only on etcd's clock, and is the same for all
 // replicas.
 type Leases struct{ Keys }
@@ -28,7 +28,7 @@ type leaseValue struct {
 
 func (l Leases) key(object string) string { return l.Prefix + "/leases" + object }
 
-// Take implements lease.Store.
+// Take implements manageddeployment.Leases.
 func (l Leases) Take(ctx context.Context, object, holder string, seconds int64) (lease.Pending, error) {
 	granted, err := l.Etcd.Grant(ctx, seconds)
 	if err != nil {
@@ -93,7 +93,7 @@ func (t *heldLease) Drop(ctx context.Context) {
 	}
 }
 
-// Renew implements lease.Store.
+// Renew implements manageddeployment.Leases.
 func (l Leases) Renew(ctx context.Context, object string, token int64) error {
 	id, err := l.find(ctx, object, token)
 	if err != nil {
@@ -102,7 +102,7 @@ func (l Leases) Renew(ctx context.Context, object string, token int64) error {
 	return leaseError(l.Etcd.KeepAliveOnce(ctx, id))
 }
 
-// Release implements lease.Store.
+// Release implements manageddeployment.Leases.
 func (l Leases) Release(ctx context.Context, object string, token int64) error {
 	id, err := l.find(ctx, object, token)
 	if err != nil {

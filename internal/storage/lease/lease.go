@@ -13,17 +13,6 @@ var (
 	ErrFenced = errors.New("the lease has ended")
 )
 
-// Store keeps at most one lease per object key. Leases expire by the store's clock, so all replicas of the server
-// agree on them.
-type Store interface {
-	// Take acquires a lease. If another lease exists, it returns ErrHeld with that lease's holder.
-	Take(ctx context.Context, key, holder string, seconds int64) (Pending, error)
-	// Renew extends the lease that has the token. It returns ErrFenced if that lease has ended.
-	Renew(ctx context.Context, key string, token int64) error
-	// Release ends the lease that has the token. It returns ErrFenced if that lease has already ended.
-	Release(ctx context.Context, key string, token int64) error
-}
-
 // Pending is a lease that was acquired but has no token yet.
 type Pending interface {
 	// Confirm assigns the token. It returns ErrFenced if the lease has ended in the meantime.

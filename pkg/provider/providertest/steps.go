@@ -8,7 +8,7 @@ var errCrash = errors.New("crash")
 // CrashAfter helps to implement Harness.Interrupt. It returns two functions. The provider must call
 // the step function after each durable change, and that function panics after the given number of
 // calls. The run function makes a provider call and reports whether the call crashed.
-func CrashAfter(steps int) (step func(string), run func(call func() error) (crashed bool, err error)) {
+func CrashAfter(steps int) (step func(string), run func(order func() error) (crashed bool, err error)) {
 	step = func(string) {
 		if steps--; steps < 0 {
 			panic(errCrash)

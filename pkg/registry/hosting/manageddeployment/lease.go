@@ -29,8 +29,16 @@ var (
 	ErrFenced = lease.ErrFenced
 )
 
-// Leases stores the leases for all replicas of the server.
-type Leases = lease.Store
+// Leases keeps at most one lease per object key. Leases expire by the store's clock, so all replicas of the server
+// agree on them.
+type Leases interface {
+	// Take acquires a lease. If another lease exists, it returns ErrHeld with that lease's holder.
+	Take(ctx context.Context, key, holder string, seconds int64) (Lease, error)
+	// Renew extends the lease that has the token. It returns ErrFenced if that lease has ended.
+	Renew(ctx context.Context, key string, token int64) error
+	// Release ends the lease that has the token. It returns ErrFenced if that lease has already ended.
+	Release(ctx context.Context, key string, token int64) error
+}
 
 // Lease is a lease that was acquired but has no token yet.
 type Lease = lease.Pending
