@@ -22,9 +22,9 @@ func (f *factory) open(arg string) (c *client.Client, t client.Target, err error
 	return c, t, err
 }
 
-// guest returns the guest that args refer to, and the client for ComputeContracts. args contains
-// either a ComputeContract, or a deployment and a contract. The contract is optional if the
-// deployment has only one.
+// guest returns the client for ComputeContracts and the guest that the arguments identify. The
+// arguments name either a ComputeContract, or a deployment and one of its contracts. The contract's
+// name is optional if the deployment has only one contract.
 func (f *factory) guest(ctx context.Context, args []string) (*client.Client, client.GuestRef, error) {
 	t, err := f.target(args[0], client.Infras, client.EphemeralInfras, client.ComputeContracts)
 	if err != nil {

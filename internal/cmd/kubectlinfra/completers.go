@@ -21,8 +21,9 @@ const completionTimeout = 5 * time.Second
 
 type completer func(cmd *cobra.Command, args []string, toComplete string) ([]string, cobra.ShellCompDirective)
 
-// completeNames completes the names of objects of the given kinds. limit is the number of leading
-// arguments to complete. If limit is zero, all arguments are completed.
+// completeNames returns a completer for the names of objects of the given kinds. If the limit is
+// positive, only that many leading arguments are completed. If the limit is zero, all arguments are
+// completed.
 func (f *factory) completeNames(limit int, kinds ...*client.Kind) completer {
 	return func(cmd *cobra.Command, args []string, toComplete string) ([]string, cobra.ShellCompDirective) {
 		if limit > 0 && len(args) >= limit {

@@ -29,9 +29,9 @@ const diskHelp = "A contract's guest ends at once. Its host keeps the disk for a
 // endsGuests reports whether the verb can end a guest.
 func (v verb) endsGuests() bool { return v.name == "stage" || v.name == "release" }
 
-// confirm asks for confirmation before a change ends guests, if the user is at a terminal. The last
-// argument is the set of guests that the user has already agreed to end, so that a retry asks only
-// about additional guests.
+// confirm prompts the user if a change would end guests and the input is a terminal. The last
+// argument contains the guests that the user has already agreed to end. A retry therefore prompts
+// only if it would end additional guests.
 func (m *contractCommand) confirm(ctx context.Context, d *client.Deployment, changed []string, confirmed sets.Set[string]) error {
 	if !m.endsGuests() || m.yes || m.dryRun != "none" || !isTerminal(m.In) {
 		return nil

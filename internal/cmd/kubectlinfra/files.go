@@ -33,9 +33,9 @@ func isLine(want string) func(string) bool {
 	return func(line string) bool { return strings.TrimSpace(line) == want }
 }
 
-// editLines changes a user's file, and creates the file if necessary. It keeps the file's mode and
-// any symbolic link to the file, and does not replace a read-only file. The lines that are passed
-// to edit() include their line breaks.
+// editLines changes a user's file, and creates the file if necessary. It preserves the file's mode
+// and any symbolic link to the file. It never replaces a read-only file. The callback receives each
+// line with its line break.
 func editLines(path string, edit func([]string) []string) error {
 	old, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

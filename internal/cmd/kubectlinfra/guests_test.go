@@ -15,8 +15,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// TestGuests checks that a requested contract gets a guest that OpenSSH's programs can reach, that
-// a job's log and exit code are stored, and that deleting the deployment ends its guests.
+// TestGuests checks the lifecycle of guests. A requested contract must get a guest, and OpenSSH's
+// programs must be able to reach that guest. A job's log and exit code must be stored. Deleting the
+// deployment must end its guests.
 func TestGuests(t *testing.T) {
 	t.Parallel()
 	p := plugin{testdev.Start(t, testdev.Options{Controller: true, Guests: testguest.Program(t)})}

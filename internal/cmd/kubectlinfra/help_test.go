@@ -69,8 +69,8 @@ func TestOAuthClientAcceptsBothNamesOfTheKeyFlag(t *testing.T) {
 	require.Equal(t, current, runOffline(t, "oauth-client", id, "--client-key", key))
 }
 
-// The flag --client-key can be either the OAuth key or the TLS key. Each case names key files that
-// do not exist, so the error message shows which of the two keys the plugin tried to read.
+// The flag --client-key can specify either the OAuth key or the TLS key. The key files in these
+// cases do not exist. The error message therefore shows which key the plugin tried to read.
 func TestLoginClientKey(t *testing.T) {
 	pds := testpds.StartDev(t, testpds.Options{Accounts: []string{"alice"}})
 	cluster := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))

@@ -53,8 +53,8 @@ func TestHostCountsDefaultsAgainstQuota(t *testing.T) {
 	}
 }
 
-// If the AtprotoRepo of an offer is deleted, the AtprotoRepo object must remain until the release
-// of the offer's last guest is confirmed.
+// Deleting an offer's AtprotoRepo must not take effect while the offer has guests. The AtprotoRepo
+// must remain until the host has confirmed the last guest's release.
 func TestHostKeepsItsAccountForItsGuests(t *testing.T) {
 	w, ctx := newHostWorld(t), t.Context()
 	w.rent()

@@ -108,9 +108,9 @@ func (f *factory) awaitGuest(ctx context.Context, s Streams, d *client.Deploymen
 	return c.Deployment(ctx, d.Target)
 }
 
-// printLiveLog prints the log from the guest. A guest that runs a job can power off before or
-// during the connection. In that case, the rest of the output comes from the stored log of the
-// named ComputeContract.
+// printLiveLog prints the log from the guest. A job's guest can power off before or during the
+// connection. In that case, printLiveLog reads the remaining output from the log that is stored for
+// the named ComputeContract.
 func printLiveLog(ctx context.Context, c *client.Client, s Streams, g client.GuestRef, name string, follow bool) error {
 	printed, live := &prefix{}, s
 	live.Out = io.MultiWriter(s.Out, printed)
@@ -127,9 +127,10 @@ func printLiveLog(ctx context.Context, c *client.Client, s Streams, g client.Gue
 	return err
 }
 
-// prefix is a writer that keeps the first bytes of a stream. printLiveLog uses it to check that the
-// stored log starts with the bytes that were already printed. The writer keeps up to maxStoredLog+1
-// bytes, so this check fails if the stream was longer than any stored log can be.
+// prefix is a writer that keeps the first bytes of a stream. The function printLiveLog records its
+// output in a prefix, and checks that the stored log starts with those bytes. The writer keeps up
+// to maxStoredLog+1 bytes. The extra byte makes the check fail if the output was too long for a
+// stored log.
 type prefix struct{ bytes []byte }
 
 // Write implements io.Writer.

@@ -20,8 +20,8 @@ import (
 func TestMain(m *testing.M) {
 	testguest.RunAgent()
 	runPlugin()
-	// Most tests spend their time waiting for a server or a guest, so more tests than cores can run
-	// at once. The -parallel flag overrides this value.
+	// Run more tests in parallel than there are cores, because most tests spend their time waiting
+	// for a server or a guest. The -parallel flag overrides this value.
 	if err := flag.Set("test.parallel", "8"); err != nil {
 		panic(err)
 	}

@@ -42,9 +42,9 @@ func addOAuthFlags(cmd *cobra.Command, c *oauth.Client) {
 		"If you set --client-id without this flag, --client-key names this file instead of a TLS key.")
 }
 
-// takeOAuthKey supports --client-key, which is the former name of --oauth-client-key. If the OAuth
-// client has no key yet, the value of the global --client-key flag becomes the OAuth key and is not
-// used to connect to the cluster.
+// takeOAuthKey supports --client-key as the former name of --oauth-client-key. If the OAuth client
+// has no key yet, it receives the value of the global --client-key flag. The connection to the
+// cluster then ignores that flag.
 func (f *factory) takeOAuthKey(c *oauth.Client) {
 	if c.KeyFile == "" {
 		c.KeyFile, f.overrides.AuthInfo.ClientKey = f.overrides.AuthInfo.ClientKey, ""

@@ -27,9 +27,8 @@ type offerSearch struct {
 
 	// places maps the accounts that have an AtprotoRepo to their PDSes.
 	places map[string]string
-	// dids lists the accounts to show. The first entries come from the arguments or the cluster,
-	// and the "known" field is the number of those entries. The remaining entries come from the
-	// directory.
+	// The dids field lists the accounts to show. The accounts from the arguments or the cluster
+	// come first, and the "known" field counts them. The accounts from the directory follow.
 	dids  []string
 	known int
 }

@@ -98,8 +98,8 @@ func (w *hostWorld) rent() *hostingv1alpha1.ManagedDeployment {
 }
 
 // TestHostLosesItsStore checks that a rented guest keeps its disk if the host loses the guest's
-// ManagedDeployment. It also covers a host that additionally loses its offer or its records. A
-// release must still delete the guest while the ManagedDeployment is missing.
+// ManagedDeployment. In some cases, the host also loses its offer or its records. Releasing the
+// guest must delete it even while the ManagedDeployment is missing.
 func TestHostLosesItsStore(t *testing.T) {
 	w, ctx := newHostWorld(t), t.Context()
 	d := w.rent()

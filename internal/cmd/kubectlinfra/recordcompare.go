@@ -51,8 +51,8 @@ func (p *pair) compare() ([]row, error) {
 		return nil, fmt.Errorf("%s: %w", p.Describe(), err)
 	}
 	full := defined
-	// Decode returns the fields that the kind does not define, which the server preserves. If the
-	// record is invalid, no field is treated as preserved, so every extra field is a difference.
+	// A record can contain fields that the kind does not define. The server preserves these fields,
+	// and Decode returns them. If the record is invalid, every such field counts as a difference.
 	if rest, err := mapper.Decode(p.record.Value, mapper.New()); err == nil {
 		if full, err = mapper.Encode(obj, rest); err != nil {
 			return nil, fmt.Errorf("%s: %w", p.Describe(), err)
@@ -74,8 +74,7 @@ func (p *pair) compare() ([]row, error) {
 }
 
 // rowsOf returns one row for each field in the record or the object, in sorted order. The last
-// argument contains the paths of the object's own fields. It excludes the unknown fields that the
-// server only preserves in the record.
+// argument contains the paths of the fields that the kind defines.
 func rowsOf(inRecord, inObject map[string]string, known sets.Set[string]) []row {
 	paths := sets.KeySet(inRecord).Union(sets.KeySet(inObject)).UnsortedList()
 	slices.SortFunc(paths, comparePaths)

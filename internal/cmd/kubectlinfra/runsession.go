@@ -34,9 +34,9 @@ type runSession struct {
 	progress          *progress
 	command           []string
 
-	// keep is true if the guest must not be released, because a session may still be running in it.
-	// That is the case if the session may have started, has not exited, and was not interrupted by
-	// the user.
+	// The keep field is true if a session may still be running in the guest. The guest must then
+	// not be released. A session counts as running from the moment it may have started until it
+	// exits or the user interrupts it.
 	keep bool
 }
 
@@ -50,15 +50,15 @@ const (
 	lost
 	// canceled means that the user has interrupted the session.
 	canceled
-	// The outcomes unavailable and refused both mean that no shell or command has started. The
-	// login is retried only if the outcome is unavailable.
+	// Both "unavailable" and "refused" mean that no shell or command has started. The login is
+	// retried only after "unavailable".
 	unavailable
 	refused
 )
 
-// run runs the shell or command in the deployment's guest, which must be ready. It retries a login
-// that failed before the shell or command started. After a lost connection, it reconnects only for
-// an interactive shell.
+// run starts the shell or command in the deployment's guest, which must be ready. If the login
+// fails before the shell or command starts, the login is retried. If the connection is lost later,
+// only an interactive shell is reconnected.
 func (r *runSession) run(ctx context.Context, d *client.Deployment) error {
 	interactive := len(r.command) == 0 && r.atTerminal()
 	deadline, delay := time.Now().Add(r.options.timeout), firstRetryDelay
@@ -66,7 +66,8 @@ func (r *runSession) run(ctx context.Context, d *client.Deployment) error {
 		started := time.Now()
 		how, err := r.connect(ctx, d)
 		// Keep the guest if the user's terminal is gone, even if the shell has exited. Closing a
-		// terminal can make the shell exit, and a desktop sends SIGTERM when it shuts down.
+		// terminal can make the shell exit. SIGTERM also counts as a lost terminal, because a
+		// desktop sends that signal during shutdown.
 		detached := canceledBy(ctx, syscall.SIGHUP) || interactive && (!r.atTerminal() || canceledBy(ctx, syscall.SIGTERM))
 		switch {
 		case how == refused || how == unavailable:

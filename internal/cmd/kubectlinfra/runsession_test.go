@@ -34,8 +34,8 @@ type runProcess struct {
 	terminal *os.File // nil if there is a command
 }
 
-// startRun starts `kubectl infra run` with a command. Without a command, it starts a shell in a
-// terminal. setup is shell code that runs before the plugin.
+// startRun starts `kubectl infra run` with the given command. If there is no command, it starts a
+// shell in a terminal. The setup argument is shell code that runs before the plugin starts.
 func (p plugin) startRun(t *testing.T, setup string, command ...string) *runProcess {
 	t.Helper()
 	self, err := os.Executable()

@@ -13,9 +13,9 @@ type signalError struct{ signal os.Signal }
 
 func (e signalError) Error() string { return "received the signal " + e.signal.String() }
 
-// SignalContext returns a context for [Run]. SIGINT, SIGTERM and SIGHUP cancel the context. The
-// context's cause identifies the signal, because `kubectl infra run` releases its guest after
-// Ctrl-C but not after a hangup.
+// SignalContext returns a context for [Run]. SIGINT, SIGTERM and SIGHUP cancel the context, and the
+// context's cause identifies the signal. The command `kubectl infra run` needs the cause, because
+// it releases its guest after Ctrl-C but not after a hangup.
 func SignalContext(parent context.Context) (ctx context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(parent)
 	signals := make(chan os.Signal, 1)

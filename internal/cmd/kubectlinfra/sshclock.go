@@ -17,9 +17,9 @@ import (
 // explainTimeout limits the diagnostic login, which delays the error message.
 const explainTimeout = 3 * time.Second
 
-// explain adds an explanation to the error of an OpenSSH login that failed because of a wrong
-// clock. OpenSSH prints only "Permission denied", so this method logs in again with the guest
-// agent's own client, which receives the guest's time.
+// explain extends the error of a failed OpenSSH login if a wrong clock caused the failure. OpenSSH
+// prints only "Permission denied". This method therefore logs in again with the guest agent's own
+// client, which receives the guest's time.
 func (l *sshLogin) explain(ctx context.Context, failure error) error {
 	result, ok := errors.AsType[*exit](failure)
 	// Do not diagnose a failure that occurs more than a minute after the certificate was issued. A

@@ -93,9 +93,9 @@ func sshConfigPath(file string) (string, error) {
 	return file, checkConfigurable(file)
 }
 
-// pluginPath returns the path of this program. It prefers the path that is found through $PATH.
-// With a package manager, that path is a symbolic link that stays the same after an upgrade,
-// whereas the link's target changes with every version.
+// pluginPath returns the path of this program, preferably as found through $PATH. Package managers
+// put a symbolic link on $PATH. The link's path stays the same after an upgrade, whereas its target
+// changes with every version.
 func pluginPath() (string, error) {
 	self, err := os.Executable()
 	if err != nil {

@@ -54,8 +54,8 @@ func newWorkstation(t *testing.T) *workstation {
 		program, err := exec.LookPath(name)
 		require.NoError(t, err)
 		script := fmt.Sprintf("#!/bin/sh\nexec %s -F \"$HOME/.ssh/config\" \"$@\"\n", shellQuote(program))
-		// A child process writes the script. If this process wrote it, a process that a parallel
-		// test forks could inherit the open file. Linux refuses to execute a file that is open for
+		// Write the script from a child process. If this process opened the file, a parallel test
+		// could fork and inherit the descriptor. Linux refuses to execute a file that is open for
 		// writing.
 		write := exec.Command("sh", "-c", `printf %s "$1" >"$0" && chmod +x "$0"`, filepath.Join(bin, name), script)
 		require.NoError(t, write.Run())
@@ -192,9 +192,9 @@ func TestOrdinaryTools(t *testing.T) {
 		assert.Equal(t, "worker\n", w.run(t, "ssh job.nightly.batch.ephemeral-infra hostname"))
 	})
 	t.Run("another host key is refused", func(t *testing.T) {
-		// Send a connection for the guest "front" to the wrong guest, by overriding its port with
-		// the port of the previous test's guest. The override works because ssh uses the first
-		// value that it gets for a setting.
+		// Send a connection for the guest "front" to the wrong guest, by passing the port of the
+		// previous test's guest. This port overrides the configured port, because ssh uses the
+		// first value of each setting.
 		port := strings.TrimSpace(w.run(t, "ssh -TG job.nightly.batch.ephemeral-infra | sed -n 's/^port //p'"))
 		w.fails(t, 255, "Host key verification failed", `ssh -p "$1" front.web.infra true`, port)
 	})

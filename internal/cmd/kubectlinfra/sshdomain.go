@@ -17,9 +17,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
-// ephemeralPrefix is prepended to the domain in the host name of an EphemeralInfra's guest. The
-// prefix is not a separate DNS label. The name of an Infra can contain dots, so a separate label
-// could be mistaken for the end of an Infra's name.
+// ephemeralPrefix marks a host name as belonging to an EphemeralInfra's guest. It is prepended to
+// the domain without a dot. A separate DNS label could be mistaken for the end of an Infra's name,
+// because such names can contain dots.
 const ephemeralPrefix = "ephemeral-"
 
 // domainConfig is the format string for a domain's OpenSSH configuration. Its arguments are the
@@ -49,8 +49,8 @@ func (d sshDomain) guestsDir() string  { return filepath.Join(d.dir, "guests") }
 // includeLine returns the line that includes the domain in the user's configuration.
 func (d sshDomain) includeLine() string { return "Include " + includePattern(d.dir, "config") }
 
-// locked calls the given function while holding a lock, so that no other process changes the files
-// of this domain or of another domain in the same parent directory.
+// locked calls the given function while holding a lock. The lock is shared by all domains in the
+// same parent directory. It prevents other processes from changing the files of those domains.
 func (d sshDomain) locked(do func() error) error {
 	lock, err := os.OpenFile(filepath.Join(filepath.Dir(d.dir), ".lock"), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {

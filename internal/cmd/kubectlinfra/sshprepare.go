@@ -98,10 +98,10 @@ func (d sshDomain) parseHost(host string) (t client.Target, contract string, err
 	return t, contract, nil
 }
 
-// writeGuest writes a guest's files while other ssh processes may be reading them. Each file is
-// replaced atomically. In addition, each guest's certificate and host keys have their own file
-// names. If a guest is replaced after a process has read its settings, that process therefore never
-// gets the new guest's keys.
+// writeGuest writes a guest's files. Other ssh processes may be reading the files, so each file is
+// replaced atomically. The guest itself may also be replaced after an ssh process has read its
+// settings. That process never gets the new guest's keys, because each guest's certificate and host
+// keys have unique file names.
 func (d sshDomain) writeGuest(host string, a *client.SSHAccess) error {
 	knownHosts := a.KnownHosts(host)
 	prefix := d.guestPath(knownHosts)
@@ -120,9 +120,9 @@ func (d sshDomain) guestPath(id []byte) string {
 	return filepath.Join(d.guestsDir(), hex.EncodeToString(sum[:16]))
 }
 
-// prune deletes the files of guests that have not been used recently, because ssh parses the
-// settings of all guests for every connection. It ignores errors, because a failed cleanup must not
-// prevent a login. The next login tries again.
+// prune deletes the files of guests that have not been used recently. These files slow ssh down,
+// because it parses the settings of all guests for every connection. Errors are ignored, because a
+// failed cleanup must not prevent a login. The next login retries the cleanup.
 func (d sshDomain) prune() {
 	entries, _ := os.ReadDir(d.guestsDir())
 	for _, e := range entries {

@@ -89,10 +89,10 @@ func (s *guestSource) connect(f *factory) (deployments, contracts *client.Client
 	return deployments, contracts, err
 }
 
-// connect returns a client that uses the context's current credentials with the pinned URL. The
-// path in the context's URL may have changed since the context was pinned, because kcp's plugin
-// switches workspaces by changing that path. If the host has changed too, the credentials belong to
-// another server and must not be sent to the pinned server.
+// connect returns a client for the pinned URL with the context's current credentials. The context's
+// current URL may have a different path, because kcp's plugin switches workspaces by changing the
+// path. A different host is an error. The credentials then belong to another server, and must not
+// be sent to the pinned server.
 func (p pinnedContext) connect(f *factory) (*client.Client, error) {
 	rules := &clientcmd.ClientConfigLoadingRules{Precedence: p.Kubeconfigs}
 	config, err := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &p.Overrides).ClientConfig()

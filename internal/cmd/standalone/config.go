@@ -55,13 +55,12 @@ type Offer struct {
 	Relay                  *Relay                   `json:"relay,omitempty"`
 }
 
-// pinnedDefault is the prefix of a URL of the default image. The setup command of this program's
-// first published version wrote that URL to the configuration file.
+// pinnedDefault is the prefix of the default image's URL in the first published version of this
+// program. In that version, the setup command wrote the URL to the configuration file.
 const pinnedDefault = "https://cloud.debian.org/images/cloud/trixie/20261103-2651/debian-13-genericcloud-amd64-20261103-2651.qcow2#"
 
-// images returns the offered images. An image that has the default image's name and no custom
-// source gets the source of the current default image. Upgrading this program therefore also
-// upgrades that image.
+// images returns the offered images. If an image has the default image's name and no custom source,
+// it uses the current default source. Upgrading this program therefore also upgrades that image.
 func (o *Offer) images(standard hosting.OfferedImage) []hosting.OfferedImage {
 	images := slices.Clone(o.Images)
 	for i, image := range images {

@@ -72,8 +72,8 @@ func (o *loginOptions) login(cmd *cobra.Command, c *Config) (map[string][]byte, 
 	return map[string][]byte{credentials.IdentifierKey: []byte(c.Account), credentials.PasswordKey: []byte(password)}, err
 }
 
-// password reads the password from the password file, from the terminal without echoing it, or from
-// the first line of the given reader.
+// password reads the password from one of three sources: the password file, the terminal, or the
+// first line of the given reader. Input from the terminal is not echoed.
 func (o *loginOptions) password(ctx context.Context, in io.Reader, prompt io.Writer) (string, error) {
 	read := func() ([]byte, error) { return bufio.NewReader(in).ReadBytes('\n') }
 	if f, ok := in.(*os.File); o.passwordFile != "" {

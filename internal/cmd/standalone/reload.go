@@ -35,8 +35,8 @@ func (r *reloader) run(ctx context.Context, running installation.Running) {
 	wasEmpty := false
 	wait.UntilWithContext(ctx, func(ctx context.Context) {
 		data, _ := os.ReadFile(r.path) // a missing file is reported as empty
-		// The file can be empty briefly while an editor replaces it, so an empty file counts only
-		// if two checks in a row find it empty.
+		// The file can be empty briefly while an editor replaces it. An empty file is therefore
+		// ignored unless the previous check also found it empty.
 		replacing := len(data) == 0 && !wasEmpty
 		if wasEmpty = len(data) == 0; replacing || r.seen != nil && bytes.Equal(data, r.seen) {
 			return

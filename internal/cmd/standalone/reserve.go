@@ -52,8 +52,8 @@ func (r *reserve) run(ctx context.Context, running installation.Running) {
 }
 
 // adjust frees or restores the reserved space. If the disk fills up while the service runs, adjust
-// frees only half of the reserve. The other half is kept for the next startup, because the store
-// cannot open without free space, and other programs may have used up the first half by that time.
+// frees only half of the reserve. It keeps the other half for the next startup, because the store
+// needs free space to open. By then, other programs may have used up the first half.
 //
 // There is no reserve on a file system that cannot preallocate space.
 func (r *reserve) adjust(ctx context.Context, starting bool) {

@@ -95,8 +95,8 @@ func notifyReady(ctx context.Context, socket string) error {
 	return errors.Join(err, conn.Close())
 }
 
-// checkNoRentedGuests returns an error if the installation currently rents guests. Without the
-// requester's heartbeats, the hosts would delete those guests.
+// checkNoRentedGuests returns an error if the installation currently rents guests. If the service
+// ran without a requester, it would send no heartbeats, and the hosts would delete those guests.
 func checkNoRentedGuests(ctx context.Context, server *rest.Config) error {
 	client, err := typed.NewForConfig(server)
 	if err != nil {
@@ -146,9 +146,9 @@ func (c *Config) components() (installation.Components, error) {
 	return components, nil
 }
 
-// configureRepo sets the AtprotoRepo fields that depend on the configuration. A service that only
-// offers guests does not show the account's deployments as objects, and does not request guests for
-// them. Another installation of the same account may be responsible for those deployments.
+// configureRepo sets the AtprotoRepo fields that depend on the configuration. If the service only
+// offers guests, it does not show the account's deployments as objects or request their guests.
+// Another installation of the same account may be responsible for those deployments.
 func (c *Config) configureRepo(spec *v1alpha1.AtprotoRepoSpec) {
 	installation.ReplaceFirehose(spec)
 	requests := c.Request != nil

@@ -114,8 +114,9 @@ func TestVouches(t *testing.T) {
 	_, err := m.hosting.ComputeOffers().Patch(t.Context(), name, types.MergePatchType, []byte(`{"spec":{"requesters":["vouched"]}}`), metav1.PatchOptions{})
 	require.NoError(t, err)
 
-	// The Infra "any" names no bidder, so it needs the requester to vouch for the bidder. The Infra
-	// "named" only needs the bidder to vouch for the requester.
+	// The Infra named "any" lists no bidder, so it gets a guest only if the requester vouches for
+	// the bidder. The Infra named "named" lists the bidder. It gets a guest as soon as the bidder
+	// vouches for the requester.
 	m.request("any", nil)
 	m.request("named", func(s *v1alpha1.InfraSpec) { s.Contracts[0].BidderDIDs = []string{m.did()} })
 	m.awaitTree("any", "no bidders are allowed")

@@ -72,9 +72,9 @@ func withEtcd(ctx context.Context, dir string, do func(*clientv3.Client) error) 
 	return errors.Join(err, etcd.Close())
 }
 
-// dumpStore returns the store's keys and values at one revision, with the common prefix removed
-// from the keys. It omits the keys that would be wrong after a restore: locks, unfinished writes
-// and sessions. A restored session would be useless, because a session's tokens work only once.
+// dumpStore returns the store's keys and values at one revision. It strips the common prefix from
+// the keys. It omits locks, unfinished writes and sessions, because they would be invalid after a
+// restore. For example, a session's tokens work only once.
 func dumpStore(ctx context.Context, client *clientv3.Client) (map[string][]byte, error) {
 	keys, revision := map[string][]byte{}, int64(0)
 	for next := storePrefix; ; {

@@ -6,8 +6,7 @@ import (
 )
 
 // These constants limit the backoff while a requester's repository cannot be read. The maximum can
-// be long, because retries are not the only way to detect a recovery. An event from the repository
-// also shows that the repository has recovered.
+// be long, because the bidder also detects a recovery when an event arrives from the repository.
 const retryFirst, retryLast = 100 * time.Millisecond, time.Hour
 
 // outageBackoff computes retry times from the duration of each key's outage.

@@ -42,8 +42,8 @@ type Config struct {
 	// Warnings maps the name of each provider in this process to its warning. The warnings become
 	// conditions of the offers.
 	Warnings map[string]Warning
-	// Unreachable, if set, returns the reason why requesters cannot reach this host's guests, or
-	// nil if they can. No offer places bids while the result is not nil. Call Controller.Refresh
+	// Unreachable is optional. It returns a warning if requesters cannot reach this host's guests,
+	// and nil otherwise. While it returns a warning, no offer places bids. Call Controller.Refresh
 	// when the result changes.
 	Unreachable func() *Warning
 }
@@ -163,9 +163,9 @@ func isRelevantUpdate(was, is any) bool {
 			before.Status.ObservedGeneration != d.Status.ObservedGeneration || !equality.Semantic.DeepEqual(before.Status.Guests, d.Status.Guests))
 }
 
-// The added method handles a new offer or deployment. If no hosting controller has started to
-// provision a new deployment, only the offer is enqueued, so that the offer's guest count is
-// updated.
+// The method "added" handles a new offer or deployment. If provisioning of the deployment has not
+// started yet, only the offer's guest count needs an update. In that case, the method enqueues only
+// the offer.
 func (c *Controller) added(o any) {
 	if d, ok := o.(*v1alpha1.ManagedDeployment); ok && isNew(d) && !awaitsLedger(d) && d.DeletionTimestamp == nil && d.Labels[v1alpha1.LabelOffer] != "" {
 		c.runner.Queue.AddWithin(Key{Workspace: framework.WorkspaceOf(d), Offer: d.Labels[v1alpha1.LabelOffer]}, countWithin)

@@ -10,8 +10,8 @@ import (
 )
 
 // maxOpenAge is how long the bidder keeps a bid while the requester's repository cannot be read.
-// The same limit applies to a claim that has no guest yet. It is longer than every requester's
-// timeout.
+// The same limit applies to a claim that has no guest yet. The limit is longer than every
+// requester's timeout.
 const maxOpenAge = 48 * time.Hour
 
 // Decide returns the next action for a request.
@@ -29,8 +29,8 @@ func Decide(s *Observed) Decision {
 	return n
 }
 
-// decide chooses the action. Cases that depend only on the bidder's records and the deployment come
-// first, so that they work while the requester is unreachable.
+// decide chooses the next action. It first checks the cases that need only the bidder's records and
+// the deployment. These cases therefore work even while the requester is unreachable.
 func (s *Observed) decide() Decision {
 	r, d := s.Receipt, s.Deployment
 	switch {
@@ -86,8 +86,8 @@ func (s *Observed) decideByAward() Decision {
 	return s.bid()
 }
 
-// run updates the receipt of an existing guest. Once the receipt is up to date, run deletes the
-// guest if the guest has failed or the time of a drain has come. The result is nil if the next step
+// The run method updates the receipt of an existing guest. Once the receipt is current, the method
+// deletes the guest if the guest has failed or a drain is due. The result is nil if the next step
 // depends on the requester's records.
 func (s *Observed) run() *Decision {
 	r, drain := s.Receipt.Value, s.drain()
@@ -106,10 +106,10 @@ func (s *Observed) run() *Decision {
 // claimant returns the identifier of this installation in claims, which is the offer's UID.
 func claimant(o *v1alpha1.ComputeOffer) string { return string(o.UID) }
 
-// decideForeignClaim handles a request that another installation of the same account has claimed.
-// Normally, this installation has no guest for such a request. It can have one if it claimed the
-// request too, and a restore from a backup then lost that claim. The requester may be using that
-// guest.
+// decideForeignClaim handles a request that was claimed by another installation of the same
+// account. Normally, this installation has no guest for such a request. However, this installation
+// may have claimed the request too, and then lost its claim in a restore from a backup. In that
+// case it can have a guest, and the requester may be using that guest.
 func (s *Observed) decideForeignClaim() Decision {
 	switch {
 	case s.Deployment == nil && s.predatesOffer():
@@ -174,8 +174,8 @@ func (s *Observed) bid() Decision {
 	return Decision{Bid: &socialweb.MarketBid{Rfp: &h.RFP.Ref, Price: priceOf(s.Offer), CreatedAt: s.stamp(), Undeletes: h.RFP.Value.Undeletes}}
 }
 
-// claim claims an award for this bidder's bid. The guest is created only after the claim is persisted
-// and the award has been read again.
+// claim returns a decision to claim the award that accepts this bidder's bid. The bidder creates
+// the guest only after it has persisted the claim and read the award again.
 func (s *Observed) claim() Decision {
 	h := s.Remote
 	switch {

@@ -164,7 +164,7 @@ func broken(d *v1alpha1.ManagedDeploymentStatus) {
 }
 
 // If a requester's heartbeat is missing, the bidder does not delete the guest at once. The bidder
-// must first publish a notice, and observe for a day that the heartbeat stays missing.
+// must first publish a notice. It must also see the heartbeat stay missing for a day.
 func TestMissingHeartbeatDeletesAGuestOnlyAfterNotice(t *testing.T) {
 	for name, c := range map[string]struct {
 		change  func(*Observed)

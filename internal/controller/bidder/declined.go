@@ -66,8 +66,9 @@ func (t *declinedRequests) changed(k Key) []Key {
 	return t.lockedOf(k).take()
 }
 
-// observe returns the declined requests to enqueue if a bid may have become possible. That is the
-// case if the offer has a new generation, one of its guests is gone, or its provider has recovered.
+// observe checks whether a bid may have become possible, and if so, returns the declined requests
+// to enqueue. A bid may become possible when the offer's generation changes, a guest disappears, or
+// the provider recovers.
 func (t *declinedRequests) observe(k Key, o *v1alpha1.ComputeOffer, guests []*v1alpha1.ManagedDeployment) []Key {
 	t.mu.Lock()
 	defer t.mu.Unlock()

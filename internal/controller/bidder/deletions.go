@@ -31,9 +31,9 @@ type deletions struct {
 }
 
 type deletion struct {
-	// The field named "last" holds the first version of the deployment that was seen with a
-	// deletion timestamp. Later versions update only status.keptUntil, which the hosting controller
-	// sets at the end of the deletion.
+	// The "last" field holds the deployment as it was first seen with a deletion timestamp. Only
+	// status.keptUntil is copied from later versions. The hosting controller sets status.keptUntil
+	// at the end of the deletion.
 	last     *v1alpha1.ManagedDeployment
 	released bool
 }
@@ -55,9 +55,8 @@ func (d *deletions) add(k Key, deployment *v1alpha1.ManagedDeployment, byRelease
 	d.of[k] = deletion{last, was.released || byRelease}
 }
 
-// DeploymentChanged must be called with each version of a request's deployment that a watch
-// delivers, including the final version. This is necessary because a reconcile can miss the
-// versions that exist only during the deletion.
+// DeploymentChanged must be called for every watch event of a request's deployment, including the
+// final event. A reconcile alone could miss the versions that exist only during the deletion.
 func (r *Reconciler) DeploymentChanged(k Key, d *v1alpha1.ManagedDeployment) {
 	if d.DeletionTimestamp != nil {
 		r.deletions.add(k, d, false)

@@ -80,9 +80,9 @@ func failureReason(d *v1alpha1.ManagedDeployment, held bool) string {
 	return why + " (" + causes[code] + ")"
 }
 
-// startDeadline returns the time at which the bidder gives up on a guest that keeps failing to
-// start. Giving up lets the requester try another host. It returns the zero time if the guest is
-// not failing, or if the guest's disk may contain data.
+// startDeadline returns the time at which the bidder gives up if a guest keeps failing to start.
+// The requester can then try another host. The result is the zero time if the guest is not failing,
+// or if its disk may contain data.
 func (s *Observed) startDeadline() time.Time {
 	d := s.Deployment
 	if d == nil || s.Receipt == nil || s.Receipt.Value.State != market.ReceiptClaimed || s.mayHoldData(d) || d.DeletionTimestamp != nil ||
@@ -106,8 +106,9 @@ func isolationOf(d *v1alpha1.ManagedDeployment) Warning {
 	return Warning{}
 }
 
-// setIsolated sets the Isolated condition of an offer. If the provider runs in another process, its
-// warning is not available directly, and is read from the status of the offer's guests.
+// setIsolated sets the Isolated condition of an offer. If the provider runs in another process, the
+// bidder cannot get the provider's warning directly. It then reads the warning from the status of
+// the offer's guests.
 func (r *Environment) setIsolated(k Key, o *v1alpha1.ComputeOffer, s *v1alpha1.ComputeOfferStatus) {
 	w, from := r.Warnings[o.Spec.Provider], ""
 	if w.Reason == "" {

@@ -27,8 +27,9 @@ type gcSchedule struct {
 
 type gcEntry struct {
 	generation int64
-	// The fields "keeps" and "unavailable" hold the parts of the offer's status that the offering
-	// record depends on. If either value changes, the garbage collection is due immediately.
+	// The offering record depends on two values from the offer's status. The fields "keeps" and
+	// "unavailable" store these values. If either value changes, the garbage collection is due
+	// immediately.
 	keeps       bool
 	unavailable string
 	due         time.Time
@@ -71,8 +72,8 @@ func (r *offerReconciler) collectGarbage(ctx context.Context, k Key, own market.
 	if err != nil {
 		return 0, err
 	}
-	// Enqueue the request of every guest too. A restore from a backup may have lost a guest's
-	// receipt. No event arrives for such a guest, and the loops below do not find the guest either.
+	// Also enqueue each guest's request, because a restore from a backup may have lost the guest's
+	// receipt. Such a guest causes no event, and the loops below would miss it.
 	for _, d := range r.API.Guests(k) {
 		if did, key := market.SplitURI(d.Annotations[market.AnnotationRFP]); did != "" && receipts[d.Name] == nil {
 			r.Enqueue(Key{k.Workspace, k.Offer, did, key.RKey})

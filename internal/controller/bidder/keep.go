@@ -53,10 +53,9 @@ func (s *Observed) period(d *v1alpha1.ManagedDeployment) (seconds int64, known b
 	case d.Annotations[v1alpha1.AnnotationRebuild] != "":
 		return 0, false
 	}
-	// An earlier version of the bidder created the guest and recorded no period, so use the offer's
-	// current period. If the offer's period is 0, report the period as unknown instead of 0. The
-	// guest may run on an undeleted disk, which must be kept for as long as was originally
-	// promised.
+	// This guest has no recorded period, because an earlier version of the bidder created it. Use
+	// the offer's current period, but treat 0 as unknown. The guest may run on a disk that was
+	// restored by an undelete. Such a disk must be kept for the originally promised period.
 	offered := int64(ptr.Deref(s.Offer.Spec.KeepEndedSeconds, 0))
 	return offered, offered > 0
 }
@@ -85,8 +84,8 @@ func (s *Observed) end(factor int64) Decision {
 	return Decision{Delete: true, KeepSeconds: &seconds}
 }
 
-// endFinished returns a decision to delete the deployment of a guest that nobody can use anymore.
-// The disk is kept for its retention period, unless it was never handed over to the requester.
+// endFinished returns a decision to delete a deployment whose guest is no longer usable. If the
+// disk was ever handed over to the requester, it is kept for its retention period.
 func (s *Observed) endFinished() Decision {
 	if s.mayHoldData(s.Deployment) {
 		return s.end(1)
@@ -94,7 +93,7 @@ func (s *Observed) endFinished() Decision {
 	return s.end(0)
 }
 
-// keptUntil returns the time until which the disk of the request's ended guest is kept. It returns
+// keptUntil returns the time at which the retention period ends for the guest's disk. It returns
 // the zero time if the disk is not kept.
 func (s *Observed) keptUntil() time.Time {
 	d := cmp.Or(s.Deployment, s.LastDeployment)
@@ -139,8 +138,9 @@ func (s *Observed) describeKept(r *socialweb.MarketReceipt) {
 	r.KeptUntil, r.Disk = new(until.UTC().Format(time.RFC3339)), &disk
 }
 
-// describePeriod adds the disk's retention period to a held receipt. It adds nothing for a guest
-// that an earlier version created, so that the guest's receipt is not rewritten.
+// describePeriod adds the disk's retention period to a receipt in the "held" state. It adds nothing
+// if an earlier version of the bidder created the guest. This avoids rewriting the receipts of such
+// guests.
 func (s *Observed) describePeriod(r *socialweb.MarketReceipt) {
 	d := s.Deployment
 	if seconds := d.Spec.KeepSeconds; seconds != nil && (*seconds == 0 || canKeep(s.Offer, d.Spec.Provider)) {

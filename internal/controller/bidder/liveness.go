@@ -60,8 +60,8 @@ func (e *livenessTracker) requestsOf(requester Key) (requests []Key) {
 	return requests
 }
 
-// heartbeatChanged enqueues the requests for one offer and requester that have a liveness problem.
-// A new heartbeat may cancel the notice that their guests will be deleted.
+// heartbeatChanged enqueues each request that has a liveness problem and belongs to the given offer
+// and requester. A new heartbeat may cancel the announced deletion of the request's guest.
 func (r *Reconciler) heartbeatChanged(requester Key) {
 	r.enqueueAll(r.requestReconciler.liveness.requestsOf(requester))
 }
@@ -72,9 +72,9 @@ func (e *livenessTracker) forget(k Key) {
 	delete(e.streaks, k)
 }
 
-// cancelNotices removes the pending notices of deletion from the receipts. It is called after the
-// bidder has been down, because the bidder cannot know whether a requester was absent during that
-// downtime. A requester that is still absent gets a new notice.
+// cancelNotices removes the pending deletion notices from the receipts. It is called after the
+// bidder has been down. The bidder cannot know whether a requester was absent during that downtime.
+// If a requester is still absent, it gets a new notice.
 func (r *offerReconciler) cancelNotices(ctx context.Context, o *v1alpha1.ComputeOffer, did string, own market.Own) error {
 	receipts, err := own.List(ctx, lexicons.MarketReceipt)
 	if err != nil {

@@ -11,9 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testsleep"
 )
 
-// If reading the requester's repository fails, times out or finds no records, the bidder does not
-// treat that as a release. It deletes the guest only after the offer's keepUnreachableSeconds have
-// passed.
+// A read of the requester's repository can fail, time out or find no records. The bidder treats
+// none of these results as a release. It deletes the guest only after the offer's
+// keepUnreachableSeconds have passed.
 func TestUnreadableRequesterKeepsItsGuest(t *testing.T) {
 	for name, readErr := range map[string]error{"error": errUnavailable, "timeout": context.DeadlineExceeded, "empty repository": nil} {
 		t.Run(name, func(t *testing.T) {

@@ -20,8 +20,9 @@ type Observed struct {
 	Receipt *Record[socialweb.MarketReceipt]
 	// Deployment is the deployment for the award, or nil.
 	Deployment *v1alpha1.ManagedDeployment
-	// Unlinked is set if a deployment has the request's name but belongs to no offer, because an
-	// operator has recreated it. In that case, the Deployment field is nil.
+	// Unlinked is set if a deployment is named after the request but belongs to no offer. This
+	// happens when an operator has recreated the deployment. In that case, the Deployment field is
+	// nil.
 	Unlinked *v1alpha1.ManagedDeployment
 	// Deleted is true if this process has seen the deployment being deleted. Released is true if
 	// this process deleted the deployment because the award was released.
@@ -40,16 +41,16 @@ type Observed struct {
 
 // RequesterState holds the requester's records for one request.
 type RequesterState struct {
-	// Err is set if the requester's repository cannot be read. If Err is nil, a read that returned
-	// nil proves that the record does not exist.
+	// Err is set if the requester's repository cannot be read. If Err is nil, then a nil record
+	// proves that the record does not exist.
 	Err   error
 	RFP   *Record[socialweb.MarketRfp]
 	Award *Record[socialweb.MarketAward]
 	// Heartbeat is the heartbeat record of the installation that holds the award. It is read only
 	// if a guest exists.
 	Heartbeat *Record[socialweb.MarketRequester]
-	// Since is the time at which the current liveness problem was first observed. If the host has
-	// woken from sleep since then, it is the time of the wake-up. It is valid only if
+	// Since is the time at which the current liveness problem was first observed. If the host woke
+	// from sleep later, Since is the time of the wake-up instead. The field is valid only if
 	// tracksLiveness returns true.
 	Since time.Time
 	// Disk is the kept disk that the rfp asks to undelete. It is nil if this installation has no

@@ -134,8 +134,8 @@ func (r *offerReconciler) sync(ctx context.Context, k Key, o *v1alpha1.ComputeOf
 }
 
 // syncPublished publishes an active offer, and deletes its expired records if a garbage collection
-// is due. The waits argument is the name of a deployment that no provider has picked up, or is
-// empty.
+// is due. If a deployment is still waiting for a provider, the "waits" argument contains the
+// deployment's name.
 func (r *offerReconciler) syncPublished(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, did string, own market.Own, waits string) (requeueAt time.Time, err error) {
 	now, ref := r.Clock.Now(), o.Status.Offering
 	due, collected := r.gc.due(k, o), false
@@ -145,9 +145,9 @@ func (r *offerReconciler) syncPublished(ctx context.Context, k Key, o *v1alpha1.
 			return time.Time{}, err
 		}
 		ref = &v1alpha1.RecordReference{URI: published.Uri, CID: published.Cid}
-		// The garbage collection enqueues requests, but requests are ignored until the cached offer
-		// has status.did. Postpone the garbage collection if that field is still empty. The status
-		// update that sets the field enqueues the offer again.
+		// Postpone the garbage collection while the cached offer has no status.did. The collection
+		// enqueues requests, and those requests would be ignored. Setting status.did enqueues the
+		// offer again.
 		if due, collected = now.Add(gcInterval), o.Status.DID != ""; collected {
 			if _, err := r.collectGarbage(ctx, k, own); err != nil {
 				return time.Time{}, err
@@ -164,8 +164,8 @@ func (r *offerReconciler) syncPublished(ctx context.Context, k Key, o *v1alpha1.
 	return due.Round(0), err // the offering also ages during sleep
 }
 
-// followed returns the accounts whose events an offer needs: the accounts that it admits, and the
-// accounts that still have guests to release.
+// followed returns the accounts that the bidder must watch for an offer. These are the accounts
+// that may rent, and the accounts that still have guests to release.
 func (r *Environment) followed(k Key, o *v1alpha1.ComputeOffer) []string {
 	dids := slices.DeleteFunc(r.requesters(o), func(did string) bool { return did == market.Vouched })
 	if r.NamedOnly || !slices.Contains(dids, Anyone) {
@@ -177,9 +177,9 @@ func (r *Environment) followed(k Key, o *v1alpha1.ComputeOffer) []string {
 	return slices.Compact(dids)
 }
 
-// conflictingOffer returns another offer of the same account that takes precedence over o, or nil.
-// Only one offer can be active, because an account has only one offering record and one bid per
-// request.
+// conflictingOffer returns another offer that uses the same account and takes precedence over o. It
+// returns nil if there is none. Only one offer can be active, because an account has only one
+// offering record and one bid per request.
 func (r *offerReconciler) conflictingOffer(k Key, o *v1alpha1.ComputeOffer) *v1alpha1.ComputeOffer {
 	if len(r.API.Guests(k)) > 0 {
 		return nil // an offer with guests never yields
@@ -278,8 +278,8 @@ func offering(o *v1alpha1.ComputeOffer) *socialweb.MarketOffering {
 	return v
 }
 
-// finalize removes the offering record and the finalizer of a deleted offer, once the offer has no
-// guests, claims or open bids.
+// finalize deletes the offering record of a deleted offer, and removes the offer's finalizer. It
+// does so only when the offer has no guests, claims or open bids.
 func (r *offerReconciler) finalize(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, own market.Own, guests int) error {
 	open, err := r.collectGarbage(ctx, k, own)
 	if err != nil {
@@ -322,9 +322,9 @@ func (r *offerReconciler) updateStatus(ctx context.Context, k Key, o *v1alpha1.C
 // pickupTimeout is how long a hosting controller may take to pick up a new deployment.
 const pickupTimeout = time.Minute
 
-// stalledGuest returns the name of a deployment that the offer's provider has not picked up within
-// pickupTimeout, or "". The second result is the time at which to check again. It is zero if no
-// deployment is waiting.
+// stalledGuest returns the name of a deployment that has waited longer than pickupTimeout for the
+// offer's provider. The name is empty if there is none. The second result is the time of the next
+// check, or zero if no deployment is waiting.
 func stalledGuest(o *v1alpha1.ComputeOffer, guests []*v1alpha1.ManagedDeployment, now time.Time) (name string, soon time.Time) {
 	for _, g := range guests {
 		taken := meta.FindStatusCondition(g.Status.Conditions, v1alpha1.ConditionReady) != nil && g.Status.DiagnosticCode != codeProviderUnknown

@@ -24,9 +24,9 @@ func withPower(d *v1alpha1.ManagedDeployment, award *socialweb.MarketAward) *v1a
 	return d
 }
 
-// powerOutdated reports whether the guest's award has a power request that the deployment lacks. It
-// returns false if the award is missing or unreadable. It also returns false for a placeholder
-// deployment, whose spec must first be rebuilt from the ledger.
+// powerOutdated reports whether the award contains a power request that has not been copied to the
+// deployment. It returns false if the award is missing or unreadable. It also returns false for a
+// placeholder deployment, whose spec must first be rebuilt from the ledger.
 func (s *Observed) powerOutdated() bool {
 	award := s.Remote.Award
 	return award != nil && market.Same(award.Value.Bid, s.bidOf()) && s.Deployment.Annotations[v1alpha1.AnnotationRebuild] == "" &&
@@ -51,9 +51,9 @@ var stopCauses = map[string]string{
 	socialwebv1alpha1.ReasonSuspended:  market.StoppedByHost,
 }
 
-// describePower confirms the deployment's power request in the receipt. The guest must be Running
-// or Stopped. Until the provider has applied the request, the receipt keeps describing the previous
-// power request.
+// describePower copies the deployment's power request to the receipt, as a confirmation. The guest
+// must be Running or Stopped. If the provider has not applied the request yet, the receipt stays
+// unchanged.
 func describePower(r *socialweb.MarketReceipt, d *v1alpha1.ManagedDeployment) {
 	if d.Status.ObservedGeneration != d.Generation || d.Status.DiagnosticCode == codeLedgerAhead {
 		return

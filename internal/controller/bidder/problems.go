@@ -13,8 +13,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// These are the reasons that a request can report in the status of its offer. The first two belong
-// to the Ready condition, and the others belong to the RecoveryNeeded condition.
+// These constants are the reasons for a request's problems. They appear in the status of the
+// request's offer. The first two belong to the Ready condition, and the others belong to the
+// RecoveryNeeded condition.
 const (
 	reasonRateLimited       = "RateLimited"
 	reasonPrivatePDS        = "PrivatePDS"
@@ -57,8 +58,8 @@ func (p *problems) get(k Key) string {
 	return p.reasons[k]
 }
 
-// The of method maps each reason that an offer's requests have reported to one affected key. It
-// picks the smallest key, which keeps the messages stable.
+// The method "of" returns an offer's problems as a map from each reason to one affected key. It
+// picks the smallest key for each reason, so that the status messages stay stable.
 func (p *problems) of(offer Key) map[string]*Key {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -85,8 +86,8 @@ func (r *Environment) report(k Key, reason string) {
 	}
 }
 
-// setProblems adds the problems of an offer's requests to its status. The messages contain no
-// text from a requester's records or PDS.
+// setProblems updates an offer's status with the problems of the offer's requests. The messages
+// contain no text from a requester's records or PDS.
 func (r *offerReconciler) setProblems(k Key, o *v1alpha1.ComputeOffer, s *v1alpha1.ComputeOfferStatus) {
 	found := r.problems.of(k)
 	switch private := found[reasonPrivatePDS]; {

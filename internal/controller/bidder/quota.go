@@ -8,9 +8,9 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// overQuota returns the failure reason to put in the receipt if a TenantQuota has rejected the
-// deployment. Otherwise, it returns "". Such a rejection is not retried, because the quota usually
-// stays exhausted for longer than the requester waits.
+// overQuota checks whether a TenantQuota has rejected the deployment. If so, it returns the failure
+// reason for the receipt. Otherwise, it returns "". The bidder does not retry after such a
+// rejection, because the requester usually gives up before the quota has room again.
 func overQuota(err error) string {
 	var status apierrors.APIStatus
 	if !apierrors.IsForbidden(err) || !errors.As(err, &status) || status.Status().Details == nil {
@@ -29,9 +29,9 @@ func overQuota(err error) string {
 	return reason
 }
 
-// refusal returns the failure reason to put in the receipt if the API server has rejected a
-// deployment permanently. Otherwise, it returns "". The reason names only the invalid field,
-// because the server's message would repeat the requester's values.
+// refusal checks whether the API server has rejected a deployment permanently. If so, it returns
+// the failure reason for the receipt. Otherwise, it returns "". The reason names only the invalid
+// field, because the server's message would repeat the requester's values.
 func refusal(err error) string {
 	if !apierrors.IsInvalid(err) && !apierrors.IsBadRequest(err) && !apierrors.IsRequestEntityTooLargeError(err) {
 		return overQuota(err)

@@ -58,8 +58,8 @@ func unavailableReason(o *v1alpha1.ComputeOffer) string {
 	return c.Reason + " (" + causes[c.Reason] + ")"
 }
 
-// setPublished sets the Ready condition of an offer whose offering record is published. The waits
-// argument is the name of a deployment that no provider has picked up, or is empty.
+// setPublished sets an offer's Ready condition after the offering record has been published. If a
+// deployment is still waiting for a provider, the "waits" argument contains the deployment's name.
 func (r *offerReconciler) setPublished(s *v1alpha1.ComputeOfferStatus, o *v1alpha1.ComputeOffer, waits string) {
 	unreachable := r.unreachable()
 	switch provider, images := failing(o, v1alpha1.ConditionProviderReady), failing(o, v1alpha1.ConditionImagesReady); {
@@ -85,9 +85,8 @@ func isOutage(err error) bool {
 	return apierrors.IsServiceUnavailable(err) || apierrors.IsTimeout(err)
 }
 
-// probeAccount tests whether the account's PDS is reachable, by reading a record. The AtprotoRepo's
-// conditions do not suffice for this, because they can be outdated if nothing has called the PDS
-// recently.
+// probeAccount reads a record to test whether the account's PDS is reachable. The AtprotoRepo's
+// conditions are not enough, because they can be outdated if the PDS has not been called recently.
 func (r *offerReconciler) probeAccount(ctx context.Context, k Key, o *v1alpha1.ComputeOffer) error {
 	own, err := r.API.Own(k.Workspace, o.Spec.RepoRef.Name)
 	if err == nil {
@@ -106,8 +105,8 @@ func (r *offerReconciler) reportOutage(ctx context.Context, k Key, o *v1alpha1.C
 	})
 }
 
-// allRequestersUnreachable reports whether the PDSes of all accounts that an offer follows are
-// unreachable. If only some are unreachable, the host's network is not the cause.
+// allRequestersUnreachable reports whether every account that the offer follows has an unreachable
+// PDS. If any of these PDSes is reachable, the host's own network is working.
 func (r *offerReconciler) allRequestersUnreachable(k Key, o *v1alpha1.ComputeOffer) bool {
 	dids := r.followed(k, o)
 	return len(dids) > 0 && !slices.ContainsFunc(dids, func(did string) bool {

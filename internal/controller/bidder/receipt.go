@@ -10,16 +10,17 @@ import (
 )
 
 const (
-	// noticePeriod is the grace period after a heartbeat expires. The bidder must also observe a problem
-	// continuously for this long before it deletes the guest.
+	// noticePeriod is the grace period after a heartbeat expires. It is also how long the bidder
+	// must continuously observe a problem before it deletes the guest.
 	noticePeriod = 24 * time.Hour
 	// noticeInterval is the requeue interval while a guest's receipt announces that the guest will
 	// be deleted.
 	noticeInterval = 6 * time.Hour
 	// livenessGrace is the age at which a guest becomes subject to liveness checks.
 	livenessGrace = time.Hour
-	// maxOutageBackoff is the maximum backoff while the repository of a guest's requester cannot be
-	// read. It is short because the requester may have released the guest in the meantime.
+	// maxOutageBackoff is the maximum backoff while a requester has a guest and the requester's
+	// repository cannot be read. The limit is short, because the requester may release the guest
+	// during the outage.
 	maxOutageBackoff = 15 * time.Minute
 )
 
@@ -58,8 +59,8 @@ func (s *Observed) checkLiveness() Decision {
 // livenessProblem returns the reason why the requester appears to be gone, and how long to tolerate
 // the problem. The reason is empty if the requester is alive.
 //
-// The requester's clock affects only when the bidder publishes its notice of deletion, not how long
-// the notice lasts. A new heartbeat restarts or cancels the notice.
+// The requester's clock can affect when the bidder publishes a deletion notice. It cannot affect
+// how long the notice lasts. A new heartbeat restarts or cancels the notice.
 func (s *Observed) livenessProblem(h *RequesterState) (why string, timeout time.Duration) {
 	unheard := time.Duration(*s.Offer.Spec.KeepUnreachableSeconds) * time.Second
 	switch {
@@ -152,8 +153,8 @@ func (s *Observed) syncReceipt(endsAt, reason *string) Decision {
 			return s.setState(market.ReceiptFailed, why) // the guest was never handed over, so it has no data
 		}
 		// The guest may still be running, so first publish only the reason. The receipt becomes
-		// final after the guest is deleted. Keep the reason's wording stable, because the
-		// comparison below uses it to detect that the receipt already has the reason.
+		// final after the guest is deleted. Do not reword the reason, because the code below
+		// compares it with the published text.
 		if r.Reason = &why; s.Receipt.Value.Reason != nil && *s.Receipt.Value.Reason == why {
 			return Decision{}
 		}
@@ -198,9 +199,9 @@ func (s *Observed) setEnded(g *v1alpha1.GuestStatus) Decision {
 	return n
 }
 
-// legacyReasons maps the wording that earlier versions used in a receipt's notice of deletion to
-// the current wording. The notice period starts over if the reason changes, so add a pair here when
-// you reword a reason in livenessProblem.
+// legacyReasons translates the deletion notices of earlier versions to the current wording. If the
+// reason in a receipt changes, the notice period starts over. Therefore, add a pair here when you
+// reword a reason in livenessProblem.
 var legacyReasons = strings.NewReplacer(
 	"the requester can't be read", "the requester's repository is unreachable",
 	"the requester has no award for it", "the requester has no award for the guest",

@@ -81,9 +81,9 @@ type API interface {
 	SetPower(ctx context.Context, workspace string, d *v1alpha1.ManagedDeployment) error
 	// Delete deletes a deployment if its UID matches.
 	Delete(ctx context.Context, workspace string, d *v1alpha1.ManagedDeployment) error
-	// Account returns the DID of a writable AtprotoRepo, or the reason why the AtprotoRepo is not
-	// writable. It returns both a DID and a reason if the AtprotoRepo's conditions suggest that the
-	// PDS is unreachable.
+	// Account returns the DID of an AtprotoRepo. If the AtprotoRepo is not writable, it returns the
+	// reason instead. If the AtprotoRepo's conditions suggest that the PDS is unreachable, it
+	// returns both the DID and a reason.
 	Account(ctx context.Context, workspace, repo string) (did, reason string, err error)
 	// UpdateOffer writes an offer's status if the resourceVersion is current.
 	UpdateOffer(ctx context.Context, workspace string, o *v1alpha1.ComputeOffer) error

@@ -22,9 +22,9 @@ const (
 	codePortTaken       = "PortTaken"
 )
 
-// recreate handles a held receipt whose deployment is missing. Only the provider's ledger shows
-// whether the guest exists, so the receipt stays held while a placeholder deployment is rebuilt
-// from the ledger.
+// recreate handles a receipt that is in the "held" state but has no deployment. Only the provider's
+// ledger shows whether the guest exists. The receipt therefore keeps its state while a placeholder
+// deployment is rebuilt from the ledger.
 func (s *Observed) recreate() Decision {
 	if s.Refused != "" {
 		return Decision{Problem: reasonDeploymentMissing, Retry: true}
@@ -38,8 +38,8 @@ func awaitsLedger(d *v1alpha1.ManagedDeployment) bool {
 		len(d.Status.Guests) == 0 && d.Status.DiagnosticCode != codeIdentityUsed
 }
 
-// link attaches a recreated deployment to the offer, if a receipt or the award shows that the
-// offer's account hosts the deployment's guest.
+// link attaches a recreated deployment to the offer. It requires proof that the deployment's guest
+// is hosted by the offer's account. Either a receipt or the award can provide that proof.
 func (s *Observed) link() Decision {
 	d := s.Unlinked.DeepCopy()
 	switch r := s.Receipt; {
@@ -64,9 +64,8 @@ func (s *Observed) link() Decision {
 	return Decision{Link: d}
 }
 
-// predatesOffer reports whether a held receipt is older than the offer. In that case, an earlier
-// offer may have written the receipt. That offer may have been lost, and recreated as the current
-// offer.
+// predatesOffer reports whether a receipt in the "held" state is older than the offer. In that
+// case, the offer may have been lost and recreated after the receipt was written.
 func (s *Observed) predatesOffer() bool {
 	at, err := time.Parse(time.RFC3339, s.Receipt.Value.CreatedAt)
 	return err == nil && s.Receipt.Value.State == market.ReceiptHeld && !at.After(s.Offer.CreationTimestamp.Time)
@@ -80,8 +79,7 @@ func (s *Observed) hostsReceiptGuest() bool {
 	return r.State == market.ReceiptHeld && len(guests) > 0 && len(r.SshHostKeys) > 0 && slices.Equal(guests[0].SSHHostKeys, r.SshHostKeys)
 }
 
-// drainGrace is how late a drain can be. A drain can still be announced and carried out for this
-// long after its scheduled time.
+// drainGrace is how long after its scheduled time a drain can still be announced and carried out.
 const drainGrace = 15 * time.Minute
 
 // drainMissed reports whether a drain is overdue and was never announced in the receipt. For

@@ -88,8 +88,8 @@ func (r *requestReconciler) converge(ctx context.Context, k Key, o *v1alpha1.Com
 		case n.Retry:
 			return r.backoff.next(k, s.Now), nil
 		case s.Deployment != nil && s.Remote != nil && s.Remote.Err != nil:
-			// This reconcile may have been caused by the event for the guest's release, and that
-			// event will not be delivered again. Retry soon, so that the release is not missed.
+			// Retry soon, so that a release is not missed. A release event may have triggered this
+			// reconcile, and that event will not be delivered again.
 			if retry := r.backoff.between(k, s.Now, time.Second, maxOutageBackoff); n.RequeueAt.IsZero() || retry.Before(n.RequeueAt) {
 				return retry, nil
 			}

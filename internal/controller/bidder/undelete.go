@@ -13,10 +13,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// This file handles a request to undelete a kept disk. The request's deployment starts as a
-// placeholder, so the guest's image, size, ports, keys and retention period come from the
-// provider's ledger and never from the request. Only the provider knows whether the disk still
-// exists. The list of disks in the offer's status can be outdated, so it is only a hint.
+// This file handles requests to undelete a kept disk. The deployment for such a request starts as a
+// placeholder. The guest's image, size, ports, keys and retention period then come from the
+// provider's ledger, never from the request. Only the provider knows whether the disk still exists.
+// The offer's status also lists the disks, but that list can be outdated and is only a hint.
 
 // observeKeptDisk sets h.Disk for a request that undeletes a disk, and gives the request that disk's size.
 func (r *requestReconciler) observeKeptDisk(ctx context.Context, k Key, s *Observed, h *RequesterState) (err error) {
@@ -54,8 +54,9 @@ func (r *requestReconciler) readKeptDisk(ctx context.Context, k Key, s *Observed
 	}
 	v := ended.Value
 	requester, _ := market.SplitURI(v.Rfp.Uri)
-	// The disk belongs to this offer if the receipt has the offer's claimant ID. That ID changes if
-	// the offer is recreated, so also accept a disk that the offer's status lists.
+	// The disk belongs to this offer if the receipt has the offer's claimant ID. That ID changes
+	// when the offer is recreated. A disk is therefore also accepted if it appears in the offer's
+	// status.
 	ours := v.Claimant == claimant(s.Offer) || listedDisk(s.Offer, v.Disk) != nil
 	if requester != k.Requester || !market.IsFinal(v.State) || !ours {
 		return nil, nil
@@ -88,9 +89,9 @@ func (s *Observed) withdrawnReason() string {
 	return "the offer is being withdrawn"
 }
 
-// undeleteDeployment returns the ManagedDeployment for a claimed request to undelete a disk. The
-// deployment has the guest's size from the start, so that the guest counts against capacity and
-// quotas.
+// undeleteDeployment returns the ManagedDeployment for an undelete request that the bidder has
+// claimed. The deployment specifies the guest's size from the start, so that the guest counts
+// against capacity and quotas.
 func undeleteDeployment(o *v1alpha1.ComputeOffer, rfp *socialweb.MarketRfp, claim *socialweb.MarketReceipt) *v1alpha1.ManagedDeployment {
 	d := market.PlaceholderFor(o, claim)
 	d.Spec.KeptDisk = claim.Disk.Id

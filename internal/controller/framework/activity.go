@@ -15,12 +15,11 @@ const (
 	maxStretchedBatch = time.Minute
 )
 
-// Activity tracks the deployments whose contracts are making progress, in order to lengthen their
-// batch intervals.
+// Activity tracks which deployments are making progress, and lengthens their batch intervals.
 //
-// Active deployments share the controllers, so the more there are, the longer each one takes. With
-// a fixed batch interval, a deployment that takes longer also needs more batches. The total work
-// would then grow with the square of the number of deployments.
+// Active deployments share the controllers, so each deployment takes longer when more are active.
+// If the batch interval were fixed, a slower deployment would also need more batches. The total
+// work would then grow quadratically with the number of deployments.
 type Activity struct {
 	// Clock is required.
 	Clock clock.PassiveClock
@@ -38,10 +37,10 @@ type progress struct {
 	at   time.Time
 }
 
-// Stretch registers that a deployment has made progress, and returns the batch interval to use for
-// it. The size argument is the deployment's number of contracts. The result is the given interval
-// divided by the deployment's share of all active contracts in the workspace. Deployments that have
-// made no recent progress do not count as active.
+// Stretch records that a deployment has made progress, and returns the deployment's batch interval.
+// The size argument is the deployment's number of contracts. The result is batch * total / size,
+// where total is the number of contracts in the workspace's active deployments. A deployment is
+// active if it has made progress recently.
 func (a *Activity) Stretch(workspace, deployment string, size int, batch time.Duration) time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()

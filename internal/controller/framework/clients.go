@@ -126,8 +126,8 @@ func (c *Clients) all() string {
 	return ""
 }
 
-// cachedReads makes informers list from the server's cache, by disabling streaming lists. A
-// streaming list is a consistent read, and consistent reads fail while a PDS is unavailable.
+// cachedReads disables streaming lists, so that the server answers an informer's list requests from
+// its cache. A streaming list requires a consistent read, which fails while a PDS is unavailable.
 type cachedReads struct{}
 
 // IsWatchListSemanticsUnSupported disables streaming lists in reflectors.

@@ -20,8 +20,9 @@ func logWatchError(ctx context.Context, _ *cache.Reflector, err error) {
 	}
 }
 
-// InformerOptions returns options that make informers drop managed fields and always list from the
-// server's cache, even after a watch has expired.
+// InformerOptions returns the options for the controllers' informers. These informers remove
+// managedFields from each object. Their list requests always use the server's cache, even after a
+// watch has expired.
 func InformerOptions() []externalversions.SharedInformerOption {
 	return []externalversions.SharedInformerOption{
 		externalversions.WithTweakListOptions(fromCache), externalversions.WithTransform(withoutManagedFields),

@@ -7,9 +7,9 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// namespacingCodecs sets the namespace of each decoded object to its workspace. The kinds are
-// cluster-scoped and informers key objects by namespace and name, so equal names in two workspaces
-// would otherwise collide.
+// namespacingCodecs stores each decoded object's workspace in the object's namespace field.
+// Informers identify objects by namespace and name, but the kinds are cluster-scoped. Without this
+// field, objects with the same name in two workspaces would collide.
 type namespacingCodecs struct{ runtime.NegotiatedSerializer }
 
 // DecoderToVersion implements runtime.NegotiatedSerializer.

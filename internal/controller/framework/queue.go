@@ -115,9 +115,9 @@ func (q *Queue[K]) work(ctx context.Context, k K, reconcile func(context.Context
 	}
 }
 
-// retryDelay counts a failure and returns the backoff, or the server's Retry-After delay if that is
-// longer. The delay does not block the key. An event, such as a release, or an earlier timer still
-// causes a reconcile before the delay is over.
+// retryDelay counts a failure and returns the backoff. If the server's Retry-After delay is longer,
+// it returns that delay instead. The key is not blocked during the delay. An earlier timer or an
+// event, such as a release, still triggers a reconcile.
 func (q *Queue[K]) retryDelay(k K, err error) time.Duration {
 	seconds, _ := apierrors.SuggestsClientDelay(err)
 	return max(q.backoff.When(k), time.Duration(seconds)*time.Second)

@@ -21,17 +21,16 @@ func (testKey) GetKind() string      { return "Test" }
 func (testKey) GetNamespace() string { return DefaultWorkspace }
 func (k testKey) GetName() string    { return string(k) }
 
-// A key is reconciled again at the time that its latest reconcile returned. The times that earlier
-// reconciles returned are discarded. An event causes an immediate reconcile, even if the event
-// arrives during a reconcile.
+// Each reconcile returns a requeue time, and only the latest reconcile's time counts. An event
+// causes an immediate reconcile, even if the event arrives during another reconcile.
 func TestLatestReconcileSetsTheRequeueTime(t *testing.T) {
 	t.Parallel()
 	const s = time.Second
 	for _, c := range []struct {
 		name string
-		// The next field lists the requeue delays that successive reconciles return. Each delay is
-		// measured from the start of its reconcile. Reconciles beyond the end of the list do not
-		// requeue. Each reconcile takes 100 ms.
+		// The field named "next" lists the requeue delay for each successive reconcile. Each delay
+		// is measured from the start of its reconcile. Once the list is exhausted, reconciles do
+		// not requeue. Each reconcile takes 100 ms.
 		next  []time.Duration
 		fails int // fails is the number of the reconcile that fails, starting at 1.
 		adds  []time.Duration

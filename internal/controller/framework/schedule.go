@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// schedule stores the requeue time that each key's last reconcile returned. The timers of earlier
-// reconciles cannot be canceled. When a timer fires, the queue consults the schedule and ignores
-// the timer if the key is not due.
+// schedule stores the requeue time from each key's latest reconcile. The timers of earlier
+// reconciles cannot be canceled. When a timer fires, the queue therefore checks the schedule. If
+// the key is not due, the queue ignores the timer.
 type schedule[K comparable] struct {
 	mu sync.Mutex // guards at
-	// The at field maps each key to its requeue time, which is zero while the key is being
+	// The "at" field maps each key to its requeue time. The time is zero while the key is being
 	// reconciled. A key has no entry if it has no requeue time, or if an event has made it due.
 	at map[K]time.Time
 }

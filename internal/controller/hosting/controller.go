@@ -90,8 +90,9 @@ func New(c Config) (*Controller, error) {
 // Ready returns a channel that is closed when the caches have synced.
 func (c *Controller) Ready() <-chan struct{} { return c.runner.Ready() }
 
-// watchProviders enqueues the deployments that providers report as changed, until the returned
-// function is called. Call watchProviders before the first reconcile, so that no change is missed.
+// watchProviders starts to enqueue a deployment whenever its provider reports a change. It returns
+// a function that stops the watch. Call watchProviders before the first reconcile, so that no
+// change is missed.
 func (c *Controller) watchProviders() (stop func()) {
 	var stops []func()
 	for name, p := range c.reconciler.providers {

@@ -50,8 +50,8 @@ func TestFaultStaleLeaseHolderIsRefused(t *testing.T) {
 	}
 }
 
-// stalledProvider simulates a stalled controller. Before Apply, it calls its hold function, which
-// blocks. It then calls Apply even if the context has been canceled.
+// stalledProvider simulates a stalled controller. Its Apply method first blocks in the "hold"
+// function. It then calls the real Apply, even if the context has been canceled.
 type stalledProvider struct {
 	*fake.Provider
 	hold func()

@@ -26,9 +26,9 @@ const (
 	maxHealthMessage = 2000
 )
 
-// healthReconciler copies the problems that a provider reports to the conditions of the provider's
-// offers. The bidder reads those conditions instead of calling the provider, which allows the
-// bidder to run in another process.
+// healthReconciler copies a provider's problems to the conditions of that provider's offers. The
+// bidder reads those conditions and never calls the provider. The bidder can therefore run in
+// another process.
 type healthReconciler struct {
 	// The offer function returns a cached offer, or nil. The updateStatus function writes an
 	// offer's status if the resourceVersion is current.
@@ -77,8 +77,8 @@ func (r *healthReconciler) Reconcile(ctx context.Context, k poolKey) (requeueAt 
 	return requeueAt, framework.IgnoreGone(r.updateStatus(ctx, k, next))
 }
 
-// problemsOf returns the most severe problems of an offer's provider, keyed by the type of the
-// condition that reports each problem.
+// problemsOf returns the most severe problems of an offer's provider. The result maps a condition
+// type to the problem that the condition should report.
 func problemsOf(ctx context.Context, checker provider.HealthChecker, o *v1alpha1.ComputeOffer) map[string]*provider.Problem {
 	var images []string
 	for _, i := range o.Spec.Images {

@@ -19,8 +19,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// keptInterval is how often a provider's kept disks are listed, as long as it has any. Polling is
-// necessary because providers do not report when they evict a disk.
+// keptInterval is the interval for polling a provider that has kept disks. Polling is necessary
+// because a provider sends no notification when it evicts a disk.
 const keptInterval = time.Minute
 
 // errKeptFailed replaces a provider's error, whose text may contain secrets.
@@ -41,8 +41,8 @@ func (k KeptKey) GetName() string { return string(k) }
 // KeptReconciler deletes a provider's kept disks when they expire or when the host requests their
 // deletion. It lists the remaining disks in the status of the provider's offers.
 //
-// It requires no lease, because a provider ignores a request to delete a disk that has been
-// undeleted in the meantime.
+// It requires no lease. If a disk is undeleted in the meantime, the provider ignores the delete
+// request.
 type KeptReconciler struct {
 	// Offers returns the cached offers of all workspaces.
 	Offers func() []*v1alpha1.ComputeOffer

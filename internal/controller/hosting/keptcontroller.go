@@ -39,8 +39,8 @@ func newKeptController(c *Config, clients *framework.Clients, offers cache.Share
 	return k, nil
 }
 
-// offerChanged enqueues an offer's provider if the offer's status has no current list of kept
-// disks, or if the offer marks disks for deletion.
+// offerChanged enqueues an offer's provider in two cases: the list of kept disks in the offer's
+// status is not current, or the offer marks disks for deletion.
 func (k *keptController) offerChanged(was, is any) {
 	o, ok := is.(*v1alpha1.ComputeOffer)
 	if !ok {

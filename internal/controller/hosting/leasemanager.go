@@ -70,9 +70,9 @@ func (t *leaseManager) acquire(ctx context.Context, k Key, ledger int64) (contex
 	return trusted, m, nil
 }
 
-// renew renews the lease until ctx is canceled. It measures the lease's duration from the time at
-// which each request was sent, not from the response. It calls the lose function before the lease
-// expires, even if a renewal hangs.
+// renew renews the lease until ctx is canceled. It counts the lease's duration from the sending of
+// each request, not from the arrival of the response. It calls lose() before the lease expires,
+// even if a renewal hangs.
 func (m *heldLease) renew(ctx context.Context, begun time.Time, lasts time.Duration, lose context.CancelCauseFunc) {
 	lost := time.AfterFunc(time.Until(begun.Add(lasts-trustMargin)), func() { lose(errLeaseLost) })
 	defer lost.Stop()

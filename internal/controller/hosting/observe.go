@@ -55,13 +55,11 @@ func (r *Reconciler) observe(ctx context.Context, k Key, d *v1alpha1.ManagedDepl
 	return o, nil
 }
 
-// checkStorage detects that the volume with the guests' disks is not mounted. It returns
-// ErrStorageUnavailable if the store lists guests on this host, but the provider has no ledger for
-// any of them.
+// checkStorage detects whether the volume for the guests' disks is unmounted. It returns
+// ErrStorageUnavailable if the store lists guests on this host, but none of them has a ledger.
 //
 // The provider cannot detect this itself, because an empty mount point looks like a new directory.
-// If the provider created a disk in the empty mount point, mounting the volume later would hide
-// that disk.
+// If the provider created a disk there, mounting the volume later would hide that disk.
 func (r *Reconciler) checkStorage(ctx context.Context, name string, p provider.Provider) error {
 	var missing error
 	for k := range r.keys {

@@ -46,9 +46,9 @@ func (h hostedKey) rebuildCommand() string {
 	return command
 }
 
-// orphanReconciler reports guests that have no ManagedDeployment, for example after a restore or
-// the manual removal of a finalizer. It never deletes these guests, because a missing object does
-// not mean that a user wants its guests deleted.
+// orphanReconciler reports guests that have no ManagedDeployment. A restore or the manual removal
+// of a finalizer can leave such guests behind. The reconciler never deletes them, because a missing
+// object does not prove that a user wants the deletion.
 type orphanReconciler struct {
 	cached    func(Key) *v1alpha1.ManagedDeployment
 	providers map[string]provider.Provider

@@ -76,8 +76,8 @@ func (r *poolReconciler) Reconcile(ctx context.Context, k poolKey) (time.Time, e
 	return requeueAt, framework.IgnoreGone(r.updateStatus(ctx, k, next))
 }
 
-// poolGeneration returns the generation of the offer that the pool's status describes. If the pool
-// has no condition yet, it returns the offer's current generation.
+// poolGeneration returns the offer's generation as recorded in the WarmPoolReady condition. If that
+// condition does not exist yet, it returns the offer's current generation.
 func poolGeneration(o *v1alpha1.ComputeOffer) int64 {
 	if c := meta.FindStatusCondition(o.Status.Conditions, v1alpha1.ConditionWarmPoolReady); c != nil {
 		return c.ObservedGeneration
@@ -85,8 +85,8 @@ func poolGeneration(o *v1alpha1.ComputeOffer) int64 {
 	return o.Generation
 }
 
-// providerOf returns the name of the provider that this controller uses for an offer's pool, or ""
-// if this controller does not run the pool.
+// providerOf returns the name of the provider for an offer's pool. It returns "" if this controller
+// does not run the pool.
 func (r *poolReconciler) providerOf(o *v1alpha1.ComputeOffer) string {
 	if o == nil || len(o.Spec.WarmPool) == 0 || r.providers[o.Spec.Provider] == nil {
 		return ""

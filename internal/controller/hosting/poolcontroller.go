@@ -15,8 +15,8 @@ import (
 // indexOffer indexes deployments by the workspace and the name of their offer.
 const indexOffer = "offer"
 
-// poolController connects a poolReconciler to the informers. The hosting controller starts to
-// reconcile deployments without waiting for the poolController's cache of offers to sync.
+// poolController connects a poolReconciler to the informers. It has its own cache of offers. The
+// hosting controller starts to reconcile deployments even if that cache has not synced yet.
 type poolController struct {
 	offers     cache.SharedIndexInformer
 	queue      *framework.Queue[poolKey]
@@ -60,7 +60,7 @@ func (p *poolController) cached(k poolKey) *v1alpha1.ComputeOffer {
 	return framework.Get[*v1alpha1.ComputeOffer](p.offers, k.cacheKey())
 }
 
-// The changed method handles an informer event. For an offer, it enqueues the offer. For a
+// The method "changed" handles an informer event. For an offer, it enqueues the offer. For a
 // deployment, it enqueues the deployment's offer if that offer has a pool. Either argument may be
 // nil.
 func (p *poolController) changed(was, is any) {

@@ -34,9 +34,9 @@ type Reconciler struct {
 	retries   *retryTracker
 }
 
-// NewReconciler returns the Reconciler of a host. The arguments named cached and keys read a cache
-// of the deployments, which may be stale. The cached function returns nil for a deployment that
-// does not exist.
+// NewReconciler returns the Reconciler of a host. The arguments "cached" and "keys" provide access
+// to a cache of the deployments, which may be stale. For a deployment that does not exist, cached()
+// returns nil.
 func NewReconciler(api API, cached func(Key) *v1alpha1.ManagedDeployment, keys iter.Seq[Key], providers map[string]provider.Provider, host string, c clock.PassiveClock) *Reconciler {
 	return &Reconciler{
 		api: api, cached: cached, keys: keys, providers: providers, host: host, clock: c,
@@ -45,7 +45,7 @@ func NewReconciler(api API, cached func(Key) *v1alpha1.ManagedDeployment, keys i
 }
 
 // Reconcile moves a deployment toward its spec. It acquires a lease only for provider calls, and
-// writes the status only if it has changed.
+// skips the status write if the status is unchanged.
 func (r *Reconciler) Reconcile(ctx context.Context, k Key) (time.Time, error) {
 	d := r.cached(k)
 	if d == nil {

@@ -53,8 +53,9 @@ func (m *retryTracker) of(k Key, d *v1alpha1.ManagedDeployment) retryState {
 	return retryState{uid: d.UID, generation: d.Generation, deleting: d.DeletionTimestamp != nil}
 }
 
-// The since method returns the time at which the controller first saw d's current generation, or
-// first saw that d is being deleted.
+// The method "since" returns the time at which the controller first saw the deployment's current
+// generation. If the deployment is being deleted, it returns the time at which the controller first
+// saw the deletion.
 func (m *retryTracker) since(k Key, d *v1alpha1.ManagedDeployment, now time.Time) time.Time {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -15,8 +15,9 @@ import (
 type API interface {
 	// Deployment reads a deployment from the server, bypassing the cache.
 	Deployment(ctx context.Context, k Key) (*lifecycle.Deployment, error)
-	// UpdateStatus writes the status and returns the updated deployment. A stale resourceVersion causes a
-	// Conflict, so writing an unchanged status verifies that the deployment is current.
+	// UpdateStatus writes the status and returns the updated deployment. A stale resourceVersion
+	// causes a Conflict. A caller can therefore write an unchanged status to verify that its copy
+	// of the deployment is current.
 	UpdateStatus(ctx context.Context, d *lifecycle.Deployment) (*lifecycle.Deployment, error)
 	// AddFinalizer adds the finalizer if the resourceVersion is current, and returns the updated deployment.
 	AddFinalizer(ctx context.Context, d *lifecycle.Deployment) (*lifecycle.Deployment, error)

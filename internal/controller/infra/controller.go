@@ -26,9 +26,10 @@ type Config struct {
 	Contracts *rest.Config
 	// Workspaces makes the controller manage all workspaces, through the endpoints /clusters/<workspace>.
 	Workspaces bool
-	// KCP is the client for the APIExport, or nil without kcp. It requires the Workspaces option. A
-	// workspace that no longer binds the APIExport keeps its objects but gets no new guests. If the
-	// deletion of a workspace waits for this controller, the workspace's guests are released.
+	// KCP is the client for the APIExport, or nil without kcp. It requires the Workspaces option.
+	// If a workspace no longer binds the APIExport, the workspace keeps its objects but gets no new
+	// guests. If a workspace is being deleted and is waiting for this controller, the controller
+	// releases the workspace's guests.
 	KCP *export.Client
 	// Workers is the number of workers. It defaults to framework.DefaultWorkers.
 	Workers int

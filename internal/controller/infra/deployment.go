@@ -45,9 +45,9 @@ func (r *reconciler) reconcileDeployment(ctx context.Context, k Key) (time.Time,
 	return decision.RequeueAt, nil
 }
 
-// applyAll applies the actions, and reports in the status which of them the API server has refused.
-// A failed action, such as one that exceeds a quota, does not block the actions for other
-// contracts. After a failure, applyAll skips only the deletion of the deployment.
+// applyAll applies the actions, and records any refusals by the API server in the status. An action
+// can fail, for example by exceeding a quota. The actions for other contracts still run after a
+// failure. Only the deletion of the deployment is skipped.
 func (r *reconciler) applyAll(ctx context.Context, k Key, d *lifecycle.Deployment, actions []lifecycle.Action) error {
 	var errs []error
 	var refusals []lifecycle.Refusal
@@ -81,8 +81,9 @@ func (r *reconciler) reportRefusals(ctx context.Context, k Key, d *lifecycle.Dep
 	return nil
 }
 
-// confirm adds the finalizer if necessary, and writes the decided status. It writes an unchanged
-// status only if an action requires proof that the deployment is current.
+// confirm adds the finalizer if necessary, and writes the status from the decision. If the status
+// is unchanged, confirm normally skips the write. It still writes the status if an action requires
+// proof that the deployment is current.
 func (r *reconciler) confirm(ctx context.Context, k Key, d *lifecycle.Deployment, decision *lifecycle.Decision) (*lifecycle.Deployment, error) {
 	held := d
 	if decision.AddFinalizer {
@@ -137,9 +138,9 @@ func (r *reconciler) apply(ctx context.Context, k Key, d *lifecycle.Deployment, 
 	return fmt.Errorf("unknown action %q", a.Do)
 }
 
-// end deletes a deployment that has ended. If the deployment's record belongs to another party, the
-// deployment remains until that record or the collection that follows it is deleted. The deletion
-// is retried when the AtprotoRepo's access changes.
+// end deletes a deployment that has ended. The deletion is forbidden if the deployment's record
+// belongs to another party. The deployment then remains until its record or its collection is
+// deleted. The controller retries the deletion when the AtprotoRepo's access changes.
 func (r *reconciler) end(ctx context.Context, k Key, d *lifecycle.Deployment) error {
 	err := r.api.DeleteDeployment(ctx, d)
 	if d.Spec.Record != nil && apierrors.IsForbidden(err) {

@@ -132,9 +132,9 @@ func recordURI(d *lifecycle.Deployment) string {
 	return d.Status.Record.URI
 }
 
-// regarding returns the object that an Event refers to. For a contract, the reference includes a
-// field path, as the reference to a container in a Pod does. The field path keeps the Events of
-// different contracts from being aggregated.
+// The function "regarding" returns the object reference for an Event. For a contract, the reference
+// includes a field path, like a reference to a Pod's container. The field path prevents the
+// recorder from aggregating the Events of different contracts.
 func regarding(d *lifecycle.Deployment, contract string) runtime.Object {
 	var obj runtime.Object = d.Infra()
 	if d.Kind == lifecycle.KindEphemeralInfra {

@@ -11,8 +11,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The recorder merges Events about the same object reference. Each contract therefore has its own
-// field path, so that contracts that change together get separate Events.
+// The recorder merges Events that have the same object reference. Each contract therefore has its
+// own field path. Even if several contracts change together, each contract gets its own Event.
 func TestEventsOfContractsDiffer(t *testing.T) {
 	for kind, d := range map[string]*lifecycle.Deployment{
 		"Infra":          lifecycle.FromInfra(&v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "web", UID: "u"}}),
@@ -27,8 +27,9 @@ func TestEventsOfContractsDiffer(t *testing.T) {
 	}
 }
 
-// A ComputeContract's status message can be as long as the size limit of an Event's note. In that
-// case, the note truncates the message and still includes the record's URI.
+// An Event's note has a size limit, and a ComputeContract's status message alone can reach that
+// limit. In that case, the message is truncated, so that the note can still include the record's
+// URI.
 func TestNote(t *testing.T) {
 	const uri = "at://did:web:a.example/computer.socialweb.infra/web"
 	for _, c := range []struct {

@@ -23,16 +23,17 @@ type eventHandlers struct {
 }
 
 const (
-	// batchAbove is the number of contracts above which a deployment's progress is handled in batches. Each
-	// reconcile writes the status of all contracts, so one write per event would take quadratic time.
+	// If a deployment has more than batchAbove contracts, its progress is handled in batches. Each
+	// reconcile writes the status of all contracts, so one write per event would take quadratic
+	// time.
 	batchAbove = 8
 	// batchPerContract determines the batch interval of a deployment, which is this duration
 	// multiplied by the number of contracts.
 	batchPerContract = 10 * time.Millisecond
 )
 
-// The progressed method enqueues a deployment after a change that the user did not make, such as a
-// status update. d is nil if the deployment is not cached.
+// The method "progressed" enqueues a deployment after a change that the user did not make, such as
+// a status update. The argument d is nil if the deployment is not cached.
 func (w eventHandlers) progressed(k Key, d *lifecycle.Deployment) {
 	if d == nil || len(d.Spec.Contracts) <= batchAbove {
 		w.enqueue(k)
@@ -63,10 +64,10 @@ func (w eventHandlers) watches() []framework.Watch {
 	}
 }
 
-// deployment handles an event for a deployment, and enqueues the deployment. It also enqueues the
-// deployment's ComputeContracts that are being deleted, because they may be waiting for the
-// deployment to store their outcome. If the deployment is gone, all of its ComputeContracts are
-// enqueued.
+// The deployment method handles an event by enqueuing the deployment. It also enqueues any of the
+// deployment's ComputeContracts that are being deleted. Those ComputeContracts may be waiting for
+// the deployment to store their outcome. If the deployment is gone, the method enqueues all of its
+// ComputeContracts.
 func (w eventHandlers) deployment(was, is any) {
 	o := is
 	if is == nil {
@@ -106,8 +107,9 @@ func (w eventHandlers) contract(was, is any) {
 	}
 }
 
-// repo enqueues the deployments of an AtprotoRepo when a change can affect whether those
-// deployments may run guests. It ignores the frequent updates that only report new commits.
+// The repo method handles a change to an AtprotoRepo. If the change can affect the permission to
+// run guests, the method enqueues the AtprotoRepo's deployments. It ignores the frequent updates
+// that only report new commits.
 func (w eventHandlers) repo(was, is any) {
 	a, _ := was.(*v1alpha1.AtprotoRepo)
 	b, _ := is.(*v1alpha1.AtprotoRepo)

@@ -55,8 +55,9 @@ func (a *steppedAPI) denial(name string) error {
 	return apierrors.NewForbidden(contractsResource, name, fmt.Errorf("a policy denied the request: n%s", strings.Repeat("o", a.refusals%9)))
 }
 
-// call pauses, and then simulates the outcome that the test has chosen, which may include running
-// the given function. If that function fails, it must change nothing.
+// The call method pauses until the test chooses an outcome, and then simulates that outcome. Some
+// outcomes run the given function. If that function returns an error, it must not have changed
+// anything.
 func (a *steppedAPI) call(name string, do func() error) error {
 	if a.dead || !a.pause(name) {
 		a.dead = true

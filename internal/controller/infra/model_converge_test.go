@@ -12,8 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// maxRounds is far more rounds than convergence requires. Removing, releasing and requesting a
-// contract again takes about fifteen.
+// maxRounds is far more rounds than convergence requires. It takes about fifteen rounds to remove a
+// contract, release it and request it again.
 const maxRounds = 100
 
 // converge stops injecting faults and runs the controller until nothing changes.
@@ -46,8 +46,8 @@ func (m *model) converge() {
 	m.settle()
 }
 
-// stageUnknownGuests sets the state of a contract to Staged if the contract's guest is unknown. The
-// OnHold condition recommends this step to users if there is no guest to adopt.
+// stageUnknownGuests stages each contract whose guest is unknown. The OnHold condition recommends
+// this step to users if there is no guest to adopt.
 func (m *model) stageUnknownGuests() {
 	for _, d := range m.at().deployments {
 		if !meta.IsStatusConditionTrue(d.Status.Conditions, v1alpha1.ConditionOnHold) {

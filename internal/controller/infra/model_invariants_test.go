@@ -60,8 +60,8 @@ type attempt struct {
 	created int
 	// The asked field is true if a release was requested at any time after the attempt started.
 	asked bool
-	// The ends field is true if deleting the deployment ended the attempt. In that case, the
-	// deployment must store the outcome in its status.
+	// The "ends" field is true if the attempt ended because the deployment was deleted. In that
+	// case, the deployment must store the outcome in its status.
 	ends bool
 }
 

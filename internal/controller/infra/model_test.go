@@ -33,8 +33,8 @@ type model struct {
 	*world
 	controllers [2]*modelController
 	history     []string
-	// The fields keys and contracts list the deployments and contracts that the user edits. Some
-	// runs use only one deployment and one contract, so that these receive more operations.
+	// The fields "keys" and "contracts" list the deployments and contracts that the user edits.
+	// Some runs concentrate all operations on one deployment and one contract.
 	keys      []Key
 	contracts []string
 }
@@ -110,7 +110,7 @@ func (m *model) advance(who string, r *modelRun, f fate) bool {
 	return more
 }
 
-// actions returns the model's actions. An action that has nothing to act on calls Skip. The rapid
+// actions returns the model's actions. If an action has nothing to do, it calls Skip. The rapid
 // library then draws another action, so no check is omitted.
 func (m *model) actions() map[string]func(*rapid.T) {
 	return map[string]func(*rapid.T){

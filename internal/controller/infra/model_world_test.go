@@ -25,8 +25,8 @@ type world struct {
 	versions   []version
 	uids       int
 	invariants *invariants
-	// If the full field is true, creating a ComputeContract exceeds the quota. The refusals field
-	// is a counter that makes each error message different.
+	// If the "full" field is true, every new ComputeContract exceeds the quota. The "refusals"
+	// field is a counter that makes each error message unique.
 	full     bool
 	refusals int
 }

@@ -14,10 +14,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// An object counts as deleted only if the NotFound error comes from a server that serves the
-// object's kind. A server that does not serve the kind returns a plain 404, which client-go also
-// turns into NotFound. That error must not cause a running guest to be released or marked as
-// failed.
+// A NotFound error proves a deletion only if the server serves the object's kind. Any other server
+// returns a plain 404, which client-go also turns into NotFound. After such an error, a running
+// guest must not be released or marked as failed.
 func TestUnservedKindDoesNotProveDeletion(t *testing.T) {
 	served := true
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -37,8 +37,8 @@ func (a *countingAPI) ContractsOf(context.Context, *lifecycle.Deployment) ([]*v1
 }
 
 // If many ComputeContracts were just requested, the controller fetches them with one list request.
-// It uses individual get requests if there are only a few, and for any ComputeContract that the
-// list omits.
+// If there are only a few, it fetches each one individually. It also fetches a ComputeContract
+// individually if the list omits it.
 func TestManyContractsAreListed(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ requested, gone, reads, lists int }{

@@ -105,9 +105,9 @@ func TestForeignEphemeralInfraStaysEnded(t *testing.T) {
 	}
 }
 
-// If the creation of one ComputeContract keeps being refused, another ComputeContract can still be
-// released. The condition and the Event are written only once, however many retries there are. The
-// condition is cleared when the creation succeeds.
+// The API server keeps refusing to create one ComputeContract. The controller must still be able to
+// release another ComputeContract. It must report the refusal in a condition and an Event only
+// once, regardless of retries. It must clear the condition when the creation succeeds.
 func TestRefusedContractDoesNotBlockReleases(t *testing.T) {
 	yes := true
 	d := &lifecycle.Deployment{Kind: lifecycle.KindInfra, ObjectMeta: metav1.ObjectMeta{Name: "web", UID: "1", Finalizers: []string{v1alpha1.FinalizerRelease}}}

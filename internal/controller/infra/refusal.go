@@ -27,9 +27,9 @@ func refusalsOf(do lifecycle.Verb, contract string, err error) []lifecycle.Refus
 	return []lifecycle.Refusal{{Do: do, Contract: contract, Reason: reason, Text: s.Message}}
 }
 
-// refusalReason classifies an API error, or returns "" if the error is not a refusal. Rejections by
-// quotas, webhooks and policies have no status code of their own, so this function matches the
-// messages that Kubernetes uses.
+// refusalReason classifies an API error, or returns "" if the error is not a refusal. The status
+// code does not show whether a quota, a webhook or a policy rejected the request. This function
+// therefore matches the text of Kubernetes' error messages.
 func refusalReason(code int32, text string) string {
 	contains := func(phrase string) bool { return strings.Contains(text, phrase) }
 	switch {

@@ -57,9 +57,9 @@ func (i *informers) workspaces() []string {
 	return slices.DeleteFunc(slices.Compact(out), func(ws string) bool { return ws == framework.DefaultWorkspace })
 }
 
-// workspace handles a change of a workspace's state. If the workspace is gone, it enqueues all
-// deployments and ComputeContracts in the workspace. Otherwise, it enqueues only those that have a
-// WorkspaceBound condition.
+// The workspace method handles a change in a workspace's state. If the workspace is gone, the
+// method enqueues all of the workspace's deployments and ComputeContracts. Otherwise, it enqueues
+// only the objects that have a WorkspaceBound condition.
 func (w eventHandlers) workspace(ws string, is bindings.State) {
 	for _, informer := range []cache.SharedIndexInformer{w.infras, w.ephemerals, w.computeContracts} {
 		objs, err := informer.GetIndexer().ByIndex(cache.NamespaceIndex, ws)

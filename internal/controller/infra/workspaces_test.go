@@ -100,8 +100,8 @@ func (s tenants) deploy(ws string, ttl int32) {
 	})
 }
 
-// contractCondition returns a poll function that checks the WorkspaceBound condition on the
-// ComputeContract of the Infra named "web". The expected value has the form "status reason".
+// contractCondition returns a poll function for the ComputeContract of the Infra named "web". The
+// function checks the WorkspaceBound condition. The expected value has the form "status reason".
 func (s tenants) contractCondition(ws, want string) func(ctx context.Context) (bool, error) {
 	return func(ctx context.Context) (bool, error) {
 		cc, err := s.in(ws).ComputeContracts().Get(ctx, "infra-web-front", metav1.GetOptions{})

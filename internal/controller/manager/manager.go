@@ -52,8 +52,8 @@ type Config struct {
 	Bidder bool
 	// Relay, if set, publishes the guests' ports. The bidder does not bid while the relay is unavailable.
 	Relay *relay.Tunnel
-	// Unavailable, if set, returns a reason why the bidder must not bid now, or nil. It covers
-	// problems other than an unavailable relay.
+	// Unavailable is optional. It returns a warning if the bidder must not bid now, and nil
+	// otherwise. It covers problems other than an unavailable relay.
 	Unavailable func() *bidder.Warning
 
 	// Providers, if set, enables the hosting controller. The caller must close the providers after

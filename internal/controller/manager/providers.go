@@ -26,9 +26,9 @@ func (providers Providers) Close() error {
 	return errors.Join(errs...)
 }
 
-// warnings logs and returns a warning for each provider whose guests are not fully isolated. A
-// provider that cannot start guests is not treated as an error, because that provider's running
-// guests still need the controllers and the relay.
+// The warnings method finds the providers that do not fully isolate their guests. It logs and
+// returns a warning for each one. It does not fail if a provider cannot start guests, because the
+// running guests still need the controllers and the relay.
 func (providers Providers) warnings(ctx context.Context) map[string]bidder.Warning {
 	log, warnings := klog.FromContext(ctx), map[string]bidder.Warning{}
 	for name, p := range providers {

@@ -60,9 +60,9 @@ func (r *accountReconciler) Reconcile(ctx context.Context, k Key) (requeueAt tim
 	if a.awards, err = a.own.List(ctx, lexicons.MarketAward); err != nil {
 		return time.Time{}, err
 	}
-	// List the contracts after listing the records. The requester writes a contract's status before
-	// it writes the contract's records. The contract of every listed record is therefore in the
-	// list of contracts, unless that contract was deleted.
+	// List the contracts after the records. The requester always writes a contract's status before
+	// the contract's records. If a listed record has no listed contract, that contract must
+	// therefore have been deleted.
 	contracts, err := r.API.Contracts(ctx, k.Workspace)
 	if err != nil {
 		return time.Time{}, err
@@ -157,8 +157,8 @@ func (a *accountPass) deleteExpired(ctx context.Context, rkey string) error {
 	return a.own.Delete(ctx, atproto.Key{Collection: lexicons.MarketAward, RKey: rkey}, a.awards[rkey].CID)
 }
 
-// The confirmed method reports whether the bidder's repository shows that an award's guest has
-// ended and that its disk is no longer kept.
+// The method "confirmed" reads the bidder's repository to check an award. It reports whether the
+// guest has ended and the retention period of its disk is over.
 func (a *accountPass) confirmed(ctx context.Context, award *socialweb.MarketAward) bool {
 	if award.Bid == nil {
 		return true

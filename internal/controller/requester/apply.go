@@ -30,11 +30,11 @@ type recordState struct {
 	awardRev string
 }
 
-// applyRecords writes the records that the contract's status implies.
+// applyRecords writes the records that are derived from the contract's status.
 //
-// If the status was written by an earlier reconcile, its records may already exist, so applyRecords
-// reads them before writing. A record that the current reconcile has just decided on is assumed to
-// be new, and is not read. If that record exists after all, the compare-and-swap write fails.
+// If an earlier reconcile wrote the status, the records may already exist, so applyRecords reads
+// them first. If the current reconcile has just decided on a record, applyRecords assumes that the
+// record is new and skips the read. If that assumption is wrong, the compare-and-swap write fails.
 func (r *contractReconciler) applyRecords(ctx context.Context, k Key, c *v1alpha1.ComputeContract, s *recordState) error {
 	a := c.Status.Attempt
 	records, err := RecordsOf(c)
@@ -51,9 +51,9 @@ func (r *contractReconciler) applyRecords(ctx context.Context, k Key, c *v1alpha
 			return err
 		}
 		if a.Bid == nil && a.ClosedAt == nil && r.Clock.Since(a.StartedAt.Time) > bidWindow {
-			// Check whether the rfp already has an award that the status does not mention. This
-			// happens if the store was restored from a backup that was taken before the award.
-			// Waiting for bids would be pointless in that case.
+			// Check whether the rfp already has an award that is missing from the status. This
+			// happens if the store was restored from a backup that predates the award. Waiting for
+			// bids would be pointless in that case.
 			if _, s.diverged, err = compareAward(ctx, own, c, nil); err != nil || s.diverged != nil {
 				return err
 			}
@@ -109,9 +109,10 @@ func (r *contractReconciler) startPolling(k Key, c *v1alpha1.ComputeContract, be
 	}
 }
 
-// unlessUnpublished returns the given error, with one exception. It returns nil if the rate limit
-// has prevented closing an rfp that was never written. Such an rfp does not need to be closed,
-// because no bidder has seen it. No rate limit budget was reserved for closing it either.
+// unlessUnpublished returns the given error, with one exception. It returns nil if closing an rfp
+// hit the rate limit, but the rfp was never published. Such an rfp does not need to be closed,
+// because no bidder has seen it. The requester has also reserved no rate limit budget for closing
+// it.
 func unlessUnpublished(ctx context.Context, own market.Own, c *v1alpha1.ComputeContract, err error) error {
 	a := c.Status.Attempt
 	if !apierrors.IsTooManyRequests(err) || a.ClosedAt == nil && !releaseRequested(c) || a.Bid != nil {

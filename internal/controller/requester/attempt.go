@@ -102,8 +102,8 @@ func (d *decider) begin(number int32, failed []string) {
 	d.setProgress(v1alpha1.ReasonAsking, "")
 }
 
-// namedBidders returns the eligible bidders that are known in advance. These are the bidders that
-// the contract or the installation lists by DID, and those that the account has vouched for.
+// namedBidders returns the eligible bidders that are known in advance. A bidder is known if the
+// contract or the installation lists its DID, or if the account has vouched for it.
 func (d *decider) namedBidders() []string {
 	from := d.Contract.Spec.BidderDIDs
 	if len(from) == 0 {
@@ -139,9 +139,9 @@ func (d *decider) excluded(did string) string {
 // status.attempt.failedBidders lists.
 const failedEarlier = "it failed an earlier attempt of this contract"
 
-// earlierFailures returns the entries of status.attempt.bids that state why bidders have failed.
-// Later attempts inherit these entries, so that the cause remains visible while the contract waits
-// for another bidder.
+// earlierFailures returns the entries for failed bidders from status.attempt.bids. Each entry
+// states the cause of the failure. Later attempts inherit these entries, so that the cause remains
+// visible while the contract waits for another bidder.
 func (d *decider) earlierFailures() (failures []v1alpha1.ConsideredBid) {
 	for _, b := range d.a.Bids {
 		switch {

@@ -119,8 +119,8 @@ func (d *decider) endpoints(r *socialweb.MarketReceipt) (out []v1alpha1.Contract
 	return out, ""
 }
 
-// compare sets conditions if the receipt has changed since it was accepted, or if the receipt
-// announces that the guest will end.
+// compare sets conditions in two cases: the receipt has changed since it was accepted, or the
+// receipt announces the guest's end.
 func (d *decider) compare() {
 	endpoints, bad := d.endpoints(d.Receipt.Value)
 	same := bad == "" && slices.Equal(endpoints, d.status.Endpoints) && slices.Equal(d.Receipt.Value.SshHostKeys, d.status.SSHHostKeys) && d.ours(d.Receipt)

@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// bindingTTL is how long the name of a deployment's AtprotoRepo is cached. Without the cache,
-	// each contract in a burst would read the whole deployment. A stale entry is harmless, because
-	// the result is the same as if the guest had been requested a moment earlier.
+	// bindingTTL is how long the name of a deployment's AtprotoRepo is cached. Without the cache, a
+	// burst of contracts would read the whole deployment once per contract. A stale entry is
+	// harmless. It has the same effect as requesting the guest a moment earlier.
 	bindingTTL = time.Second
 	// maxCachedBindings limits the size of the cache.
 	maxCachedBindings = 256

@@ -10,8 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// If the requester cannot start on a contract, a condition gives the reason, and the contract stays
-// Pending so that another fulfiller can handle it.
+// If the requester cannot begin to fulfill a contract, a condition states the reason. The contract
+// stays Pending, so that another fulfiller can handle it.
 func TestUnfulfillableContractStaysPending(t *testing.T) {
 	for name, c := range map[string]struct {
 		spec    v1alpha1.ComputeContractSpec

@@ -119,9 +119,9 @@ func (c *apiClient) Account(ctx context.Context, cc *v1alpha1.ComputeContract) (
 	return accountOf(by), "", nil
 }
 
-// requestingRepo returns the AtprotoRepo with the given name if it is configured for writing.
-// Otherwise, it returns the default AtprotoRepo, or nil if there is none. The second result is
-// false if a name is given and no AtprotoRepo has that name.
+// requestingRepo returns the named AtprotoRepo if that AtprotoRepo is configured for writing.
+// Otherwise, it returns the default AtprotoRepo, or nil if there is no default. The second result
+// is true if the name is empty or the named AtprotoRepo exists.
 func requestingRepo(repos []any, name string) (by *v1alpha1.AtprotoRepo, found bool) {
 	found = name == ""
 	for _, o := range repos {
@@ -156,8 +156,8 @@ func (c *apiClient) AccountOf(workspace, repo string) *Account {
 // errOwnerGone means that a contract's deployment was deleted, or was restored with another UID.
 var errOwnerGone = errors.New("the deployment that created this ComputeContract no longer exists")
 
-// repoOf returns the name of the AtprotoRepo to which a deployment is bound, or "". It returns
-// errOwnerGone only after a read that bypasses the cache has confirmed that the deployment is gone.
+// repoOf returns the name of a deployment's AtprotoRepo, or "" if the deployment is not bound to
+// one. It returns errOwnerGone only if an uncached read confirms that the deployment is gone.
 func repoOf(ctx context.Context, client typed.SocialwebV1alpha1Interface, owner *metav1.OwnerReference) (string, error) {
 	for _, options := range []metav1.GetOptions{cached, {}} {
 		var uid types.UID

@@ -9,8 +9,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A contract is requested from the account that stores its deployment's record. If that account is
-// not writable, the default AtprotoRepo is used.
+// The account that stores a deployment's record also requests the deployment's guests. If that
+// account is not writable, the default AtprotoRepo's account requests them.
 func TestRequestingRepo(t *testing.T) {
 	t.Parallel()
 	credentials := &v1alpha1.CredentialsReference{Name: "c"}

@@ -29,9 +29,9 @@ func condition(all []metav1.Condition, kind string) *metav1.Condition {
 	return meta.FindStatusCondition(all, kind)
 }
 
-// sameStatus reports whether two statuses are equal, ignoring the observedGeneration of each
-// condition. It does compare that field for the PowerApplied condition, where the generation
-// identifies the power request that was applied.
+// sameStatus reports whether two statuses are equal. It ignores observedGeneration in every
+// condition except PowerApplied. In that condition, the generation identifies the applied power
+// request.
 func sameStatus(a, b *v1alpha1.ComputeContractStatus) bool {
 	x, y := a.DeepCopy(), b.DeepCopy()
 	for _, s := range []*v1alpha1.ComputeContractStatus{x, y} {

@@ -51,9 +51,9 @@ func (r *contractReconciler) advance(ctx context.Context, k Key, c *v1alpha1.Com
 		if err := r.applyRecords(ctx, k, c, records); err != nil {
 			return time.Time{}, r.writeFailed(ctx, k, c, err)
 		}
-		// After a write, observe the bidders again if they may already have responded. That is
-		// unnecessary if the written record is new. A new record has no responses yet, and a later
-		// response enqueues the contract.
+		// After a write, observe the bidders again if they may already have responded. They cannot
+		// have responded to a new record yet. A new record therefore needs no observation, provided
+		// that a later response will enqueue the contract.
 		if observed == nil || records.wrote && (records.replaced || !notified) {
 			if observed, err = r.observe(ctx, c); err != nil {
 				return time.Time{}, err
@@ -141,9 +141,9 @@ func (r *contractReconciler) observePeers(k Key, s *Observed) {
 	}
 }
 
-// callGuest makes the calls to the guest that the decision requires, and adds their results to s.
-// It delivers the list of peers before the user data, so that the user data can read the list. It
-// returns the guest's status if that was read.
+// callGuest calls the guest as the decision requires, and adds the results to s. It delivers the
+// list of peers first, so that the script in the user data can read the list. If it has read the
+// guest's status, it returns that status.
 func (r *contractReconciler) callGuest(ctx context.Context, k Key, s *Observed, next Decision) *guest.Status {
 	if next.DeliverPeers {
 		s.PeersErr = r.Peers.Deliver(ctx, s.Contract, s.Peers)

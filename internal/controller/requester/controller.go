@@ -198,8 +198,9 @@ func (c *Controller) contractDeleted(o any) {
 	}
 }
 
-// repoChanged enqueues an AtprotoRepo if it has become writable or its records must be checked (see
-// NeedsAudit). It also enqueues the Pending contracts that may be waiting for the AtprotoRepo.
+// repoChanged enqueues an AtprotoRepo in two cases: the AtprotoRepo has become writable, or its
+// records must be checked (see NeedsAudit). It also enqueues the Pending contracts that may be
+// waiting for the AtprotoRepo.
 func (c *Controller) repoChanged(was, is any) {
 	r := is.(*v1alpha1.AtprotoRepo)
 	before, _ := was.(*v1alpha1.AtprotoRepo)

@@ -24,8 +24,8 @@ const (
 	releaseWait = 10 * time.Minute
 	// resyncInterval is how often a held contract is reconciled in case an event was lost.
 	resyncInterval = 24 * time.Hour
-	// heldOutageInterval is the retry interval for a held contract while its bidder's PDS is unavailable. Events
-	// usually signal the recovery sooner.
+	// heldOutageInterval is the retry interval for a contract in the phase Held while the bidder's
+	// PDS is unavailable. An event usually signals the recovery before the next retry.
 	heldOutageInterval = 15 * time.Minute
 	// outageWait is the retry interval for other contracts while a PDS is unavailable.
 	outageWait = 5 * time.Second
@@ -148,15 +148,16 @@ func (d *decider) fail(why string) {
 // maxFailed limits the lists of bidders in an attempt.
 const maxFailed = 64
 
-// The closed method handles a closed attempt. It starts the next attempt or ends the contract.
+// The method "closed" handles an attempt that has been closed. It starts the next attempt or ends
+// the contract.
 //
-// At this point, the requester has written the release, and has read the receipt after that write.
-// A bidder writes its claim before it checks the award for a release. So if the receipt showed no
-// claim, the bidder is certain to see the release, and will not start a guest.
+// At this point, the requester has written the release and then read the receipt. A bidder first
+// writes its claim and then checks the award for a release. So if the receipt showed no claim, the
+// bidder is certain to see the release, and will not start a guest.
 //
-// A guest whose receipt was never accepted has no data, so the next attempt does not wait for that
-// guest to end. No attempt follows an accepted guest, because that guest may have run the user
-// data, which must not run twice.
+// If the requester never accepted the receipt, the guest has no data. The next attempt then starts
+// without waiting for that guest to end. If the requester did accept the receipt, there is no
+// further attempt. The guest may have run the user data, which must not run twice.
 func (d *decider) closed() {
 	accepted := mayHoldData(d.Contract)
 	ended := d.a.Bid == nil || d.Receipt == nil && d.ReceiptRead && !accepted ||

@@ -103,7 +103,7 @@ func TestHeldEnds(t *testing.T) {
 	}
 }
 
-// The requester polls more often while a guest's bidder is unreachable, because the unread receipt
+// The requester polls more often while it cannot read the bidder's repository, because the receipt
 // may report that the guest has ended.
 func TestHeldDuringABidderOutage(t *testing.T) {
 	s := held(t)
@@ -168,8 +168,8 @@ func TestNameOfAMissingSecretStaysPrivate(t *testing.T) {
 }
 
 // If the bidder edits an accepted receipt, the requester sets a condition and keeps the original
-// endpoint. A notice that the guest will end also sets a condition, which is removed if the bidder
-// withdraws the notice.
+// endpoint. The requester also sets a condition if the bidder announces the guest's end. It removes
+// that condition if the bidder withdraws the announcement.
 func TestReceiptThatChanges(t *testing.T) {
 	s := held(t)
 	s.receipt(market.ReceiptHeld).Value.Endpoints[0].Address = "other.ann.test"

@@ -14,10 +14,10 @@ import (
 )
 
 // User data is delivered to at most one guest per contract. Accepting the receipt is the commit
-// point: status.receipt is persisted before anything is sent to the guest, so any guest with an
-// accepted receipt may be running the user data. After that point, no timeout releases the guest
-// and no other attempt begins. The requester therefore tests a login before it accepts the receipt.
-// If the guest is unusable, the requester can still try another bidder.
+// point. The requester persists status.receipt before it sends anything to the guest. From then on,
+// the guest may be running the user data, so no timeout releases the guest and no other attempt
+// begins. The requester therefore tests a login before it accepts the receipt. If that test fails,
+// the requester can still try another bidder.
 
 // errNoCertificate means that the API server did not sign a login key. The bidder is not at fault.
 var errNoCertificate = errors.New("failed to get an SSH certificate from the API server")

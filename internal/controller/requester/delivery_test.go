@@ -9,8 +9,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The requester stops before it has written the phase Held, and the guest ends while the requester
-// is down. The contract must finish with the guest's outcome, and no second attempt must start.
+// The requester stops before it has set the phase to Held, and the guest ends while the requester
+// is down. The contract must finish with the guest's outcome, and must not start a second attempt.
 func TestGuestEndsBeforeHeld(t *testing.T) {
 	for name, c := range map[string]struct {
 		accepted bool

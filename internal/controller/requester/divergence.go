@@ -17,9 +17,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// After the store is restored from a backup, a ComputeContract's status can be older than the
-// awards that were published for it. The requester does not guess what happened after the backup.
-// It ends the contract without releasing anything, so a running guest becomes an orphan that can be
+// After the store is restored from a backup, a ComputeContract's status can be older than its
+// published awards. The requester does not guess what happened after the backup. It ends the
+// contract without releasing anything. A running guest then becomes an orphan, which can be
 // adopted.
 
 // Divergence describes why a ComputeContract cannot continue.
@@ -56,9 +56,9 @@ func (d *decider) diverge() {
 	d.end(v1alpha1.ComputeFailed, d.Diverged.Message)
 }
 
-// compareAward handles an existing award that differs from the wanted record. It returns the record
-// to write instead, if any, or a divergence. It never overwrites a release, or an award that
-// another installation holds.
+// compareAward handles an existing award that differs from the wanted record. It returns either the
+// record to write or a divergence. Both are nil if nothing needs to be written. An award is never
+// overwritten if it contains a release or belongs to another installation.
 func compareAward(ctx context.Context, own market.Own, c *v1alpha1.ComputeContract, want *Record) (*Record, *Divergence, error) {
 	a := c.Status.Attempt
 	current, err := own.Get(ctx, recovery.AwardKey(recovery.KeyOf(a)))
@@ -94,9 +94,9 @@ func compareAward(ctx context.Context, own market.Own, c *v1alpha1.ComputeContra
 	return &released, nil, err
 }
 
-// prepareAward runs the checks that are required before an award is created, and returns the award
-// to write. The last argument is true if an earlier reconcile decided on the award. In that case,
-// the award may have been written and then lost in a rollback of the repository.
+// prepareAward runs the required checks before an award is created, and returns the award to write.
+// The last argument is true if an earlier reconcile decided on the award. In that case, the award
+// may already have been written once, and a rollback of the repository may have lost it.
 func (r *contractReconciler) prepareAward(ctx context.Context, k Key, own market.Own, c *v1alpha1.ComputeContract, want *Record, earlier bool) (*Record, *Divergence, error) {
 	a := c.Status.Attempt
 	if mayHoldData(c) {
@@ -121,10 +121,10 @@ func (r *contractReconciler) prepareAward(ctx context.Context, k Key, own market
 	return &closed, diverged, err
 }
 
-// markRewrite handles a running guest whose award is missing or was changed. It sets a revision in
-// the award's subject (see [recovery.RewrittenRev]), and returns the award to write and that
-// revision. In all other cases, including a change of only the power request, markRewrite returns
-// the given record unchanged.
+// markRewrite applies if the award of a running guest is missing or was changed. It sets a revision
+// in the award's subject (see [recovery.RewrittenRev]). It returns the updated award and the
+// revision. In all other cases, markRewrite returns the given record unchanged. A different power
+// request alone does not count as a change.
 func (r *contractReconciler) markRewrite(ctx context.Context, k Key, own market.Own, c *v1alpha1.ComputeContract, want *Record) (*Record, string, error) {
 	a := c.Status.Attempt
 	if c.Status.Receipt == nil || a.ClosedAt != nil || a.Subject == nil || a.Subject.Rev == "" {
@@ -175,10 +175,10 @@ func (r *contractReconciler) checkAttempt(ctx context.Context, k Key, c *v1alpha
 	}
 	var contracts []v1alpha1.ComputeContract
 	if slices.ContainsFunc(evidence.Awards, recovery.Award.Live) {
-		// A live award may belong to the guest that this contract replaces, so list the contracts
-		// to identify the award. Then read the awards again. A contract may have released its award
-		// and finished since the first read, and the outdated award would look like an unknown
-		// guest.
+		// A live award may belong to this contract's predecessor, so list the contracts to find the
+		// award's owner. Then read the awards again, because a contract may have released its award
+		// and finished since the first read. The outdated copy of that award would look like an
+		// unknown guest.
 		if contracts, err = r.API.Contracts(ctx, k.Workspace); err != nil {
 			return nil, err
 		}
@@ -204,8 +204,8 @@ func (r *contractReconciler) checkAttempt(ctx context.Context, k Key, c *v1alpha
 	return r.checkEarlier(ctx, k, c, a, evidence.Awards)
 }
 
-// decideChecked decides the next status. If the repository shows that the decision is based on an
-// outdated status, it ends the contract instead.
+// decideChecked computes the contract's next status. If the repository shows that the current
+// status is outdated, decideChecked ends the contract instead.
 func (r *contractReconciler) decideChecked(ctx context.Context, k Key, s *Observed) (Decision, error) {
 	next, err := r.decide(ctx, s)
 	if err != nil || s.Diverged != nil {
@@ -233,15 +233,15 @@ func (r *contractReconciler) checkTransition(ctx context.Context, k Key, s *Obse
 		return diverged, nil
 	}
 	givesUp := last.ClosedAt == nil && a.ClosedAt != nil && a.Bid != nil && a.Outcome == ""
-	// A missing receipt normally shows that the guest was never reachable. It does not show that if
-	// the bid is missing too, because the bidder's PDS may have lost both records.
+	// A missing receipt normally proves that the guest was never reachable. The exception is when
+	// the bid is missing too, because the bidder's PDS may then have lost both records.
 	neverReachable := s.ReceiptRead && !s.Withdrawn && (s.Receipt == nil || len(s.Receipt.Value.SshHostKeys) == 0)
 	if !givesUp || neverReachable {
 		return nil, nil
 	}
-	// According to the status, the guest has never been used. But if the award was written before
-	// the server last started, the store may have been restored from a backup in between. The
-	// status could then be outdated, and the guest could contain data.
+	// According to the status, the guest has never been used. However, the award may be older than
+	// the server's last start. In that case, the store may since have been restored from a backup.
+	// The status could then be outdated, and the guest could contain data.
 	evidence, err := r.API.Evidence(ctx, k.Workspace, a.Repo, recovery.Query{UID: keyUID(c)})
 	if err != nil || !slices.Contains(evidence.Preexisting, recovery.KeyOf(a)) {
 		return nil, err

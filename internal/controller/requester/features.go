@@ -14,8 +14,9 @@ const (
 	noOffering          = "it has no offering"
 )
 
-// missingFeature returns the reason why a host with the given features cannot run a contract, or
-// "". A restartToken requires no feature, because it has no effect on a new guest.
+// missingFeature explains why the given host features are not enough for a contract. It returns ""
+// if they are enough. A restartToken requires no feature, because the token has no effect on a new
+// guest.
 func missingFeature(spec *v1alpha1.ComputeContractSpec, features []string) string {
 	const lacks = "its offering lacks the feature %q, which %s requires: ask the host to upgrade, or choose another host"
 	switch {

@@ -85,8 +85,8 @@ func (v sshGuests) Sync(ctx context.Context, k Key, c *v1alpha1.ComputeContract)
 	if !status.Finished() || c.Spec.UserData == "" && !adopted(c) {
 		return status, nil
 	}
-	// Save the log before sending the acknowledgment, because a guest that has powered itself off
-	// is deleted after the acknowledgment.
+	// Save the log before sending the acknowledgment. If the guest has powered itself off, it is
+	// deleted after the acknowledgment.
 	if err := v.keepLog(ctx, c, g); err != nil {
 		return nil, err
 	}

@@ -32,17 +32,18 @@ func (r *contractReconciler) observeHealth(k Key, s *Observed) {
 	}
 }
 
-// observeTime adds the current time to s. It reads the clock before it reads the time of the last
-// wake-up. In the opposite order, a sleep between the two reads would count as time in which the
-// requester was running.
+// observeTime adds the current time to s. It reads the clock first, and the time of the last
+// wake-up second. If the order were reversed, a sleep between the two reads would count as running
+// time.
 func (r *contractReconciler) observeTime(s *Observed) {
 	if s.Now = r.Clock.Now(); r.AwakeSince != nil {
 		s.AwakeSince = r.AwakeSince()
 	}
 }
 
-// writeFailed reports in a contract's status that its records could not be written. It returns
-// writeErr unchanged, so that the queue can use any retry delay that the error suggests.
+// writeFailed updates a contract's status to report that the contract's records could not be
+// written. It returns writeErr unchanged, so that the queue can use the error's suggested retry
+// delay.
 func (r *contractReconciler) writeFailed(ctx context.Context, k Key, c *v1alpha1.ComputeContract, writeErr error) error {
 	if ctx.Err() != nil || apierrors.IsConflict(writeErr) {
 		return writeErr
@@ -117,13 +118,13 @@ func (d *decider) reportBoot() {
 	}
 }
 
-// confirmFailure answers the deployment controller's request to confirm that a guest is
-// unreachable. It confirms only after a probe has failed since that request, and the deployment
-// controller waits for this confirmation before it replaces the guest.
+// confirmFailure handles a request to confirm that a guest is unreachable. The deployment
+// controller makes this request, and waits for the confirmation before it replaces the guest. A
+// confirmation requires a probe that failed after the request.
 //
-// The status states since when the guest has been unreachable. If the requester has not observed
-// the failure for that whole time, confirmFailure moves the start time forward instead of
-// confirming.
+// The status contains the start time of the guest's outage. The requester must have observed the
+// failure continuously since that time. If it has not, confirmFailure moves the start time forward
+// and does not confirm.
 func (d *decider) confirmFailure() {
 	const kind = v1alpha1.ConditionFailureConfirmed
 	if !d.guestUnreachable() {

@@ -60,10 +60,9 @@ func (s *heartbeatTimes) any(account Key) bool {
 	return false
 }
 
-// nextPass returns the time of an account's next reconcile. That is the earlier of two times:
-// gcInterval after the current time, and gcInterval after the account's oldest heartbeat was
-// written. The result has no monotonic clock reading, so the wait for it includes any time in which
-// the machine sleeps.
+// nextPass returns the time of an account's next reconcile. That time is gcInterval after the
+// account's oldest heartbeat was written, but at most gcInterval from now. The result has no
+// monotonic clock reading, so the wait continues to elapse while the machine sleeps.
 func (s *heartbeatTimes) nextPass(account Key, now time.Time) time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -76,9 +75,9 @@ func (s *heartbeatTimes) nextPass(account Key, now time.Time) time.Time {
 	return next
 }
 
-// refreshHeartbeat writes the heartbeat of an attempt's holder (see Account.Holder) if the
-// heartbeat is missing or old. The heartbeat must exist before the first award is written. If the
-// last argument is true, a heartbeat that is known to be fresh is not read again.
+// refreshHeartbeat writes a heartbeat for an attempt's holder (see Account.Holder), unless a recent
+// heartbeat exists. The heartbeat must exist before the first award is written. If the last
+// argument is true and the heartbeat is known to be recent, the record is not read again.
 func (r *Environment) refreshHeartbeat(ctx context.Context, own market.Own, workspace string, a *v1alpha1.ContractAttempt, trust bool) error {
 	k, now := heartbeatKey{Key{Workspace: workspace, Repo: a.Repo}, a.Holder}, r.Clock.Now().Round(0) // a heartbeat also ages during sleep
 	fresh := func(at time.Time) bool { return now.Sub(at).Abs() < heartbeatTerm/2 }

@@ -12,12 +12,12 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// follow subscribes to the records that the attempt waits for. Call it before writing a record that
-// bidders respond to.
+// follow subscribes to the records that the attempt is waiting for. Call it before writing a record
+// that bidders respond to.
 //
-// The result is true if the subscription has covered the whole time since the last observation, so
-// that every change in that time enqueues the contract. There can be a gap if the winner is not one
-// of the bidders that namedBidders returns.
+// The result is true if the subscription has had no gap since the last observation. Every change
+// since then is certain to enqueue the contract. A gap is possible if namedBidders does not include
+// the winner.
 func (r *contractReconciler) follow(k Key, c *v1alpha1.ComputeContract) (notified bool) {
 	a := c.Status.Attempt
 	if a == nil {
@@ -72,14 +72,14 @@ func (r *contractReconciler) observe(ctx context.Context, c *v1alpha1.ComputeCon
 	return s, ctx.Err()
 }
 
-// startsRelease reports whether the next decision will close the attempt of an accepted guest,
-// regardless of the content of the receipt.
+// startsRelease reports whether the user has released an accepted guest whose attempt is still
+// open. The next decision will then close the attempt, regardless of the receipt's content.
 func startsRelease(c *v1alpha1.ComputeContract) bool {
 	return releaseRequested(c) && c.Status.Receipt != nil && c.Status.Attempt != nil && c.Status.Attempt.ClosedAt == nil
 }
 
-// observeVouches adds the bidders for which the contract's account has vouched. A vouch does not
-// admit a bidder to a contract that has a Secret.
+// observeVouches fills in s.Vouched with the bidders that the contract's account has vouched for.
+// If the contract has a Secret, vouching for a bidder has no effect.
 func (r *contractReconciler) observeVouches(s *Observed) {
 	c := s.Contract
 	if !slices.Contains(r.rules().Bidders, market.Vouched) || len(c.Spec.BidderDIDs) > 0 || c.Spec.SecretsRef != nil {

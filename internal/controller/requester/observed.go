@@ -40,9 +40,9 @@ type Observed struct {
 	VouchesPending bool
 	// Bids are the bids on the open rfp.
 	Bids []Bid
-	// Offerings maps the DID of a bidder to its offering record, or to nil if the bidder has none.
-	// It includes the bidders that have not bid. If the contract requires a feature, it also
-	// includes the bidders that have bid.
+	// Offerings maps a bidder's DID to its offering record. The value is nil if the bidder has no
+	// such record. The map normally covers only the bidders that have not bid. If the contract
+	// requires a feature, the map also covers the other bidders.
 	Offerings map[string]*socialweb.MarketOffering
 	// Receipt is the winner's receipt. If it is nil, ReceiptRead shows whether the receipt is
 	// absent or could not be read.

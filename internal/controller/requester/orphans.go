@@ -61,9 +61,9 @@ func (a *accountPass) keepOrphans(ctx context.Context, k Key) error {
 		checked, known := previous.checked[guest.Key]
 		if awake.Elapsed(checked, a.now) >= orphanReceiptEvery {
 			if checked = a.now; a.guestEnded(ctx, guest.Award) {
-				// Keep this orphan in the Orphans condition until the next reconcile. That
-				// reconcile removes the orphan, and the resulting change of the condition lets a
-				// deployment that is on hold resume.
+				// Keep this orphan in the Orphans condition until the next reconcile removes it.
+				// The removal changes the condition. If a deployment is on hold, that change lets
+				// the deployment resume.
 				census.checked[guest.Key] = time.Time{}
 				if err := account.Release(ctx, guest.Key, "the bidder reports that the guest has ended", a.now); err != nil {
 					errs = append(errs, err)
@@ -134,9 +134,9 @@ func (r *accountReconciler) setCensus(k Key, census orphanCensus) {
 	}
 }
 
-// NeedsAudit reports whether a change to an AtprotoRepo suggests that its records no longer match
-// the contracts. That is the case after a takeover, an outage or a rollback. If the account has
-// orphans, it is also the case after every commit.
+// NeedsAudit reports whether the account's records may have stopped matching the contracts after a
+// change to the AtprotoRepo. It returns true after a takeover, an outage or a rollback. If the
+// account has orphans, it also returns true after every commit.
 func NeedsAudit(old, repo *v1alpha1.AtprotoRepo) bool {
 	reachable := func(r *v1alpha1.AtprotoRepo) bool {
 		return meta.IsStatusConditionTrue(r.Status.Conditions, v1alpha1.ConditionReachable)

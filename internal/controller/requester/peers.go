@@ -38,8 +38,8 @@ type Peers interface {
 var errDigestDropped = errors.New("the API server dropped status.attempt.peersDigest: upgrade the server or its ComputeContract CRD")
 
 const (
-	// peersWithin is the batch interval for updating the lists of peers, so that one update covers
-	// guests that start at about the same time.
+	// peersWithin is the batch interval for updating the lists of peers. If several guests start at
+	// about the same time, one update covers them all.
 	peersWithin = 500 * time.Millisecond
 	// peersPerPending is added to the batch interval for each sibling contract that is still being
 	// requested. Otherwise, the number of deliveries would grow with the square of a deployment's
@@ -50,8 +50,8 @@ const (
 // indexOwner finds ComputeContracts by workspace and owner.
 const indexOwner = "owner"
 
-// peerList returns the list for the guest of c, with one line for each endpoint. It returns nil if the
-// guest has never had a peer.
+// peerList returns the list of peers for the contract's guest, with one line for each endpoint. It
+// returns nil if the guest has never had a peer.
 func peerList(c *v1alpha1.ComputeContract, siblings []*v1alpha1.ComputeContract) []byte {
 	if !isPeer(c) {
 		return nil

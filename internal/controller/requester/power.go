@@ -22,8 +22,8 @@ func powerOf(a *v1alpha1.ContractAttempt) v1alpha1.AwardPower {
 	return ptr.Deref(a.Power, v1alpha1.AwardPower{})
 }
 
-// syncPower copies the spec's power request to the attempt, from which the award is derived. It
-// also reports the bidder's answer in the status.
+// syncPower copies the power request from the spec to the attempt. The award is later derived from
+// the attempt. This method also updates the status with the bidder's answer.
 func (d *decider) syncPower() {
 	if d.a == nil || d.a.ClosedAt != nil || d.status.Phase.Finished() {
 		meta.RemoveStatusCondition(&d.status.Conditions, v1alpha1.ConditionPowerApplied)
@@ -45,9 +45,9 @@ func (d *decider) syncPower() {
 	}
 }
 
-// requestPower sets the attempt's power request. A guest must be running to be configured. A stop
-// that is requested before the guest is configured is therefore deferred until the user data has
-// finished or the guest is unreachable.
+// requestPower sets the attempt's power request. If the guest has not been configured yet, a stop
+// request is deferred, because only a running guest can be configured. The stop request then waits
+// until the user data has finished or the guest is unreachable.
 func (d *decider) requestPower() {
 	want := d.Contract.Spec.Power()
 	configuring := d.status.Phase == v1alpha1.ComputeRequesting || d.a.StopDeferred && !userDataFinished(d.status)
@@ -139,8 +139,8 @@ func expectedDown(s *v1alpha1.ComputeContractStatus) bool {
 }
 
 // observePowerSupport reads the winner's offering record to find out whether the winner supports
-// power requests. It does nothing if the contract has no power request, or if the receipt already
-// shows that support.
+// power requests. It skips the read if the contract has no power request, or if the receipt already
+// proves that they are supported.
 func (r *contractReconciler) observePowerSupport(ctx context.Context, c *v1alpha1.ComputeContract, s *Observed) {
 	if s.Receipt != nil && s.Receipt.Value.Power != nil {
 		s.PowerSupported = new(true)
@@ -157,8 +157,8 @@ func (r *contractReconciler) observePowerSupport(ctx context.Context, c *v1alpha
 	}
 }
 
-// onlyPowerDiffers reports whether a published award differs from the wanted award in nothing but
-// the power request. Such a difference is the normal result of a new power request, so it does not
+// onlyPowerDiffers reports whether the power request is the only difference between a published
+// award and the wanted award. Such a difference is normal after a new power request. It does not
 // suggest that the repository was rolled back.
 func onlyPowerDiffers(current *atproto.Record, c *v1alpha1.ComputeContract) bool {
 	was, err := market.Decode[socialweb.MarketAward](lexicons.MarketAward, current)

@@ -31,10 +31,10 @@ const (
 	probeFailures = 3
 )
 
-// prober reads the SSH banner of each guest periodically. Each guest has its own goroutine, so a
-// guest that hangs delays neither other probes nor the reconcile workers. The prober enqueues a
-// contract only if the contract's status disagrees with the result, or if the contract is waiting
-// for a failure to be confirmed.
+// prober reads the SSH banner of each guest periodically. Each guest has its own goroutine, so an
+// unresponsive guest cannot delay other probes or the reconcile workers. The prober enqueues a
+// contract in only two cases: the probe's result contradicts the contract's status, or the contract
+// is waiting for the confirmation of a failure.
 type prober struct {
 	clock   clock.Clock
 	probe   func(ctx context.Context, endpoint string) (guest.Maintenance, error)

@@ -15,7 +15,7 @@ import (
 const privateRemedy = "start the controller with --allow-private-guests (standalone: allowPrivateAddresses) to allow it"
 
 // checkAddress returns the reason why an endpoint's address is unusable, or "". The check matters
-// because the address is later passed to ssh on the command line. It does not resolve a host name,
+// because the address is later passed to ssh on the command line. Host names are not resolved here,
 // because the dialer checks the resolved addresses.
 func checkAddress(name, address string, allowPrivate bool) string {
 	ip, err := netip.ParseAddr(address)

@@ -66,8 +66,9 @@ type Environment struct {
 	Guests Guests
 	Rules  *Rules
 	Clock  clock.PassiveClock
-	// Follow subscribes the key k to changes of one record key in the given accounts, and replaces
-	// k's previous subscription. The list of accounts may include Anybody.
+	// Follow makes changes to a record enqueue k. It watches the record with the given rkey in each
+	// of the given accounts. The list of accounts may include Anybody. Each call replaces the
+	// previous subscription of k.
 	Follow func(k Key, rkey string, dids []string)
 	// Enqueue schedules a reconcile of a key.
 	Enqueue func(Key)

@@ -21,8 +21,8 @@ type Record struct {
 	CID   string
 }
 
-// RecordsOf returns the records that a contract's status implies, in write order. It omits the rfp
-// once a guest is accepted or the attempt is closed.
+// RecordsOf derives a contract's records from its status, and returns them in the order in which
+// they must be written. It omits the rfp once a guest is accepted or the attempt is closed.
 func RecordsOf(c *v1alpha1.ComputeContract) ([]Record, error) {
 	a := c.Status.Attempt
 	if a == nil {

@@ -16,10 +16,10 @@ import (
 // This file prevents an object that was recreated from an export or a manifest from requesting a
 // second guest.
 
-// The copied function returns a divergence if the contract is a copy of another contract. The API
-// server marks most copies as failed when they are created, but it misses two cases. A copy's
-// status can be restored after the copy was created, and the contracts can be stored on another
-// server.
+// The function "copied" returns a divergence if the contract is a copy of another contract. The API
+// server marks most copies as failed when they are created, but it misses two cases:
+//   - The copy is created first, and its status is restored afterwards.
+//   - The contracts are stored on another server.
 func copied(c *v1alpha1.ComputeContract) *Divergence {
 	message := ""
 	if a := c.Status.Attempt; a != nil {
@@ -93,8 +93,9 @@ func (r *contractReconciler) checkEarlier(ctx context.Context, k Key, c *v1alpha
 	return &Divergence{reason, "the repository shows that this contract ran before its deployment was restored"}, nil
 }
 
-// hidesGuest reports whether the evidence suggests a guest that this store does not know. That is
-// the case if evidence.RecordInUse is true, or if a live award has no ComputeContract.
+// hidesGuest reports whether the evidence suggests that a guest exists but is missing from this
+// store. That is the case if evidence.RecordInUse is true, or if a live award has no
+// ComputeContract.
 func (r *contractReconciler) hidesGuest(ctx context.Context, k Key, evidence *recovery.Evidence) (bool, error) {
 	if evidence.RecordInUse || !slices.ContainsFunc(evidence.Awards, recovery.Award.Live) {
 		return evidence.RecordInUse, nil

@@ -47,8 +47,9 @@ func TestFailureIsConfirmedOnlyIfItWasObserved(t *testing.T) {
 			s.decide()
 			p.track(t.Context(), k, s.Contract)
 		}
-		// confirm requests a confirmation as the deployment controller does. It checks the result,
-		// and whether the unreachable period has restarted.
+		// The confirm helper requests a confirmation in the same way as the deployment controller.
+		// It checks whether the failure was confirmed, and whether the unreachable period started
+		// over.
 		confirm := func(when string, confirmed, restarted bool) {
 			t.Helper()
 			time.Sleep(5 * time.Minute)

@@ -15,8 +15,8 @@ import (
 
 func undeleting(c *v1alpha1.ComputeContract) bool { return recovery.Undeleting(&c.Status) }
 
-// offersOtherDisk returns "" if a bid promises the kept disk that the attempt asks for. Otherwise,
-// it returns the reason for rejecting the bid. A bidder that runs an earlier version ignores the
+// offersOtherDisk returns the reason for rejecting a bid that does not promise the requested kept
+// disk. It returns "" if the bid does promise that disk. Earlier versions of the bidder ignore the
 // reference to the kept disk, and would create a new disk.
 func (d *decider) offersOtherDisk(b Bid) string {
 	if u := d.a.Undelete; u != nil && !market.Same(b.Value.Undeletes, refOf(&u.Receipt)) {

@@ -9,8 +9,8 @@ import (
 // maxTrackedWrites limits the number of contracts whose last write is stored.
 const maxTrackedWrites = 4096
 
-// writeTracker recognizes the informer events that this controller's own status writes cause. Such an event
-// often arrives before the response to the write.
+// writeTracker recognizes informer events that result from this controller's own status writes.
+// Such an event often arrives before the response to the write.
 type writeTracker struct {
 	versions *lru.Cache // Key → the resourceVersion of the status that was written last
 
@@ -31,9 +31,9 @@ func (w *writeTracker) begin(k Key) {
 	w.inFlight[k] = ""
 }
 
-// end marks the end of a status write, and stores the resulting resourceVersion. The version is
-// empty if the write failed. It reports whether another writer changed the contract during the
-// write.
+// The end method marks the end of a status write, and stores the resulting resourceVersion. The
+// version is empty if the write failed. The method reports whether another writer changed the
+// contract during the write.
 func (w *writeTracker) end(k Key, version string) (changed bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -52,8 +52,8 @@ func (w *writeTracker) is(k Key, version string) bool {
 	return ok && last == version
 }
 
-// isNew reports whether an informer event needs a reconcile. During a write it returns false, and
-// the end method reports the change instead.
+// isNew reports whether an informer event needs a reconcile. While a write is in progress, isNew
+// returns false, and end() reports the change instead.
 func (w *writeTracker) isNew(k Key, version string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

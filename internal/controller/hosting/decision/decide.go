@@ -130,7 +130,7 @@ func OnOtherHost(d *v1alpha1.ManagedDeployment, host string) bool {
 const hostTimeout = 5 * time.Minute
 
 // decideOnOtherHost handles a deployment whose guests are on another host. It never changes those
-// guests. It only reports a problem if the other host has not applied a change within hostTimeout.
+// guests. If the other host does not apply a change within hostTimeout, it reports a problem.
 func (out *Decision) decideOnOtherHost(o *Observed) {
 	d := o.Deployment
 	if d.DeletionTimestamp == nil && (d.Status.ObservedGeneration == d.Generation || d.Spec.Paused || d.Status.DiagnosticCode != "") {
@@ -181,8 +181,8 @@ func (out *Decision) decideWork(o *Observed) {
 		out.Do = Apply
 	case StoreBehind(o):
 		// The ledger is newer than the deployment, but the spec matches the ledger's plan. Call
-		// Apply anyway to update the ledger's token and generation. Otherwise, the ledger would
-		// still count as newer, and the next edit of the spec would not be applied.
+		// Apply anyway to update the ledger's token and generation. Without that update, the ledger
+		// would still count as newer, and would block the next edit of the spec.
 		out.Do = Apply
 	default:
 		for i := range o.Seen.Guests {

@@ -13,8 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// keepUntil returns the time until which the provider must keep the disk of a deployment that is
-// being deleted. It returns the zero time if the disk is to be deleted immediately.
+// keepUntil applies to a deployment that is being deleted. It returns the time until which the
+// provider must keep the disk. The zero time means that the disk is deleted immediately.
 func keepUntil(o *Observed) time.Time {
 	if !o.Keeper {
 		return time.Time{}
@@ -31,9 +31,9 @@ func keepUntil(o *Observed) time.Time {
 	if period == 0 && !undeleted { // An undeleted disk is kept at least until the time that it was promised.
 		return time.Time{}
 	}
-	// Start the period no earlier than the deletion timestamp, even if this controller's clock is
+	// Never start the period before the deletion timestamp, even if this controller's clock is
 	// behind the API server's clock. The bidder computes the receipt's keptUntil from that
-	// timestamp, and the disk must be kept for as long as the receipt promises.
+	// timestamp. An earlier start would delete the disk sooner than the receipt promises.
 	if d.DeletionTimestamp.After(o.Now) {
 		return d.DeletionTimestamp.Add(period)
 	}

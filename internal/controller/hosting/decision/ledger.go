@@ -32,9 +32,9 @@ func ledgerMissing(o *Observed) bool {
 	return o.StorageUnavailable || o.Seen.Ledger == nil && ExpectsLedger(o.Deployment)
 }
 
-// StoreBehind reports whether the ledger is newer than the deployment, as happens after the
-// deployment was restored or recreated. That is the case if the ledger has guests, and its fencing
-// token or generation is higher than the deployment's.
+// StoreBehind reports whether the ledger is newer than the deployment. This can happen after the
+// deployment is restored or recreated. A ledger counts as newer if it has guests and a higher
+// fencing token or generation than the deployment.
 func StoreBehind(o *Observed) bool {
 	l, d := o.Seen.Ledger, o.Deployment
 	return l != nil && !l.Deleting && (l.Token > d.Status.FencingToken || l.Generation > d.Generation)
@@ -42,8 +42,8 @@ func StoreBehind(o *Observed) bool {
 
 // ledgerAhead reports whether applying the spec could undo changes that the store has lost. Once
 // the status reports this problem, the result stays true until the spec matches the ledger's plan.
-// An edit of the spec is not enough: it raises the generation, but does not prove that the user
-// knows what the ledger contains.
+// Other edits of the spec do not clear the problem. They raise the generation, but do not prove
+// that the user knows the ledger's contents.
 func ledgerAhead(o *Observed) bool {
 	l, d := o.Seen.Ledger, o.Deployment
 	switch {
@@ -55,8 +55,9 @@ func ledgerAhead(o *Observed) bool {
 	return StoreBehind(o) || l.Generation == d.Generation
 }
 
-// matchesLedger reports whether the spec describes the ledger's plan. A spec that the provider
-// refuses has no fingerprint, so the provider-independent plan is compared instead.
+// matchesLedger reports whether the spec describes the ledger's plan. If the provider refuses the
+// spec, the provider's fingerprint is unavailable. In that case, the comparison uses the
+// fingerprint of the provider-independent plan.
 func matchesLedger(o *Observed) bool {
 	l := o.Seen.Ledger
 	if o.Refused == nil {

@@ -10,14 +10,13 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// providerTimeout applies if a new deployment names a provider that this controller does not have.
-// The controller waits this long for another hosting controller to pick up the deployment, and then
-// reports the provider as unknown. If another controller has the provider, that controller
-// overwrites the report.
+// providerTimeout applies if this controller lacks the provider of a new deployment. The controller
+// waits this long for another hosting controller to pick up the deployment. It then reports the
+// provider as unknown. A controller that has the provider overwrites that report.
 const providerTimeout = 5 * time.Second
 
-// WithoutProvider returns the decision of a controller that does not have the deployment's
-// provider. It uses only the fields Deployment, Since and Now of its argument.
+// WithoutProvider returns the decision for a controller that lacks the deployment's provider. It
+// reads only o.Deployment, o.Since and o.Now.
 func WithoutProvider(o *Observed) Decision {
 	d := o.Deployment
 	out := Decision{Do: Wait, Status: *d.Status.DeepCopy()}

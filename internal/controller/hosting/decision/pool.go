@@ -25,8 +25,8 @@ const (
 	ReasonPoolBootFailed  = "BootFailed"
 )
 
-// PoolGuests returns the guests that an offer's warm pool should contain. It includes only as many
-// as fit in the capacity that the offer's deployments leave free.
+// PoolGuests returns the desired guests of an offer's warm pool. The offer's deployments use part
+// of the capacity, and the pool is limited to the remainder.
 func PoolGuests(o *v1alpha1.ComputeOffer, deployments []*v1alpha1.ManagedDeployment) []provider.PooledGuest {
 	if inactiveBecause(o) != "" {
 		return nil
@@ -110,8 +110,9 @@ func (c capacity) without(g provider.PooledGuest) capacity {
 	return capacity{c.guests - 1, c.cpu - g.CPU, c.memory - g.Memory, c.storage - g.Storage}
 }
 
-// PoolCondition returns the condition WarmPoolReady after a SetPool call for the desired number of guests.
-// The message never contains the text of err, which may contain secrets.
+// PoolCondition computes the WarmPoolReady condition from the result of a SetPool call. The
+// "desired" argument is the number of guests that the call requested. The message never contains
+// the error's text, which may contain secrets.
 func PoolCondition(o *v1alpha1.ComputeOffer, desired int, seen provider.PoolStatus, err error) metav1.Condition {
 	c := metav1.Condition{Type: v1alpha1.ConditionWarmPoolReady, Status: metav1.ConditionFalse, ObservedGeneration: o.Generation}
 	configured := 0
