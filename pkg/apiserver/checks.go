@@ -91,8 +91,8 @@ func (o *Options) checkPort() error {
 	}
 }
 
-// checkFiles checks that the file that each flag names is readable. An unreadable file is reported
-// only once, even if several flags name it.
+// checkFiles checks that each flag names a readable file. An unreadable file is reported only once,
+// even if several flags name it.
 func checkFiles(files []flagValue) []error {
 	var errs []error
 	reported := map[string]bool{}

@@ -104,8 +104,8 @@ func (c *Config) Complete() CompletedConfig {
 	}
 	generic := c.GenericConfig.Complete()
 	// Wrap the authenticator so that the inner handlers do not log a rejected request a second
-	// time. Wrap it after the call to GenericConfig.Complete above, so that the wrapper includes
-	// the loopback authenticator that this call adds.
+	// time. GenericConfig.Complete adds the loopback authenticator, which must be wrapped too, so
+	// this code must run after Complete.
 	if inner := generic.Authentication.Authenticator; inner != nil {
 		generic.Authentication.Authenticator = filters.Authenticator{Request: inner}
 	}
@@ -124,9 +124,9 @@ func (c completedConfig) New() (*Server, error) {
 		return nil, fmt.Errorf("API server: %w", err)
 	}
 	begun, done := make(chan struct{}), make(chan struct{})
-	// Destroy functions run in the order of their registration. Register this one before
-	// InstallAPIGroups registers those that destroy the resources, because the storage's background
-	// work needs the resources until it has finished.
+	// The storage's background work needs the resources until it has finished. Destroy functions
+	// run in the order of their registration. Register this function before the call to
+	// InstallAPIGroups, because that call registers the functions that destroy the resources.
 	s.RegisterDestroyFunc(func() { waitIfStarted(begun, done) })
 	hosted, count, err := c.hostingResources()
 	if err != nil {

@@ -124,8 +124,8 @@ func (o *Options) warn(ctx context.Context, warnings []preflight.Finding) {
 }
 
 // clientCATimeout limits how long the server stays unready while it loads the host cluster's client
-// CAs. The server waits for the CAs that it saw before startup. If the cluster has replaced those
-// CAs since, they are never loaded, so the wait needs a limit.
+// CAs. The server waits for the CAs that it saw before startup. The cluster may have replaced those
+// CAs in the meantime. Without a limit, the server would then wait forever.
 const clientCATimeout = 30 * time.Second
 
 // clientCAsLoaded returns a readiness check that fails until the server has loaded the cluster's

@@ -108,7 +108,7 @@ func (o *KCPCredentials) watcher(kcp *export.Client, workspaces func() []string)
 	if o.Clock != nil {
 		c = o.Clock
 	}
-	// The Changed callback does nothing, because the repository manager continually compares the
-	// statuses that it reports with the watcher's state.
+	// The Changed callback does nothing, because the repository manager needs no notification. The
+	// manager continually compares the watcher's state with the reported statuses.
 	return bindings.New(bindings.Config{Export: kcp, Clock: c, Workspaces: workspaces, Changed: func(string) {}})
 }

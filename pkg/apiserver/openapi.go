@@ -17,8 +17,8 @@ const (
 	kindsExtension = "x-kubernetes-group-version-kind"
 )
 
-// configureOpenAPI sets up both OpenAPI documents. kube-apiserver aggregates version 2. kubectl
-// explain and server-side apply read version 3.
+// configureOpenAPI sets up both OpenAPI documents. Version 2 is aggregated by kube-apiserver.
+// Version 3 is read by "kubectl explain" and by server-side apply.
 func configureOpenAPI(c *genericapiserver.RecommendedConfig) {
 	namer := openapi.NewDefinitionNamer(Scheme)
 	c.OpenAPIConfig = genericapiserver.DefaultOpenAPIConfig(generatedopenapi.GetOpenAPIDefinitions, namer)
@@ -28,15 +28,17 @@ func configureOpenAPI(c *genericapiserver.RecommendedConfig) {
 	c.OpenAPIV3Config.Info.Title, c.OpenAPIV3Config.Info.Version = "infra-apiserver", componentVersion
 }
 
-// withOwnKindsOnly returns a function that names OpenAPI definitions. The function gives an empty
-// list of kinds to the types that all API servers share, such as Status and DeleteOptions.
+// withOwnKindsOnly returns a function that names OpenAPI definitions. All API servers share some
+// types, such as Status and DeleteOptions. The function gives each shared type an empty list of
+// kinds.
 //
-// If the cluster defines a shared type differently, kube-apiserver adds one renamed copy of the
-// type per APIService to its merged document. These copies must have no kinds, because client-go
-// rejects the whole document if two definitions have the same kind.
+// The cluster may define a shared type differently. In that case, the merged document of
+// kube-apiserver contains one renamed copy of the type per APIService. These copies must have no
+// kinds, because client-go rejects the whole document if two definitions have the same kind.
 //
-// The list must be empty and not absent. If another server has an identical type, kube-apiserver
-// adds that type's kinds to the copy, and it panics if the copy has no extensions.
+// The list must be present although it is empty. If another server has an identical type,
+// kube-apiserver adds that type's kinds to the copy. If the copy has no extensions at that point,
+// kube-apiserver panics.
 func withOwnKindsOnly(namer *openapi.DefinitionNamer) func(string) (string, spec.Extensions) {
 	return func(name string) (string, spec.Extensions) {
 		name, extensions := namer.GetDefinitionName(name)

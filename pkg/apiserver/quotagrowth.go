@@ -15,8 +15,8 @@ import (
 )
 
 // growth returns a function that computes how many bytes an update adds to the old object. Only
-// updates of the spec or metadata count. growth measures the old object before it returns, because
-// the caller's update function may modify that object.
+// changes to the spec or metadata are counted. The old object is measured immediately, because the
+// caller's update function may later modify that object.
 func (s *quotaStorage) growth(ctx context.Context, old runtime.Object) (func(obj runtime.Object) (int, error), error) {
 	nothing := func(runtime.Object) (int, error) { return 0, nil }
 	info, ok := genericapirequest.RequestInfoFrom(ctx)
@@ -58,10 +58,13 @@ const finalizerAllowance = 1 << 10
 // reject that write.
 const freeManagerBytes = 16 << 10
 
-// chargedSize returns the size of obj that the quota compares before and after an update. It
-// measures the result of asShutDown, so that stopping the object's contracts never counts as
-// growth. Managed fields count once they exceed freeManagerBytes, because each new manager enlarges
-// the object even if the manager changes no value.
+// chargedSize returns the size of obj for the purposes of the quota. The quota compares this size
+// before and after an update.
+//
+// It measures the result of asShutDown, so that stopping the object's contracts never counts as
+// growth. Managed fields are included to the extent that they exceed freeManagerBytes. They are
+// included because each new field manager enlarges the object, even if the manager changes no
+// value.
 func (s *quotaStorage) chargedSize(obj runtime.Object) (int, error) {
 	obj, err := asShutDown(obj)
 	if err != nil {
@@ -81,13 +84,14 @@ func (s *quotaStorage) chargedSize(obj runtime.Object) (int, error) {
 }
 
 // asShutDown returns a copy of obj in which everything is stopped: the contracts are released, the
-// deletion policy retains the record, and repository access is turned off. The copy also omits one
-// occurrence of the release finalizer, the annotations of "infra-apiserver kcp release", the
-// resourceVersion and the generation.
+// deletion policy retains the record, and repository access is turned off. The copy also omits:
+//   - the resourceVersion and the generation
+//   - one occurrence of the release finalizer
+//   - the annotations that "infra-apiserver kcp release" sets
 //
-// The quota measures this copy instead of obj. A change to any of these fields therefore does not
-// change the measured size, and is allowed even if the workspace has used up its quota. Each such
-// change adds only a few bytes to the stored object.
+// The quota measures this copy instead of obj, so a change to any of these fields does not affect
+// the measured size. Such a change is therefore allowed even if the workspace has used up its
+// quota. It adds only a few bytes to the stored object.
 func asShutDown(obj runtime.Object) (runtime.Object, error) {
 	obj = obj.DeepCopyObject()
 	m, err := meta.Accessor(obj)

@@ -23,10 +23,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// withinQuota wraps a storage so that it rejects writes that exceed the workspace's quota. The
-// wrapper is the outermost layer, so every write from an API request passes through it, including
-// an update that creates an object. Dry runs call Rehearse instead. Writes that the inner storage
-// makes by itself bypass the wrapper.
+// withinQuota wraps a storage and rejects writes that exceed the workspace's quota. The wrapper is
+// the outermost layer, so it sees every write from an API request, including an update that creates
+// an object. A dry run calls Rehearse instead of writing. The inner storage's own writes bypass the
+// wrapper.
 func withinQuota(inner generic.StorageDecorator, u *quota.Tracker) generic.StorageDecorator {
 	return func(
 		config *storagebackend.ConfigForResource, resourcePrefix string,

@@ -94,8 +94,8 @@ func TestWritesBeforeUsageIsCounted(t *testing.T) {
 	}
 }
 
-// TestUpdatesThatCountAsGrowth checks that the quota applies to updates that enlarge the spec or
-// metadata, or that add managed fields beyond the free allowance.
+// TestUpdatesThatCountAsGrowth checks that the quota applies to two kinds of update: those that
+// enlarge the spec or metadata, and those that add managed fields beyond the free allowance.
 func TestUpdatesThatCountAsGrowth(t *testing.T) {
 	t.Parallel()
 	s, _, _ := newQuotaStorage(quota.Limits{Bytes: 1}, true)
@@ -155,8 +155,8 @@ func TestUpdatesThatCountAsGrowth(t *testing.T) {
 	}
 }
 
-// TestShutdownChangesAreNotGrowth checks, for every kind, that a change that stops contracts from
-// running or releases a workspace does not count as growth.
+// TestShutdownChangesAreNotGrowth checks that stopping contracts or releasing a workspace does not
+// count as growth. It covers every kind.
 func TestShutdownChangesAreNotGrowth(t *testing.T) {
 	t.Parallel()
 	s, _, _ := newQuotaStorage(quota.Limits{Bytes: 1}, true)

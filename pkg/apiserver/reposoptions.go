@@ -19,8 +19,9 @@ import (
 
 // RepoOptions configures access to atproto repositories.
 type RepoOptions struct {
-	// CredentialsDir is a directory that holds credentials in the files
-	// the files identifier and password, or oauth, in <workspace>/<name>.
+	// CredentialsDir is a directory that holds credentials in subdirectories named
+	// <workspace>/<name>. Each subdirectory contains either the files "identifier" and "password",
+	// or the file "oauth".
 	CredentialsDir string
 	// CredentialsNamespace is a namespace of the host cluster that holds credentials in Secrets
 	// named <workspace>.<name>.
@@ -45,9 +46,9 @@ type RepoOptions struct {
 	// RequestRate is the maximum number of requests per second from this process to each PDS host.
 	// If it is zero, only the PDS's own limit applies.
 	RequestRate float64
-	// LookRate is the maximum number of polls per second that a replica sends to each PDS host to
-	// check on quiet repositories. A repository is quiet if it has had no recent events, and a poll
-	// reads its latest commit. Zero disables this polling.
+	// LookRate limits the polling of quiet repositories, which are those without recent events. A
+	// poll reads a repository's latest commit. Each replica sends at most LookRate polls per second
+	// to each PDS host. Zero disables this polling.
 	LookRate float64
 
 	// Identities and Keys replace the did:plc directory. They have no flags. The dev command sets
@@ -113,8 +114,8 @@ func (o *RepoOptions) Validate() []error {
 	return errs
 }
 
-// checkRate checks that a rate per second is finite and not negative. The argument named "zero" is
-// the text that explains, in the error message, what a rate of 0 means.
+// checkRate checks that a rate per second is finite and not negative. The argument named "zero"
+// explains what a rate of 0 means, and is included in the error message.
 func checkRate(flag string, rate float64, zero string) []error {
 	if rate >= 0 && !math.IsInf(rate, 0) {
 		return nil

@@ -155,8 +155,8 @@ func (s *repoStorage) Close() error {
 	return nil
 }
 
-// manager creates the manager that mounts the repositories of AtprotoRepos. It also returns the
-// watcher that reports deleted workspaces to the manager. The watcher is nil if kcp is not
+// manager creates the manager that mounts the repositories of AtprotoRepos. It also returns a
+// watcher, which notifies the manager of deleted workspaces. The watcher is nil if kcp is not
 // configured.
 func (s *repoStorage) manager(loopback *restclient.Config) (m *repomanager.Manager, watcher *bindings.Watcher, err error) {
 	forWorkspace := func(ws string) (versioned.Interface, error) {

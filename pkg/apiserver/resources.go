@@ -80,9 +80,9 @@ func (c completedConfig) installContracts(out map[string]rest.Storage) {
 	}
 }
 
-// kinds returns every kind except AtprotoRepo. The repos argument reads AtprotoRepos. The returned
-// kinds use the given map to read other resources while they serve requests, so the caller must add
-// each kind's storage to that map.
+// kinds returns every kind except AtprotoRepo. The argument named "repos" reads AtprotoRepos. The
+// caller must add each kind's storage to the given map, because the kinds use the map to read other
+// resources while they serve requests.
 func (c completedConfig) kinds(repos rest.Getter, made map[string]rest.Storage) []registry.Kind {
 	reader := secrets.Reader{Authorizer: c.generic.Authorization.Authorizer, Elsewhere: func(ctx context.Context) bool {
 		ws, _ := workspaces.From(ctx)

@@ -23,8 +23,8 @@ const (
 	// etcdProbeTimeout limits the check that etcd is reachable. A healthy etcd responds much
 	// sooner.
 	etcdProbeTimeout = 3 * time.Second
-	// handOverTimeout is how long the temporary server may take to finish its last requests. That
-	// server responds to health probes until the real server is ready.
+	// handOverTimeout is how long the temporary server may take to finish its last requests. The
+	// temporary server responds to health probes until the real server is ready.
 	handOverTimeout = 2 * time.Second
 )
 

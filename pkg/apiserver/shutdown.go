@@ -67,11 +67,11 @@ func (o *ShutdownOptions) applyTo(c *genericapiserver.Config) {
 
 // closeConnectionsOnShutdown adds the header "Connection: close" to responses once shutdown has
 // been in progress for the given duration. Clients then reconnect, and by that time new connections
-// go to other replicas. Without the header, an aggregator would use this replica until the process
-// exits, because it sends all requests over one connection.
+// go to other replicas. The header is needed because an aggregator sends all requests over one
+// connection. Without the header, the aggregator would use this replica until the process exits.
 //
-// Requests and watches on the old connection continue, because HTTP/2 turns the header into a
-// GOAWAY frame.
+// Requests and watches that are in progress on the old connection are not interrupted, because
+// HTTP/2 turns the header into a GOAWAY frame.
 func closeConnectionsOnShutdown(next http.Handler, ending <-chan struct{}, after time.Duration, clk clock.PassiveClock) http.Handler {
 	noted := sync.OnceValue(clk.Now)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -18,8 +18,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry/hosting/tenantquota"
 )
 
-// withQuotas wraps a storage so that each write of a ManagedDeployment is atomic with a write of
-// the tenant's TenantQuota. The wrapper sends writes to a second upstream etcd3 store, whose
+// withQuotas wraps a storage so that a ManagedDeployment and its tenant's TenantQuota are written
+// in one transaction. The wrapper sends writes to a second upstream etcd3 store. That store's
 // transactions also compare and write the quota's key.
 func withQuotas(inner generic.StorageDecorator, etcd *clientv3.Client) generic.StorageDecorator {
 	return func(
@@ -48,8 +48,9 @@ func withQuotas(inner generic.StorageDecorator, etcd *clientv3.Client) generic.S
 	}
 }
 
-// quotaWrites is a storage that sends creates and updates to a second storage, which can include a
-// TenantQuota in the write's transaction. All other calls go to the embedded storage.
+// quotaWrites is a storage that sends Create and GuaranteedUpdate calls to a second storage. The
+// second storage can include a TenantQuota in the write's transaction. All other calls go to the
+// embedded storage.
 type quotaWrites struct {
 	storage.Interface
 	writes storage.Interface
@@ -72,8 +73,8 @@ type quotaTxnKV struct {
 }
 
 // OptimisticPut implements kubernetes.Interface. If the write depends on a quota, the same
-// transaction rewrites the quota with its current value, which changes the quota's revision. A
-// concurrent write that was checked against the old revision therefore fails.
+// transaction rewrites the quota with its current value. This changes the quota's revision. If a
+// concurrent write was checked against the old revision, that write therefore fails.
 func (t quotaTxnKV) OptimisticPut(ctx context.Context, key string, value []byte, expected int64, o kubernetes.PutOptions) (kubernetes.PutResponse, error) {
 	seen := tenantquota.SeenFrom(ctx)
 	if seen == nil {

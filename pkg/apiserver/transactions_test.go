@@ -104,8 +104,8 @@ func TestFaultLostCommitResponseReusesNoToken(t *testing.T) {
 	}
 }
 
-// All replicas use a server secret for the first time at once, so each tries to create it. One
-// write must succeed, and the other replicas must use the value of that write.
+// All replicas need a server secret that does not exist yet, so they all try to create it at the
+// same time. One write must succeed, and the other replicas must use the value of that write.
 func TestFaultConcurrentReplicasCreateOneSecret(t *testing.T) {
 	const replicas = 8
 	var asked sync.WaitGroup
@@ -141,8 +141,8 @@ func TestFaultConcurrentReplicasCreateOneSecret(t *testing.T) {
 	}
 }
 
-// If a newer server has stored an object in an API version that this server does not know, reads
-// and writes of the object fail and leave it unchanged.
+// A newer server has stored an object in an API version that this server does not know. Reading or
+// writing the object must fail, and must leave the object unchanged.
 func TestFaultNewerFormatIsRefused(t *testing.T) {
 	w := newLeaseFixture(t, sharedEtcd(t))
 	w.create("web")

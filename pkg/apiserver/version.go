@@ -35,8 +35,8 @@ func registerComponents() basecompatibility.ComponentGlobalsRegistry {
 	return r
 }
 
-// effectiveVersion describes this server's version. However, its Info method, which serves
-// /version, returns the Kubernetes version, because clients expect that.
+// effectiveVersion describes this server's version. Its Info method is an exception: it returns the
+// Kubernetes version, because clients expect that version at /version.
 type effectiveVersion struct {
 	basecompatibility.EffectiveVersion
 	kube basecompatibility.EffectiveVersion

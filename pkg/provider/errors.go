@@ -15,8 +15,8 @@ var (
 	ErrInteger = errors.New("the integer is above 2^53-1")
 )
 
-// Diagnostic codes name the reason why a deployment is not ready. Tenants see only the code. The error
-// message appears only in the controller's log.
+// A diagnostic code identifies the reason why a deployment is not ready. Tenants see only the code.
+// The error message appears only in the controller's log.
 const (
 	// CodeFailed is the code of every error that has no other code. The call is retried.
 	CodeFailed = "ProviderFailed"
@@ -60,7 +60,7 @@ const (
 	CodeTenantRefused = "TenantRefused"
 	// CodeNoRoom means that the provider does not have enough capacity.
 	CodeNoRoom = "NoRoom"
-	// CodePortTaken means that a port that the guest declares is already taken on the host. It
+	// CodePortTaken means that one of the guest's declared ports is already in use on the host. It
 	// applies to guests that share the host's network.
 	CodePortTaken = "PortTaken"
 	// CodeStopsAtOnce means that a guest keeps stopping soon after it starts.

@@ -5,9 +5,9 @@ import "context"
 // HealthChecker is a Provider that can detect in advance that it cannot start new guests.
 // Implementing it is optional.
 type HealthChecker interface {
-	// Health returns the problems that prevent new guests from starting. The images argument lists
-	// the source of each offered image. An empty source means the provider's default image.
-	// Problems that affect the whole host come first in the result.
+	// Health returns the problems that prevent new guests from starting. The argument named
+	// "images" contains the source of each offered image. An empty source means the provider's
+	// default image. Problems that affect the whole host come first in the result.
 	//
 	// The controller calls Health every few seconds, so Health must not wait for the network. A
 	// problem disappears from the result once its cause is removed.

@@ -14,17 +14,17 @@ import (
 // space is low, a Keeper may delete kept disks early. It starts with the tenant that has the most
 // kept bytes, and deletes that tenant's oldest disk.
 type Keeper interface {
-	// Keep ends a deployment as Delete does, but keeps the guest's disk until the given time, or
-	// until the ledger's KeptUntil if that is later. The guest is stopped, and its ports are
-	// closed. If the deployment has no disk, Keep is the same as Delete.
+	// Keep ends a deployment as Delete does, but keeps the guest's disk. The disk expires at the
+	// given time or at the ledger's KeptUntil, whichever is later. The guest is stopped, and its
+	// ports are closed. If the deployment has no disk, Keep is the same as Delete.
 	//
 	// The first Keep or Delete call decides whether the disk is kept. A later call to either method
 	// only finishes the work of the first call. The later call does not change the expiry time, and
 	// does not touch a disk that no longer belongs to the deployment.
 	Keep(ctx context.Context, r Ref, token int64, until time.Time) error
 
-	// Undelete assigns the kept disk d.Spec.KeptDisk to a deployment that has no guest, and copies
-	// the disk's plan to the deployment's ledger. It does not start the guest. The next Apply call
+	// Undelete assigns the kept disk d.Spec.KeptDisk to a deployment that has no guest. It copies
+	// the disk's plan to the deployment's ledger, but does not start the guest. The next Apply call
 	// starts the guest with its old host keys, even if the guest had powered itself off. If the
 	// plan keeps the guest stopped, that Apply call still assigns the guest's endpoints.
 	//
@@ -33,8 +33,8 @@ type Keeper interface {
 	//
 	// Undelete checks the token as Apply does. It fails with [CodeDiskNotKept] unless the disk is
 	// kept for the same workspace, tenant and region. Apply fails with the same code if
-	// d.Spec.KeptDisk is set and Undelete has not completed. Apply therefore never creates a disk
-	// for such a deployment, or takes one from a pool.
+	// d.Spec.KeptDisk is set and Undelete has not completed. For such a deployment, Apply therefore
+	// neither creates a disk nor takes one from a pool.
 	Undelete(ctx context.Context, d *Deployment, token int64) error
 
 	// Kept lists the kept disks of all workspaces, including those that have expired.

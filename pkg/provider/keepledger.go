@@ -38,9 +38,9 @@ func errIdentityUsed() error {
 // has already begun.
 func (l *Ledger) BeginDelete() { l.BeginKeep(time.Time{}, false) }
 
-// BeginKeep stores in the ledger that a Keep call has begun. Pass true for hasDisk if the
-// deployment's only guest (see [Ledger.OnlyGuest]) has a disk. BeginKeep changes nothing if a
-// deletion has already begun.
+// BeginKeep notes in the ledger that a Keep call has begun. It changes nothing if a deletion has
+// already begun. Set hasDisk to true if the deployment's only guest has a disk. See
+// [Ledger.OnlyGuest].
 func (l *Ledger) BeginKeep(until time.Time, hasDisk bool) {
 	switch {
 	case l.Deleting:
@@ -72,9 +72,9 @@ func (l *Ledger) Entry(now time.Time) *KeptDisk {
 	}
 }
 
-// BeginUndelete checks that an Undelete call may proceed, and reports whether an earlier call has
-// already completed the undelete. Persist the ledger before you assign the disk, so that the next
-// call can find the disk after a crash.
+// BeginUndelete checks that an Undelete call may proceed. It reports whether an earlier Undelete
+// call has already completed. Persist the ledger before you assign the disk, so that the next call
+// can find the disk after a crash.
 func (l *Ledger) BeginUndelete(d *Deployment) (done bool, err error) {
 	switch id := d.Spec.KeptDisk; {
 	case l.Deleting:
@@ -101,10 +101,13 @@ func (l *Ledger) CheckKept(disk *KeptDisk) error {
 	return nil
 }
 
-// Inherit completes an undelete after the disk was assigned to the deployment. It copies the disk's
-// plan and retention period to the ledger, and begins a new boot. The power request comes from d,
-// except that a suspension in the disk's plan stays in effect. Pass nil for d when a Keep call
-// finishes an interrupted undelete. In that case the disk's plan is copied unchanged.
+// Inherit completes the undeletion of a disk that has been assigned to the deployment. It copies
+// the disk's plan and retention period to the ledger, and begins a new boot. It takes the requested
+// power state from the spec of d. However, if the disk's plan suspends the guest, the guest stays
+// suspended.
+//
+// If a Keep call is finishing an interrupted Undelete call, pass nil for d. The disk's plan is then
+// copied unchanged.
 func (l *Ledger) Inherit(disk *KeptDisk, d *Deployment) error {
 	if err := l.CheckKept(disk); err != nil {
 		return err
@@ -123,8 +126,8 @@ func (l *Ledger) Inherit(disk *KeptDisk, d *Deployment) error {
 }
 
 // NextToEvict returns the index of the disk to delete when space is short, or -1 if there are no
-// disks. It selects the oldest disk of the tenant with the most kept bytes. An account that has
-// disks in several workspaces counts as a separate tenant in each.
+// disks. It finds the tenant with the most kept bytes, and selects that tenant's oldest disk. An
+// account counts as a separate tenant in each workspace.
 func NextToEvict(disks []KeptDisk) int {
 	type tenant struct{ workspace, account string }
 	bytes := map[tenant]int64{}

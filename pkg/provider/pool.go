@@ -4,11 +4,13 @@ import "context"
 
 // Pooler is a Provider that can boot guests before they are requested. Implementing it is optional.
 //
-// A pooled guest has its own host key and accepts no login. When Apply needs a new guest, it uses a
-// ready pooled guest with the same workspace, image and size, if there is one. This is called a
-// hand-over. It happens after the fencing token was checked, and must be atomic: after a crash, the
-// guest belongs either to the pool or to the deployment. A guest that was handed over behaves like
-// any other guest, and never returns to a pool.
+// A pooled guest has its own host key and accepts no login. When Apply needs a new guest, it looks
+// for a ready pooled guest with the same workspace, image and size. Moving that guest to the
+// deployment is called a hand-over. Apply checks the fencing token before the hand-over.
+//
+// The hand-over must be atomic: after a crash, the guest belongs either to the pool or to the
+// deployment. After the hand-over, the guest behaves like any other guest, and never returns to a
+// pool.
 type Pooler interface {
 	// SetPool starts and deletes pooled guests to bring the pool to its desired state. It deletes
 	// surplus guests at once, but may start missing guests over several calls. It never changes a

@@ -70,29 +70,31 @@ func (p Power) restarts(last Power) bool {
 }
 
 // DropsPrecaution reports whether a plan turns off a precautionary StopOnPowerOff. An undeleted
-// guest gets that setting for its first boot, so that powering off does not end the guest again.
+// guest gets that setting for its first boot, so that the guest does not end again if it powers
+// itself off.
 //
 // If the result is true and the guest has not powered itself off, clear l.StopOnPowerOff before you
-// call [Ledger.SetPlan]. The setting is then off at once, instead of from the next boot.
+// call [Ledger.SetPlan]. The change then takes effect immediately, and not only at the next boot.
 func (l *Ledger) DropsPrecaution(plan *Plan) bool {
 	next := plan.Power
 	return l.StopIsPrecaution && l.Plan != nil && !next.StopOnPowerOff && !next.Off() && !next.boots(l.Plan.Power)
 }
 
-// SetPlan stores the plan of an Apply call in the ledger, and begins a new boot if the plan starts
-// or restarts the guests. Persist the ledger before you signal any guest to shut down. Otherwise,
-// after a crash, that shutdown could be mistaken for the guest powering itself off, and the guest's
-// disk would be deleted.
+// SetPlan stores the plan of an Apply call in the ledger. It begins a new boot if the plan starts
+// or restarts the guests.
+//
+// Persist the ledger before you signal any guest to shut down. Otherwise, after a crash, it could
+// appear that the guest had powered itself off, and the guest's disk would be deleted.
 func (l *Ledger) SetPlan(generation int64, plan *Plan) error {
 	fingerprint, err := Fingerprint(plan)
 	if err != nil {
 		return err
 	}
 	if l.Plan != nil && plan.Power.boots(l.Plan.Power) {
-		// A guest is starting. Clear StopOnPowerOff only if the previous plan had already turned
-		// the setting off. A spec from a restored backup can turn the setting off and start the
-		// guests in a single plan, and such a plan must not clear the setting. The end of a
-		// suspension does not clear it either, because the tenant did not request that start.
+		// A guest is starting. Clear l.StopOnPowerOff only if the previous plan had already turned
+		// the setting off. One plan alone must not clear the field, because a spec from a restored
+		// backup can both turn the setting off and start the guests. The end of a suspension does
+		// not clear the field either, because the tenant did not ask to start the guest.
 		if last := l.Plan.Power; !last.StopOnPowerOff && (last.Stopped || plan.Power.restarts(last)) {
 			l.StopOnPowerOff = false
 		}

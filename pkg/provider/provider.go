@@ -15,8 +15,8 @@ import (
 // Error messages appear only in the controller's log. Use [Refuse] for an error that a retry cannot
 // fix.
 type Provider interface {
-	// OwnDisk reports whether the guests are stored on the machine on which the controller runs. If
-	// so, only the controller on that machine manages them.
+	// OwnDisk reports whether the guests are stored on the controller's own machine. If so, only
+	// the controller on that machine manages them.
 	OwnDisk() bool
 	// Plan derives the plan from a spec, usually with [NewPlan]. It must be deterministic and do no I/O.
 	Plan(d *Deployment) (*Plan, error)
@@ -35,8 +35,8 @@ type Provider interface {
 	Observe(ctx context.Context, r Ref) (*Observed, error)
 	// Notify registers a callback, which the provider calls whenever the state of a deployment's
 	// guests changes. Initially, the provider also calls it for each ledger that is not marked
-	// Deleted, so that the controller can find guests without a ManagedDeployment. The callback
-	// does not block. Call stop to unregister it.
+	// Deleted. The controller uses these initial calls to find guests whose ManagedDeployment is
+	// missing. The callback does not block. Call the returned function to unregister the callback.
 	Notify(changed func(Ref)) (stop func())
 }
 
@@ -83,25 +83,25 @@ type Ledger struct {
 	Plan        *Plan  `json:"plan,omitempty"`
 	// Applied is true if an Apply call has completed for this plan.
 	Applied bool `json:"applied,omitempty"`
-	// Boot counts how often the guests were explicitly started or restarted. Whenever you start a
-	// guest, store the current value with that guest. If a guest's stored value is lower than Boot,
-	// restart the guest, even if it powered itself off in that earlier run.
+	// Boot is the number of times that the guests were explicitly started or restarted. Whenever
+	// you start a guest, store the current value with that guest. If a guest's stored value is
+	// lower than Boot, restart the guest, even if it has powered itself off.
 	Boot int64 `json:"boot,omitempty"`
-	// StopOnPowerOff becomes true when a plan sets Power.StopOnPowerOff. Clearing it takes two
-	// plans: one that turns the setting off, and a later one that starts or restarts the guests. A
-	// single plan, such as one from a restored backup, therefore cannot end a guest that has
-	// powered itself off and is Stopped.
+	// StopOnPowerOff becomes true when a plan sets Power.StopOnPowerOff. Two plans are needed to
+	// clear it: the first turns the setting off, and a later one starts or restarts the guests.
+	// This protects a guest that is Stopped because it has powered itself off. A single plan, such
+	// as one from a restored backup, cannot end that guest.
 	StopOnPowerOff bool `json:"stopOnPowerOff,omitempty"`
 	// KeepSeconds is the most recent spec.keepSeconds that was set. Only a [Keeper] stores it.
 	KeepSeconds *int32 `json:"keepSeconds,omitempty"`
 	// KeptDisk is the ID of the kept disk that was assigned to the deployment, or empty.
 	KeptDisk string `json:"keptDisk,omitempty"`
 	// KeptUntil is the expiry time of a kept disk, or zero if no disk is kept. If Deleting is true,
-	// it is when the deployment's disk expires. If Deleting is false, the disk was undeleted, and
-	// KeptUntil is the expiry time that the disk had before the undelete.
+	// KeptUntil is when the deployment's disk expires. If Deleting is false, the disk was
+	// undeleted, and KeptUntil is the disk's previous expiry time.
 	KeptUntil time.Time `json:"keptUntil,omitzero"`
 	// StopIsPrecaution is true if StopOnPowerOff was set as a precaution for the first boot of an
-	// undeleted guest. It becomes false on the next boot, or when a plan turns StopOnPowerOff off.
+	// undeleted guest. It becomes false on the next boot, or when a plan disables StopOnPowerOff.
 	// See [Ledger.DropsPrecaution].
 	StopIsPrecaution bool `json:"stopIsPrecaution,omitempty"`
 	// Deleting is true once a Delete call has begun.
@@ -134,7 +134,7 @@ type Guest struct {
 	// DiskLost is true if the guest's disk no longer exists. Apply must not create a new one.
 	DiskLost bool
 	// BootProblem describes a symptom of a guest that has never responded, such as "its console is
-	// empty". It must be empty once a tenant could have logged in, because the bidder publishes the
-	// text, which might then reveal the tenant's data.
+	// empty". The bidder publishes this text. It must therefore be empty as soon as the tenant
+	// could have logged in, because it might then reveal the tenant's data.
 	BootProblem string
 }

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Steady is the minimum duration of a healthy run. Only a guest that crashes sooner than this is
-// restarted with a growing delay.
+// Steady is the minimum duration of a healthy run. If a guest crashes sooner, it is restarted with
+// a growing delay. After a longer run, there is no delay.
 const Steady = time.Minute
 
 // minBackoff and maxBackoff limit the delay before a crashed guest is restarted.

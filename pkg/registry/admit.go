@@ -10,9 +10,9 @@ import (
 )
 
 // admissionResult carries the result of Kind.Admit from the strategy to the validation function.
-// Both steps are needed: the strategy can modify the object but cannot reject it, and validation
-// can reject the object but only gets a copy. If a request is retried after a conflict, Admit runs
-// again.
+// Both steps are needed. The strategy can modify the object, but cannot reject it. Validation can
+// reject the object, but cannot modify it, because it receives a copy. If a request is retried
+// after a conflict, Admit runs again.
 type admissionResult struct{ err error }
 
 type admissionResultKey struct{}

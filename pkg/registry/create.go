@@ -14,7 +14,8 @@ import (
 )
 
 // GeneratedNameAnnotation is the audit annotation that records the name of an object created with
-// generateName. The audit event's objectRef lacks that name, because it is built from the request.
+// generateName. The audit event's objectRef lacks that name, because objectRef is built from the
+// request.
 const GeneratedNameAnnotation = socialweb.GroupName + "/generated-name"
 
 // Create implements rest.StandardStorage.

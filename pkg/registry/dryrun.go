@@ -13,8 +13,8 @@ import (
 // Rehearser is a storage that can predict whether it would reject a write. A dry run only reads
 // from the storage, but must return the same errors as a real write.
 type Rehearser interface {
-	// Rehearse returns the error that a write of obj at key would get, and persists nothing. old is
-	// nil for a create. Rehearse must not modify either object.
+	// Rehearse returns the error that writing obj at the given key would cause. It persists
+	// nothing, and must not modify either object. The argument "old" is nil for a create request.
 	Rehearse(ctx context.Context, key string, obj, old runtime.Object) error
 }
 
@@ -43,8 +43,8 @@ func (r *REST) keyOf(ctx context.Context, obj runtime.Object) (string, error) {
 	return r.Store.KeyFunc(ctx, name)
 }
 
-// completeDryRun fills in the fields that the storage would set in a real create of obj. It sets
-// these fields in the argument "out", which is the response to the dry run.
+// completeDryRun completes "out", which is the response to a dry run. It fills in the fields that
+// the storage would set if it really created obj.
 func (r *REST) completeDryRun(ctx context.Context, obj, out runtime.Object, dryRun []string) error {
 	s, ok := r.Store.Storage.Storage.(repostore.DryRunner)
 	if !ok || !dryrun.IsDryRun(dryRun) {

@@ -26,9 +26,9 @@ type Change struct {
 	Deletion *metav1.DeleteOptions
 }
 
-// maxGuestWarningBytes limits the total size of the warnings about ended guests in one response. If
-// the warnings together exceed 4096 characters, the generic API server truncates each of them,
-// which would break the commands that the warnings suggest.
+// maxGuestWarningBytes limits the total size of a response's warnings about ended guests. If the
+// warnings together exceed 4096 characters, the generic API server truncates each of them.
+// Truncation would break the commands that the warnings suggest.
 const maxGuestWarningBytes = 3000
 
 // addGuestWarnings adds warnings to the response until they reach maxGuestWarningBytes. It never
@@ -51,7 +51,7 @@ func tookEffect(err error) bool { return err == nil || apierrors.IsTimeout(err) 
 
 // updateAndWarn runs an update, and warns about the guests that the update ends. It examines the
 // updated object and not the request, because the storage can replace the requested declaration
-// with the one in a record.
+// with a record's declaration.
 func (r *REST) updateAndWarn(ctx context.Context, name string, info rest.UpdatedObjectInfo, create rest.ValidateObjectFunc, update rest.ValidateObjectUpdateFunc, forceCreate bool, o *metav1.UpdateOptions) (runtime.Object, bool, error) {
 	if r.kind.EndedGuests == nil {
 		return r.Store.Update(ctx, name, info, create, update, forceCreate, o)
@@ -94,8 +94,8 @@ func (r *REST) completeDryRunUpdate(ctx context.Context, name string, obj runtim
 	return s.Foresee(ctx, key, obj)
 }
 
-// Delete implements rest.GracefulDeleter. Delete and DeleteCollection have value receivers, so that
-// they override the embedded store's methods for REST values as well as for pointers.
+// Delete implements rest.GracefulDeleter. Delete and DeleteCollection have value receivers, so they
+// override the embedded store's methods on both REST and *REST.
 func (r REST) Delete(ctx context.Context, name string, validate rest.ValidateObjectFunc, o *metav1.DeleteOptions) (runtime.Object, bool, error) {
 	d := deletion{kind: &r.kind, options: o, next: validate}
 	out, immediate, err := r.Store.Delete(ctx, name, d.validate, o)
@@ -113,8 +113,8 @@ func (r REST) DeleteCollection(ctx context.Context, validate rest.ValidateObject
 }
 
 // deletion collects the warnings of a delete request. It computes an object's warnings in the
-// validation step, just before the object is deleted. After the deletion, the object's dependents
-// may already be terminating.
+// validation step, just before the object is deleted. It cannot do so afterwards, because the
+// object's dependents might already be terminating.
 type deletion struct {
 	kind    *Kind
 	options *metav1.DeleteOptions

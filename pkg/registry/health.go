@@ -19,8 +19,8 @@ func (k Kind) markUnobserved(obj runtime.Object) {
 }
 
 // specChanged resets the Stalled condition after a change of the spec, because the condition
-// describes the previous spec. Clients can usually detect an outdated condition from
-// status.observedGeneration, but that is not enough, because the field can be absent.
+// describes the previous spec. Clients cannot always detect the outdated condition themselves,
+// because status.observedGeneration can be absent.
 func (k Kind) specChanged(obj runtime.Object) {
 	if k.ObserveSpec != nil && k.ObserveSpec(obj) {
 		return

@@ -11,9 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 )
 
-// useWorkspaceKeys makes the store keep its objects at /<resource>/<workspace>/<name>, using the
-// workspace from the request's context. A list reads the keys with the prefix
-// /<resource>/<workspace>/, where the storage adds the final slash. Workspace names contain no
+// useWorkspaceKeys makes the store keep its objects at /<resource>/<workspace>/<name>. The
+// workspace comes from the request's context. A list request reads the keys with the prefix
+// /<resource>/<workspace>/, whose final slash is added by the storage. Workspace names contain no
 // slash, so a list never includes another workspace's objects.
 func useWorkspaceKeys(s *genericregistry.Store) {
 	prefix := "/" + s.DefaultQualifiedResource.Resource

@@ -51,21 +51,21 @@ type Kind struct {
 	// Validate checks a new object. ValidateUpdate and ValidateStatusUpdate check an update.
 	Validate                             func(obj runtime.Object) field.ErrorList
 	ValidateUpdate, ValidateStatusUpdate func(obj, old runtime.Object) field.ErrorList
-	// Admit checks that the requesting user may make a create or update, and may store the decision
-	// in the object's status. To reject the request, it returns an API status error. It is not
-	// called for status updates. The old object is nil for a create. If Admit is nil, all requests
-	// are admitted.
+	// Admit checks that the user is allowed to make a create or update request. It may store the
+	// decision in the object's status. To reject the request, it returns an API status error. It is
+	// not called for status updates. The argument "old" is nil for a create request. If Admit is
+	// nil, all requests are admitted.
 	Admit func(ctx context.Context, obj, old runtime.Object) error
 	// Warnings returns the API warnings for a create or update. old is nil for a create. Warnings
 	// may be nil.
 	Warnings func(obj, old runtime.Object) []string
 
-	// Created returns the API warnings for a completed create. Its arguments are the object that
-	// the client sent and the object that was stored. Created may be nil.
+	// Created returns the API warnings for a successful create request. Its arguments are the
+	// object that the client sent and the object that was stored. Created may be nil.
 	Created func(sent, is runtime.Object) []string
 
-	// EndedGuests returns a warning for each guest that an update or a deletion ends. It is also called
-	// for dry runs, and may be nil.
+	// EndedGuests returns a warning for each guest that is ended by an update or a deletion. It is
+	// also called for dry runs. EndedGuests may be nil.
 	EndedGuests func(ctx context.Context, change Change) []string
 
 	// Finalizers are added to every new object.

@@ -9,9 +9,9 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// keepManagedFields restores the old object's managed fields if an update changes only their
-// timestamps. This makes reapplying the same values a no-op. The generic handlers have a similar
-// check, but it misses the case in which the new timestamps change the order of the managers.
+// keepManagedFields restores the old object's managed fields if an update changes nothing but their
+// timestamps. Applying the same values again is therefore a no-op. The generic handlers have a
+// similar check, but that check fails if the new timestamps reorder the managers.
 func keepManagedFields(obj, old runtime.Object) {
 	m, o := mustMeta(obj), mustMeta(old)
 	if !apiequality.Semantic.DeepEqual(withoutTimes(m.GetManagedFields()), withoutTimes(o.GetManagedFields())) {

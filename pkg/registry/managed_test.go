@@ -9,8 +9,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// An apply that changes nothing keeps the old managed fields, even if its new timestamp would
-// reorder them. An apply that changes a value, or the owner of a value, updates the managed fields.
+// If an apply request changes nothing, the object keeps its old managed fields, even if the new
+// timestamp would reorder them. If the request changes a value or the owner of a value, the managed
+// fields are updated.
 func TestManagedFieldsOfAnApplyThatChangesNothing(t *testing.T) {
 	entry := func(manager string, at int, fields string) metav1.ManagedFieldsEntry {
 		then := metav1.NewTime(time.Unix(int64(at), 0))

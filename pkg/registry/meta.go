@@ -30,18 +30,19 @@ func prepareMetaForCreate(ctx context.Context, obj runtime.Object, finalizers []
 	}
 }
 
-// IsManifest reports whether an update contains a handwritten manifest, such as `kubectl replace`
-// sends. A manifest has no UID, unlike an object that was read from the server. A manifest's author
-// does not know which fields the server and controllers have added, and so does not intend to
-// remove those fields.
+// IsManifest reports whether an update contains a handwritten manifest, as an update from `kubectl
+// replace` can. A manifest has no UID, unlike an object that was read from the server. The server
+// and the controllers add fields that a manifest's author does not know about. If a manifest omits
+// those fields, that is not a request to remove them.
 func IsManifest(obj runtime.Object) bool { return mustMeta(obj).GetUID() == "" }
 
 // systemDomain appears in every finalizer, owner reference, label and annotation that the server
 // and its controllers set.
 const systemDomain = "socialweb.computer/"
 
-// keepSystemMeta copies the system's finalizers, owner references, labels and annotations from the
-// old metadata to m, if m lacks them. An item belongs to the system if it contains systemDomain.
+// keepSystemMeta restores the system's finalizers, owner references, labels and annotations. It
+// copies each one that is missing in m from the old metadata. An item belongs to the system if its
+// name, key or API version contains systemDomain.
 func keepSystemMeta(m, old metav1.Object) {
 	for _, f := range old.GetFinalizers() {
 		if strings.Contains(f, systemDomain) && !slices.Contains(m.GetFinalizers(), f) {

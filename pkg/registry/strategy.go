@@ -47,9 +47,9 @@ func (s strategy) GetResetFields() map[fieldpath.APIVersion]*fieldpath.Set {
 	return resetFields(s.kind.Version, "status")
 }
 
-// PrepareForCreate clears the status, which clients cannot set, and adds the kind's finalizers. If
-// a controller added the finalizers later, a client could delete the object before the finalizers
-// protect it.
+// PrepareForCreate adds the kind's finalizers. It also clears the status, which clients cannot set.
+// If a controller added the finalizers later, a client could delete the object while it is still
+// unprotected.
 func (s strategy) PrepareForCreate(ctx context.Context, obj runtime.Object) {
 	prepareMetaForCreate(ctx, obj, s.kind.Finalizers)
 	s.kind.SetStatus(obj, nil)

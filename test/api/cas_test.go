@@ -17,10 +17,11 @@ import (
 )
 
 // race runs concurrent writers against the same records. Each attempt appends a unique token to the
-// description, so the test can detect both lost edits and edits from rejected writes.
+// description. The test can therefore detect an edit that was lost, and an edit that was applied
+// although its write was rejected.
 //
-// Each request is sent only once. client-go would retry after a 504, and the retry would then
-// conflict with its own first attempt.
+// Each request is sent only once, without client-go's retries. If a request were retried after a
+// 504, the retry would conflict with the first attempt.
 type race struct {
 	*env
 	t testing.TB
@@ -93,8 +94,8 @@ func (r *race) swap(ctx context.Context, name string) (bool, error) {
 
 // outcome stores the result of an API write and reports whether the write was acknowledged. The
 // only permitted rejection is 409. A 504 means that the edit may or may not have been applied. The
-// server returns 504 if many other writes reach the record after the server has called putRecord
-// and before the request ends.
+// server returns 504 if many other writes reach the record between its putRecord call and the end
+// of the request.
 func (r *race) outcome(name, token string, a response) (bool, error) {
 	switch {
 	case a.err != nil:
@@ -111,9 +112,10 @@ func (r *race) outcome(name, token string, a response) (bool, error) {
 	return false, fmt.Errorf("write of %s: %d %s", name, a.status, a.body)
 }
 
-// Writers append to the same records through the API (PUT and merge patch) and directly at the PDS,
-// while other writers set labels. In the end, each acknowledged edit is present exactly once, no
-// rejected edit is present, and an edit with an unknown outcome is present at most once.
+// Some writers append to the same records, both through the API (PUT and merge patch) and directly
+// at the PDS. Meanwhile, other writers set labels. In the end, each acknowledged edit must be
+// present exactly once, and no rejected edit may be present. An edit with an unknown outcome may be
+// present at most once.
 func TestNoEditIsLost(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {
@@ -268,8 +270,8 @@ func TestDryRunChangesNothing(t *testing.T) {
 	}
 }
 
-// Any number of concurrent patches without preconditions must all succeed, because neither kubectl
-// nor client-go retries after a 409.
+// All concurrent patches without preconditions must succeed, however many there are, because
+// neither kubectl nor client-go retries after a 409.
 func TestConcurrentPatchesAllSucceed(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))

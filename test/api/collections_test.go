@@ -30,9 +30,10 @@ func (e *env) collect(t *testing.T, name string, most int32) *v1alpha1.InfraColl
 	return c
 }
 
-// awaitChildren waits until a collection is Ready and lists the given children. Each child is given
-// by its object name. The suffix "!" means that another object is bound to the record (boundBy).
-// The suffix "?" means that another object already has the name that the record would get.
+// awaitChildren waits until a collection is Ready and its list of children matches the given object
+// names. A name can have a suffix:
+//   - "!" means that another object is bound to the record (boundBy).
+//   - "?" means that the name for the record's object is already in use by another object.
 func (e *env) awaitChildren(t *testing.T, name string, truncated bool, children ...string) *v1alpha1.InfraCollection {
 	t.Helper()
 	var c *v1alpha1.InfraCollection
@@ -77,9 +78,9 @@ func (e *env) checkOwner(t *testing.T, name string, of *v1alpha1.InfraCollection
 
 func notDefault(r *v1alpha1.AtprotoRepo) { r.Spec.Default = false }
 
-// A collection creates an object for each record that no Infra is bound to. When records are
-// created or deleted at the PDS, the collection adds or removes children. It reports name
-// conflicts, and has at most maxItems children.
+// A collection creates an object for each record that has no Infra yet. When records are created or
+// deleted at the PDS, the collection adds or removes children. It reports name conflicts, and has
+// at most maxItems children.
 func TestCollectionEnumerates(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onReference(t), notDefault)
@@ -154,10 +155,10 @@ func TestCollectionDeleted(t *testing.T) {
 	}
 }
 
-// If a collection follows a read-only repository, its children accept only changes to fields that
-// are not in the record. Other writes are refused with the reason. Deleting the collection deletes
-// the children but not their records. If a record had expired before the server first saw it, its
-// object gets the ExpiredAtFirstSight condition.
+// If a collection follows a read-only repository, users can change only those fields of its
+// children that are not in the record. Other writes fail with an error that gives the reason.
+// Deleting the collection deletes the children but not their records. If a record had expired
+// before the server first saw it, its object gets the ExpiredAtFirstSight condition.
 func TestCollectionOfForeignRecords(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t), notDefault, func(r *v1alpha1.AtprotoRepo) { r.Spec.Access, r.Spec.CredentialsRef = v1alpha1.AccessRead, nil })

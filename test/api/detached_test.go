@@ -98,8 +98,10 @@ func TestRetainedRecordDoesNotReappear(t *testing.T) {
 	}
 }
 
-// Creating an object that is bound to a record fails with 422 if the record does not exist, is
-// already bound to another object, or is in another repository or collection.
+// A request to create an object with a record binding gets 422 in three cases:
+//   - The record does not exist.
+//   - The record is already bound to another object.
+//   - The record is in another repository or collection.
 func TestInvalidBindingsAreRefused(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))

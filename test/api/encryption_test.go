@@ -17,8 +17,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
 
-// With --encryption-provider-config, etcd contains no labels, guest logs or SSH authority secret in
-// plaintext. Enabling encryption does not change the SSH authority.
+// With --encryption-provider-config, labels, guest logs and the SSH authority's secret never appear
+// in etcd as plaintext. Enabling encryption does not change the SSH authority.
 func TestEncryption(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))

@@ -31,7 +31,7 @@ type env struct {
 const repoName = "main"
 
 // newEnv starts a server whose default repository belongs to the given account, and waits until the
-// repository is ready. The change functions edit the AtprotoRepo before it is created.
+// repository is ready. The given functions edit the AtprotoRepo before it is created.
 func newEnv(t *testing.T, a *account, change ...func(*v1alpha1.AtprotoRepo)) *env {
 	t.Helper()
 	e := &env{server: newServer(t, a.pds.PLCURL), account: a, proxy: newProxy(t, a)}
@@ -56,16 +56,15 @@ func newProxy(t *testing.T, a *account) *testproxy.Proxy {
 }
 
 // withoutEvents gives an AtprotoRepo an event source that never connects. Once the repository is
-// ready, the server reads from the PDS only to serve a request. A stream that connects and then
-// stalls would cause additional reads, because connecting triggers full resyncs for several
-// seconds.
+// ready, the server then reads from the PDS only to serve a request. A stalled stream would not
+// have this effect, because a new connection triggers full resyncs for several seconds.
 func withoutEvents(r *v1alpha1.AtprotoRepo) {
 	r.Spec.EventSource, r.Spec.JetstreamURL = v1alpha1.EventSourceJetstream, "ws://127.0.0.1:1"
 }
 
 // credential stores a password as server.credential does, and also allows the server to send the
-// password to the proxy. That permission is necessary because the DID document contains the address
-// of the real PDS, and not of the proxy.
+// password to the proxy. That permission is necessary because the account's DID document names the
+// real PDS instead of the proxy.
 func (e *env) credential(t *testing.T, workspace, name, identifier, password string) {
 	t.Helper()
 	e.server.credential(t, workspace, name, identifier, password)

@@ -161,8 +161,8 @@ func (a *account) records(t testing.TB) map[string]shown {
 }
 
 // compareWithRecords returns an error if the objects differ from the records. They can differ
-// briefly, because the server may publish a status between the read of the objects and the read of
-// the records. Callers must retry unless they know that no status is waiting to be published.
+// briefly, because the function reads them separately and the server may publish a status in
+// between. Callers must retry unless they know that no status is waiting to be published.
 func (e *env) compareWithRecords(t testing.TB) error {
 	t.Helper()
 	a := e.do(t, request{path: infras})

@@ -24,9 +24,9 @@ func (s *server) merge(t *testing.T, path, body string) response {
 	return s.must(t, request{method: http.MethodPatch, kind: mergePatch, path: path, body: body})
 }
 
-// withGuest creates a deployment with a contract named "vm", and makes the writes that the
-// controllers would make when that contract gets a guest. The ComputeContract is named NAME-vm, and
-// the award is named NAME-vm-1. withGuest returns the deployment's API path.
+// withGuest creates a deployment with a contract named "vm", and returns the deployment's API path.
+// It simulates the controllers' writes that give the contract a guest. The ComputeContract is named
+// NAME-vm, and the award is named NAME-vm-1.
 func (e *env) withGuest(t *testing.T, kind, name, spec string) string {
 	t.Helper()
 	list := groupPath + "/" + strings.ToLower(kind) + "s"
@@ -124,8 +124,9 @@ func TestCollectionsExecutionDecidesAboutHolds(t *testing.T) {
 }
 
 // A record disappears while the server is down. Either the user deleted it, or the repository was
-// restored from an older backup. The server treats this as a deletion only if the repository still
-// has an award that is newer than the record. Otherwise it puts the deployment on hold.
+// restored from an older backup. If the repository still has an award that is newer than the
+// record, the server concludes that the user deleted the record. Otherwise it puts the deployment
+// on hold.
 func TestAwardThatPredatesRecordProvesNothing(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
@@ -159,8 +160,8 @@ func TestPrivateIsRefusedWhileGuestsRunElsewhere(t *testing.T) {
 	}
 	e.withGuest(t, "Infra", "ours", heldSpec)
 	hide("ours", http.StatusOK)
-	// Simulate a deployment that this installation took over from another executor, which still
-	// manages the guest. The deployment cannot be made private.
+	// Simulate a deployment that this installation took over from another executor. That executor
+	// still manages the guest, so the deployment cannot be made private.
 	e.merge(t, e.withGuest(t, "Infra", "inherited", heldSpec)+"/status", `{"status":{"requests":null}}`)
 	hide("inherited", http.StatusConflict)
 

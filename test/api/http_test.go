@@ -67,8 +67,9 @@ const (
 	applyPatch = "application/apply-patch+yaml"
 )
 
-// send is like do, but retries as client-go does if the server returns Retry-After, which happens
-// if the PDS is slow. If resent is true, an earlier attempt may already have taken effect.
+// send is like do(), but retries as client-go does if the response has a Retry-After header. The
+// server sets that header if the PDS is slow. If the result "resent" is true, an earlier attempt
+// may already have taken effect.
 func (s *server) send(t testing.TB, r request) (a response, resent bool) {
 	t.Helper()
 	tries := 0
@@ -82,7 +83,7 @@ func (s *server) send(t testing.TB, r request) (a response, resent bool) {
 	return a, tries > 1
 }
 
-// must is like send, but fails the test unless the request succeeds. It accepts 404 for a retried
+// must is like send(), but fails the test unless the request succeeds. It accepts 404 for a retried
 // deletion, because the earlier attempt may have deleted the object.
 func (s *server) must(t testing.TB, r request) response {
 	t.Helper()

@@ -87,8 +87,8 @@ func (e *env) publishedOnce(ctx context.Context) error {
 // goroutines with the same stack and labels.
 var group = regexp.MustCompile(`(?m)^(\d+) @`)
 
-// goroutines returns the number of goroutines and event streams of the test's server, and their
-// stacks. It omits the goroutines of HTTP connections, which are limited separately.
+// goroutines counts the goroutines and the event streams of the test's server, and also returns the
+// goroutines' stacks. It omits the goroutines of HTTP connections, which are limited separately.
 func goroutines(t *testing.T) (n, streams int, stacks string) {
 	t.Helper()
 	var text bytes.Buffer

@@ -126,7 +126,7 @@ func (c *invalidCase) checkInvalid(t *testing.T, e *env, description string) {
 	}
 }
 
-// This test writes each invalid record of the corpus over a valid record, so that all of the
+// This test replaces valid records with the invalid records of the corpus, so that all of the
 // records are invalid at the same time. It then repairs the records.
 func TestRecordsThatBecomeInvalid(t *testing.T) {
 	t.Parallel()
@@ -163,7 +163,7 @@ func TestRecordsThatBecomeInvalid(t *testing.T) {
 	}
 }
 
-// A record that is invalid when the server first sees it appears as an object with an empty
+// If a record is invalid when the server first sees it, it appears as an object with an empty
 // declaration. After the record is repaired, the object shows the record's declaration. The object
 // can also be deleted.
 func TestRecordsThatAreInvalidWhenFirstSeen(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 )
 
 // boundCondition returns the status and reason of the WorkspaceBound condition, or "" if the
-// condition is absent. It returns an error unless the condition is the same on the workspace's
-// AtprotoRepo and on both collections.
+// condition is absent. It returns an error unless the workspace's AtprotoRepo and its two
+// collections all have the same condition.
 func (e *env) boundCondition(t *testing.T) (string, error) {
 	t.Helper()
 	repos, err := e.client.AtprotoRepos().List(t.Context(), metav1.ListOptions{ResourceVersion: "0"})

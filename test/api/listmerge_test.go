@@ -30,8 +30,8 @@ func TestListItemsAreOwnedSeparately(t *testing.T) {
 	if err := contains(r.failure.Message, "m1", `.spec.contracts[name="db"].state`); err != nil {
 		t.Error(err)
 	}
-	// A user sets a contract's state to Requested. A later apply that omits the state, such as a
-	// GitOps sync, must not revert the state, even if the apply is forced.
+	// A user sets a contract's state to Requested. A later apply request, such as a GitOps sync,
+	// omits the state. That request must not revert the state, even if it is forced.
 	e.must(t, request{method: http.MethodPatch, path: infras + "/a?fieldManager=somebody", kind: "application/strategic-merge-patch+json", body: `{"spec":{"contracts":[{"name":"web","state":"Requested"}]}}`})
 	for _, force := range []bool{false, true} {
 		r = apply("", "m1", force, http.StatusOK, `"spec":{"contracts":[{"name":"web"},{"name":"db","state":"Requested"}]}`)

@@ -14,9 +14,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testproxy"
 )
 
-// Clients automatically retry a request if the response has a Retry-After header. The server omits
-// that header if a write's outcome is unknown and repeating the write could apply it twice. A
-// creation with generateName therefore creates one object, and a JSON Patch appends its item once.
+// Clients automatically retry a request if the response has a Retry-After header. If a write's
+// outcome is unknown, a retry might apply the write twice. The server omits the header for such a
+// write. A create request with generateName therefore creates only one object, and a JSON Patch
+// appends its item only once.
 func TestLostResponsesCauseNoDuplicates(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))

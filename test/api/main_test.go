@@ -22,8 +22,8 @@ import (
 // logs is everything that the servers of this process have logged.
 var logs testbinary.Buffer
 
-// shared contains the temporary directory and the cleanups for resources that all tests share, such
-// as the certificates and the reference PDS.
+// shared manages the resources that all tests share, such as the certificates and the reference
+// PDS. It holds their temporary directory and their cleanup functions.
 var shared struct {
 	dir string
 	tb  *testbinary.TB

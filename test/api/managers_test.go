@@ -8,8 +8,8 @@ import (
 )
 
 // An object can still be changed when its managedFields reach etcd's size limit
-// (kyverno/kyverno#2674). An apply that adds another manager gets 413. Any other write succeeds and
-// drops the managed fields, as it does for built-in kinds.
+// (kyverno/kyverno#2674). An apply request that adds another manager gets 413. Any other write
+// succeeds and drops the managed fields, as it does for built-in kinds.
 func TestManagersDontLockAnObject(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))

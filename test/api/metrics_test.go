@@ -106,10 +106,12 @@ type expectedMetric struct {
 	labels map[string]string
 }
 
-// awaitMetrics scrapes until all expected metrics and the object count are present, and returns
-// that scrape. Retries are needed because the object count is updated only periodically. The count
-// also disappears when another test's server stops, because all servers share one metrics registry.
-// The metrics for workspace usage and for events can be late too.
+// awaitMetrics scrapes the server until all expected metrics and the object count are present, and
+// returns the last result. It retries for three reasons:
+//   - The object count is updated only periodically.
+//   - That count disappears when another test's server stops, because all servers share one metrics
+//     registry.
+//   - The metrics for workspace usage and for events can be delayed.
 func (e *env) awaitMetrics(t *testing.T, before map[string]family, all []expectedMetric) (shown map[string]family) {
 	t.Helper()
 	waitFor(t, "the expected metrics", func() error {

@@ -24,8 +24,8 @@ const kindsExtension = "x-kubernetes-group-version-kind"
 var sharedKinds = []string{"Status", "DeleteOptions", "WatchEvent", "APIGroup", "APIResourceList"}
 
 // wantMergeable merges the server's OpenAPI v2 document into a cluster's document, as
-// kube-apiserver does. The cluster defines every shared type differently from the server. client-go
-// must still be able to use the result.
+// kube-apiserver does. The cluster and the server have different definitions of every shared type.
+// The result must still be usable by client-go.
 func wantMergeable(t *testing.T, document []byte) {
 	t.Helper()
 	ourGroups := []string{"/apis/socialweb.computer/v1alpha1", "/apis/hosting.socialweb.computer/v1alpha1"}
@@ -38,9 +38,9 @@ func wantMergeable(t *testing.T, document []byte) {
 		require.NoError(t, aggregator.MergeSpecsIgnorePathConflictRenamingDefinitionsAndParameters(merged, ours))
 	}
 	require.Contains(t, merged.Definitions, "io.k8s.apimachinery.pkg.apis.meta.v1.Status_v2", "the merge must have a conflict")
-	// Merge the document of a third server that uses the same library versions as this server. The
-	// two servers define the shared types identically, so the merge adds the third server's kinds
-	// to the definitions that the first merge renamed.
+	// Merge the document of a third server, which uses the same library versions as the server
+	// under test. These two servers have identical definitions of the shared types. The first merge
+	// renamed those definitions, and this merge adds the third server's kinds to them.
 	require.NoError(t, aggregator.MergeSpecsIgnorePathConflictRenamingDefinitionsAndParameters(merged, otherServer(t, document, "metrics.example", "")))
 
 	mux := http.NewServeMux()

@@ -68,8 +68,8 @@ func TestPrivatePartsStayPrivate(t *testing.T) {
 	})
 }
 
-// foreign returns a record with unknown fields, such as another client or a newer lexicon would
-// add. There are such fields at every nesting level where the server could lose them.
+// foreign returns a record with unknown fields, like those that another client or a newer lexicon
+// would add. The record has such fields at every nesting level where the server could lose them.
 func foreign(description string) record {
 	return record{
 		"$type": infraCollection, "description": description, "createdAt": "2025-05-05T05:05:05.123Z",

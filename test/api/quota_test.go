@@ -14,9 +14,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
 
-// Of fifty concurrent creations, exactly as many succeed as the quota allows. After that, every way
-// to create an object is refused, including dry runs. Updates and other workspaces are not
-// affected.
+// The test sends fifty concurrent create requests. The number of successful requests must equal the
+// quota. After that, every way to create an object is refused, including dry runs. Updates and
+// other workspaces are not affected.
 func TestObjectQuota(t *testing.T) {
 	t.Parallel()
 	const most = 10
@@ -90,8 +90,8 @@ func TestObjectQuota(t *testing.T) {
 	full.create(t, newInfra("after", "all were deleted"))
 }
 
-// A write that makes an object larger is refused if it exceeds the byte quota. Writes that make an
-// object smaller, status writes and deletions are never refused.
+// A write that enlarges an object is refused if it exceeds the byte quota. The quota never refuses
+// a status update, a deletion, or a write that shrinks an object.
 func TestByteQuota(t *testing.T) {
 	t.Parallel()
 	e := newLimitedEnvs(t, apiserver.QuotaOptions{MaxBytes: "48Ki"}, "full")[0]
@@ -186,8 +186,8 @@ func TestWriteRateLimit(t *testing.T) {
 }
 
 // If a repository has more records than the object quota allows, the server creates no objects for
-// the extra records, and existing objects are not affected. The AtprotoRepo reports the extra
-// records. Their objects are created once the quota has room.
+// the extra records. Existing objects are not affected. The AtprotoRepo reports the extra records,
+// and their objects are created once the quota has room.
 func TestObjectQuotaLimitsIngest(t *testing.T) {
 	t.Parallel()
 	envs := newLimitedEnvs(t, apiserver.QuotaOptions{MaxObjects: 3}, "full", "wide")

@@ -71,8 +71,9 @@ func (e *env) awaitPhase(t *testing.T, name string, phase v1alpha1.ContractPhase
 }
 
 // If the quota prevents the creation of a deployment's ComputeContract, the deployment reports the
-// refusal in a stable condition, and continues once quota is available. In a workspace that exceeds
-// its byte quota, a deployment can still get its finalizer, be released and be deleted.
+// refusal in a stable condition. The deployment continues once quota is available. Even if a
+// workspace exceeds its byte quota, a deployment can get its finalizer, and can be released and
+// deleted.
 func TestDeploymentInAFullWorkspace(t *testing.T) {
 	t.Parallel()
 	const ws = "crowded"

@@ -14,10 +14,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 )
 
-// newLimitedEnvs starts a server that has workspace quotas and accepts kcp's shards, and mounts a
-// repository in each workspace. The clients connect as a shard and not as the loopback user, so
-// that their writes count toward the quota immediately. The loopback user's writes count only after
-// their etcd event arrives.
+// newLimitedEnvs starts a server that has workspace quotas and accepts kcp's shards. It mounts a
+// repository in each workspace. The clients connect as a shard, so that their writes count toward
+// the quota immediately. If they connected as the loopback user, each write would count only after
+// its etcd event arrived.
 func newLimitedEnvs(t *testing.T, q apiserver.QuotaOptions, workspaces ...string) []*env {
 	t.Helper()
 	accounts := embedded(t, "alice", "bob")
@@ -119,9 +119,9 @@ func checkRefusedWithDryRun(t *testing.T, e *env, what string, r request, limit 
 	}
 }
 
-// awaitQuotaRefusal waits until the quota refuses a dry run of r. Waiting is necessary because
-// status writes and the server's own writes count toward the quota only after their etcd event
-// arrives.
+// awaitQuotaRefusal waits until the quota refuses a dry run of the request. Waiting is necessary
+// because some writes count toward the quota only after their etcd event arrives. This applies to
+// status updates and to the server's own writes.
 func (s *server) awaitQuotaRefusal(t *testing.T, what string, r request) {
 	t.Helper()
 	waitFor(t, what+" to be counted", func() error {

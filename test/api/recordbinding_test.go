@@ -20,8 +20,9 @@ func infraJSON(name, more string) string {
 		"spec":{` + more + `"contracts":[{"name":"web","userData":"#!/bin/sh\necho mine\n"}]}}`
 }
 
-// An object that is declared private gets no record, regardless of which field makes it private and
-// which verb writes it. The object stays private if it is exported and recreated.
+// An object that is declared private gets no record. This holds for each field that can make an
+// object private, and for each kind of write. The object stays private if it is exported and
+// recreated.
 func TestDeclaredPrivate(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {
@@ -170,8 +171,8 @@ func TestReplaceWithAManifest(t *testing.T) {
 	}
 }
 
-// An object can be created right after the AtprotoRepo that it refers to. Until the repository is
-// mounted, the server returns 503 with Retry-After.
+// A user can create an AtprotoRepo and then immediately create an object that refers to it. Until
+// the repository is mounted, the server returns 503 with Retry-After.
 func TestCreateWhileRepositoryIsMounting(t *testing.T) {
 	t.Parallel()
 	a := onEmbedded(t)

@@ -81,8 +81,8 @@ func TestEndedRecordKeepsItsStatus(t *testing.T) {
 	}
 }
 
-// rewriteStored edits the values in the store that contain marker, so that they look as if an
-// earlier version of the server had written them.
+// rewriteStored edits each stored value that contains the given marker. Tests use it to simulate
+// values that were written by an earlier version of the server.
 func (s *server) rewriteStored(t *testing.T, marker string, change func([]byte) []byte) {
 	t.Helper()
 	all, err := etcd(t).Get(t.Context(), s.prefix+"/", clientv3.WithPrefix())

@@ -12,9 +12,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Two replicas with the same etcd behave as one server. Each reads and watches the other's writes
-// with the same resourceVersion, concurrent writes lose nothing, and one replica continues all work
-// after the other stops.
+// Two replicas with the same etcd behave as one server. Each replica sees the other's writes in
+// reads and watches, with the same resourceVersion. Concurrent writes lose nothing. If one replica
+// stops, the other continues all work.
 func TestTwoReplicas(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {

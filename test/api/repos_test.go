@@ -74,8 +74,8 @@ func TestOneDefaultRepo(t *testing.T) {
 	}
 }
 
-// A deleted AtprotoRepo remains while objects are bound to its records, and its InUse condition
-// names those objects. The AtprotoRepo disappears when the last of the objects is deleted or
+// A deleted AtprotoRepo remains as long as objects are bound to its records. Its InUse condition
+// lists those objects. The AtprotoRepo disappears when the last of the objects is deleted or
 // unbound.
 func TestRepoInUseStays(t *testing.T) {
 	t.Parallel()
@@ -109,9 +109,9 @@ func TestRepoInUseStays(t *testing.T) {
 	}
 }
 
-// If an AtprotoRepo's access is not ReadWrite, writes of a declaration are refused with the reason
-// and change nothing. Writes of fields that are not in the record still succeed. Everything works
-// again when access is restored.
+// If an AtprotoRepo's access is not ReadWrite, a write of a declaration changes nothing, and fails
+// with an error that gives the reason. Writes of fields that are not in the record still succeed.
+// Everything works again when access is restored.
 func TestWithdrawnAccess(t *testing.T) {
 	t.Parallel()
 	for _, access := range []v1alpha1.RepoAccess{v1alpha1.AccessRead, v1alpha1.AccessNone} {

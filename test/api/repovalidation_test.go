@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// An AtprotoRepo that cannot work is refused with an error that names the field and the value, and
-// explains how to fix the problem. An AtprotoRepo that works only with limitations is accepted with
-// a warning.
+// An AtprotoRepo that cannot work is refused. The error names the field and the value, and explains
+// how to fix the problem. An AtprotoRepo that works only with limitations is accepted with a
+// warning.
 func TestRefusedRepos(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))

@@ -89,9 +89,9 @@ func TestRestartChangesNothing(t *testing.T) {
 	}
 }
 
-// If all views (the complete objects) are deleted from etcd, the next start rebuilds each object
-// from its record, with its old UID and its published status. If a record was unbound from its
-// object earlier, the rebuild creates no object for that record.
+// If all views (the complete objects) are deleted from etcd, the server rebuilds each object from
+// its record at the next start. Each object keeps its UID and its published status. No object is
+// created for a record that was unbound from its object earlier.
 func TestWipedViewsAreRebuilt(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {

@@ -155,8 +155,8 @@ func TestTwoInstallationsShareOneAccount(t *testing.T) {
 	}
 }
 
-// A new object has the Reconciling condition from the start. Without that condition, tools that use
-// kstatus would report the object as ready before a controller has seen the object.
+// A new object has the Reconciling condition from the start. Without that condition, kstatus-based
+// tools would report the object as ready before any controller has seen it.
 func TestFirstVersionIsReconciling(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))

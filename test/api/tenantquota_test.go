@@ -74,8 +74,8 @@ func (t tenants) awaitUsage(guests int32, cpu string) {
 	})
 }
 
-// refused checks that err is a 403 error. The given code must appear in both the message and the
-// causes, and the message must also contain the given words.
+// refused checks that err is a 403 error. The given code must appear in the error's message and in
+// its status causes. The message must also contain the given words.
 func (t tenants) refused(err error, code, words string) {
 	t.Helper()
 	if !apierrors.IsForbidden(err) || !strings.Contains(err.Error(), code+": ") || !strings.Contains(err.Error(), words) || !apierrors.HasStatusCause(err, metav1.CauseType(code)) {

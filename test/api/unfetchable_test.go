@@ -25,9 +25,9 @@ func TestCommitThatCannotBeFetched(t *testing.T) {
 			e.create(t, newInfra("gone", "old"))
 			e.awaitCached(t, "a", "gone")
 			e.setStreams(t, v1alpha1.EventSourceFirehose, testproxy.StreamStalled)
-			// Start the fault before the edits. After a stream connects, the server reads the
-			// repository in the background, and could otherwise fetch the edits before the fault
-			// starts.
+			// Start the fault before the edits. Otherwise, the server could fetch the edits before
+			// the fault starts, because it reads the repository in the background after a stream
+			// connects.
 			e.proxy.Set(testproxy.Fault{Kind: kind}, contents...)
 			e.proxy.AwaitAnswers(contents...)
 			e.account.put(t, "a", infraRecord("new"))

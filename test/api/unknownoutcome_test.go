@@ -9,9 +9,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The response to a putRecord is lost and the PDS becomes unavailable, so the write's outcome is
-// unknown. Writes of the status and of labels must still succeed and be kept. The object shows the
-// new declaration once the server can read the record again.
+// The response to a putRecord call is lost, and the PDS becomes unavailable, so the write's outcome
+// is unknown. Changes to the status and to labels must still succeed and must not be lost. The
+// object shows the new declaration once the server can read the record again.
 func TestStatusUnderAnUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {

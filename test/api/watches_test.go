@@ -20,8 +20,8 @@ func number(t *testing.T, rv string) uint64 {
 	return n
 }
 
-// kubectl wait uses a watch that selects one object by name. Such a watch delivers the current
-// object, its changes and its deletion, and no other object.
+// The command "kubectl wait" uses a watch that selects one object by name. Such a watch delivers
+// the current object, its changes and its deletion. It delivers no other object.
 func TestWaitingForOneObject(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))

@@ -130,8 +130,8 @@ func TestRestartKeepsWorkspacesIsolated(t *testing.T) {
 	}
 }
 
-// An object's record is stored in the repository that the object's spec names. A record outside the
-// default repository does not appear as an object unless a user binds an object to the record.
+// An object's spec determines which repository stores its record. A record outside the default
+// repository does not appear as an object unless a user binds an object to the record.
 func TestSecondRepo(t *testing.T) {
 	t.Parallel()
 	accounts := embedded(t, "alice", "bob")

@@ -18,9 +18,9 @@ var resources = map[string]string{
 	"ComputeContract": groupPath + "/computecontracts",
 }
 
-// Each change to the spec increments the generation by one, including changes to private fields and
-// external edits. Changes to labels or the status do not increment it. A PUT that changes nothing
-// creates no commit, event or resourceVersion.
+// Each change to the spec increments the generation by one. This includes external edits and
+// changes to private fields. Changes to labels or the status do not increment the generation. If a
+// PUT changes nothing, it creates no commit, event or resourceVersion.
 func TestGenerationCountsSpecChanges(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {

@@ -107,8 +107,8 @@ func (s *keepSuite) successor(id string, change ...func(*provider.Deployment)) *
 	}}, change...)...)
 }
 
-// undelete assigns the kept disk to a deployment with token 5, and copies the ledger's plan to the
-// spec as the controller does.
+// undelete calls Undelete with token 5 to assign the kept disk to a deployment. It then copies the
+// ledger's plan to the spec, as the controller does.
 func (s *keepSuite) undelete(d *provider.Deployment) *provider.Ledger {
 	s.Helper()
 	s.must(s.k.Undelete(s.Context(), d, 5))

@@ -6,8 +6,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// atEachStep calls try() once for each combination of a crash point and one of the given method
-// names. Each call of try() must do three things:
+// atEachStep runs the callback once for each crash point and each of the given method names. The
+// callback must do three things:
 //   - Pass a provider call to crash(), which interrupts that call.
 //   - Call the provider method whose name is in the argument "next".
 //   - Delete all disks and guests.
@@ -43,8 +43,8 @@ func (s *keepSuite) tryUndelete(d *provider.Deployment, when string) bool {
 	return err == nil
 }
 
-// recovers checks that a new deployment can undelete the disk, including the host keys, and start a
-// guest from it. It then deletes the deployment.
+// recovers checks that a new deployment can undelete the disk and start a guest from it with the
+// old host keys. It then deletes the deployment.
 func (s *keepSuite) recovers(successor *provider.Deployment, disks []string, when string) {
 	s.Helper()
 	s.undelete(successor)

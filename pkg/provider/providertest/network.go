@@ -18,10 +18,9 @@ import (
 // connectTimeout is the timeout for opening a connection within one machine.
 const connectTimeout = 3 * time.Second
 
-// RunNetwork checks the network isolation of guests. A guest must reach the addresses in the
-// argument "internet", and the other guests of the same tenant. It must not reach the addresses in
-// the argument "closed", or another tenant's guests. The caller must run a server at each of the
-// given addresses.
+// RunNetwork checks the network isolation of guests. A guest must be able to reach the "internet"
+// addresses and the other guests of its tenant. It must be unable to reach the "closed" addresses
+// or another tenant's guests. The caller must run a server at each of the given addresses.
 func RunNetwork(t *testing.T, h Harness, internet, closed []string) {
 	t.Helper()
 	if len(internet) == 0 || len(closed) == 0 {

@@ -11,9 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// plans checks the plan for a spec with the most guests that the API allows. Every controller must
-// derive the same plan, the plan must contain exactly those guests, and planning must have no side
-// effects.
+// plans checks the plan for a spec that has the maximum number of guests. Every controller must
+// derive the same plan, and that plan must contain exactly the spec's guests. Planning must have no
+// side effects.
 func (s *suite) plans() {
 	d := s.deployment(func(d *provider.Deployment) {
 		workload := d.Spec.Workloads[0]

@@ -166,7 +166,7 @@ func (s *poolSuite) otherCalls() {
 }
 
 // atEachStep simulates a crash at each step of moving a guest from the pool to a deployment. After
-// each crash, it calls check with that deployment and the guest that was in the pool.
+// each crash, it passes that deployment and the formerly pooled guest to the callback.
 func (s *poolSuite) atEachStep(check func(c *powered, pooled []string, when string)) {
 	if s.Interrupt == nil {
 		s.Skip("provider calls are atomic, so there is nothing to interrupt")

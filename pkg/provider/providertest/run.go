@@ -29,8 +29,9 @@ type Harness struct {
 	// PowerOff makes a guest power itself off. It is required only for InMemory guests. For other guests,
 	// the suite runs poweroff over SSH.
 	PowerOff func(r provider.Ref, guest string)
-	// Interrupt makes a provider call that crashes after the given number of steps, and reports whether
-	// it crashed. See [CrashAfter]. Leave it nil if calls are atomic.
+	// Interrupt makes a provider call and crashes it after the given number of steps. It reports
+	// whether the call crashed before completing. See [CrashAfter]. Leave Interrupt nil if the
+	// provider's calls are atomic.
 	Interrupt func(steps int, call func(provider.Provider) error) bool
 	// Inventory lists the running guests and all other resources of all deployments, without using
 	// the provider. The string that identifies a guest must change when the guest restarts, as a

@@ -5,9 +5,10 @@ import "errors"
 // errCrash simulates a crash of the process.
 var errCrash = errors.New("crash")
 
-// CrashAfter helps to implement Harness.Interrupt. It returns two functions. The provider must call
-// the step function after each durable change, and that function panics after the given number of
-// calls. The run function makes a provider call and reports whether the call crashed.
+// CrashAfter helps to implement Harness.Interrupt. It returns two functions:
+//   - The provider must call step() after each durable change. After the given number of steps, the
+//     next call of step() panics.
+//   - The harness passes a provider call to run(), which reports whether that call crashed.
 func CrashAfter(steps int) (step func(string), run func(order func() error) (crashed bool, err error)) {
 	step = func(string) {
 		if steps--; steps < 0 {

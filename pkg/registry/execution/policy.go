@@ -10,9 +10,9 @@ import (
 const PolicyFlag = "--kcp-execute-dids"
 
 // Policy is the server operator's allowlist of accounts. Its first result reports whether the
-// request's sender may run the contracts in the account's records. Its second result reports
-// whether the policy applies to the request. The policy applies only if the server cannot identify
-// the user. A user whom the server can identify needs the execute verb instead.
+// client may run the contracts of the given account. Its second result reports whether the policy
+// applies to the request. The policy applies only if the server cannot identify the user. An
+// identified user needs the execute verb instead.
 type Policy func(ctx context.Context, did string) (may, asked bool)
 
 // policyDecision is the result of a Policy for one account.
@@ -22,7 +22,7 @@ type policyDecision struct {
 }
 
 // policy evaluates the Policy for the account that obj refers to. If that account's DID is not
-// known yet, the decision is never a grant. The returned error is an API status error.
+// known yet, the decision never allows execution. The returned error is an API status error.
 func (g Gate) policy(ctx context.Context, obj runtime.Object) (policyDecision, error) {
 	if g.Policy == nil {
 		return policyDecision{}, nil

@@ -29,8 +29,8 @@ func ForRepos() Gate {
 	}
 }
 
-// ForInfraCollections returns the gate for InfraCollections. The caller must set its Authorizer.
-// repos reads the AtprotoRepos of the context's workspace.
+// ForInfraCollections returns the gate for InfraCollections. The caller must set the gate's
+// Authorizer. The given getter must read the AtprotoRepos of the context's workspace.
 func ForInfraCollections(repos rest.Getter) Gate {
 	return forCollections("infracollections", repos, func(obj runtime.Object) (string, *socialweb.InfraCollectionSpec, *socialweb.InfraCollectionStatus) {
 		c := obj.(*socialweb.InfraCollection)
@@ -39,7 +39,7 @@ func ForInfraCollections(repos rest.Getter) Gate {
 }
 
 // ForEphemeralInfraCollections returns the gate for EphemeralInfraCollections. The caller must set
-// its Authorizer. repos reads the AtprotoRepos of the context's workspace.
+// the gate's Authorizer. The given getter must read the AtprotoRepos of the context's workspace.
 func ForEphemeralInfraCollections(repos rest.Getter) Gate {
 	return forCollections("ephemeralinfracollections", repos, func(obj runtime.Object) (string, *socialweb.InfraCollectionSpec, *socialweb.InfraCollectionStatus) {
 		c := obj.(*socialweb.EphemeralInfraCollection)

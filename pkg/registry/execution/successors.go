@@ -13,10 +13,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// Successors authorizes the creation of an AtprotoRepo if a collection with an execute grant
-// already refers to that name. Without this check, a user could delete the AtprotoRepo and recreate
-// it for another account, and the collection would run that account's contracts. The user who
-// creates the AtprotoRepo must therefore be allowed to grant execution.
+// Successors guards the creation of AtprotoRepos. A collection refers to its AtprotoRepo by name.
+// If the collection has an execute grant, a user who creates an AtprotoRepo with that name must be
+// allowed to grant execution. Without this check, a user could delete the AtprotoRepo and recreate
+// it for another account. The collection would then run that account's contracts.
 type Successors struct{ of []granters }
 
 type granters struct {

@@ -53,9 +53,9 @@ type occurrence struct {
 	start, end int64
 }
 
-// find returns the excessive quantities in a document. It reads tokens instead of building a map.
-// If a key is repeated, a map would keep only the last value, but the API's decoder parses all of
-// the values.
+// find returns the excessive quantities in a document. It reads tokens instead of building a map,
+// because a key can be repeated. A map would keep only the key's last value, but the API's decoder
+// parses every value.
 func find(data []byte) []occurrence {
 	if !json.Valid(data) { // Valid also limits the depth
 		return nil

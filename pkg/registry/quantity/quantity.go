@@ -1,6 +1,6 @@
 // Package quantity protects against Kubernetes quantities that take unbounded time to parse or
-// compare. resource.Quantity expands an exponent to all of its digits, so 1e999999999 has to be
-// recognized while it is still text.
+// compare. The type resource.Quantity expands a number with an exponent to all of its digits. A
+// value such as 1e999999999 must therefore be detected before it is parsed.
 package quantity
 
 import (
@@ -51,8 +51,9 @@ func Excessive[T string | []byte](text T) bool {
 	return digits > limit
 }
 
-// continuesWord reports whether c, the character after an apparent exponent, shows that the text is
-// part of a word such as a hash or a UID. In a real quantity, nothing follows the exponent.
+// continuesWord reports whether text that looks like an exponent is really part of a word, such as
+// a hash or a UID. The argument is the character after the apparent exponent. In a real quantity,
+// nothing follows the exponent.
 func continuesWord(c byte) bool { return c == '-' || c >= 'a' && c <= 'z' }
 
 // nearest returns a harmless quantity that is close to an excessive one.

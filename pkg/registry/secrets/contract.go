@@ -21,7 +21,7 @@ type Owner struct {
 }
 
 // AdmitContract implements registry.Kind's Admit for ComputeContracts. It skips authorization if
-// the owning deployment has already approved the Secret, so the controller that creates
+// the owning deployment has already approved the Secret. As a result, the controller that creates
 // ComputeContracts needs no access to Secrets.
 func AdmitContract(r Reader, owners map[string]Owner) func(ctx context.Context, obj, old runtime.Object) error {
 	return func(ctx context.Context, obj, old runtime.Object) error {
@@ -37,8 +37,8 @@ func AdmitContract(r Reader, owners map[string]Owner) func(ctx context.Context, 
 	}
 }
 
-// approvedByOwner reports whether the deployment that owns c has approved sending c's Secret to the
-// recipient that c's spec implies.
+// approvedByOwner reports whether the deployment that owns a contract has approved both the
+// contract's Secret and its recipient. The recipient is derived from the contract's spec.
 func approvedByOwner(ctx context.Context, c *socialweb.ComputeContract, owners map[string]Owner) bool {
 	ref := v1alpha1.ControllerOf(c)
 	if ref == nil || ref.APIVersion != v1alpha1.SchemeGroupVersion.String() {

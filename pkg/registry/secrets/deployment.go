@@ -15,8 +15,8 @@ import (
 // Spec returns the name and spec of a deployment.
 type Spec func(obj runtime.Object) (name string, spec *socialweb.InfraSpec)
 
-// Admit implements registry.Kind's Admit for deployments. It stores the approved recipient of each
-// Secret in the spec, or rejects the write.
+// Admit implements registry.Kind's Admit for deployments. For each Secret, it either writes the
+// approved recipient to the spec or rejects the request.
 func (s Spec) Admit(r Reader) func(ctx context.Context, obj, old runtime.Object) error {
 	return func(ctx context.Context, obj, old runtime.Object) error {
 		name, now := s(obj)
@@ -44,8 +44,8 @@ func (s Spec) Admit(r Reader) func(ctx context.Context, obj, old runtime.Object)
 }
 
 // updateRecipient sets the recipient of a Secret, and reports whether the user must have read
-// access to the Secret. The argument "was" is the recipient that the contract implied before the
-// write, and "is" is the recipient after the write.
+// access to the Secret. The arguments "was" and "is" are the recipients derived from the contract
+// before and after the write.
 func updateRecipient(entry, before *socialweb.ContractSecret, is, was string, path *field.Path) (needsAccess bool, err *field.Error) {
 	requested := entry.Recipient
 	switch {

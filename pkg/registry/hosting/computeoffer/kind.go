@@ -14,8 +14,8 @@ import (
 
 // Kind returns the registry definition of ComputeOffer.
 //
-// The finalizer is added at creation, because an offer with guests must not be removed and its
-// first guest may arrive immediately.
+// An offer must not be removed while it has guests. Its first guest may arrive immediately, so the
+// finalizer is added at creation.
 func Kind() registry.Kind {
 	return registry.Kind{
 		Resource:   hosting.Resource("computeoffers"),

@@ -38,9 +38,9 @@ func unprotected(next rest.ValidateObjectFunc) rest.ValidateObjectFunc {
 	}
 }
 
-// admitDelete rejects the deletion of a deployment that has spec.deleteProtection, unless the
-// annotation AnnotationDeleteGeneration equals the deployment's current generation. By setting that
-// annotation, the user confirms having reviewed the current spec.
+// admitDelete rejects the deletion of a deployment that has spec.deleteProtection. It allows the
+// deletion if the annotation AnnotationDeleteGeneration equals the deployment's current generation.
+// That annotation confirms that the user has reviewed the current spec.
 func admitDelete(d *hosting.ManagedDeployment) error {
 	if !d.Spec.DeleteProtection || d.DeletionTimestamp != nil {
 		return nil

@@ -46,9 +46,10 @@ func Kind() registry.Kind {
 		},
 		Complete: func(_ context.Context, o, old runtime.Object) {
 			if d := deployment(o); old == nil && origin.Restored(d) {
-				// Remove the annotation that approves the deletion of one generation. An object
-				// that is restored from a backup starts again at generation 1, so the old
-				// annotation could come to match a spec that nobody has reviewed.
+				// Remove the annotation that approves a deletion at a specific generation. An
+				// object that is restored from a backup starts again at generation 1. If the object
+				// kept the annotation, it could later reach that generation with a spec that nobody
+				// has reviewed.
 				delete(d.Annotations, hosting.AnnotationDeleteGeneration)
 			}
 		},

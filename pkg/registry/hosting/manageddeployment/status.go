@@ -14,8 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry"
 )
 
-// StatusREST serves the status subresource. It refuses a patch that does not mention the fencing
-// token. The result of such a patch would keep the object's current token, so it would pass the
+// StatusREST serves the status subresource. It rejects a patch that does not mention the fencing
+// token. Such a patch would leave the object's current token in place. It would therefore pass the
 // token check even if its sender had lost the lease.
 type StatusREST struct{ *registry.StatusREST }
 
@@ -29,10 +29,11 @@ func (r StatusREST) Update(ctx context.Context, name string, obj rest.UpdatedObj
 
 type fencedPatch struct{ rest.UpdatedObjectInfo }
 
-// UpdatedObject implements rest.UpdatedObjectInfo. It cannot read the patch itself. To find out
-// whether the patch names the fencing token, it first applies the patch to a copy of the object
-// that has an impossible token. A patch that names the token either replaces that value or fails,
-// as the "test" operation of a JSON patch does.
+// UpdatedObject implements rest.UpdatedObjectInfo. It has no access to the text of the patch, so it
+// tests indirectly whether the patch mentions the fencing token. It copies the object, gives the
+// copy an impossible token, and applies the patch to the copy. If the patch mentions the token, it
+// either replaces the impossible value or fails. For example, the "test" operation of a JSON patch
+// fails.
 func (p fencedPatch) UpdatedObject(ctx context.Context, old runtime.Object) (runtime.Object, error) {
 	const impossible = -1
 	probe := deployment(old).DeepCopy()

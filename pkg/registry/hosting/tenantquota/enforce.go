@@ -16,11 +16,11 @@ import (
 // Bounded wraps the storage of ManagedDeployments and rejects writes that would exceed a
 // TenantQuota.
 //
-// For a write that increases usage, Bounded reads the tenant's quota and sums the usage of the
-// tenant's deployments. It then commits the write in a transaction that also rewrites the quota,
-// and that fails if the quota has changed. If two writes compete for quota, one commits and the
-// other retries. Usage is always computed from the deployments, so there are no reservations to
-// clean up.
+// If a write increases usage, Bounded reads the tenant's quota and sums the usage of the tenant's
+// deployments. It then commits the write and rewrites the quota in one transaction. The transaction
+// fails if the quota has changed since it was read. If two writes compete for quota, one therefore
+// commits and the other is retried. Usage is always computed from the deployments, so there are no
+// reservations to clean up.
 type Bounded struct {
 	storage.Interface
 	quotas storage.Interface
@@ -84,9 +84,9 @@ func retryOnQuotaChange(ctx context.Context, write func(context.Context, *Seen) 
 	}
 }
 
-// admit rejects a write of a deployment if the added usage exceeds the remaining quota. The
-// argument "was" is the deployment's usage before the write. admit stores the quota's key and
-// revision in the given Seen.
+// admit rejects a write of a deployment if the added usage exceeds the remaining quota. It stores
+// the quota's key and revision in the given Seen. The argument "was" is the deployment's usage
+// before the write.
 func (b *Bounded) admit(ctx context.Context, seen *Seen, key string, d *hosting.ManagedDeployment, was resourceUsages) error {
 	*seen = Seen{}
 	now := usageOf(d)
@@ -117,10 +117,12 @@ func quotaKey(key string, d *hosting.ManagedDeployment) string {
 	return "/tenantquotas/" + path.Base(path.Dir(key)) + "/" + d.Spec.Tenant
 }
 
-// count sums the usage of the tenant's deployments under the given key prefix, except for the one
-// deployment that the argument "except" names. The version argument is the resourceVersion of the
-// list. If it is empty, the read is consistent, and so is at least as new as an earlier read of the
-// quota. If it is "0", count reads from the cache.
+// count sums the usage of the tenant's deployments under the given key prefix. It skips the
+// deployment whose name is in the argument "except".
+//
+// The argument "version" is the resourceVersion for listing the deployments. If it is empty, the
+// list is consistent, so the list is at least as new as a quota that was read earlier. If it is
+// "0", the list comes from the cache.
 func (b *Bounded) count(ctx context.Context, root, tenant, except, version string) (resourceUsages, error) {
 	var list hosting.ManagedDeploymentList
 	if err := b.GetList(ctx, root, storage.ListOptions{ResourceVersion: version, Recursive: true, Predicate: storage.Everything}, &list); err != nil {

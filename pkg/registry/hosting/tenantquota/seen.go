@@ -9,7 +9,7 @@ import (
 var ErrMoved = errors.New("the tenant's quota was modified concurrently")
 
 // Seen identifies the quota that was checked for a write of a ManagedDeployment. The storage must
-// rewrite that quota in the same transaction as the deployment, and must fail with ErrMoved if the
+// write the deployment and rewrite that quota in one transaction. It must fail with ErrMoved if the
 // quota's revision has changed.
 type Seen struct {
 	// Key is the quota's storage key. It is empty if the write depends on no quota.

@@ -55,8 +55,8 @@ func (b *Bounded) Run(ctx context.Context) {
 	<-ctx.Done()
 }
 
-// watchQuotaKeys watches the storage s until the watch ends. For every existing object and every
-// object that changes, it passes the key of the affected quota to the add function.
+// watchQuotaKeys watches the given storage until the watch ends. It calls add() for every existing
+// object and for every change. The argument of that call is the key of the affected quota.
 func watchQuotaKeys(ctx context.Context, s storage.Interface, root string, add func(key string)) {
 	w, err := s.Watch(ctx, root, storage.ListOptions{ResourceVersion: "0", Recursive: true, Predicate: storage.Everything})
 	if err != nil {

@@ -53,9 +53,9 @@ func Kind(serverHasJetstream bool) registry.Kind {
 
 func repo(o runtime.Object) *socialweb.AtprotoRepo { return o.(*socialweb.AtprotoRepo) }
 
-// keepStatus prevents a status update from changing the execute grant or the DID that was resolved
-// from the handle. A handle can move to another account, so the DID must stay fixed. Otherwise, a
-// grant for one account could pass to another account.
+// keepStatus prevents a status update from changing the execute grant. It also protects a DID that
+// was resolved from the handle, because a handle can move to another account. If the DID could
+// change, a grant for one account could pass to another account.
 func keepStatus(to, from runtime.Object) {
 	now, was := &repo(to).Status, &repo(from).Status
 	now.ExecuteGranted = was.ExecuteGranted

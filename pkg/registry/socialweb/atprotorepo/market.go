@@ -26,8 +26,8 @@ type Repositories interface {
 }
 
 // MarketREST forwards calls to an account's repository, for market records only. Controllers write
-// through this subresource, so they need no account token. Reading requires the verb get on
-// atprotorepos/market, and writing requires the verb create.
+// through this subresource, so they need no account token. Reading requires the verb "get" on
+// atprotorepos/market, and writing requires the verb "create".
 type MarketREST struct {
 	main  rest.Getter
 	repos Repositories

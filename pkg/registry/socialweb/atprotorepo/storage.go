@@ -40,8 +40,8 @@ func NewREST(kind registry.Kind, typer runtime.ObjectTyper, options generic.REST
 	return &REST{main, locker}, status, nil
 }
 
-// Create implements part of rest.StandardStorage. It creates a default AtprotoRepo under the
-// workspace's lock, so that concurrent requests cannot create two defaults.
+// Create implements part of rest.StandardStorage. If the new AtprotoRepo is the default, Create
+// holds the workspace's lock, so that concurrent requests cannot create two defaults.
 func (r *REST) Create(ctx context.Context, obj runtime.Object, validate rest.ValidateObjectFunc, o *metav1.CreateOptions) (runtime.Object, error) {
 	if !repo(obj).Spec.Default {
 		return r.REST.Create(ctx, obj, validate, o)

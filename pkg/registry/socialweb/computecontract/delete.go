@@ -16,9 +16,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry"
 )
 
-// REST serves ComputeContracts. If a user deletes a contract that no deployment owns, the server
-// itself starts releasing the contract, so the deletion does not depend on a controller. The
-// controller has the same logic, because it may run against an older server that lacks it.
+// REST serves ComputeContracts. If a user deletes a contract that has no owning deployment, the
+// server itself starts releasing the contract. The deletion therefore does not depend on a
+// controller. The controller duplicates this logic, because older servers lack it.
 type REST struct {
 	*registry.REST
 	status *registry.StatusREST
@@ -101,9 +101,9 @@ func pending(c *socialweb.ComputeContract) bool {
 	return c.Status.Phase == socialweb.ComputePending || c.Status.Phase == ""
 }
 
-// removeFinalizerIfFinished removes the release finalizer from a contract that has no owner, is
-// terminating and has finished. It keeps the finalizer if the stored contract is still pending, so
-// that the phase Released is stored before the contract disappears.
+// removeFinalizerIfFinished removes the release finalizer if a contract has no owner, is
+// terminating and has finished. It keeps the finalizer if the stored version of the contract is
+// still pending. This ensures that the phase Released is stored before the contract disappears.
 func removeFinalizerIfFinished(now, was *socialweb.ComputeContract) {
 	if now.DeletionTimestamp != nil && now.Status.Phase.Finished() && !pending(was) && !owned(now) {
 		now.Finalizers = slices.DeleteFunc(now.Finalizers, func(f string) bool { return f == socialweb.FinalizerRelease })

@@ -13,11 +13,11 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry"
 )
 
-// Kind returns the registry definition of ComputeContract. clk supplies the time of a phase change
-// if the controller's status update omits that time.
+// Kind returns the registry definition of ComputeContract. If a controller's status update omits
+// the time of a phase change, the given clock supplies that time.
 //
-// The finalizer is added at creation. Even if a contract is deleted immediately after its creation,
-// a controller may already have claimed it.
+// The finalizer is added at creation, because a controller may claim a contract immediately. Even a
+// contract that is deleted right after its creation may therefore need to be released.
 func Kind(clk clock.PassiveClock) registry.Kind {
 	return registry.Kind{
 		Resource:   socialweb.Resource("computecontracts"),

@@ -27,9 +27,9 @@ type Logs interface {
 	KeepLog(ctx context.Context, workspace, uid string, log []byte) error
 }
 
-// LogREST serves the output of a guest's user data. The controller that fulfills the contract
-// stores that output before the guest ends. Reading requires the verb get on computecontracts/log,
-// and writing requires the verb update.
+// LogREST serves the output of a guest's user data. The contract's controller stores that output
+// before the guest ends. Reading requires the verb "get" on computecontracts/log, and writing
+// requires the verb "update".
 type LogREST struct {
 	main rest.Getter
 	logs Logs

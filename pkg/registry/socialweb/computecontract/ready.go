@@ -11,8 +11,10 @@ import (
 )
 
 // completeReady derives the Ready condition from the contract's phase. Kubernetes tools wait for
-// that condition, and deriving it here works with any controller that fulfills contracts. A
-// contract is Ready in the phases Held and Released. However, a Held contract is not Ready while
+// that condition. The server derives it so that it is present whichever controller fulfills the
+// contract.
+//
+// A contract is Ready in the phases Held and Released. However, a Held contract is not Ready while
 // its guest is unreachable, has not booted, or is stopped although it should run.
 func completeReady(c *socialweb.ComputeContract, clk clock.PassiveClock) {
 	if c.Status.Phase == "" {

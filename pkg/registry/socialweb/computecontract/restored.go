@@ -10,9 +10,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// failCopy sets the phase of a new contract to Failed if it is a copy of an earlier contract, for
-// example from a backup. The copy is never Pending, so no controller can claim it. Restoring the
-// old status later cannot give the copy control of the earlier contract's guest either.
+// failCopy marks a new contract as Failed if the contract is a copy of an earlier one, for example
+// from a backup. The copy is never Pending, so no controller can claim it. Even if someone later
+// restores the old status, the copy does not gain control of the earlier contract's guest.
 func failCopy(c *socialweb.ComputeContract, clk clock.PassiveClock) {
 	why := origin.CopiedContract(c)
 	if why == "" || owned(c) {
@@ -27,8 +27,8 @@ func failCopy(c *socialweb.ComputeContract, clk clock.PassiveClock) {
 	completeReady(c, clk)
 }
 
-// recordOrigin adds the origin annotation to a contract that belongs to no deployment. It does so
-// in the write that first sets status.attempt.
+// recordOrigin adds the origin annotation to a contract that belongs to no deployment. The
+// annotation is added when status.attempt is first set.
 func recordOrigin(c *socialweb.ComputeContract) {
 	if c.Status.Attempt != nil && !origin.HasDeploymentLabels(c) {
 		origin.Record(c)

@@ -29,8 +29,8 @@ import (
 
 const (
 	// sshCertLifetime is how long a certificate is valid after it is signed. A certificate has no
-	// start time. With a start time, a guest whose clock is behind the server's clock would reject
-	// the certificate as not yet valid.
+	// start time. If it had one, a guest with a slow clock would reject the certificate as not yet
+	// valid.
 	sshCertLifetime = 10 * time.Minute
 	// sshUser is the login user on every guest.
 	sshUser = "root"

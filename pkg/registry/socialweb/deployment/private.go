@@ -22,8 +22,8 @@ func completeNew(ctx context.Context, spec *socialweb.InfraSpec) {
 }
 
 // complete makes spec.record and spec.private consistent after an update. If the two fields
-// conflict, the field that the update changed takes precedence. If a manifest omits both fields,
-// they keep their stored values.
+// conflict, the changed field takes precedence. If a manifest omits both fields, they keep their
+// stored values.
 func complete(ctx context.Context, spec, old *socialweb.InfraSpec, manifest bool) {
 	if manifest {
 		keepDeletionPolicy(ctx, spec, old)

@@ -9,14 +9,14 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// An update that omits a contract's state must not stage or release the contract. The scheme
-// therefore must not default the state: the API server applies the scheme's defaults to every
-// request body and to the result of every patch, so an absent state would look like Staged. The
-// strategy sets the default instead, because it has access to the stored object.
+// An update that omits a contract's state must not stage or release the contract. The API server
+// applies the scheme's defaults to every request body and to the result of every patch. If the
+// scheme defaulted the state, an omitted state would therefore look like Staged. The strategy sets
+// the default instead, because it has access to the stored object.
 
-// DeferStateDefault changes a scheme's defaulting of deployments so that it leaves a contract's
-// state unset. Call it after the API group is installed, and only on the scheme of a server that
-// serves [Infra] and [EphemeralInfra].
+// DeferStateDefault stops a scheme from defaulting the state of a deployment's contracts. Call it
+// after the API group is installed. Use it only for the scheme of a server that serves [Infra] and
+// [EphemeralInfra].
 func DeferStateDefault(scheme *runtime.Scheme) {
 	scheme.AddTypeDefaultingFunc(&v1alpha1.Infra{}, func(obj any) {
 		o := obj.(*v1alpha1.Infra)

@@ -17,9 +17,8 @@ import (
 // parts returns pointers to the spec and status of either kind.
 type parts func(obj runtime.Object) (*socialweb.InfraCollectionSpec, *socialweb.InfraCollectionStatus)
 
-// common returns the part of the registry definition that both kinds share. The finalizer is added
-// at creation, because a collection may already own deployments even if it is deleted immediately
-// after its creation.
+// common returns the shared part of the two kinds' registry definitions. The finalizer is added at
+// creation, because a collection can start to own deployments immediately.
 func common(resource, singular, short string, p parts) registry.Kind {
 	return registry.Kind{
 		Resource:   socialweb.Resource(resource),

@@ -5,13 +5,14 @@ import (
 	"unicode"
 )
 
-// kubectl prints the fields of an object almost unchanged, so a record's author could send escape
-// sequences to the terminal of a user who runs kubectl describe. The object therefore shows a
-// question mark for each control character, while the record keeps its text. User data is exempt,
-// because a guest must receive it unchanged.
+// The kubectl tool prints the fields of an object almost unchanged. A record's author could
+// therefore send escape sequences to the terminal of anyone who runs "kubectl describe". To prevent
+// this, the object has a question mark in place of each control character. The record keeps its
+// original text. User data is exempt, because a guest must receive it unchanged.
 
-// maskControls replaces the characters that control a terminal or reorder text, except for line breaks and tabs.
-// The result is never longer than s, so it stays within the field's limit.
+// maskControls replaces the characters that control a terminal or change the display order of text.
+// It keeps line breaks and tabs. The result is never longer than s, so it stays within the field's
+// length limit.
 func maskControls(s string) string {
 	const firstBidiOverride = '\u202a' // The earlier bidirectional controls are marks that ordinary text contains.
 	lines := strings.Split(s, "\r\n")

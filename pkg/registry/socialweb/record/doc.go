@@ -2,6 +2,7 @@
 // differ in only a few fields and share most of their code.
 //
 // Private fields, such as labels, secrets, conditions and the record binding, are never written to
-// a record. Record fields that the lexicon does not define are stored separately, in a value called
-// the remainder, so that writes preserve them.
+// a record. A record can contain fields that the lexicon does not define. Those fields are stored
+// in a separate value, called the remainder, so that they are preserved when the record is written
+// again.
 package record

@@ -11,9 +11,9 @@ import (
 )
 
 // declaration encodes the part of the record that both API users and atproto clients may edit. It
-// omits empty optional fields. The extra argument maps each contract's name to the contract's
-// unknown fields. If extra is nil, the result is the canonical form, which is used to hash the
-// declaration.
+// omits empty optional fields. The argument named "extra" maps each contract's name to the
+// contract's unknown fields. If that argument is nil, the result is the canonical form, which is
+// used to hash the declaration.
 func declaration(p parts, extra map[string]map[string]any) map[string]any {
 	out := map[string]any{}
 	put(out, "description", p.spec.Description)

@@ -54,8 +54,8 @@ func TestMessages(t *testing.T) {
 	}
 }
 
-// TestEveryFaultIsNamed checks that an error lists up to five faults with their fields, sorted by
-// path, and reports a type error only once.
+// TestEveryFaultIsNamed checks that an error lists up to five faults and names the field of each.
+// The faults must be sorted by path, and a type error must appear only once.
 func TestEveryFaultIsNamed(t *testing.T) {
 	for name, c := range map[string]struct {
 		record string

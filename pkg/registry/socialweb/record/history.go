@@ -28,8 +28,8 @@ func (m mapper) FollowStatus(record map[string]any, obj runtime.Object, observer
 		extendIfRecreated(record, p)
 	}
 	// If this installation has already run contracts of the deployment, the record's status may be
-	// outdated. A client that edits the record can write back an old copy of the status that this
-	// installation published.
+	// outdated. The reason is that this installation publishes the status, and a client that edits
+	// the record can write back an old copy.
 	ranHere := slices.Contains(p.meta.Finalizers, socialweb.FinalizerRelease)
 	status, _ := record["status"].(map[string]any)
 	followed := false
@@ -59,8 +59,8 @@ func (m mapper) FollowStatus(record map[string]any, obj runtime.Object, observer
 }
 
 // extendIfRecreated extends the deadline if the record was deleted and created again while the
-// server was not watching. To the server, such a change looks like an edit, but the old deadline
-// must not end the new deployment.
+// server was not watching. To the server, such a change looks like an edit. However, the record now
+// describes a new deployment, which must not end at the old deadline.
 func extendIfRecreated(record map[string]any, p parts) {
 	created := timestamp(record, "createdAt")
 	if p.ephemeral == nil || p.ephemeral.TTLSeconds == nil || p.status.Record == nil ||

@@ -9,8 +9,8 @@ var _ recordmap.Indexed = mapper{}
 
 // IsIndexKey implements recordmap.Indexed. It recognizes the record with the key "self" in the
 // Infra collection. That record is not a deployment, but an index of all deployments of both kinds.
-// It is maintained by another atproto client, which belongs to the owner of the socialweb.computer
-// domain.
+// Another atproto client maintains the index. That client belongs to the owner of the
+// socialweb.computer domain.
 func (m mapper) IsIndexKey(rkey string) bool { return m.collection == schemas.Infra && rkey == "self" }
 
 // IsIndex implements recordmap.Indexed.

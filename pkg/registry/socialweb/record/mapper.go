@@ -79,9 +79,9 @@ func (m mapper) Declaration(obj runtime.Object) (map[string]any, error) {
 	return declaration(m.parts(obj), nil), nil
 }
 
-// Encode implements recordmap.Mapper. The record must be valid for at least one of two lexicons:
-// this project's lexicon, or the lexicon that the owner of the socialweb.computer domain publishes.
-// Otherwise, Encode returns atproto.ErrInvalidRecord.
+// Encode implements recordmap.Mapper. It returns atproto.ErrInvalidRecord unless the record is
+// valid for at least one of two lexicons. One is this project's lexicon. The other is published by
+// the owner of the socialweb.computer domain.
 func (m mapper) Encode(obj runtime.Object, rest map[string]any) (map[string]any, error) {
 	p, r := m.parts(obj), readRemainder(rest)
 	out := declaration(p, r.contracts)
@@ -142,8 +142,8 @@ func (m mapper) Decode(record map[string]any, obj runtime.Object) (map[string]an
 
 // FirstSight implements recordmap.Mapper. It sets the deadline once. If this server has published a
 // status in the record, the deadline comes from that status. Otherwise it is computed from the
-// creation time. A record that has already expired when it is first seen must come from another
-// client, because the API never creates such a record.
+// creation time. The API never creates a record that has already expired. If a record has expired
+// before it is first seen, another client must therefore have written it.
 func (m mapper) FirstSight(obj runtime.Object, s recordmap.Sight) {
 	p := m.parts(obj)
 	if p.spec.Record == nil && p.spec.Private == nil && s.Record == nil {

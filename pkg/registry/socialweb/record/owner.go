@@ -10,19 +10,19 @@ import (
 )
 
 // The owner of the socialweb.computer domain ("the owner") publishes lexicons for the same two
-// collections as this project, but with different fields and limits. Decode calls normalize to
-// convert a record from the owner's form to this project's form. Encode calls restore to convert
-// back every value that was not changed through the API, so the record stays valid for the client
-// that wrote it.
+// collections as this project, but with different fields and limits. Decode calls normalize(),
+// which converts a record from the owner's form to this project's form. Encode calls restore(),
+// which reverses that conversion for every value that was not changed through the API. The record
+// thus stays valid for the client that wrote it.
 
 // A dialect identifies the lexicons that a record follows. The empty dialect means that only this
 // project's lexicons allow the record.
 const (
-	// dialectShared means that the record is valid both for this project's lexicons and for those
-	// of the socialweb.computer domain's owner. Any client may have written the record.
+	// dialectShared means that the record is valid for both this project's lexicons and the domain
+	// owner's lexicons. Any client may have written the record.
 	dialectShared = "shared"
-	// dialectOwner means that the record uses a field that only the lexicons of the
-	// socialweb.computer domain's owner define. The limits of those lexicons apply to the record.
+	// dialectOwner means that the record uses a field that exists only in the domain owner's
+	// lexicons. The limits of those lexicons apply to the record.
 	dialectOwner = "owner"
 )
 
@@ -58,13 +58,13 @@ func contractsOf(m map[string]any) []map[string]any {
 	return out
 }
 
-// normalize rewrites a record to this project's form in place, and returns the original values of
-// the fields that it changed. A nil value in the result means that the field was absent.
+// normalize converts a record to this project's form. It modifies the record in place, and returns
+// the original values of the changed fields. A nil value in the result means that the field was
+// absent.
 func normalize(record map[string]any) map[string]any {
-	// The owner of the socialweb.computer domain publishes lexicons that allow some values that
-	// this project does not. Convert such values to valid ones only if the record has createdAt,
-	// which those lexicons require. Without createdAt, the values stay unchanged, so validation
-	// rejects the record.
+	// The domain owner's lexicons allow some values that this project rejects. Those lexicons also
+	// require createdAt. If the record has createdAt, convert such values to valid ones. Otherwise,
+	// leave them unchanged, so that validation rejects the record.
 	lenient := record["createdAt"] != nil
 	original, contracts := map[string]any{}, map[string]any{}
 	if ttl, _ := record["ttlSeconds"].(int64); lenient && record["$type"] == schemas.EphemeralInfra && ttl > validation.MaxTTLSeconds {

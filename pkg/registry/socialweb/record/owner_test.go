@@ -19,8 +19,8 @@ import (
 
 func bothKinds() []mapper { return []mapper{Infra().(mapper), EphemeralInfra().(mapper)} }
 
-// ownerRecord returns a record that follows the lexicons of the socialweb.computer domain's owner.
-// The record has one contract with the given fields, and a TTL above this project's limit.
+// ownerRecord returns a record that follows the domain owner's lexicons (see owner.go). The record
+// has one contract with the given fields, and its TTL exceeds this project's limit.
 func ownerRecord(t *testing.T, m mapper, fields string) map[string]any {
 	t.Helper()
 	if fields != "" {

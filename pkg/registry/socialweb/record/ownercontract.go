@@ -16,9 +16,9 @@ import (
 )
 
 // normalizeContract converts a contract from the domain owner's form (see owner.go) to this
-// project's form. If lenient is set, it also replaces each value that only the owner's lexicon
-// allows with the nearest valid value. If there is no safe replacement, it leaves the value for
-// validation to report. It never modifies a nested map or list in place.
+// project's form. Some values are valid only in the owner's lexicon. If lenient is true, each such
+// value is replaced with the nearest valid value. If there is no safe replacement, the value stays,
+// and validation reports it. The function never modifies a nested map or list in place.
 func normalizeContract(c map[string]any, lenient bool) {
 	if args, ok := c["policyArgs"].(string); ok {
 		replaceStrings(c, "policyArgs", splitPolicyArgs(args))
@@ -86,7 +86,7 @@ func normalizeKeys(c map[string]any) {
 
 // splitPolicyArgs converts the string form of policyArgs to a list of arguments. If the string is a
 // JSON array of strings, its items are the arguments. Any other string is one argument, which is
-// split if it is longer than an argument may be.
+// split if it exceeds the maximum length of an argument.
 func splitPolicyArgs(s string) []string {
 	var list []string
 	tooLong := func(arg string) bool { return len(arg) > validation.MaxPolicyArg }
@@ -140,9 +140,9 @@ func readOwnerSize(c map[string]any) map[string]any {
 	return resources
 }
 
-// writeOwnerSize sets a contract's "cpus" and "mem" fields from its "resources" field. It removes
-// "resources" if the other two fields express the same size, because "resources" would override
-// later edits of "cpus" and "mem".
+// writeOwnerSize sets a contract's "cpus" and "mem" fields from its "resources" field. If "cpus"
+// and "mem" express the size exactly, it removes "resources". If that field stayed, it would
+// override later edits of "cpus" and "mem".
 func writeOwnerSize(c map[string]any) {
 	resources, _ := c["resources"].(map[string]any)
 	if readOwnerSize(c)["memory"] != resources["memory"] {

@@ -34,8 +34,8 @@ func mapperFor(name string) recordmap.Mapper {
 	return Infra()
 }
 
-// TestInvalidCorpus checks that each record of the corpus is rejected with an error that names the
-// field, and that the object is unchanged.
+// TestInvalidCorpus checks that each record of the corpus is rejected. The error must name the
+// invalid field, and the object must be unchanged.
 func TestInvalidCorpus(t *testing.T) {
 	for _, c := range corpus(t) {
 		t.Run(c.Name, func(t *testing.T) {
@@ -94,8 +94,8 @@ const foreign = `{"$type":"computer.socialweb.infra","createdAt":"2025-03-01T10:
  "description":null,
  "contracts":[{"name":"web","state":"requested","bidderDids":["did:web:a.example"],"x-price":12},{"name":"db","state":"staged","vmReadyTimeoutSec":60}]}`
 
-// TestUnknownFieldsSurvive checks that a write preserves other clients' fields in the record and
-// its contracts, even if the contracts are reordered.
+// TestUnknownFieldsSurvive checks that a write preserves the fields that other clients have added
+// to the record or to its contracts. This must hold even if the contracts are reordered.
 func TestUnknownFieldsSurvive(t *testing.T) {
 	m := Infra()
 	obj := &socialweb.Infra{}
@@ -148,8 +148,8 @@ func TestPrivacy(t *testing.T) {
 	}
 }
 
-// TestStatusRoundTrip checks that an object that is rebuilt from its record gets back the status
-// that the server published in that record.
+// TestStatusRoundTrip rebuilds an object from its record. The object must get the status that the
+// server had published in that record.
 func TestStatusRoundTrip(t *testing.T) {
 	m := EphemeralInfra()
 	ttl := int32(120)

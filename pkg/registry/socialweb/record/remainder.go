@@ -4,8 +4,8 @@ import (
 	"maps"
 )
 
-// remainder contains the parts of a record that the API object cannot represent, such as fields
-// from another client or a newer lexicon, and the author's createdAt.
+// remainder contains the parts of a record that the API object cannot represent. Examples are the
+// record's original createdAt, and fields from another client or a newer lexicon.
 type remainder struct {
 	fields    map[string]any            // unknown top-level fields
 	contracts map[string]map[string]any // unknown fields of each contract, by contract name
@@ -104,8 +104,8 @@ func readRemainder(value map[string]any) remainder {
 }
 
 // withoutNulls removes known fields whose value is null, because many clients write null for an
-// unset field. It keeps unknown fields that are null. It also keeps a null "contracts" field,
-// because treating that malformed record as empty would release every guest.
+// unset field. It keeps unknown fields that are null. It also keeps a null "contracts" field, which
+// makes the record malformed. Treating that field as an empty list would release every guest.
 func withoutNulls(record map[string]any) map[string]any {
 	out := maps.Clone(record)
 	drop := func(m map[string]any, known map[string]bool) {

@@ -20,8 +20,8 @@ const (
 
 var endReasons = lower(socialweb.EndedComplete, socialweb.EndedDeadline)
 
-// decodeStatus sets the published part of the object's status from the record. Any client may
-// have written that status, so values that the API would refuse are left out.
+// decodeStatus reads the record's status and copies it to the object. Any client may have written
+// that status, so the function skips values that the API would reject.
 func decodeStatus(record map[string]any, p parts) {
 	status, _ := record["status"].(map[string]any)
 	p.status.Phase = phases[text(status, "phase")]
