@@ -6,9 +6,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// An external edit is ingested even if a private write changes the view during every attempt of the
-// ingest. The ingest fetches the record and its proof from the PDS once, and reuses them in later
-// attempts.
+// An external edit is ingested even if a private write changes the view during every attempt to
+// ingest the edit. The record and its proof are fetched from the PDS once, and later attempts reuse
+// them.
 func TestIngestOfAnObjectThatIsWrittenAllTheTime(t *testing.T) {
 	a, b, _ := newReplicaPair(t)
 	a.repo.editExternally(recordKey("o"), widgetRecord("edited"))

@@ -43,8 +43,8 @@ const (
 	repair                  // the put is committed but the private part was lost; reapply it
 )
 
-// try makes one attempt at a public write. It creates the intent, puts the record and writes the
-// view, in that order, which enforces invariant I1 in doc.go.
+// The "try" method makes one attempt at a public write. It creates the intent, puts the record and
+// writes the view. This order enforces invariant I1 in doc.go.
 func (s *Store) try(ctx context.Context, w publicWrite, out runtime.Object) (outcome, error) {
 	if err := s.refuseIndex(ctx, w.mount, w.uri); err != nil {
 		return finished, err
@@ -86,8 +86,9 @@ func (s *Store) try(ctx context.Context, w publicWrite, out runtime.Object) (out
 		s.db.Disown(ctx, w.ref, it) // the intent remains for the next caller to settle
 		return finished, fmt.Errorf("put %s: %w", w.uri, err)
 	case err != nil:
-		// Either the put was definitely not applied, or the put only published a status. An unknown
-		// outcome is harmless for a status, because no change to the private part can be lost.
+		// Either the putRecord call was definitely not applied, or it only published a status. In
+		// the second case an unknown outcome is harmless, because no change to the private part can
+		// be lost.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.hub.putTimeout)
 		defer cancel()
 		if done, held, derr := s.giveUp(ctx, w, it, out); !held || derr != nil {
@@ -194,12 +195,12 @@ func (s *Store) recordWritten(op objectdb.Operation, err error) {
 	}
 }
 
-// confirm returns the rev at which a put took effect. If the returned rev is empty, the attempt is
-// over, and done and err are the attempt's result.
+// confirm returns the rev at which a putRecord call took effect. If that rev is empty, the attempt
+// is over, and its result is in the return values done and err.
 //
-// If the PDS returns no commit, the put wrote nothing and its compare-and-swap was not checked. For
-// a create, this means that another writer created the record first. An update succeeds only if the
-// record still has the intended content.
+// If the PDS returns no commit, the call wrote nothing, and the PDS did not check the
+// compare-and-swap condition. For a create request, this means that another writer created the
+// record first. An update request succeeds only if the record still has the intended content.
 func (s *Store) confirm(ctx context.Context, w publicWrite, it *objectdb.Intent, res atproto.PutResult, out runtime.Object) (rev string, done outcome, err error) {
 	if res.Commit != nil {
 		return res.Commit.Rev, finished, nil
@@ -265,8 +266,8 @@ func (s *Store) writeView(ctx context.Context, ref objectdb.Ref, v objectdb.View
 	return s.db.PutView(ctx, ref, v, obj, st, g, out, extra...)
 }
 
-// writeReached returns err if it means that the repository is inaccessible, and nil if the PDS accepted or
-// merely rejected the write.
+// writeReached returns err if the error means that the repository is inaccessible. It returns nil
+// if the PDS accepted the write or merely rejected it.
 func writeReached(err error) error {
 	if errors.Is(err, atproto.ErrUnavailable) || errors.Is(err, atproto.ErrUnknownOutcome) ||
 		errors.Is(err, atproto.ErrUnauthorized) || errors.Is(err, atproto.ErrRepoInactive) {

@@ -36,8 +36,9 @@ const transitionDelay = 30 * time.Second
 // transitionDelay has passed.
 var errInTransition = errors.New("the phase is transitional")
 
-// contestLimit is how many consecutive times another writer may replace a status before the publisher stops
-// restoring it. This keeps two installations that share an account from overwriting each other forever.
+// contestLimit is how many times in a row another writer may replace a status. After that, the
+// publisher stops restoring the status. Without a limit, two installations that share an account
+// could overwrite each other forever.
 const contestLimit = 3
 
 // item is an object in the publisher's queue.
@@ -164,10 +165,10 @@ func (h *Hub) followViews(ctx context.Context, add func(item)) error {
 	}
 }
 
-// publishOne writes the object's status to its record if the record has a different status, and
+// publishOne writes the object's status to the record if the record has a different status. It then
 // sets status.record.direction to InSync. It skips invalid, deleted and contested records, and
-// repositories without write access. If the recent argument is true, it returns errInTransition
-// instead of publishing a transitional phase.
+// repositories without write access. If the argument "recent" is true and the phase is
+// transitional, it publishes nothing and returns errInTransition.
 func (s *Store) publishOne(ctx context.Context, ref objectdb.Ref, recent bool) (err error) {
 	ctx, span := s.db.ObjectSpan(ctx, "publish", ref)
 	defer func() { span.End(kindOf(err)) }()

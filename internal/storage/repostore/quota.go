@@ -11,32 +11,34 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// Quota limits the objects that are created automatically from records. (A client's create is
-// checked before it reaches the storage.) A record that exceeds the quota gets no object. Like a
-// record over a collection's limit, it waits without causing PDS requests, and gets its object as
-// soon as there is capacity. If a record had an object before the views were lost, that object is
-// always rebuilt.
+// Quota limits the objects that are created automatically from records. (A client's create request
+// is checked before it reaches the storage.) A record that exceeds the quota gets no object until
+// there is capacity. While the record waits, it causes no PDS requests. A collection's limit works
+// the same way. If a record had an object before the views were lost, that object is always
+// rebuilt.
 type Quota interface {
-	// Free returns how many more objects, and how many more bytes, the workspace can hold. An
-	// unlimited dimension is math.MaxInt or math.MaxInt64. limited is false if both are unlimited.
+	// Free returns how many more objects and bytes the workspace can hold. If either number has no
+	// limit, it is math.MaxInt or math.MaxInt64. The result "limited" is false if neither number
+	// has a limit.
 	Free(ctx context.Context, workspace string) (objects int, bytes int64, limited bool, err error)
-	// Take reserves capacity for an object whose encoding has size bytes. key is the storage key,
-	// /<resource>/<workspace>/<name>. ok is false if the quota is exhausted. Otherwise the caller
-	// must call done with the etcd revision at which the object was created, or with 0 if it was
-	// not created.
+	// Take reserves capacity for an object. The argument size is the length of the encoded object
+	// in bytes, and key is its storage key, /<resource>/<workspace>/<name>. If the quota is
+	// exhausted, ok is false. Otherwise the caller must call done and pass the etcd revision of the
+	// object's creation. It passes 0 if the object was not created.
 	Take(ctx context.Context, key string, size int) (done func(revision int64), ok bool, err error)
 }
 
 // Two limits apply to records that become objects automatically: the collection's MaxItems and the
-// workspace's quota. This file tracks the records that exceed them.
+// workspace's quota. This file tracks the records that exceed these limits.
 //
-// A collection limits how many records of another account enter a workspace. Every record of the
-// kind that has an identity counts, including records that users bound.
+// A collection limits how many records of another account enter a workspace. A record of the
+// collection's kind counts toward the limit if it has an identity, even if a user bound it.
 //
-// The limit is exact across replicas. Near the limit, the transaction that creates a child checks
-// that no record has got an object since the objects were counted. More than limitMargin below the
-// limit, only the count is checked. The limit could then be exceeded only if more than limitMargin
-// children were being created concurrently.
+// The limit is exact across replicas. The objects are counted before a child is created. Near the
+// limit, the creating transaction also checks that no record has received an object since that
+// count. The transaction skips this check if the count is more than limitMargin below the limit.
+// The limit could then be exceeded only if more than limitMargin children were being created
+// concurrently.
 
 // limitMargin defines when a collection is near its limit. Within this many objects of the limit,
 // the transaction that creates a child verifies the number of objects. If every transaction did so,
@@ -158,9 +160,9 @@ func (m *mount) quotaExhausted(nsid string, free backlog.Capacity) bool {
 	return m.overLimit[nsid].TooLarge(free) || free.Records() == 0
 }
 
-// take removes and returns the first n waiting records that fit into the free capacity. A waiting
-// record may have been counted without its key being stored. If only such records are left, take
-// requests a resync to find their keys.
+// take removes and returns the first n waiting records that fit into the free capacity. For some
+// waiting records, only their number is stored, and not their keys. If only such records are left,
+// take requests a resync to find the keys.
 func (m *mount) take(nsid string, n int, free *backlog.Capacity) []atproto.Key {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -218,9 +220,9 @@ func (m *mount) endResync(begun resyncState, complete bool) {
 	}
 }
 
-// fill takes a sorted list of records that have no object. It returns records from the start of the
-// list, as many as fit into the workspace and into the collection c, which may be nil. It marks the
-// remaining records as waiting for capacity.
+// fill receives a sorted list of records that have no object. It returns the first records of the
+// list, as many as fit into the workspace and into the collection c. It marks the remaining records
+// as waiting for capacity. The argument c may be nil.
 func (m *mount) fill(ctx context.Context, nsid string, c *mountedCollection, b *backlog.Waiting, unbound []atproto.Key, free int) ([]atproto.Key, error) {
 	remaining := 0
 	if len(unbound) > 0 {

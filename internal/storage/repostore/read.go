@@ -120,10 +120,10 @@ func startsNow(opts storage.ListOptions, key string) bool {
 	return err == nil && rv <= 0
 }
 
-// recordFetch is the result of the getRecord call that a GET request makes. To save time, the call
-// can run in parallel with the read of the view. The order of the two reads does not matter,
-// because both happen during the request. If the record and the view have the same CID, the view
-// was current at some time during the request (invariant I7 in doc.go).
+// recordFetch is the result of the getRecord call for a GET request. To save time, the server can
+// read the record and the view in parallel. The order of the two reads does not matter, because
+// both happen during the request. If the record and the view have the same CID, the view was
+// current at some time during the request (invariant I7 in doc.go).
 type recordFetch struct {
 	fetched bool
 	uri     objectdb.URI
@@ -155,8 +155,9 @@ func (s *Store) readViewAndRecord(ctx context.Context, ref objectdb.Ref) (sn obj
 	return sn, q, err
 }
 
-// recordOf returns the record URI that was cached when the object was last read, and the mount of
-// the record's repository. The mount is nil if the URI is unknown or the repository cannot be read.
+// recordOf returns an object's record URI and the mount of the record's repository. The URI was
+// cached when the object was last read. The mount is nil if the URI is unknown or the repository
+// cannot be read.
 func (s *Store) recordOf(ref objectdb.Ref) (*mount, objectdb.URI) {
 	known, ok := s.records.Get(ref.Key)
 	if !ok {

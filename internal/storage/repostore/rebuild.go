@@ -19,10 +19,10 @@ import (
 // than ingesting each record.
 const rebuildMin = 25
 
-// rebuild builds the views of many records from an export, typically when the server starts without
-// views. It handles a record only if the record has no view, intent or detached marker, and cannot
-// have been deleted since the export. It returns the remaining records, which the caller must
-// ingest individually.
+// rebuild uses an export to build the views of many records, typically when the server starts
+// without views. It skips a record that has a view, an intent or a detached marker. It also skips a
+// record that may have been deleted since the export. It returns the skipped records, which the
+// caller must ingest individually.
 func (m *mount) rebuild(ctx context.Context, todo []atproto.Key, held map[atproto.Key]atproto.Record, rev string) ([]atproto.Key, error) {
 	if len(todo) < rebuildMin || !m.Default && !m.collects() {
 		return todo, nil
@@ -116,8 +116,8 @@ func (r *rebuilder) admitted(keys []atproto.Key) []atproto.Key {
 	})
 }
 
-// withUniqueNames filters out records that map to the same object name. The exception is a record
-// whose object had that name before the views were lost. That record stays in the list.
+// withUniqueNames filters out records that map to the same object name as another record. It keeps
+// such a record only if the record's object had that name before the views were lost.
 func (r *rebuilder) withUniqueNames(keys []atproto.Key) []atproto.Key {
 	claims := map[string]int{}
 	for _, key := range keys {
@@ -163,11 +163,11 @@ func (s *Store) presetInSync(obj runtime.Object, st objectdb.Stamp) error {
 const rebuildParallel = 128
 
 // The "one" method builds the view of a single record. It uses a separate transaction, so that the
-// view has its own etcd revision. If several views shared a revision, a cache could see the first
-// view and conclude that it had everything up to that revision. A watch from that revision would
-// never report the other views (invariant I7 in doc.go).
+// view has its own etcd revision. If several views shared a revision, a cache could receive the
+// first view and conclude that the revision was complete. A watch that started at that revision
+// would never report the other views (invariant I7 in doc.go).
 //
-// If the transaction's conditions fail, a concurrent write is in progress, and the record is
+// The transaction's conditions fail if a concurrent write is in progress. The record is then
 // ingested individually later.
 func (r *rebuilder) one(ctx context.Context, key atproto.Key) error {
 	rec, id := r.held[key], r.ids[key.RKey]

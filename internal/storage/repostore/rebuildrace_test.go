@@ -8,8 +8,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// If any of a record's etcd keys is written after a rebuild has read them, the rebuild skips the
-// record, which must be ingested individually. Each case writes one key.
+// A rebuild reads several etcd keys for each record. If one of those keys is written afterwards,
+// the rebuild skips the record, which must then be ingested individually. Each test case writes one
+// key.
 func TestRebuildComparesEachName(t *testing.T) {
 	for what, key := range map[string]func(r *replica) string{
 		"a view":       func(r *replica) string { return r.store.db.Keys.View(r.ref("p")) },

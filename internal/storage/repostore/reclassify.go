@@ -9,10 +9,9 @@ import (
 )
 
 // reclassify handles two cases that a comparison of CIDs cannot detect:
-//   - It removes index records from the map of the repository's records, so that they get no
-//     object.
-//   - It updates the view of an unchanged record that an earlier version of this program considered
-//     invalid.
+//   - An index record must not get an object, so reclassify removes it from the "held" map.
+//   - An earlier version of this program may have considered a valid record invalid. The record's
+//     view is then updated, even though the record has not changed.
 func (m *mount) reclassify(ctx context.Context, shown map[atproto.Key]string, invalid map[atproto.Key]bool, held map[atproto.Key]atproto.Record) error {
 	for key, rec := range held {
 		s := m.hub.storeFor(key.Collection)

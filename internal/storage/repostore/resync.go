@@ -18,8 +18,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// resync compares the whole repository with its views. It first waits for any running resync to
-// finish, and does nothing if that brought the views up to rev.
+// resync compares the whole repository with its views. If another resync is running, this one waits
+// for it to finish. It then does nothing if the views have already reached rev.
 func (m *mount) resync(ctx context.Context, rev string) error {
 	if err := m.syncing.Acquire(ctx, 1); err != nil {
 		return err
@@ -63,10 +63,12 @@ func (m *mount) closeGap(ctx context.Context, g backlog.Gap) error {
 // resyncLocked ingests every record that differs from its view. It reads the views before the
 // records (invariants I4 and I5 in doc.go).
 //
-// head is the repository's latest rev. The caller must read it before the call, because the views
-// are declared up to date as of head when the resync ends. A list of records is not a snapshot, but
-// it is accurate for every record that has not changed since head. The watermark is raised to head
-// before the views are read, so that no view can go back to an older state after it was read here.
+// The argument head is the repository's latest rev. When the resync ends, the views are declared up
+// to date as of head. The caller must therefore read head before the call. A list of records is not
+// a snapshot, but it is accurate for every record that has not changed since head.
+//
+// resyncLocked raises the watermark to head before it reads the views. No view can then go back to
+// an older state after it has been read.
 //
 // If wait is true, resyncLocked returns when all records are ingested. Otherwise it requeues the
 // records that have a write in flight.
@@ -147,9 +149,9 @@ func (m *mount) resyncLocked(ctx context.Context, g backlog.Gap, head string, wa
 // views.
 //
 // Each ingest costs a PDS request, and a repository may have many records that would get no object.
-// The result therefore includes a record without a view only if the record is bound to an object,
-// or if there is capacity for its object. This filter is skipped for the default repository of a
-// workspace without a quota, because all records of that repository get objects.
+// The method therefore filters the records that have no view. It keeps such a record only if the
+// record is bound to an object, or if there is capacity for a new object. If the workspace has no
+// quota, every record of its default repository gets an object, so those records are not filtered.
 func (m *mount) different(ctx context.Context, stores []*Store, shown map[atproto.Key]string, held map[atproto.Key]atproto.Record, state resyncState) ([]atproto.Key, error) {
 	capacity, err := m.hub.free(ctx, m.Workspace)
 	if err != nil {
@@ -264,10 +266,11 @@ const smallRepo = 300
 // export is cheaper, because views can be built from the export without a request for each record.
 var errMany = errors.New("many records have no view")
 
-// The records method reads the repository's records of the kinds that this server stores, and
-// ignores other data such as the account's posts. It normally uses a verified export, and also
-// returns the export's commit. It lists the records instead if there are few of them or if the
-// export fails. The argument named expected is the number of the repository's views.
+// The "records" method reads the repository's records. It reads only the kinds that this server
+// stores, and ignores other data such as the account's posts. It normally uses a verified export,
+// and also returns the export's commit. It lists the records instead if there are few of them, or
+// if the export fails with ErrIncomplete. The argument "expected" is the number of the repository's
+// views.
 func (m *mount) records(ctx context.Context, stores []*Store, expected int) (map[atproto.Key]atproto.Record, atproto.Commit, error) {
 	if expected <= smallRepo {
 		limit := math.MaxInt // Only few records of a non-default repository get a view.
@@ -299,8 +302,8 @@ func (m *mount) records(ctx context.Context, stores []*Store, expected int) (map
 	}
 }
 
-// The "listed" method returns the records of the given stores' kinds by listing them at the PDS. It
-// returns errMany if the number of records exceeds the limit.
+// The "listed" method lists records at the PDS and returns them. It lists only the kinds of the
+// given stores. It returns errMany if the number of records exceeds the limit.
 func (m *mount) listed(ctx context.Context, stores []*Store, limit int) (map[atproto.Key]atproto.Record, error) {
 	held := map[atproto.Key]atproto.Record{}
 	var mu sync.Mutex

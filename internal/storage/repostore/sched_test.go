@@ -20,9 +20,9 @@ import (
 )
 
 // sched is a deterministic scheduler. Every goroutine under test parks before each etcd
-// transaction, PDS call and retry pause. Once all goroutines are parked or blocked, the scheduler
-// resumes one of them, as determined by its list of choices. The goroutines use the synctest
-// bubble's fake time, which only the scheduler advances.
+// transaction, each PDS call and each pause between retries. Once all goroutines are parked or
+// blocked, the scheduler resumes one of them. Its list of choices determines which one. The
+// goroutines use the synctest bubble's fake time, which only the scheduler advances.
 type sched struct {
 	choices *choices
 	views   string     // the etcd prefix of this schedule's views

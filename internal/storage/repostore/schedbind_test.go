@@ -8,8 +8,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// This file adds bindings to schedules. The object "o" can be unbound from its record, and bound
-// again with or without a URI. While that record is unbound, the object "f" can follow it.
+// This file adds bindings to schedules. A schedule can unbind the object "o" from its record, and
+// bind the object again with or without a URI. While the record is unbound, another object, "f",
+// can bind to it.
 
 // isBinding is the set of operations that change only a binding.
 var isBinding = map[string]bool{"follow": true, "unfollow": true, "unbind": true, "hide": true, "bind": true, "bind to": true}

@@ -11,9 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testetcd"
 )
 
-// bridge lets goroutines in a synctest bubble use an etcd outside the bubble, by running each call
-// on one of the bridge's goroutines. Each call waits for the scheduler before it runs. After the
-// call, the bridge notes which views the call changed.
+// bridge lets goroutines in a synctest bubble use an etcd outside the bubble. Each etcd call first
+// waits for the scheduler, and then runs on one of the bridge's goroutines. Afterwards, the bridge
+// notes which views the call changed.
 type bridge struct {
 	clientv3.KV
 	clientv3.Lease

@@ -114,7 +114,7 @@ func declares(w *widget, rec map[string]any) bool {
 	return c.Spec.Text == w.Spec.Text && fmt.Sprint(c.Spec.Items) == fmt.Sprint(w.Spec.Items)
 }
 
-// lifetime returns the number of times that a record was created up to the given rev. The number
+// lifetime returns how many times a record was created at or before the given rev. The number
 // distinguishes a recreated record from earlier records with the same key.
 func (s *schedule) lifetime(key atproto.Key, rev string) int {
 	n, there := 0, false
@@ -139,9 +139,11 @@ func (s *schedule) recordWith(cid string) map[string]any {
 	return nil
 }
 
-// checkStates checks an object's history. Every view matches the record at its stamp's rev, revs
-// never decrease, the UID changes only when the record is recreated, and the generation counts spec
-// changes.
+// checkStates checks that an object's history follows these rules:
+//   - Every view matches the record as of the rev in the view's stamp.
+//   - The rev never decreases.
+//   - The UID changes only when the record is recreated.
+//   - The generation counts the changes to the spec.
 func (s *schedule) checkStates(name string, states []viewState) {
 	key := recordKey(name)
 	var last *viewState // the last state in which the object existed

@@ -8,8 +8,8 @@ import (
 )
 
 // A write is abandoned, and another client later writes identical bytes to the record. The server
-// must not mistake those bytes for the abandoned write, so it must not apply that write's private
-// part.
+// must not mistake those bytes for the abandoned write. In particular, it must not apply the
+// private part of the abandoned write.
 func TestAbandonedIntentIsIgnoredWhenItsCIDReturns(t *testing.T) {
 	a, b, _ := newReplicaPair(t)
 	put := a.gates.stop("update.before-put")
@@ -31,8 +31,9 @@ func TestAbandonedIntentIsIgnoredWhenItsCIDReturns(t *testing.T) {
 	if obj, _ := b.storedView("o"); !hasLabels(obj, "w2") || hasLabels(obj, "w1") || obj.Spec.Text != "target" {
 		t.Errorf("labels %v, text %q, want the external edit without the abandoned write's label", obj.Labels, obj.Spec.Text)
 	}
-	// The intent's owner now resumes. Its put makes no commit, because the record already has these
-	// bytes. The owner must not restore the old view on which its write was based.
+	// The intent's owner now resumes. Its putRecord call makes no commit, because the record
+	// already has these bytes. The owner's write was based on an old view, and the owner must not
+	// restore that view.
 	put.release()
 	r := awaitResult(t, "the paused update", w1)
 	obj, _ := converged(t, "o", b, a)
@@ -66,8 +67,8 @@ func TestAbandonedCreateIsIgnoredWhenItsCIDReturns(t *testing.T) {
 	}
 }
 
-// A create fails if an external client has already created a record with identical bytes, even if
-// that record was not ingested yet.
+// A create request fails if an external client has already created a record with identical bytes.
+// This holds even if that record has not been ingested yet.
 func TestCreateFailsOverAnIdenticalUnseenRecord(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.replica("A"), w.replica("B")

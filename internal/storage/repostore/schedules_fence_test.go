@@ -24,9 +24,9 @@ func TestBackAndForthUnderAnIngest(t *testing.T) {
 	converged(t, "o", a, b)
 }
 
-// This test covers a put that commits after its intent was dropped. An ingest reads etcd, then the
-// put commits, and then the ingest reads the record. When the intent's owner resumes, the owner
-// must still apply its changes to the private part.
+// This test covers a putRecord call that commits after its intent was dropped. The commit happens
+// during an ingest, after the ingest has read etcd but before it reads the record. When the
+// intent's owner resumes, the owner must still apply its changes to the private part.
 func TestLatePutUnderAnIngest(t *testing.T) {
 	a, b, _ := newReplicaPair(t)
 	record := b.gates.stop("ingest.before-record")

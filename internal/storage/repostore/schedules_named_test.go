@@ -60,8 +60,8 @@ func converged(t *testing.T, name string, replicas ...*replica) (*widget, object
 	return obj, st
 }
 
-// A private update arrives after another write has created its intent, but before that write's put.
-// The update waits for the intent, so neither write is lost.
+// A public write has created its intent, but has not called putRecord yet. A private update arrives
+// at that moment. The update waits for the intent, so neither write is lost.
 func TestPrivateUpdateWaitsForAnIntent(t *testing.T) {
 	a, b, _ := newReplicaPair(t)
 	put := a.gates.stop("update.before-put")
@@ -125,8 +125,8 @@ func TestConflictMeansThePutDidNotCommit(t *testing.T) {
 	})
 }
 
-// Two writers put identical bytes, so the second put makes no commit. Both API writes must still
-// succeed, and the private part of each write must be stored.
+// Two writers put identical bytes, so the second putRecord call makes no commit. Both API writes
+// must still succeed, and the private part of each write must be stored.
 func TestIdenticalWritesKeepTheirPrivateParts(t *testing.T) {
 	t.Run("two API writes", func(t *testing.T) {
 		a, b, _ := newReplicaPair(t)
@@ -165,9 +165,9 @@ func TestIdenticalWritesKeepTheirPrivateParts(t *testing.T) {
 	})
 }
 
-// A create puts its record and is paused. Another replica ingests the record, and the record is
-// deleted externally. After the create resumes, no view may remain, regardless of which replica
-// wrote the view.
+// A create request writes its record and is then paused. Another replica ingests the record, and an
+// external client deletes the record. After the request resumes, no view may remain, regardless of
+// which replica wrote the view.
 func TestCreateDeletedElsewhereLeavesNoView(t *testing.T) {
 	for _, expired := range []bool{false, true} {
 		w := newWorld(t)

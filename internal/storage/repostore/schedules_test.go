@@ -13,10 +13,10 @@ var (
 	scheduleSeed  = flag.Uint64("schedules.seed", 1, "the first seed of TestSchedules")
 )
 
-// TestSchedules runs two replicas, their clients, an external editor and crashes in an order that a
-// seed determines. Every etcd transaction and PDS call is a scheduling point. It checks the
-// histories of the views and the repository against the invariants in doc.go. A failure prints its
-// seed and the simplest schedule that also fails.
+// TestSchedules simulates two replicas, their clients, an external editor and crashes. A seed
+// determines the order of their steps. Every etcd transaction and PDS call is a scheduling point.
+// The test checks that the views and the repository obey the invariants in doc.go throughout their
+// history. On failure, it prints the seed and the simplest schedule that also fails.
 //
 // By default, the test runs a small sample of schedules. `make simulation` runs many more.
 func TestSchedules(t *testing.T) {

@@ -14,21 +14,24 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// settle resolves an open intent, using a record that was read after the intent (invariant I4 in
-// doc.go). It returns ErrMoved if it changed something and the ingest must read again. An intent is
-// live until it expires. While an intent is live, ambiguous cases are left to the intent's owner:
-//   - If the record matches the intent's target, settle finishes the write ("rolls it forward"). A
-//     live create is left to its owner instead, because another writer may have created identical
-//     bytes.
-//   - If the record matches the base of a live intent, there is nothing to ingest, unless an event
-//     reports a later rev or the view was lost.
+// settle resolves an open intent. The caller must have read the record after it read the intent
+// (invariant I4 in doc.go). If settle changes something, it returns ErrMoved, and the ingest must
+// read again.
+//
+// An intent is live until it expires. While an intent is live, ambiguous cases are left to the
+// intent's owner:
+//   - If the record matches the intent's target, settle finishes the write ("rolls it forward").
+//     The exception is a live intent to create a record, because another writer may have created
+//     identical bytes.
+//   - If the record matches the base of a live intent, there is normally nothing to ingest. This
+//     rule does not apply if an event reports a later rev, or if the view was lost.
 //   - In any other case, the ingest waits if the intent is live. An expired intent is dropped, and
 //     the record is ingested.
 //
-// An external edit or a private write may have intervened since the intent was taken. The intent's
-// write was never acknowledged to its client, so the object in the intent can be discarded. In that
-// case the declaration comes from the record, and the rest of the object comes from etcd. If the
-// write created or deleted the object's record, the object's binding is still updated.
+// An external edit or a private write may have happened since the intent was created. The object in
+// the intent is then discarded. This is safe because the intent's write was never acknowledged to
+// its client. The declaration comes from the record instead, and the rest of the object comes from
+// etcd. If the write created or deleted the record, the object's binding is still updated.
 func (s *Store) settle(ctx context.Context, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, rec *atproto.Record, rev string, o ingestOptions) error {
 	it := sn.Intent
 	cid := cidIn(rec)
@@ -61,8 +64,8 @@ func (s *Store) settle(ctx context.Context, ref objectdb.Ref, uri objectdb.URI, 
 	return objectdb.ErrMoved
 }
 
-// settleWithoutAccess replaces the ingest for a repository whose access is None. The PDS must not
-// be called, so it only drops an intent that has expired.
+// settleWithoutAccess runs instead of an ingest if a repository's access is None. It must not call
+// the PDS, so it only drops an expired intent.
 func (s *Store) settleWithoutAccess(ctx context.Context, m *mount, uri objectdb.URI, o ingestOptions) error {
 	ref, sn, err := s.db.ReadByRecord(ctx, m.Workspace, uri, o.object)
 	if err != nil || sn.Intent == nil || sn.Intent.URI != uri.String() {
@@ -132,8 +135,8 @@ type expiredIntent struct {
 	uri   string
 }
 
-// sweep settles expired intents. It runs on every replica, because settlement is idempotent. The
-// callback is used to start the work for each workspace.
+// sweep settles expired intents. It runs on every replica, which is safe because settling is
+// idempotent. It passes the work for each workspace to the function "start".
 func (h *Hub) sweep(ctx context.Context, start func(func())) {
 	if h.mountsLoaded() != nil {
 		return

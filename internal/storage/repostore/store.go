@@ -62,8 +62,8 @@ func newStore(h *Hub, c storeConfig) *Store {
 	return s
 }
 
-// forREST wraps the store for the REST layer, so that reading a corrupt object returns the error that
-// allows its unsafe deletion.
+// forREST wraps the store for the REST layer. If an object is corrupt, the wrapper returns the
+// special error that permits an unsafe deletion of the object.
 func (s *Store) forREST() storage.Interface {
 	if objectdb.UnsafeDeletion() {
 		return etcd3.NewStoreWithUnsafeCorruptObjectDeletion(s, s.db.Resource)

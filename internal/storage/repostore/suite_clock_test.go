@@ -10,13 +10,13 @@ import (
 
 // cacheClock is the Cacher's clock. It differs from the real clock in four ways:
 //
-//   - The Cacher polls for etcd compactions every 20 ms instead of every 15 s. Upstream's tests
-//     access the Cacher's internals instead.
-//   - Channels from After fire when the test ends.
+//   - It makes the Cacher poll for etcd compactions every 20 ms instead of every 15 s. (Upstream's
+//     tests do not need this, because they access the Cacher's internals.)
+//   - The channels that After returns fire when the test ends.
 //   - A test can advance the current time.
-//   - A read waits much longer for a resourceVersion that etcd has reached, and not at all for a
-//     future one. On a busy machine, a read would otherwise fail or fall back to etcd, which some
-//     cases forbid.
+//   - If etcd has reached the requested resourceVersion, a read waits much longer for the cache.
+//     Otherwise the read could fail or fall back to etcd on a busy machine, which some test cases
+//     forbid. A read of a future resourceVersion does not wait at all.
 type cacheClock struct {
 	jumpClock
 	made   atomic.Pointer[time.Time] // when the Cacher was constructed; Since does not adjust earlier times

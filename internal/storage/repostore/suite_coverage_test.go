@@ -19,8 +19,8 @@ import (
 	storagetesting "k8s.io/apiserver/pkg/storage/testing"
 )
 
-// suiteDoc is the document that lists the cases. To regenerate it, set the environment variable
-// that the constant updateSuiteDoc names.
+// suiteDoc is the document that lists the test cases. To regenerate it, set the environment
+// variable whose name is in updateSuiteDoc.
 const (
 	suiteDoc       = "storage-suite.md"
 	updateSuiteDoc = "UPDATE_STORAGE_SUITE_DOC"

@@ -36,8 +36,8 @@ func (s withoutDeadline) Watch(ctx context.Context, key string, opts storage.Lis
 }
 
 // bookmarked wraps the storage for test cases that expect a bookmark from the Cacher before a
-// deadline. The Cacher sends a bookmark every minute, so each create advances the Cacher's clock by
-// a minute. A watch ends only after its deadline has passed and it has received a bookmark.
+// deadline. The Cacher sends a bookmark every minute, so each call to Create advances the Cacher's
+// clock by a minute. A watch stays open past its deadline until it has received a bookmark.
 type bookmarked struct {
 	withoutDeadline
 	awaited bool // if true, Create waits until every watch has a bookmark

@@ -78,8 +78,8 @@ func newSuiteEnv(t *testing.T, o suiteOptions, cached bool) *suiteEnv {
 	own := e.newClient(t)
 	e.lists, e.kv = recordKeys(e.client)
 	e.pds = newSuitePDS(t)
-	// The test repositories send an event for every commit, so it is safe to let the barrier wait a
-	// long time for events. After a short wait, the barrier could start a resync. That would
+	// The test repositories send an event for every commit, so the barrier can safely wait a long
+	// time for events. If the wait were short, the barrier could start a resync. The resync would
 	// advance etcd's revision, which the suite checks.
 	e.hub = NewHub(HubConfig{Etcd: own.Client, Prefix: suitePrefix, Replica: "suite", EventWait: time.Minute, PutTimeout: putTimeout, IntentTerm: intentTerm})
 	e.hub.failpoint = func(point string) bool {

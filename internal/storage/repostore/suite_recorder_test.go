@@ -9,9 +9,10 @@ import (
 	storagetesting "k8s.io/apiserver/pkg/storage/testing"
 )
 
-// The suite expects the recorded etcd requests to have keys directly below "/registry", but views
-// are stored below "/registry/views". The wrappers in this file remove "/views" from a key before a
-// recorder sees the request, and restore it before the request is sent to etcd.
+// The suite records etcd requests, and expects their keys to be directly below "/registry".
+// However, views are stored below "/registry/views". The wrappers in this file therefore remove
+// "/views" from a key before a recorder sees the request. They restore the key before the request
+// is sent to etcd.
 const (
 	suitePrefix = "/registry"
 	suiteViews  = suitePrefix + "/views"

@@ -152,8 +152,8 @@ func (s suiteStore) UpdateTransformer(f storagetesting.TransformerModifier) func
 	return all([]func(){s.env.upstream.swap(f(s.env.upstream.get())), s.env.views.swap(f(s.env.views.get()))})
 }
 
-// withoutNamespace clears the namespace of an object that the suite stores under a key without a
-// namespace. The namespace would otherwise refer to a repository in another workspace.
+// withoutNamespace clears an object's namespace. It is used when the object's storage key has no
+// namespace. The object's namespace would otherwise refer to a repository in another workspace.
 func withoutNamespace(update storage.UpdateFunc) storage.UpdateFunc {
 	return func(in runtime.Object, res storage.ResponseMeta) (runtime.Object, *uint64, error) {
 		obj, ttl, err := update(in, res)

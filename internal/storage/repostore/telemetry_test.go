@@ -34,8 +34,8 @@ func (r *replica) observed() metrics.Repository {
 	return all[0]
 }
 
-// A repository lags from the time at which a commit becomes known until that commit is ingested.
-// The metrics report the duration of the lag and the number of commits.
+// A repository lags while a commit is known but not yet ingested. The metrics report the duration
+// of the lag and the number of commits.
 func TestLagMetrics(t *testing.T) {
 	t.Parallel()
 	r := newReplicaWithObject(t)

@@ -128,10 +128,10 @@ func (h *Hub) noRepo(ctx context.Context, workspace, name string) error {
 	return fmt.Errorf("%w: AtprotoRepo %q is not ready yet: see its conditions", ErrNotMounted, name)
 }
 
-// ExpectDefault registers whether an AtprotoRepo, mounted or not, is configured as the default
-// of its workspace. The default is mounted only after its account is resolved and its PDS is
-// probed. Until then, the creation of an object that specifies no repository fails, because the
-// object would otherwise never get a record.
+// ExpectDefault registers whether an AtprotoRepo is configured as the default of its workspace. The
+// repository does not have to be mounted. It is mounted only after its account is resolved and its
+// PDS is probed. Until then, a create request fails if it specifies no repository. If the request
+// succeeded, the object would never get a record.
 func (h *Hub) ExpectDefault(workspace, name string, expected bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -17,8 +17,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/writequeue"
 )
 
-// GuaranteedUpdate updates an object. A change to the declaration is a put with compare-and-swap; any other
-// change is one etcd transaction. The suggested cached object is ignored, because it has no stamp.
+// GuaranteedUpdate updates an object. A change to the declaration requires a putRecord call with
+// compare-and-swap. Any other change is one etcd transaction. The method ignores the cached object
+// that the caller passes, because that object has no stamp.
 func (s *Store) GuaranteedUpdate(ctx context.Context, key string, out runtime.Object, ignoreNotFound bool, pre *storage.Preconditions, tryUpdate storage.UpdateFunc, _ runtime.Object) error {
 	ref, err := s.ref(key)
 	if err != nil {
@@ -45,8 +46,8 @@ type update struct {
 	object *writequeue.Ticket
 	// outdated is true if another write has changed the view while this update computed a private write.
 	outdated bool
-	// committed is true if a put is committed but the private part is not in the view yet. From
-	// that point on, an error must not tell the client that nothing was written.
+	// committed is true if the record has been written but the private part is not in the view yet.
+	// From that point on, an error must not tell the client that nothing was written.
 	committed bool
 	// raced is true if a public write lost a race and must be retried.
 	raced bool
@@ -240,9 +241,10 @@ func (s *Store) declarable(ref objectdb.Ref, sn objectdb.Snapshot) (*mount, obje
 	return m, uri, err
 }
 
-// private performs a private write. That covers the fields that are not in the record, and the
-// status, which the publisher copies to the record later. The PDS is not called, so the write works
-// during an outage, even while the outcome of a put is unknown.
+// The "private" method performs a private write. Such a write changes the status or the fields that
+// are not in the record. The publisher copies the status to the record later. The method does not
+// call the PDS, so it works during an outage. It works even while the outcome of a putRecord call
+// is unknown.
 func (u *update) private(ctx context.Context, sn objectdb.Snapshot, obj runtime.Object, st objectdb.Stamp, extra ...clientv3.Op) (outcome, error) {
 	data, err := u.db.Encode(obj)
 	if err != nil {
@@ -313,8 +315,8 @@ func (u *update) unbind(ctx context.Context, sn objectdb.Snapshot, obj runtime.O
 	return done, err
 }
 
-// rebind binds a private object. It follows the existing record if the binding has a URI, and otherwise
-// publishes a new record.
+// rebind binds a private object to a record. If the binding has a URI, the object follows the
+// existing record at that URI. Otherwise rebind publishes a new record.
 func (u *update) rebind(ctx context.Context, sn objectdb.Snapshot, obj runtime.Object) (outcome, error) {
 	m, uri, follow, err := u.bind(ctx, u.ref, obj)
 	switch {

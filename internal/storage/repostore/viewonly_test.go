@@ -107,9 +107,10 @@ func TestObjectsOfAReadOnlyRepository(t *testing.T) {
 	c.shows("gone again", "two")
 }
 
-// A deletion is refused in three cases: the repository's access is None, write access was requested
-// but is not granted, or the default repository is read-only. The deletion succeeds with write
-// access.
+// A deletion succeeds with write access. It is refused in three cases:
+//   - The repository's access is None.
+//   - Write access was requested but is not granted.
+//   - The default repository is read-only.
 func TestDeletionWaitsForAccess(t *testing.T) {
 	c := collecting(newWorld(t), "A", newMemRepo(sideDID), AccessReadWrite)
 	w := aWidget("o", "mine")

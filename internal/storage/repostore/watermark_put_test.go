@@ -7,10 +7,11 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// These tests check that the watermark keeps the result of an outdated put out of the view; see
-// Store.finish. In each test, another replica's resync finds that the view matches its record.
-// After that resync, neither the writer nor a replica that settles its intent may write an earlier
-// state of the record to the view.
+// These tests check that the watermark prevents an outdated putRecord result from reaching the
+// view; see Store.finish. In each test, one replica is writing a record. Another replica runs a
+// resync and finds that the view matches the record. After that resync, the writer must not store
+// an earlier state of the record in the view. The same holds for a replica that settles the
+// writer's intent.
 
 // listed returns an object's text from a consistent list, or "" if the object is not listed.
 func (r *replica) listed(t *testing.T, name string) string {

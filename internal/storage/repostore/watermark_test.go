@@ -8,9 +8,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// In these tests, a record is changed and reverted, and one replica declares its view up to date.
-// After that, no other replica may write the intermediate state to the view, because the next
-// consistent read would be older than the repository (invariant I7 in doc.go).
+// In these tests, a record is changed and reverted. One replica then declares that the record's
+// view is up to date. After that, no other replica may write the intermediate state to the view. If
+// a replica did, the next consistent read would be older than the repository (invariant I7 in
+// doc.go).
 
 // shows checks that a consistent list returns the object "o" with the given text.
 func (r *replica) shows(t *testing.T, text string) {
@@ -122,8 +123,8 @@ func TestRevertedEditRaisesTheWatermark(t *testing.T) {
 	})
 }
 
-// A record is created and deleted, and one replica ingests both events. Another replica's ingest
-// has read the record while it existed. That ingest must not create an object.
+// A record is created and deleted, and one replica ingests both events. Meanwhile, an ingest on
+// another replica has read the record before the deletion. That ingest must not create an object.
 func TestShortLivedRecordRaisesTheWatermark(t *testing.T) {
 	a, b, _ := newReplicaPair(t)
 	a.repo.editExternally(recordKey("p"), widgetRecord("p"))

@@ -13,14 +13,14 @@ import (
 )
 
 // This file makes writes wait for their turn. A write waits in its account's queue before it
-// creates an intent, so the wait does not count toward the intent's deadline or the timeout of the
-// PDS call. The write keeps its turn for later attempts, because the object may have changed during
-// the wait.
+// creates an intent. The wait therefore counts toward neither the intent's deadline nor the timeout
+// of the PDS call. The object may change during the wait, and the write may then need another
+// attempt. The write keeps its turn for such attempts.
 
 type ticketKey struct{}
 
-// withTicket returns a context that carries a ticket for all attempts of one write, and a function
-// that releases the ticket. If ctx already carries a ticket, the caller that created that ticket
+// withTicket returns a context that carries a ticket, and a function that releases the ticket. All
+// attempts of one write share the ticket. If ctx already carries a ticket, the ticket's creator
 // remains responsible for releasing it.
 func (h *Hub) withTicket(ctx context.Context, class writequeue.Class) (_ context.Context, release func()) {
 	if ctx.Value(ticketKey{}) != nil {
@@ -39,8 +39,9 @@ func ticketFrom(ctx context.Context) *writequeue.Ticket {
 // acquire waits until the write has exclusive use of a record and holds the given number of the
 // account's slots.
 func (m *mount) acquire(ctx context.Context, key atproto.Key, slots int) (waited bool, err error) {
-	// The account's name in the queue includes the host name of the PDS. Any PDS can claim to store
-	// a DID's repository, and must not be able to fill the queue of the real account.
+	// The account's name in the queue includes the host name of the PDS. Any PDS can falsely claim
+	// to store a DID's repository. Without the host name, such a PDS could fill the queue of the
+	// real account.
 	waited, err = ticketFrom(ctx).Acquire(ctx, writequeue.Request{Account: m.Repo.Host() + " " + m.Repo.DID(), Record: key.Path(), Slots: slots})
 	if errors.Is(err, writequeue.ErrTimeout) {
 		err = fmt.Errorf("%w to %s: %w, try again", ErrContended, m.Repo.DID(), err)
@@ -79,8 +80,9 @@ func (u *update) awaitObject(ctx context.Context) error {
 	return err
 }
 
-// publishInTurn calls publishOne with the lowest priority in the write queue. If the object changes
-// while the write waits, the write publishes the new status without queueing again.
+// publishInTurn calls publishOne with the lowest priority in the write queue. The object's status
+// may change while the write waits. The write then publishes the new status, and does not queue
+// again.
 func (s *Store) publishInTurn(ctx context.Context, ref objectdb.Ref, recent bool) error {
 	ctx, release := s.hub.withTicket(ctx, writequeue.Status)
 	defer release()
@@ -121,16 +123,16 @@ func (s *Store) awaitIntent(ctx context.Context, ref objectdb.Ref, it *objectdb.
 }
 
 // abandoned reports whether an intent's owner has responded to its client or has timed out. A
-// writer that waits for such an intent must give up its turn in the queue. Private writes are
-// allowed to bypass the intent, and would otherwise be stuck behind that writer.
+// writer that waits for such an intent must give up its turn in the queue. If the writer kept its
+// turn, it would block private writes, although they are allowed to bypass the intent.
 func (s *Store) abandoned(ref objectdb.Ref, it *objectdb.Intent) bool {
 	return it.Released || s.db.Expired(ref, it)
 }
 
 // pollIntent polls etcd until the intent is gone or the optional callback returns true. It also
-// ingests the record periodically, which settles the intent if the intent's owner is gone. Ingest
-// errors are returned only if there is no callback and the owner's put has timed out. m is nil if
-// the repository is not mounted.
+// ingests the record periodically, which settles the intent if the intent's owner is gone. An error
+// from the ingest is returned only if there is no callback and the owner's putRecord call has timed
+// out. The argument m is nil if the repository is not mounted.
 func (s *Store) pollIntent(ctx context.Context, m *mount, ref objectdb.Ref, uri objectdb.URI, it *objectdb.Intent, enough func(objectdb.Snapshot) bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -79,8 +79,8 @@ func (r *replica) putMarketRecord(ctx context.Context, rkey string) error {
 	return err
 }
 
-// A burst of creates must not reach the PDS all at once. If a repository gets too many concurrent
-// writes, the reference PDS fails some of them with an unknown outcome.
+// A burst of create requests must not reach the PDS all at once. If a repository gets too many
+// concurrent writes, some of them fail at the reference PDS, and their outcome is unknown.
 func TestBurstOfCreatesDoesNotOverloadThePDS(t *testing.T) {
 	t.Parallel()
 	a, _, _ := newReplicaPair(t)

@@ -18,8 +18,8 @@ const progressInterval = 10 * time.Millisecond
 // rejecting the watch with 410 Gone.
 type historyLimits struct {
 	scan time.Duration // timeout for one scan of etcd's history
-	// wait limits how long a watch waits for another scan, because a waiting watch occupies a
-	// concurrency slot that other requests need.
+	// The wait field limits how long a watch waits for another scan to finish. A waiting watch
+	// occupies a concurrency slot that other requests need.
 	wait time.Duration
 	// pause is how long scans are suspended after one fails. During that time, watches that would
 	// need a scan get 410.
@@ -28,9 +28,9 @@ type historyLimits struct {
 
 var resumeBounds = historyLimits{scan: 2 * time.Second, wait: time.Second, pause: 5 * time.Second}
 
-// history determines whether a resource changed between two revisions. Scanning etcd's history is
-// slow even if it is short, and many clients need a scan at the same time after a restart. Only one
-// scan therefore runs at a time, and its result is cached for all clients.
+// history determines whether a resource changed between two revisions. A scan of etcd's history is
+// slow even if the history is short. After a restart, many clients need a scan at the same time.
+// For these reasons, only one scan runs at a time, and its result is cached for all clients.
 type history struct {
 	etcd   clientv3.Watcher
 	prefix string // prefix of the resource's keys
@@ -136,9 +136,10 @@ func (h *history) scanRange(ctx context.Context, from, to int64) bool {
 var scanCount atomic.Uint64
 
 // ownStream returns a context that gives a watch its own gRPC stream. The etcd client shares a
-// stream between watches whose contexts have the same metadata, and delivers progress notifications
-// to all of those watches. On a shared stream, a new watch could receive an earlier scan's
-// notification before its own events, and would wrongly conclude that there are no events.
+// stream between watches whose contexts have the same metadata. It delivers each progress
+// notification to all watches on the stream. On a shared stream, an earlier scan's notification
+// could overtake the events of a new watch. The new watch would then wrongly conclude that there
+// are no events.
 func ownStream(ctx context.Context) context.Context {
 	return metadata.AppendToOutgoingContext(clientv3.WithRequireLeader(ctx), "infra-look", strconv.FormatUint(scanCount.Add(1), 10))
 }

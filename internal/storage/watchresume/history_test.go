@@ -224,8 +224,8 @@ func TestResumingWaitIsBounded(t *testing.T) {
 	}
 }
 
-// TestResumingClientLeaves checks that other watches are not rejected when a client disconnects
-// during the scan that it started.
+// TestResumingClientLeaves lets a client start a scan and disconnect before the scan ends. It
+// checks that other watches are not rejected as a result.
 func TestResumingClientLeaves(t *testing.T) {
 	p := newPast(t)
 	p.etcd.silent.Store(true)

@@ -48,7 +48,7 @@ func (r *Storage) Watch(ctx context.Context, key string, opts storage.ListOption
 }
 
 // peek checks whether the cache rejected the watch w because the requested resourceVersion is older
-// than the cache's history. If so, it returns the requested revision and the cache's oldest
+// than the cache's history. If so, peek returns the requested revision and the cache's oldest
 // revision. Otherwise both revisions are zero. The caller must use the returned watch instead of w.
 func peek(w watch.Interface) (out watch.Interface, asked, begin int64) {
 	select {

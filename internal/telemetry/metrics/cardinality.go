@@ -11,12 +11,12 @@ import (
 // Others, which reports the worst value among them.
 const MaxRepositories = 1000
 
-// Others is the value of the workspace and name labels on the series that is shared by all
-// repositories beyond MaxRepositories. It is not a valid workspace name.
+// Others is the value of the "workspace" and "name" labels on one shared series. That series covers
+// all repositories beyond MaxRepositories. The value is not a valid workspace name.
 const Others = "*"
 
-// The function "bounded" sorts repositories, merges duplicates, and merges all repositories beyond
-// MaxRepositories into one entry. n is the number of distinct repositories.
+// The function "bounded" sorts repositories and merges duplicates. It also merges all repositories
+// beyond MaxRepositories into one entry. The result n is the number of distinct repositories.
 func bounded(all []Repository) (out []Repository, n int) {
 	slices.SortStableFunc(all, func(a, b Repository) int {
 		return cmp.Or(strings.Compare(a.Workspace, b.Workspace), strings.Compare(a.Name, b.Name))

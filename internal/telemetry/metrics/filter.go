@@ -13,8 +13,8 @@ const (
 	// RejectedNoCertificate means that a request on the path for kcp shards had no client
 	// certificate.
 	RejectedNoCertificate RejectionReason = "no_certificate"
-	// RejectedCertificate means that a request on the path for kcp shards had a client certificate
-	// that does not belong to a shard.
+	// RejectedCertificate means that a request used the path for kcp shards, but its client
+	// certificate did not belong to a shard.
 	RejectedCertificate RejectionReason = "certificate"
 	// RejectedName means that a certificate from the shard CA does not have an allowed shard name.
 	RejectedName RejectionReason = "name"

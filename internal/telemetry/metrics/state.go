@@ -18,8 +18,8 @@ type Repository struct {
 	// the number of commits that they are behind.
 	Lag     time.Duration
 	LagRevs int
-	// WritePoints is the number of points left in the account's most restrictive rate limit at the
-	// PDS. It is valid only if WritePointsKnown is true.
+	// WritePoints is the number of points that the account can still spend at the PDS, under the
+	// most restrictive rate limit. It is valid only if WritePointsKnown is true.
 	WritePoints      int
 	WritePointsKnown bool
 }
@@ -88,8 +88,8 @@ func (k *sourceSet[S]) all() []S {
 // AddSource adds a Source to the metrics until remove is called.
 func AddSource(s Source) (remove func()) { return sources.states.add(s) }
 
-// AddCertificate adds a serving certificate's expiry time to the metrics until remove is called. If
-// there are several, the earliest is reported.
+// AddCertificate reports a serving certificate's expiry time in the metrics until remove is called.
+// If there are several certificates, the earliest time is reported.
 func AddCertificate(notAfter func() time.Time) (remove func()) {
 	return sources.certificates.add(notAfter)
 }

@@ -60,8 +60,8 @@ func WorkspaceRefused(workspace, limit string) {
 var workspaceSeries = seriesAllocator{limit: MaxWorkspaces}
 
 // seriesAllocator assigns a limited number of series to workspaces in order of arrival. A workspace
-// keeps its series until the workspace no longer exists, because a counter that moved between
-// series would be counted twice.
+// keeps its series for as long as the workspace exists. If its counter moved to another series, the
+// value would be counted twice.
 type seriesAllocator struct {
 	limit int
 
@@ -99,8 +99,8 @@ func (s *seriesAllocator) evict(present map[string]bool, now time.Time) (gone []
 	return gone
 }
 
-// AddWorkspaces adds workspace usage to the metrics until remove is called. source is called at
-// each scrape and must not block.
+// AddWorkspaces adds workspace usage to the metrics until remove is called. The function "source"
+// is called at each scrape and must not block.
 func AddWorkspaces(source func() []Workspace) (remove func()) {
 	return sources.workspaces.add(source)
 }

@@ -1,5 +1,5 @@
-// Package testbinary manages the state that all tests in one binary share: the log, and fixtures
-// that are created once and last until the process exits.
+// Package testbinary manages the state that all tests in one binary share. That state consists of
+// the log and of fixtures, which are created once and last until the process exits.
 package testbinary
 
 import (

@@ -58,8 +58,8 @@ type Options struct {
 	// that the guests may connect to.
 	QEMUImage string
 	QEMUReach []string
-	// Postgres stores the objects in PostgreSQL instead of etcd. TEST_STORE=postgres in the
-	// environment does the same for all tests.
+	// If Postgres is true, objects are stored in PostgreSQL instead of etcd. The environment
+	// variable TEST_STORE=postgres has the same effect on all tests.
 	Postgres bool
 	// PDSUnavailable means that the PDS is unavailable. In that case, Start does not wait for the
 	// PDS, and Dev.Repo is nil.

@@ -1,5 +1,6 @@
-// Package testetcd runs an in-process etcd for a package's tests, or the PostgreSQL store if
-// TEST_STORE=postgres is set. Key prefixes isolate the tests from each other.
+// Package testetcd runs an in-process etcd for a package's tests. If TEST_STORE=postgres is set, it
+// runs the PostgreSQL store instead. Each test has its own key prefix, which isolates it from other
+// tests.
 package testetcd
 
 import (

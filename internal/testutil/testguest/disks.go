@@ -7,9 +7,10 @@ import (
 	"testing"
 )
 
-// Disks returns an identifier for each disk in the directory of a local or qemu provider, including
-// the disks of ended guests and of the warm pool. The identifier is a random string, which Disks
-// writes to the disk the first time. A disk therefore keeps its identifier when it is moved.
+// Disks returns an identifier for each disk in the directory of a local or qemu provider. It
+// includes the disks of ended guests and of the warm pool. The first time that Disks finds a disk,
+// it writes a random identifier to that disk. A disk therefore keeps its identifier when it is
+// moved.
 func Disks(t testing.TB, dir string) []string {
 	t.Helper()
 	var marks []string

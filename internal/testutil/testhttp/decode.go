@@ -13,7 +13,8 @@ import (
 const shown = 1000
 
 // Unmarshal decodes a JSON body. If the body is a Status that reports a failure, Unmarshal returns
-// that failure as an *apierrors.StatusError, unless the target is a *metav1.Status.
+// that failure as an *apierrors.StatusError. However, if the target is a *metav1.Status, the body
+// is decoded normally.
 func Unmarshal(body []byte, into any) error {
 	if _, wanted := into.(*metav1.Status); !wanted {
 		if s, failed := failure(body); failed {

@@ -1,5 +1,5 @@
-// Package testhttp sends plain HTTP requests to an API server and reads watch streams in tests. Unlike
-// client-go, it does not throttle or retry, and it returns responses unchanged.
+// Package testhttp lets tests send plain HTTP requests to an API server. It also reads watch
+// streams. Unlike client-go, it does not throttle or retry, and it returns responses unchanged.
 package testhttp
 
 import (

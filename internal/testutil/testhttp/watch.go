@@ -136,9 +136,9 @@ func (w *Watch) Next(atMost time.Duration) (Event, bool) {
 	}
 }
 
-// Until consumes events until the function ok returns true for one, and returns that event. It
-// fails the test if the watch ends before that, or if testwait.Timeout passes without an event
-// other than a bookmark.
+// Until reads events and returns the first one that satisfies the function ok. It fails the test if
+// the watch ends first. It also fails the test if no event arrives for testwait.Timeout. Bookmarks
+// do not count as events for that timeout.
 func (w *Watch) Until(t testing.TB, what string, ok func(Event) bool) Event {
 	t.Helper()
 	late := time.NewTimer(testwait.Timeout)

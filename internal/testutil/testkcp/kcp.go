@@ -97,8 +97,9 @@ func (k *KCP) Fail(f func(http.ResponseWriter, *http.Request) bool) {
 	k.fault = f
 }
 
-// Invalidate makes the endpoint slice report an invalid export and list no endpoints, as kcp does
-// while the export is unavailable. An empty reason makes the export valid again.
+// Invalidate makes the endpoint slice report that the export is invalid, and removes the slice's
+// endpoints. A real kcp does the same while the export is unavailable. An empty reason makes the
+// export valid again.
 func (k *KCP) Invalidate(reason string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

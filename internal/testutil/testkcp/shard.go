@@ -48,8 +48,9 @@ func (s *Shard) Unbind(ws string) {
 	delete(s.workspaces, ws)
 }
 
-// PutSecret stores a Secret in a workspace that binds the export. The virtual workspace serves the
-// Secret only if it has the label that the accepted claim selects.
+// PutSecret stores a Secret in a workspace that binds the export. The workspace's permission claim
+// selects Secrets by a label. The virtual workspace serves the Secret only if the Secret has that
+// label.
 func (s *Shard) PutSecret(ws, namespace, name string, labelled bool, data map[string]string) {
 	s.kcp.mu.Lock()
 	defer s.kcp.mu.Unlock()

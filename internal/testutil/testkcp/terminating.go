@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	// terminator is the name of the kcp terminator of the WorkspaceType that is named after the
-	// APIExport. A terminator delays the deletion of a workspace, like a finalizer.
+	// terminator is the name of a kcp terminator, which delays the deletion of a workspace like a
+	// finalizer. This terminator belongs to the WorkspaceType that has the same name as the
+	// APIExport.
 	terminator = "root:provider:" + Export
 	// otherTerminator is the terminator of a base type that this WorkspaceType extends.
 	otherTerminator = "root:other"
@@ -39,8 +40,9 @@ func (s *Shard) Awaited(ws string) []string {
 	return slices.Clone(s.deleted[ws])
 }
 
-// The terminating method returns the path of the virtual workspace that belongs to the APIExport's
-// terminator. That virtual workspace lists the workspaces whose deletion waits for the terminator.
+// The "terminating" method returns the path of the virtual workspace for the APIExport's
+// terminator. That virtual workspace lists the workspaces that are being deleted and are waiting
+// for the terminator.
 func (s *Shard) terminating() string {
 	shard, _, _ := strings.Cut(s.root, "/services/")
 	return shard + "/services/terminatingworkspaces/" + terminator

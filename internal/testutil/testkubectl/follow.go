@@ -11,8 +11,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// Follow starts a command that runs until the test ends, and returns its output lines. Unread lines
-// do not block the command or the test from ending.
+// Follow starts a command that runs until the test ends, and returns the command's output lines.
+// The caller does not have to read every line. The command and the test can end regardless.
 func (k *Kubectl) Follow(t testing.TB, args ...string) <-chan string {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())

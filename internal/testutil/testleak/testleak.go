@@ -13,8 +13,9 @@ import (
 // second, and a busy machine may not schedule the goroutine at all in that time.
 const leakTimeout = time.Minute
 
-// Main implements a package's TestMain and never returns. It runs the tests. If they pass, it fails
-// the run if any goroutine is still running, except for goroutines that match the ignore options.
+// Main implements a package's TestMain and never returns. It runs the tests. If they pass, it
+// checks for leaks, and fails the run if any goroutine is still running. Goroutines that match the
+// "ignore" options do not count.
 func Main(m goleak.TestingM, ignore ...goleak.Option) {
 	code := m.Run()
 	if code == 0 {

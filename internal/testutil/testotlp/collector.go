@@ -51,9 +51,9 @@ func (c *Collector) Close() {
 	<-c.done
 }
 
-// Config returns a TracingConfiguration for --tracing-config-file that exports to the collector.
-// The server exports every trace that a client has sampled. perMillion is the sampling rate for the
-// traces that the server starts itself.
+// Config returns a TracingConfiguration for --tracing-config-file. With this configuration, the
+// server exports traces to the collector. It exports every trace that a client has sampled. The
+// argument perMillion is the sampling rate for the traces that the server starts itself.
 func (c *Collector) Config(perMillion int) string {
 	return fmt.Sprintf("apiVersion: apiserver.config.k8s.io/v1\nkind: TracingConfiguration\nendpoint: %s\nsamplingRatePerMillion: %d\n", c.addr, perMillion)
 }

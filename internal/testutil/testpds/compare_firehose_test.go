@@ -22,13 +22,13 @@ func both(t *testing.T, o Options, f func(p *peer) []string) {
 	}
 }
 
-// live() returns a firehose subscription that is known to be active. The reference PDS activates a
-// subscription some time after accepting the connection, so live() writes dummy records, called
-// probes, until the subscription delivers one.
+// The "live" method returns a firehose subscription that is known to be active. The reference PDS
+// activates a subscription some time after it accepts the connection. The method therefore writes
+// dummy records, called probes, until the subscription delivers one.
 //
-// A burst of probes would overflow a small buffer. After each probe, live() therefore waits until
-// the probe arrives on the given stream, which must miss no events. The final state of the
-// repository does not depend on the number of probes.
+// A burst of probes would overflow a small buffer. The method therefore waits for each probe to
+// arrive on the stream "sure", which must not miss any event. The final state of the repository
+// does not depend on the number of probes.
 func (p *peer) live(sure *stream) *stream {
 	p.t.Helper()
 	s := p.subscribe("")

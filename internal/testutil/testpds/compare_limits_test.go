@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// limitText describes a response's rate limit headers in a form that can be compared between PDSes.
-// Of the reset time, it reports only whether the time is plausible. It reports the remaining points
-// of the general limit relative to the first response, because creating the accounts has already
-// used some points.
+// limitText describes a response's rate limit headers so that two PDSes can be compared. It reports
+// only whether the reset time is plausible, not the time itself. For the general limit, it reports
+// how the remaining points have changed since the first response. The absolute number is not
+// comparable, because creating the accounts has already used some points.
 func (p *peer) limitText(a answer) string {
 	reset, _ := strconv.ParseInt(a.header.Get("RateLimit-Reset"), 10, 64)
 	ahead := time.Until(time.Unix(reset, 0))
@@ -30,8 +30,9 @@ func (p *peer) limitText(a answer) string {
 		ahead > -2*time.Second && ahead < 25*time.Hour, retry > 0)
 }
 
-// TestRateLimitsAsReference checks that the embedded PDS and the reference PDS agree on the points
-// that each call costs, on the rate limit headers, and on the response when a limit is exceeded.
+// TestRateLimitsAsReference checks that the embedded PDS and the reference PDS apply rate limits in
+// the same way. It compares the cost of each call in points, the rate limit headers, and the
+// response when a limit is exceeded.
 func TestRateLimitsAsReference(t *testing.T) {
 	both(t, Options{RateLimits: true}, func(p *peer) []string {
 		out := []string{p.limitText(p.login("alice"))}

@@ -22,12 +22,12 @@ func (a *Client) Post(t testing.TB, n int) {
 	}
 }
 
-// KeepPosting simulates a busy, unrelated account. Its posts add at least bytesPerSecond to the
-// firehose of the PDS, until stop is called or the test ends.
+// KeepPosting simulates a busy, unrelated account. The account's posts add at least bytesPerSecond
+// to the firehose of the PDS. Posting ends when stop is called or the test ends.
 //
-// It makes four commits a second, so a test that takes longer than six minutes needs a PDS without
-// rate limits. A failed post is not retried, because a test may stop the PDS. The test fails if no
-// post has succeeded.
+// The account makes four commits a second. A test that takes longer than six minutes therefore
+// needs a PDS without rate limits. A failed post is not retried, because a test may stop the PDS.
+// The test fails if no post has succeeded.
 func (a *Client) KeepPosting(t testing.TB, bytesPerSecond int) (stop func()) {
 	t.Helper()
 	const perSecond = 4

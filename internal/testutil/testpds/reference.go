@@ -28,17 +28,18 @@ const (
 	referenceDir = "test/pds"
 	// installCommand installs the reference PDS.
 	installCommand = "npm ci --ignore-scripts --no-audit --no-fund"
-	// startTimeout limits the start of the reference PDS. A start normally takes 4 to 17 s, but can
-	// take minutes with many accounts on a busy machine. An early exit is detected immediately.
+	// startTimeout is how long the reference PDS may take to start. It normally takes 4 to 17 s,
+	// but can take minutes with many accounts on a busy machine. If the PDS exits early, that is
+	// detected without waiting for the timeout.
 	startTimeout = 10 * time.Minute
 	// stopTimeout is how long SIGTERM may take before SIGKILL follows.
 	stopTimeout = 10 * time.Second
 )
 
 // StartReference starts the reference PDS (npm @atproto/pds, see test/pds) and an in-process
-// did:plc directory on loopback, and waits until the PDS responds. It fails the test if the PDS is
-// not installed, and stops the PDS when the test ends. The data, accounts and keys in DataDir
-// survive a restart, even after Kill.
+// did:plc directory. Both listen on loopback. StartReference waits until the PDS responds, and
+// fails the test if the PDS is not installed. The PDS is stopped when the test ends. The data,
+// accounts and keys in DataDir survive a restart, even after Kill.
 func StartReference(t testing.TB, o Options) *Server {
 	t.Helper()
 	if o.DataDir == "" {
@@ -253,8 +254,8 @@ type process struct {
 	once   sync.Once
 }
 
-// run sends the child's first output line on the ready channel, or sends nil if the child exits
-// without output. It then discards the remaining output and reaps the child.
+// run sends the child's first line of output on the channel "ready". It sends nil if the child
+// exits without output. It then discards the remaining output and reaps the child.
 func (p *process) run(stdin io.WriteCloser, stdout io.Reader, ready chan<- []byte) {
 	defer close(p.done)
 	r := bufio.NewReader(stdout)

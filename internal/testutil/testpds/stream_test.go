@@ -21,7 +21,7 @@ type stream struct {
 	t    *testing.T
 	p    *peer
 	conn *websocket.Conn
-	// The last field is the sequence number of the most recently read event. The rev field maps
+	// The field "last" is the sequence number of the most recently read event. The field "rev" maps
 	// each account's DID to the rev of its latest commit.
 	last int64
 	rev  map[string]string

@@ -4,16 +4,16 @@ package testpds
 
 import "time"
 
-// Options configures a test PDS. The zero value gives one account named alice, no rate limits,
-// default buffers and data that is deleted when the test ends.
+// Options configures a test PDS. With the zero value, the PDS has one account named alice, no rate
+// limits and default buffers. Its data is deleted when the test ends.
 type Options struct {
 	// Accounts lists the accounts to create, by the first label of their handles. The default is
 	// alice.
 	Accounts []string
 	// RateLimits turns the write-point and request limits on.
 	RateLimits bool
-	// MaxBuffer is the number of events by which a firehose consumer may lag before it gets
-	// ConsumerTooSlow. Zero selects the default.
+	// MaxBuffer is how many events a firehose consumer may fall behind. A consumer that exceeds
+	// this number gets ConsumerTooSlow. Zero selects the default.
 	MaxBuffer int
 	// Backfill is how far back a firehose cursor may point before the PDS reports OutdatedCursor.
 	// Zero selects the default of 24 hours.

@@ -13,13 +13,14 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/devpds"
 )
 
-// StartOther starts the embedded PDS behind a handler that behaves like tranquil-pds, rsky and
-// cocoon in cases that the lexicons do not specify:
+// StartOther starts the embedded PDS behind a handler that imitates other PDS implementations:
+// tranquil-pds, rsky and cocoon. The handler changes these behaviors, which the lexicons do not
+// specify:
 //
-//   - A null swapRecord is ignored, so the put overwrites any existing record.
+//   - A null swapRecord is ignored, so putRecord overwrites any existing record.
 //   - A failed swap is reported as an internal error.
 //   - putRecord returns no commit.
-//   - sync.getRecord returns 404 without a proof for a record that does not exist.
+//   - If a record does not exist, sync.getRecord returns 404 without a proof.
 func StartOther(t testing.TB, o Options) *Server {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")

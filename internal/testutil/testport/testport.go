@@ -20,9 +20,9 @@ const (
 	tries = 100
 )
 
-// claims holds a UDP socket for each port number that this process has allocated. The socket marks
-// the TCP port with the same number as taken. It stays open until the process exits, so that other
-// test processes cannot allocate the port while the test server is stopped.
+// claims holds a UDP socket for each port number that this process has allocated. The socket tells
+// other test processes that the TCP port with the same number is taken. It stays open until this
+// process exits, so the port stays reserved while the test server is stopped.
 var claims struct {
 	sync.Mutex
 	held []net.PacketConn
@@ -66,8 +66,9 @@ func claim(address string) error {
 // A forked child has copies of all its parent's sockets until the kernel closes them, shortly after
 // exec. A port can therefore stay in use for a moment after its listener is closed.
 
-// vacant returns an error if a socket listens on address. It checks this by binding a test socket.
-// That socket never listens, so a copy that a child process inherits cannot block the port.
+// vacant returns an error if a socket listens on address. It checks this by binding a test socket,
+// which never listens. If a child process inherits a copy of the test socket, the copy therefore
+// cannot block the port.
 func vacant(address string) error {
 	a, err := net.ResolveTCPAddr("tcp4", address)
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// Pooler starts PgBouncer in front of the server, with a pool mode such as "transaction", and
-// returns the connection string for PgBouncer. PgBouncer is stopped when the test ends.
+// Pooler starts PgBouncer in front of the server and returns PgBouncer's connection string. The
+// argument is a pool mode such as "transaction". PgBouncer is stopped when the test ends.
 func (s *Server) Pooler(t testing.TB, mode string) string {
 	t.Helper()
 	dir := filepath.Join(s.dir, mode)

@@ -68,10 +68,10 @@ func (s *Server) Proxy(t testing.TB) *Proxy {
 	return p
 }
 
-// Silence arranges for one connection to fail silently. The proxy waits for a client to send a
-// message that contains the given text. From that client's next protocol message of the given kind,
-// the proxy forwards nothing to the server, not even the closing of the connection. The returned
-// channel is closed when forwarding stops.
+// Silence makes one connection fail silently. The proxy first waits until a client sends a message
+// that contains the given text. It then stops forwarding at that client's next protocol message of
+// the given kind. From then on, the server receives nothing, not even the closing of the
+// connection. The returned channel is closed when forwarding stops.
 func (p *Proxy) Silence(text string, kind byte) <-chan struct{} {
 	next := &trigger{[]byte(text), kind, make(chan struct{})}
 	p.trigger.Store(next)

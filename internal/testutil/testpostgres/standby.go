@@ -7,8 +7,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// Standby starts a replica that follows the server until Promote is called, and stops it when the
-// test ends. If sync is true, the server acknowledges a commit only after the replica has it.
+// Standby starts a replica that follows the server until Promote is called. The replica is stopped
+// when the test ends. If sync is true, the server acknowledges a commit only after the replica has
+// received it.
 func (s *Server) Standby(t testing.TB, sync bool) *Server {
 	t.Helper()
 	copied, err := newServer()

@@ -157,8 +157,9 @@ func (s *Server) ping() error {
 	return conn.Close(ctx)
 }
 
-// killBackends kills the backends before the postmaster, to simulate the loss of the machine.
-// Backends that outlived the postmaster would briefly expose commits that no standby has confirmed.
+// killBackends simulates the loss of the machine by killing the backends before the postmaster is
+// killed. If backends outlived the postmaster, they would briefly expose commits that no standby
+// has confirmed.
 func (s *Server) killBackends() {
 	pid := s.cmd.Process.Pid
 	_ = s.cmd.Process.Signal(syscall.SIGSTOP) // prevents new backends; the process may have exited

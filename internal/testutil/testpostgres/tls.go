@@ -10,9 +10,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testport"
 )
 
-// Secure restarts the server so that it accepts TCP connections, which require TLS and a password.
-// cert and key are the contents of the server's certificate and key files. It returns the TCP
-// address.
+// Secure restarts the server so that it accepts TCP connections, and returns the TCP address. These
+// connections require TLS and a password. The arguments cert and key are the contents of the
+// server's certificate and key files.
 func (s *Server) Secure(t testing.TB, cert, key string) (address string) {
 	t.Helper()
 	address, err := testport.Free()

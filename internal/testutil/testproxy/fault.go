@@ -8,8 +8,8 @@ type Kind int
 const (
 	// None forwards the request.
 	None Kind = iota
-	// Refused resets the request's connection. If it is set for all methods, the proxy also stops
-	// listening and resets every open connection.
+	// Refused resets the request's connection. If this fault is set for all methods, the proxy also
+	// stops listening and resets every open connection.
 	Refused
 	// Hung accepts the request, but neither forwards it nor responds. The request ends when the
 	// client times out or the fault is cleared.

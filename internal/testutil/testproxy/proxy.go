@@ -68,9 +68,9 @@ func New(target string) (*Proxy, error) {
 // URL returns the proxy's base URL, which clients use in place of the PDS's URL.
 func (p *Proxy) URL() string { return "http://" + p.addr }
 
-// Set injects a fault into requests for the given methods (NSIDs). Without methods, the fault
-// applies to all requests except event streams. It replaces an earlier fault for the same methods.
-// A fault for a specific method takes precedence over a fault for all methods.
+// Set injects a fault into requests for the given methods (NSIDs). If no methods are given, the
+// fault applies to all requests except event streams. The fault replaces an earlier fault for the
+// same methods. A fault for a specific method takes precedence over a fault for all methods.
 func (p *Proxy) Set(f Fault, methods ...string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -189,9 +189,9 @@ func (p *Proxy) stopLocked() {
 	p.server = nil
 }
 
-// The track method maintains the set of open connections, which stopLocked resets. The HTTP server
-// does not report when a hijacked connection closes, so the handler of such a connection must call
-// release() to remove it from the set.
+// The "track" method maintains the set of open connections, so that stopLocked can reset them. The
+// HTTP server does not report when a hijacked connection closes. The handler of such a connection
+// must therefore call release() to remove the connection from the set.
 func (p *Proxy) track(c net.Conn, s http.ConnState) {
 	switch s {
 	case http.StateNew:
@@ -217,8 +217,9 @@ func reset(c net.Conn) {
 	_ = c.Close()
 }
 
-// The take method counts a request as in flight until the end method is called. It returns the
-// fault for the request, and a channel that is closed when the faults change.
+// The "take" method marks a request as in flight. The request stays in flight until end() is
+// called. The method returns the request's fault, and a channel that is closed when the faults
+// change.
 func (p *Proxy) take(method string, h http.Header) (f Fault, changed <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -32,8 +32,9 @@ func (p *Proxy) stream(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer p.release(down.NetConn())
-	// Add this stream to the WaitGroup, unless Close is already waiting. relay() later adds its own
-	// goroutines, and a WaitGroup allows Add during Wait only while its counter is above zero.
+	// Add this stream to the WaitGroup, unless Close is already waiting. While Wait is running, a
+	// WaitGroup allows Add only if its counter is above zero. Counting the stream now lets relay()
+	// add its own goroutines later.
 	p.mu.Lock()
 	closed := p.closed
 	if !closed {
@@ -90,8 +91,8 @@ type message struct {
 	err  error
 }
 
-// pump forwards messages. It reads the mode again after each message arrives, so that anything the
-// PDS sends after SetStreams returns is handled in the new mode.
+// pump forwards messages. It reads the mode again after each message arrives. Once SetStreams has
+// returned, the new mode therefore applies to all further messages from the PDS.
 func (p *Proxy) pump(messages <-chan message, down *websocket.Conn, gone <-chan struct{}) {
 	var held *message
 	for {

@@ -32,8 +32,8 @@ func (c *Clock) Now() time.Time {
 // Since implements clock.PassiveClock.
 func (c *Clock) Since(t time.Time) time.Duration { return c.Now().Sub(t) }
 
-// Reading returns the value that time.Now would return at the given wall time, on a machine that
-// has been asleep for the given total duration.
+// Reading simulates time.Now on a machine that has slept. The argument wall is the wall time, and
+// slept is the total time that the machine has spent asleep.
 func Reading(wall time.Time, slept time.Duration) time.Time {
 	awake := origin.Add(wall.Round(0).Sub(origin))
 	// A time.Time has a wall reading and a monotonic reading, and the time package cannot change

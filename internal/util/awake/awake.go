@@ -29,23 +29,24 @@ func Reached(deadline, now time.Time) bool { return Elapsed(deadline, now) >= 0 
 // Remaining returns the time until a deadline, counting any sleep, or zero if the deadline has passed.
 func Remaining(deadline, now time.Time) time.Duration { return -min(Elapsed(deadline, now), 0) }
 
-// Slept returns the time that the machine slept between two times: the advance of the wall clock
-// minus the advance of the monotonic clock. The result is negative if the wall clock was set back.
-// It is zero unless both times have a monotonic reading.
+// Slept returns how long the machine slept between two times. This is the elapsed wall time minus
+// the elapsed monotonic time. The result is negative if the wall clock was set back. It is zero
+// unless both times have a monotonic reading.
 func Slept(since, now time.Time) time.Duration {
 	return now.Round(0).Sub(since.Round(0)) - now.Sub(since)
 }
 
 // QueueClock returns the clock for a delaying work queue. The returned clock advances during sleep,
-// and does not go back when the wall clock is set back, so do not compare its times with those of
-// another clock. The queue already checks its earliest item every ten seconds, and therefore finds
-// overdue items soon after a wake-up.
+// and does not go back when the wall clock is set back. Do not compare its times with those of
+// another clock. The queue already checks its earliest item every ten seconds, so it finds overdue
+// items soon after a wake-up.
 func QueueClock(c clock.WithTicker) clock.WithTicker {
 	return &queueClock{WithTicker: c, last: c.Now()}
 }
 
-// minSetBack is how far the wall clock must fall behind the monotonic clock to count as having been
-// set back. It exceeds the normal jitter between the two clocks.
+// minSetBack is the threshold for detecting that the wall clock was set back. The wall clock must
+// fall this far behind the monotonic clock. The threshold exceeds the normal jitter between the two
+// clocks.
 const minSetBack = time.Second
 
 type queueClock struct {

@@ -15,9 +15,9 @@ const (
 	maxGap = 30 * time.Second
 )
 
-// Tracker reports how long the process has run without an interruption. It treats a large gap
-// between two of its readings of the wall clock as an interruption. Besides sleep, this detects a
-// paused process, a paused virtual machine and a change of the clock.
+// Tracker reports how long the process has run without an interruption. It reads the wall clock
+// repeatedly, and treats a large gap between two readings as an interruption. Besides sleep, it
+// therefore detects a paused process, a paused virtual machine and a change of the clock.
 type Tracker struct {
 	clock clock.WithTicker
 

@@ -13,9 +13,9 @@ const ProviderKubernetes = "kubernetes"
 // Size holds the resources of a guest. It converts to and from the API's GuestSize.
 type Size struct{ CPU, Memory, Storage *resource.Quantity }
 
-// Effective returns the resources that a provider gives a guest of the requested size.
+// Effective converts a requested size to the resources that a provider actually gives the guest.
 // Missing values default to 1 core, 1Gi of memory and 10Gi of storage. CPU is rounded up to whole
-// cores, except for the provider kubernetes, which enforces fractions of a core.
+// cores, except for the "kubernetes" provider, which can enforce fractions of a core.
 func Effective(providerName string, requested Size) Size {
 	size := Size{
 		CPU:     cmp.Or(requested.CPU, resource.NewQuantity(1, resource.DecimalSI)),

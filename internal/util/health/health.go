@@ -15,9 +15,11 @@ const (
 	// ConditionReconciling means that the object can still reach its desired state by itself.
 	ConditionReconciling = "Reconciling"
 	// ConditionStalled means that a person must act. Use Reconciling instead if another object of
-	// the same Helm release can fix the problem. For example, an upgrade of the Helm release can
-	// add a missing Secret. That fix does not change this object's generation, so an old Stalled
-	// condition would still appear current. Helm would see that condition and fail the upgrade.
+	// the same Helm release can fix the problem.
+	//
+	// For example, suppose that an object is Stalled because a Secret is missing, and a Helm
+	// upgrade adds the Secret. The object's generation does not change, so the old Stalled
+	// condition still appears current. Helm then sees that condition and fails the upgrade.
 	ConditionStalled = "Stalled"
 )
 
@@ -25,9 +27,10 @@ const (
 // User data that runs longer is assumed to be a long-running service.
 const UserDataTimeout = 10 * time.Minute
 
-// MessageUserDataKeepsRunning is the message of Configured=Unknown after UserDataTimeout. The
-// server compares this text with the messages in stored statuses, so do not reword it. The
-// condition's reason does not change after the timeout, for compatibility with existing clients.
+// MessageUserDataKeepsRunning is the message of the condition Configured=Unknown after
+// UserDataTimeout has passed. Do not reword it, because the server compares this text with the
+// messages in stored statuses. The condition's reason stays the same after the timeout, for
+// compatibility with existing clients.
 const MessageUserDataKeepsRunning = "the user data is still running after 10 minutes"
 
 // Verdict is the health of an object. The zero value means that the object is in its desired state.

@@ -20,9 +20,9 @@ func HasDeploymentLabels(contract metav1.Object) bool {
 	return labels["infra.socialweb.computer/contract"] != "" || labels["infra.socialweb.computer/kind"] != "" && labels["infra.socialweb.computer/name"] != ""
 }
 
-// CopiedContract detects whether a pending ComputeContract without an owner is a restored copy,
-// which must not request a guest. It returns an explanation for a copy, and otherwise an empty
-// string.
+// CopiedContract detects whether a ComputeContract is a restored copy. It applies to a pending
+// ComputeContract that has no owner. A copy must not request a guest. The result is an explanation
+// if the object is a copy, and an empty string otherwise.
 func CopiedContract(contract metav1.Object) string {
 	switch {
 	case HasDeploymentLabels(contract):

@@ -1,5 +1,5 @@
-// Package origin recognizes objects that were recreated from an export, as a backup tool does. Such
-// an object has a new UID and no status, but it keeps its annotations.
+// Package origin recognizes objects that were recreated from an export, for example by a backup
+// tool. Such an object has a new UID and no status, but it keeps its annotations.
 package origin
 
 import (

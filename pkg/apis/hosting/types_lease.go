@@ -22,8 +22,8 @@ type ManagedDeploymentLeaseSpec struct {
 	// holder identifies the caller, at most 253 bytes. It is reported to other callers that wait for the
 	// lease.
 	Holder string
-	// host is the name of the machine whose disks the holder can access, at most 253 bytes. It must
-	// match the deployment's status.host if that field is set.
+	// host names the machine whose disks the lease holder can access. The name is at most 253 bytes
+	// long. It must match the deployment's status.host if that field is set.
 	Host string
 	// ledgerToken is the highest fencing token that the provider has seen. The new lease gets a
 	// higher token.

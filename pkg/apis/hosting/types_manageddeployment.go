@@ -92,9 +92,9 @@ type ManagedDeploymentSpec struct {
 	// workloads lists groups of identical guests, 1 to 32, with unique names. They can contain at most
 	// 1024 guests in total.
 	Workloads []Workload
-	// powerState is the desired power state of the guests: Running (the default) or Stopped. Stopped
-	// guests keep their disks and endpoints. For a rented guest, the bidder copies this field,
-	// restartToken and onPowerOff from the award.
+	// powerState is the desired power state of the guests: Running (the default) or Stopped.
+	// Stopped guests keep their disks and endpoints. For a rented guest, the bidder copies
+	// powerState, restartToken and onPowerOff from the award.
 	PowerState PowerState
 	// restartToken is a string of at most 64 bytes. Changing it to a value that is not empty
 	// restarts the guests. Such a change also starts guests that have powered themselves off.
@@ -106,9 +106,9 @@ type ManagedDeploymentSpec struct {
 	// suspension stops the guests regardless of powerState, and keeps their disks. A tenant cannot start
 	// a suspended guest. Remove this field to end the suspension.
 	Suspension *Suspension
-	// keepSeconds is how long the guest's disk is kept after the deployment is deleted, in seconds,
-	// 0 to 2592000 (30 days). This field requires exactly one guest, and a provider that can keep
-	// disks. If the field was never set, the disk is deleted with the deployment.
+	// keepSeconds is how many seconds the guest's disk is kept after the deployment is deleted. The
+	// range is 0 to 2592000 (30 days). This field requires exactly one guest, and a provider that
+	// can keep disks. If the field was never set, the disk is deleted with the deployment.
 	KeepSeconds *int32
 	// keptDisk is the id of a disk that was kept from an ended guest of the same tenant. The guest
 	// starts from that disk instead of a new one. This field requires exactly one guest, and is
@@ -134,8 +134,8 @@ type Workload struct {
 	// ports lists the ports that each guest exposes in addition to SSH, at most 32, with unique names and
 	// numbers.
 	Ports []WorkloadPort
-	// secretReferences lists secrets in the provider's secret stores, at most 32. The provider delivers
-	// them to each guest. This field never contains secret values.
+	// secretReferences lists up to 32 secrets in the provider's secret stores. The provider
+	// delivers them to each guest. This field never contains secret values.
 	SecretReferences []SecretReference
 }
 

@@ -48,8 +48,8 @@ type TenantQuotaStatus struct {
 type TenantResources struct {
 	// guests is the number of guests. If omitted from spec.hard, it is unlimited.
 	Guests *int32
-	// cpu is the number of CPU cores. If omitted from spec.hard, it is unlimited. If it is limited,
-	// every workload must specify a value.
+	// cpu is the number of CPU cores. If spec.hard omits this field, CPU is unlimited. If spec.hard
+	// sets it, every workload must specify its CPU.
 	CPU *resource.Quantity
 	// memory in bytes. If omitted from spec.hard, it is unlimited. If it is limited, every workload
 	// must specify a value.

@@ -20,8 +20,8 @@ const (
 
 const (
 	// FinalizerRelease blocks the deletion of a deployment until its contracts are released. It
-	// also blocks the deletion of a ComputeContract until the ComputeContract is Released or Failed
-	// and its deployment has recorded the result.
+	// also blocks the deletion of a ComputeContract. That block ends when the ComputeContract is
+	// Released or Failed, and its deployment has recorded the result.
 	FinalizerRelease = "infra.socialweb.computer/release"
 	// FinalizerInUse blocks the deletion of an AtprotoRepo while objects are bound to it.
 	FinalizerInUse = "infra.socialweb.computer/in-use"

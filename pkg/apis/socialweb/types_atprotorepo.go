@@ -80,9 +80,9 @@ type AtprotoRepoSpec struct {
 	// did is the DID of the account, a did:plc or did:web, for example did:plc:ewvi7nxzyoun6zhxrhs64oiz.
 	// It is immutable once it is set.
 	DID string
-	// handle of the account, for example alice.example.com. If spec.did is empty, the handle is
-	// immutable and is resolved once, and the result is stored in status.did. If spec.did is set,
-	// the handle is not resolved.
+	// handle is the account's handle, for example alice.example.com. If spec.did is empty, the
+	// handle is immutable. It is then resolved once, and the result is stored in status.did. If
+	// spec.did is set, the handle is not resolved.
 	Handle string
 	// pds is the base URL of the account's PDS. Defaults to the PDS in the account's DID document.
 	PDS string
@@ -103,8 +103,9 @@ type AtprotoRepoSpec struct {
 	// staleReads controls the result of a consistent read while the PDS is unreachable. Deny (the default)
 	// returns 503. Allow returns the last known state with a warning.
 	StaleReads StaleReadsPolicy
-	// execution controls whether the contracts of the repository's records run: Follow or ObserveOnly.
-	// Defaults to Follow if access is ReadWrite, and to ObserveOnly otherwise.
+	// execution controls whether the server runs the contracts in the repository's records. The
+	// value is Follow or ObserveOnly. Defaults to Follow if access is ReadWrite, and to ObserveOnly
+	// otherwise.
 	Execution ExecutionPolicy
 }
 
@@ -135,7 +136,7 @@ type AtprotoRepoStatus struct {
 	// the PDS ignores swapRecord.
 	Access RepoAccess
 	// executeGranted is true if spec.execution was set to Follow by a user who has the RBAC verb
-	// execute. Only the server writes this field.
+	// "execute". Only the server writes this field.
 	ExecuteGranted bool
 	// conditions of the repository, including Ready, Reachable, Authorized, Streaming and SwapSupported.
 	Conditions []metav1.Condition

@@ -26,10 +26,10 @@ const (
 
 // +k8s:deepcopy-gen:interfaces=k8s.io/apimachinery/pkg/runtime.Object
 
-// ComputeContract is a request for one guest. A fulfiller (a controller such as the built-in
-// requester) claims the contract by changing the phase from Pending to Requesting, in an update
-// that is conditional on the resourceVersion. The fulfiller then finds a bidder and reports the
-// result in the status.
+// ComputeContract is a request for one guest. A controller that handles such requests, such as the
+// built-in requester, is called a fulfiller. It claims the contract by changing the phase from
+// Pending to Requesting. That update is conditional on the resourceVersion. The fulfiller then
+// finds a bidder and reports the result in the status.
 type ComputeContract struct {
 	metav1.TypeMeta
 	// Standard object's metadata.
@@ -68,14 +68,14 @@ type ComputeContractSpec struct {
 	SSHAuthorizedKeys []string
 	// userData is the cloud-init data that the guest receives on first boot, at most 65536 bytes.
 	UserData string
-	// policy is the name of the policy that chooses among the bids, at most 253 bytes. If empty, the
-	// fulfiller uses its default policy.
+	// policy names the policy that chooses among the bids. The name is at most 253 bytes long. If
+	// it is empty, the fulfiller uses its default policy.
 	Policy string
 	// policyArgs are the arguments of the policy, in order: at most 64 strings,
 	// each at most 1024 bytes.
 	PolicyArgs []string
-	// vmReadyTimeoutSec is how long the guest may take to become ready, in seconds, 1 to 86400. If
-	// omitted, the fulfiller uses its default timeout.
+	// vmReadyTimeoutSec is how many seconds the guest may take to become ready. The range is 1 to
+	// 86400. If omitted, the fulfiller uses its default timeout.
 	VMReadyTimeoutSec *int32
 	// secretsRef names the Secret whose data is delivered to the guest.
 	SecretsRef *SecretReference
@@ -84,14 +84,14 @@ type ComputeContractSpec struct {
 	// image is the image that the guest starts from, at most 2048 bytes. If empty, the fulfiller uses its
 	// default image.
 	Image string
-	// ports lists the TCP ports that the guest exposes in addition to SSH, at most 32, with unique names.
-	// Each port is reachable at the endpoint with the same name.
+	// ports lists up to 32 TCP ports that the guest exposes in addition to SSH. Their names must be
+	// unique. Each port is reachable at the endpoint with the same name.
 	Ports []ContractPort
 	// release, if true, asks the fulfiller to release the contract and its guest. It cannot be
 	// changed back to false.
 	Release bool
-	// ttlSecondsAfterFinished is how long the object is kept after it becomes Released or Failed, in
-	// seconds, 0 to 315360000. If omitted, the object is kept until you delete it.
+	// ttlSecondsAfterFinished is how many seconds the object is kept after it becomes Released or
+	// Failed. The range is 0 to 315360000. If omitted, the object is kept until you delete it.
 	TTLSecondsAfterFinished *int32
 	// powerState is the desired power state: Running (the default) or Stopped. A stopped guest keeps its
 	// disk and its addresses, and stays rented. Changing this field never replaces the guest.
@@ -100,13 +100,13 @@ type ComputeContractSpec struct {
 	// restarts the guest. Such a change also starts a guest that has powered itself off, if
 	// onPowerOff is Stop.
 	RestartToken string
-	// onPowerOff controls what happens when the guest powers itself off. Release (the default) ends the
-	// contract. Stop keeps the contract and the guest. A change from Stop to Release takes effect at the
-	// guest's next start or restart.
+	// onPowerOff controls what happens when the guest powers itself off. With Release (the
+	// default), the contract ends. With Stop, the contract and the guest are kept. A change from
+	// Stop to Release takes effect at the guest's next start or restart.
 	OnPowerOff PowerOffPolicy
-	// keepSeconds limits how long the host keeps the disk after the guest ends, in seconds, 0 to
-	// 2592000 (30 days). With 0, the host deletes the disk at once. If omitted, the host's own
-	// retention period applies.
+	// keepSeconds limits how long the host keeps the disk after the guest ends. The range is 0 to
+	// 2592000 seconds (30 days). With 0, the host deletes the disk at once. If omitted, the host's
+	// own retention period applies.
 	KeepSeconds *int32
 }
 
@@ -158,8 +158,9 @@ type ComputeContractStatus struct {
 	// ComputeContract that originally requested the guest. The guest's SSH certificate authority is
 	// derived from that UID. Only the server writes this field, and it is immutable.
 	AuthorityID string
-	// keepSeconds is how long the host has promised to keep the disk after the guest ends, in seconds. It is 0
-	// if the disk is deleted at once, and absent if the host's receipt does not state a period.
+	// keepSeconds is how many seconds the host has promised to keep the disk after the guest ends.
+	// It is 0 if the disk is deleted at once, and absent if the host's receipt does not state a
+	// period.
 	KeepSeconds *int32
 }
 

@@ -52,9 +52,9 @@ type Contract struct {
 	// name of the contract, unique within the deployment: a DNS-1123 label (lower
 	// case letters, digits and '-', at most 63 characters).
 	Name string
-	// state is the desired state. Staged (the default) declares the contract without requesting a guest.
-	// Requested starts the search for a bidder. Released releases the contract and its guest. An update
-	// that omits this field keeps the contract's current state.
+	// state is the desired state. With Staged (the default), the contract is declared but no guest
+	// is requested. With Requested, the search for a bidder starts. With Released, the contract and
+	// its guest are released. An update that omits this field keeps the contract's current state.
 	State ContractState
 	// vmName is the name of the guest, a DNS-1123 subdomain of at most 253 bytes.
 	VMName string
@@ -71,28 +71,29 @@ type Contract struct {
 	// userData is the cloud-init data that the guest receives on first boot, at most 65536 bytes. It is
 	// public: anyone can read it in the record.
 	UserData string
-	// policy is the name of the policy that chooses among the bids, at most 253 bytes: first (the
-	// default), cheapest, prefer, or a policy that another fulfiller implements.
+	// policy names the policy that chooses among the bids. The built-in policies are "first" (the
+	// default), "cheapest" and "prefer". Another fulfiller may implement other policies. The name
+	// is at most 253 bytes long.
 	Policy string
 	// policyArgs are the arguments of the policy, in order: at most 64 strings, each at most 1024 bytes.
 	// Their meaning depends on the policy.
 	PolicyArgs []string
-	// vmReadyTimeoutSec is how long the guest may take to become ready, in seconds, 1 to 86400. If
-	// omitted, the fulfiller uses its default timeout.
+	// vmReadyTimeoutSec is how many seconds the guest may take to become ready. The range is 1 to
+	// 86400. If omitted, the fulfiller uses its default timeout.
 	VMReadyTimeoutSec *int32
 	// resources specifies the minimum resources of the guest. The bidder chooses any omitted value.
 	Resources *ComputeResources
 	// image is the name of the guest's image in the bidder's offering, at most 2048 bytes. Defaults to the
 	// bidder's first image.
 	Image string
-	// replace controls when the guest is replaced. The new guest starts with a new disk. Never (the
-	// default) disables replacement. OnFailure replaces the guest after a failure, such as a
-	// drained host, at most once every 10 minutes. OnChange also replaces the guest when an edit of
-	// the contract describes a different guest or excludes the current host. The old guest is kept
-	// until the new one is ready.
+	// replace controls when the guest is replaced. The new guest starts with a new disk. The
+	// default, Never, disables replacement. OnFailure replaces the guest after a failure, such as a
+	// drained host. It does so at most once every 10 minutes. OnChange also replaces the guest
+	// after an edit, if the contract then describes a different guest or excludes the current host.
+	// The old guest is kept until the new one is ready.
 	Replace ReplacePolicy
-	// ports lists the TCP ports that the guest exposes in addition to SSH, at most 32, with unique names.
-	// Each port is reachable at the endpoint with the same name.
+	// ports lists up to 32 TCP ports that the guest exposes in addition to SSH. Their names must be
+	// unique. Each port is reachable at the endpoint with the same name.
 	Ports []ContractPort
 	// ComputeKind is the kind of guest, at most 64 bytes. Only vm, the default, is supported. A
 	// contract of any other kind is shown but not requested.
@@ -104,13 +105,13 @@ type Contract struct {
 	// restarts the guest. Such a change also starts a guest that has powered itself off, if
 	// onPowerOff is Stop.
 	RestartToken string
-	// onPowerOff controls what happens when the guest powers itself off. Release (the default) ends the
-	// contract. Stop keeps the contract and the guest. A change from Stop to Release takes effect at the
-	// guest's next start or restart.
+	// onPowerOff controls what happens when the guest powers itself off. With Release (the
+	// default), the contract ends. With Stop, the contract and the guest are kept. A change from
+	// Stop to Release takes effect at the guest's next start or restart.
 	OnPowerOff PowerOffPolicy
-	// keepSeconds limits how long the host keeps the disk after the guest ends, in seconds, 0 to
-	// 2592000 (30 days). While the disk is kept, `kubectl infra undelete` brings the guest back.
-	// With 0, the host deletes the disk at once. For an Infra, the default is the host's own
+	// keepSeconds limits how long the host keeps the disk after the guest ends. The range is 0 to
+	// 2592000 seconds (30 days). While the disk is kept, `kubectl infra undelete` brings the guest
+	// back. With 0, the host deletes the disk at once. For an Infra, the default is the host's own
 	// retention period. For an EphemeralInfra, it is 0. A change applies to the next guest, and
 	// never replaces the current one.
 	KeepSeconds *int32
@@ -147,10 +148,10 @@ type ContractSecret struct {
 	Contract string
 	// secretRef is the Secret whose data is delivered to the guest.
 	SecretRef SecretReference
-	// recipient is a fingerprint of the approved recipient of the Secret: the contract's bidders,
-	// keys, user data, policy and image. The server sets the fingerprint when an API write attaches
-	// the Secret or changes those fields. If an external edit of the record changes the fields, the
-	// fingerprint no longer matches and the contract is blocked.
+	// recipient identifies who is approved to receive the Secret. It is a fingerprint of the
+	// contract's bidders, keys, user data, policy and image. The server sets the fingerprint when
+	// an API write attaches the Secret or changes those fields. If an external edit of the record
+	// changes the fields, the fingerprint no longer matches. The contract is then blocked.
 	Recipient string
 }
 

@@ -54,8 +54,8 @@ type ContractAttempt struct {
 	Outcome ComputeContractPhase
 	// bids lists the bids that were considered and why they lost, at most 64. It is informational.
 	Bids []ConsideredBid
-	// failedBidders lists the accounts (DIDs) that failed to fulfill the contract in this or an earlier
-	// attempt, at most 64. They are excluded from later attempts.
+	// failedBidders lists up to 64 accounts (DIDs) that failed to fulfill the contract in this
+	// attempt or an earlier one. They are excluded from later attempts.
 	FailedBidders []string
 	// subject tells readers of the award which contract the guest is for. It is absent if no
 	// deployment owns the ComputeContract.

@@ -12,7 +12,8 @@ type ContractGuest struct {
 	// award is the record key of the guest's award. You can pass this key to `kubectl infra
 	// undelete --award`.
 	Award string
-	// keepSeconds is how long the host has promised to keep the disk after the guest ends, in seconds. It is 0
-	// if the disk is deleted at once, and absent if the host's receipt does not state a period.
+	// keepSeconds is how many seconds the host has promised to keep the disk after the guest ends.
+	// It is 0 if the disk is deleted at once, and absent if the host's receipt does not state a
+	// period.
 	KeepSeconds *int32
 }

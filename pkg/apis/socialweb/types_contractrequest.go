@@ -13,7 +13,7 @@ type ContractRequest struct {
 	// uid of the ComputeContract. If empty, the ComputeContract may not have been created yet.
 	UID types.UID
 	// superseded is true if the contract was staged, removed or replaced after this request. The
-	// ComputeContract is released, and is deleted when it finishes. The contract can then be requested
-	// again.
+	// request's ComputeContract is released, and is deleted once it has finished. The contract can
+	// then be requested again.
 	Superseded bool
 }

@@ -56,15 +56,16 @@ type InfraList struct {
 type InfraSpec struct {
 	// description is a human-readable description, at most 4096 bytes. Published in the record.
 	Description string
-	// contracts of the deployment, at most 128, with unique names. Published in the record. Server-side
-	// apply merges contracts and tracks their ownership by name. The contracts and description together
-	// are limited to 400,000 bytes of JSON.
+	// contracts lists up to 128 contracts with unique names. The list is published in the record.
+	// Server-side apply uses the names to merge contracts and to track their ownership. The
+	// contracts and description together are limited to 400,000 bytes of JSON.
 	Contracts []Contract
 	// secrets names a Secret for each contract that needs one. This field is never published.
 	Secrets []ContractSecret
-	// record binds the object to a record. If omitted at creation, it defaults to the workspace's default
-	// repository, if there is one. An explicit null at creation makes the object private. Removing the
-	// field later unbinds the object and keeps both the object and the record.
+	// record binds the object to a record. If you omit this field at creation, the object uses the
+	// workspace's default repository, if one exists. An explicit null at creation makes the object
+	// private. If you remove the field later, the object is unbound, but neither the object nor the
+	// record is deleted.
 	Record *RecordBinding
 	// private is true if the object has no record. Setting this field on an existing object deletes
 	// the record, unless the deletion policy is Retain. Requests for guests are still public. The
@@ -72,9 +73,9 @@ type InfraSpec struct {
 	// wherever you recreate it. Binding the object to a record clears the field.
 	Private *bool
 	// replaceUnreachableAfterSeconds is how many seconds a guest may be unreachable before it is
-	// replaced, 60 to 31536000. It applies only to contracts that set replace to OnFailure or
-	// OnChange. Replacement ends the guest, even if the fault is in the requester's network. If
-	// this field is absent, unreachable guests are kept. Not published.
+	// replaced. The range is 60 to 31536000. This field applies only to contracts whose replace
+	// policy is OnFailure or OnChange. Replacement ends the guest, even if the fault is in the
+	// requester's network. If this field is absent, unreachable guests are kept. Not published.
 	ReplaceUnreachableAfterSeconds *int32
 }
 
@@ -89,9 +90,10 @@ type InfraStatus struct {
 	Contracts []ContractStatus
 	// requests lists the ComputeContract of each contract. Not published.
 	Requests []ContractRequest
-	// replacements lists the additional ComputeContract of each contract that is being replaced.
-	// Until the new guest is ready, an entry refers to the new ComputeContract. After that, the
-	// entry refers to the old ComputeContract until that object is deleted. Not published.
+	// replacements has an entry for each contract whose guest is being replaced. Such a contract
+	// has two ComputeContracts. Until the new guest is ready, the entry refers to the new
+	// ComputeContract. It then refers to the old ComputeContract until that object is deleted. Not
+	// published.
 	Replacements []ContractRequest
 	// guests lists the endpoints of each contract that has a guest. Not published.
 	Guests []ContractGuest
@@ -99,8 +101,8 @@ type InfraStatus struct {
 	Conditions []metav1.Condition
 	// record is the observed state of the object's record. Only the server writes it.
 	Record *RecordStatus
-	// RequestedSince maps each requested contract to the revision of the repository at which the
-	// current request began. If a finished award names an earlier revision, it belongs to an
-	// earlier request. Only the server writes this field.
+	// RequestedSince maps each requested contract to a revision of the repository. The contract's
+	// current request began at that revision. If a finished award names an earlier revision, the
+	// award belongs to an earlier request. Only the server writes this field.
 	RequestedSince map[string]string
 }

@@ -56,10 +56,10 @@ type EphemeralInfraCollectionList struct {
 type InfraCollectionSpec struct {
 	// repoRef names the AtprotoRepo whose records are served. It is immutable.
 	RepoRef RepoReference
-	// execution controls whether the contracts of the records run: Follow or ObserveOnly. Defaults
-	// to Follow if the repository is writable, and to ObserveOnly otherwise. Setting Follow for a
-	// read-only repository requires the RBAC verb execute on the collection, because you pay for
-	// the guests that another account's records request.
+	// execution controls whether the server runs the contracts in the records. The value is Follow
+	// or ObserveOnly. Defaults to Follow if the repository is writable, and to ObserveOnly
+	// otherwise. To set Follow for a read-only repository, you need the RBAC verb "execute" on the
+	// collection. The reason is that another account's records then request guests at your expense.
 	Execution ExecutionPolicy
 	// maxItems limits how many records are served, 1 to 10000. The default is 1000. The Truncated
 	// condition is True if there are more records.
@@ -71,10 +71,10 @@ type InfraCollectionStatus struct {
 	// observedGeneration is the metadata.generation that was most recently reconciled.
 	ObservedGeneration int64
 	// executeGranted is true if spec.execution was set to Follow by a user who has the RBAC verb
-	// execute. Only the server writes this field.
+	// "execute". Only the server writes this field.
 	ExecuteGranted bool
-	// items is the number of the repository's records that are served in this workspace, including records
-	// served independently of this collection.
+	// items is how many of the repository's records are served in this workspace. The number
+	// includes records that are served independently of this collection.
 	Items int64
 	// children lists the records, sorted by URI. The list is truncated to 1,000,000 bytes of JSON.
 	Children []CollectionChild
@@ -86,8 +86,9 @@ type InfraCollectionStatus struct {
 type CollectionChild struct {
 	// uri is the record's at-uri.
 	URI string
-	// name of the object that the collection serves for the record. If empty, the collection does not
-	// serve the record, and boundBy or conflict gives the reason.
+	// name is the name of the object that the collection serves for the record. It is empty if the
+	// collection does not serve the record. The field boundBy or the field conflict then gives the
+	// reason.
 	Name string
 	// cid is the content identifier of the record that the object reflects.
 	CID string

@@ -33,9 +33,9 @@ type RecordBinding struct {
 	// repoRef names the AtprotoRepo whose repository holds the record. It is immutable while the object is
 	// bound.
 	RepoRef RepoReference
-	// uri is the at-uri of an existing record to follow, with a DID as its authority. If empty, the
-	// object has its own record, whose key is the object's name. This field is immutable once it is
-	// set.
+	// uri is the at-uri of an existing record that the object follows. The URI's authority must be
+	// a DID. If this field is empty, the object has its own record, and the record key is the
+	// object's name. This field is immutable once it is set.
 	URI string
 	// deletionPolicy controls what happens to the record when the object is deleted: Delete (the default)
 	// or Retain.
@@ -58,11 +58,12 @@ type RecordStatus struct {
 	// rev is the revision of the repository at which the record was read or
 	// written.
 	Rev string
-	// declarationHash is the hex-encoded SHA-256 hash of the canonical JSON (RFC 8785) of the declaration:
-	// the part of the record that you can edit through this API or at the PDS.
+	// declarationHash is the hex-encoded SHA-256 hash of the declaration in canonical JSON (RFC
+	// 8785). The declaration is the part of the record that you can edit through this API or at the
+	// PDS.
 	DeclarationHash string
-	// direction is the direction in which the declaration was last synchronized: Created, Pushed, Pulled,
-	// or InSync once no writes are pending.
+	// direction is the direction in which the declaration was last synchronized: Created, Pushed or
+	// Pulled. It becomes InSync once no writes are pending.
 	Direction SyncDirection
 	// syncedAt is when direction last changed.
 	SyncedAt *metav1.Time

@@ -78,8 +78,8 @@ type Ticket struct {
 	granted chan struct{}
 }
 
-// NewTicket returns a ticket for a write that runs under ctx. The write may wait in the queue for
-// half of the time until ctx's deadline. The other half is left for performing the write.
+// NewTicket returns a ticket for a write that runs under ctx. The write may spend half of ctx's
+// remaining time in the queue. The other half is left for performing the write.
 func (q *Queue) NewTicket(ctx context.Context, class Class) *Ticket {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -214,8 +214,9 @@ func (q *Queue) dispatch(name string) {
 	}
 }
 
-// next selects the ticket to grant, or returns nil if none can run. A request without slots may
-// overtake an older request for the same record, unless the older request can get its slots now.
+// next selects the ticket to grant, or returns nil if no ticket can run. A request that needs no
+// slots may overtake an older request for the same record. It may do so only while the older
+// request cannot get its slots.
 func (a *account) next() *Ticket {
 	var oldest [classes]*Ticket
 	var yielding *Ticket

@@ -9,8 +9,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting"
 )
 
-// Funcs returns the fill functions of the group. They never leave a defaulted field at its zero
-// value, because a round trip would apply the default and change the object.
+// Funcs returns the fuzzer functions of this API group. If a field has a default, they never leave
+// it at its zero value. Otherwise a round trip would apply the default and change the object.
 var Funcs = func(runtimeserializer.CodecFactory) []any {
 	orElse := func(value **int32, fallback int32) {
 		if *value == nil {

@@ -26,9 +26,10 @@ const EndpointSSH = "ssh"
 // is published.
 const ConditionReady = "Ready"
 
-// AnnotationRebuild asks the hosting controller to replace the workloads and sshAuthorizedKeys of a
-// ManagedDeployment with those in the provider's ledger, and then to remove the annotation. No
-// guest is created or changed while the annotation is set. Its value is "true" or RebuildAndResume.
+// AnnotationRebuild asks the hosting controller to restore a ManagedDeployment from the provider's
+// ledger. The controller replaces the workloads and sshAuthorizedKeys with the ledger's values, and
+// then removes the annotation. No guest is created or changed while the annotation is set. The
+// annotation's value is "true" or RebuildAndResume.
 const AnnotationRebuild = "hosting.socialweb.computer/rebuild"
 
 // RebuildAndResume is the value of AnnotationRebuild that also clears spec.paused.
@@ -38,8 +39,8 @@ const RebuildAndResume = "resume"
 // annotation to "0" to delete the disk at once.
 const AnnotationKeepSeconds = "hosting.socialweb.computer/keep-seconds"
 
-// AnnotationHost on a ManagedDeployment with spec.keptDisk names the machine that stores the disk.
-// The controllers on other machines ignore the deployment.
+// AnnotationHost names the machine that stores the disk in a ManagedDeployment's spec.keptDisk. The
+// controllers on other machines ignore the deployment.
 const AnnotationHost = "hosting.socialweb.computer/host"
 
 // AnnotationDeleteKeptDisks on a ComputeOffer is a comma-separated list of names from
@@ -50,16 +51,16 @@ const AnnotationDeleteKeptDisks = "hosting.socialweb.computer/delete-kept-disks"
 // LabelOffer names the ComputeOffer that a ManagedDeployment belongs to.
 const LabelOffer = "hosting.socialweb.computer/offer"
 
-// ConditionRecoveryNeeded is True while the receipts of a ComputeOffer's account disagree with
-// the store. The bidder keeps the guests, and the message names the remedy.
+// ConditionRecoveryNeeded is True on a ComputeOffer while the account's receipts disagree with the
+// store. The bidder keeps the guests. The condition's message explains the remedy.
 const ConditionRecoveryNeeded = "RecoveryNeeded"
 
 // ConditionBooted is False while the first boot of a ManagedDeployment's guest is slow or failing.
 // The message contains the end of the guest's console output. Otherwise the condition is absent.
 const ConditionBooted = "Booted"
 
-// ConditionIsolated is False while the provider of a ManagedDeployment or ComputeOffer lacks a means to
-// isolate its guests, such as KVM. Otherwise the condition is absent.
+// ConditionIsolated is False while the provider of a ManagedDeployment or ComputeOffer lacks an
+// isolation mechanism, such as KVM. Otherwise the condition is absent.
 const ConditionIsolated = "Isolated"
 
 // ConditionWarmPoolReady is True while all guests in the spec.warmPool of a ComputeOffer are ready. It is

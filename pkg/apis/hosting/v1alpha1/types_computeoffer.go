@@ -83,9 +83,9 @@ type ComputeOfferSpec struct {
 	// address.
 	// +optional
 	Address string `json:"address,omitempty"`
-	// requesters lists the accounts (DIDs) that can request guests, at most 1024. Use "*" to allow any
-	// account, and "vouched" to allow the accounts for which the offer's account has vouched. If empty,
-	// no account is allowed.
+	// requesters lists up to 1024 accounts (DIDs) that can request guests. The entry "*" allows any
+	// account. The entry "vouched" allows every account that the offer's account has vouched for.
+	// If the list is empty, no account is allowed.
 	// +optional
 	// +listType=atomic
 	Requesters []string `json:"requesters,omitempty"`
@@ -93,8 +93,8 @@ type ComputeOfferSpec struct {
 	// +optional
 	// +default=10
 	GuestsPerRequester *int32 `json:"guestsPerRequester,omitempty"`
-	// keepUnreachableSeconds is how long a guest is kept while its requester is unreachable, in
-	// seconds. The range is 604800 (7 days) to 315360000, and the default is 2592000 (30 days).
+	// keepUnreachableSeconds is how many seconds a guest is kept while its requester is
+	// unreachable. The range is 604800 (7 days) to 315360000, and the default is 2592000 (30 days).
 	// +optional
 	// +default=2592000
 	KeepUnreachableSeconds *int32 `json:"keepUnreachableSeconds,omitempty"`
@@ -105,15 +105,15 @@ type ComputeOfferSpec struct {
 	// +optional
 	// +default=86400
 	KeepEndedSeconds *int32 `json:"keepEndedSeconds,omitempty"`
-	// drain stops accepting new guests and schedules the deletion of existing guests. The
+	// drain closes the offer to new guests, and schedules the deletion of existing guests. The
 	// requesters of those guests are notified in advance. If this field is omitted, guests keep
 	// running.
 	// +optional
 	Drain *Drain `json:"drain,omitempty"`
-	// warmPool lists the guests that the provider boots in advance, at most 16 entries. A request
-	// for the same image and size gets one of these guests. The pool uses only the capacity that
-	// rented guests leave free, and earlier entries take precedence. If omitted, each guest boots
-	// when it is requested.
+	// warmPool lists the guests that the provider boots in advance. A request for the same image
+	// and size gets one of these guests. The pool uses only the capacity that rented guests leave
+	// free. The list has at most 16 entries, and earlier entries take precedence. If this field is
+	// omitted, each guest boots when it is requested.
 	// +optional
 	// +listType=atomic
 	WarmPool []WarmGuests `json:"warmPool,omitempty"`

@@ -26,8 +26,8 @@ type ManagedDeploymentLeaseSpec struct {
 	// lease.
 	// +required
 	Holder string `json:"holder"`
-	// host is the name of the machine whose disks the holder can access, at most 253 bytes. It must
-	// match the deployment's status.host if that field is set.
+	// host names the machine whose disks the lease holder can access. The name is at most 253 bytes
+	// long. It must match the deployment's status.host if that field is set.
 	// +optional
 	Host string `json:"host,omitempty"`
 	// ledgerToken is the highest fencing token that the provider has seen. The new lease gets a

@@ -114,9 +114,9 @@ type ManagedDeploymentSpec struct {
 	// +listType=map
 	// +listMapKey=name
 	Workloads []Workload `json:"workloads" patchStrategy:"merge" patchMergeKey:"name"`
-	// powerState is the desired power state of the guests: Running (the default) or Stopped. Stopped
-	// guests keep their disks and endpoints. For a rented guest, the bidder copies this field,
-	// restartToken and onPowerOff from the award.
+	// powerState is the desired power state of the guests: Running (the default) or Stopped.
+	// Stopped guests keep their disks and endpoints. For a rented guest, the bidder copies
+	// powerState, restartToken and onPowerOff from the award.
 	// +optional
 	PowerState PowerState `json:"powerState,omitempty"`
 	// restartToken is a string of at most 64 bytes. Changing it to a value that is not empty
@@ -132,9 +132,9 @@ type ManagedDeploymentSpec struct {
 	// a suspended guest. Remove this field to end the suspension.
 	// +optional
 	Suspension *Suspension `json:"suspension,omitempty"`
-	// keepSeconds is how long the guest's disk is kept after the deployment is deleted, in seconds,
-	// 0 to 2592000 (30 days). This field requires exactly one guest, and a provider that can keep
-	// disks. If the field was never set, the disk is deleted with the deployment.
+	// keepSeconds is how many seconds the guest's disk is kept after the deployment is deleted. The
+	// range is 0 to 2592000 (30 days). This field requires exactly one guest, and a provider that
+	// can keep disks. If the field was never set, the disk is deleted with the deployment.
 	// +optional
 	KeepSeconds *int32 `json:"keepSeconds,omitempty"`
 	// keptDisk is the id of a disk that was kept from an ended guest of the same tenant. The guest
@@ -174,8 +174,8 @@ type Workload struct {
 	// +listType=map
 	// +listMapKey=name
 	Ports []WorkloadPort `json:"ports,omitempty" patchStrategy:"merge" patchMergeKey:"name"`
-	// secretReferences lists secrets in the provider's secret stores, at most 32. The provider delivers
-	// them to each guest. This field never contains secret values.
+	// secretReferences lists up to 32 secrets in the provider's secret stores. The provider
+	// delivers them to each guest. This field never contains secret values.
 	// +optional
 	// +listType=atomic
 	SecretReferences []SecretReference `json:"secretReferences,omitempty"`

@@ -57,8 +57,8 @@ type TenantResources struct {
 	// guests is the number of guests. If omitted from spec.hard, it is unlimited.
 	// +optional
 	Guests *int32 `json:"guests,omitempty"`
-	// cpu is the number of CPU cores. If omitted from spec.hard, it is unlimited. If it is limited,
-	// every workload must specify a value.
+	// cpu is the number of CPU cores. If spec.hard omits this field, CPU is unlimited. If spec.hard
+	// sets it, every workload must specify its CPU.
 	// +optional
 	CPU *resource.Quantity `json:"cpu,omitempty"`
 	// memory in bytes. If omitted from spec.hard, it is unlimited. If it is limited, every workload

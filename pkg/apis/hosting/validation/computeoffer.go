@@ -28,8 +28,8 @@ func ValidateComputeOfferCreate(o *hosting.ComputeOffer) field.ErrorList {
 	return append(errs, validateComputeOfferSpec(&o.Spec, field.NewPath("spec"))...)
 }
 
-// ValidateComputeOfferUpdate checks an update of a ComputeOffer's metadata and spec. spec.repoRef
-// is immutable, because it selects the account that has promised to run the guests.
+// ValidateComputeOfferUpdate checks an update of a ComputeOffer's metadata and spec. The field
+// spec.repoRef is immutable, because it selects the account that has promised to run the guests.
 func ValidateComputeOfferUpdate(o, old *hosting.ComputeOffer) field.ErrorList {
 	errs := apivalidation.ValidateObjectMetaUpdate(&o.ObjectMeta, &old.ObjectMeta, field.NewPath("metadata"))
 	path := field.NewPath("spec")

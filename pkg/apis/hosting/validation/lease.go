@@ -8,8 +8,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting"
 )
 
-// maxLedgerToken is the maximum value of spec.ledgerToken. It ensures that later fencing tokens
-// cannot overflow, and that they stay exact in clients that read JSON numbers as doubles.
+// maxLedgerToken is the maximum value of spec.ledgerToken. The limit ensures that later fencing
+// tokens cannot overflow. It also keeps them exact for clients that read JSON numbers as doubles.
 const maxLedgerToken int64 = 1 << 52
 
 // ValidateManagedDeploymentLease checks a request to the lease subresource.

@@ -20,8 +20,8 @@ var (
 
 // ValidateManagedDeploymentStatusUpdate checks a write of a ManagedDeployment's status. The write
 // must contain the current fencing token, so a controller that has lost its lease cannot write. The
-// storage repeats this validation on every retry, so the check also holds if a new lease is granted
-// during the write.
+// storage repeats this validation on every retry. The check therefore also works if a new lease is
+// granted during the write.
 func ValidateManagedDeploymentStatusUpdate(d, old *hosting.ManagedDeployment) field.ErrorList {
 	errs := apivalidation.ValidateObjectMetaUpdate(&d.ObjectMeta, &old.ObjectMeta, field.NewPath("metadata"))
 	path, now, was := field.NewPath("status"), &d.Status, &old.Status
@@ -40,8 +40,8 @@ func ValidateManagedDeploymentStatusUpdate(d, old *hosting.ManagedDeployment) fi
 	return append(errs, validation.ValidateConditions(now.Conditions, path.Child("conditions"))...)
 }
 
-// validateCode checks that a machine-readable code is a single word. This rule keeps a provider's
-// error messages out of the status, because they may contain confidential details.
+// validateCode checks that a machine-readable code is a single word. A provider's error messages
+// may contain confidential details, and this rule keeps them out of the status.
 func validateCode(value string, path *field.Path) field.ErrorList {
 	if value == "" {
 		return nil

@@ -49,8 +49,8 @@ func validate(obj runtime.Object) (create, update, status field.ErrorList) {
 	return nil, nil, nil
 }
 
-// FuzzAPIRoundTrip checks that any manifest that decodes is unchanged by a round trip, and that
-// validation neither panics nor modifies the object.
+// FuzzAPIRoundTrip checks that a round trip does not change any decodable manifest. It also checks
+// that validation neither panics nor modifies the object.
 func FuzzAPIRoundTrip(f *testing.F) {
 	for _, seed := range seeds {
 		f.Add([]byte(seed))

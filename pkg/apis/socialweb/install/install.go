@@ -10,8 +10,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Install adds the internal types, every served version and their order of preference to the
-// scheme. It panics if registration fails, which indicates a bug in the generated code.
+// Install registers the internal types and every served version with the scheme. It also sets the
+// order of preference of the versions. It panics if registration fails, which indicates a bug in
+// the generated code.
 func Install(scheme *runtime.Scheme) {
 	utilruntime.Must(socialweb.AddToScheme(scheme))
 	utilruntime.Must(v1alpha1.AddToScheme(scheme))

@@ -8,15 +8,15 @@ import (
 	"strings"
 )
 
-// NeedsNewGuest reports whether changing the old contract to c requires a different guest. The host
-// argument is the DID of the bidder that runs the current guest. If the result is true and the
-// replace policy is OnChange, the guest is replaced.
+// NeedsNewGuest reports whether a different guest is required when a contract changes from old to
+// c. The host argument is the DID of the bidder that runs the current guest. If the result is true
+// and the replace policy is OnChange, the guest is replaced.
 //
 // Any change to a field that describes the guest requires a new guest. A change to bidderDids or
 // denyBidderDids requires one only if it excludes the current host.
 //
-// Binding another Secret in the deployment's spec.secrets also requires a new guest, unless the
-// guest was adopted. This method cannot detect that change, because a Contract does not contain
+// A new guest is also required if the deployment's spec.secrets binds a different Secret, unless
+// the guest was adopted. This method cannot detect that change, because a Contract does not contain
 // spec.secrets.
 func (c *Contract) NeedsNewGuest(old *Contract, host string) bool {
 	return c.GuestSpec().NeedsNewGuest(old.GuestSpec().Baseline(), host)
@@ -32,9 +32,9 @@ func (c *Contract) GuestSpec() *ComputeContractSpec {
 }
 
 // Baseline returns a fingerprint of the spec, which NeedsNewGuest compares with a later spec. The
-// fingerprint consists of three hashes: one of the fields that describe the guest, one of
-// bidderDids, and one of denyBidderDids. It is stored in AnnotationBaseline, so the result for an
-// existing spec must never change.
+// fingerprint consists of three hashes. The first covers the fields that describe the guest, the
+// second covers bidderDids, and the third covers denyBidderDids. The fingerprint is stored in
+// AnnotationBaseline, so the result for an existing spec must never change.
 func (s *ComputeContractSpec) Baseline() string {
 	var cpu, memory, storage int64
 	if r := s.Resources; r != nil {

@@ -13,24 +13,25 @@ const (
 	ConditionSyncConflict = "SyncConflict"
 	// ConditionStatusContested is True while another client keeps overwriting the status in the record.
 	ConditionStatusContested = "StatusContested"
-	// ConditionContractsCurrent is False while a ComputeContract is based on an outdated declaration. The
-	// message lists the contracts that will be replaced and the contracts that you must stage and request
-	// again.
+	// ConditionContractsCurrent is False while a ComputeContract is based on an outdated
+	// declaration. The message lists the contracts that will be replaced. It also lists the
+	// contracts that you must stage and request again.
 	ConditionContractsCurrent = "ContractsCurrent"
 	// ConditionContractsConfigured is True once all guests have applied their user data, and False
-	// if a guest's user data failed. It is absent until one of these happens, or if no guest has
-	// user data. The message names the contracts.
+	// if a guest's user data failed. The condition is absent until either outcome occurs. It is
+	// also absent if no guest has user data. The message names the contracts.
 	ConditionContractsConfigured = "ContractsConfigured"
 	// ConditionExecuting is False while contracts are requested but not allowed to run. The message gives
 	// the reason.
 	ConditionExecuting = "Executing"
-	// ConditionContractsAdmitted is False while the API rejects the controller's requests for the
-	// contracts, usually the creation of a ComputeContract. The message names the operation, the contracts
-	// and the API error. The condition is absent otherwise.
+	// ConditionContractsAdmitted is False while the API server rejects an operation that the
+	// controller attempts for a contract. That operation is usually the creation of a
+	// ComputeContract. The message names the operation, the contracts and the API error. The
+	// condition is absent otherwise.
 	ConditionContractsAdmitted = "ContractsAdmitted"
-	// ConditionSecretsAgreed is False while contracts are blocked because the recipients of their
-	// Secrets are no longer the approved ones. This happens if the record changes after the
-	// approval. The condition is absent otherwise.
+	// ConditionSecretsAgreed is False while a contract is blocked because its Secret would go to an
+	// unapproved recipient. This happens if the record changes after the recipient was approved.
+	// The condition is absent otherwise.
 	ConditionSecretsAgreed = "SecretsAgreed"
 	// ConditionWorkspaceBound is False, with reason WorkspaceGone, while the object's workspace does not
 	// exist or no longer binds the APIExport. The object is kept, but no new guests are requested. The
@@ -58,9 +59,9 @@ const (
 
 // Condition types of collections, in addition to ConditionReady.
 const (
-	// ConditionTruncated is True while some records are not served, because there are more than
-	// spec.maxItems or the workspace quota is exhausted. An AtprotoRepo has this condition only after its
-	// workspace has reached the quota.
+	// ConditionTruncated is True while a limit prevents some records from being served. The limit
+	// is either spec.maxItems or the workspace quota. An AtprotoRepo has this condition only after
+	// its workspace has reached the quota.
 	ConditionTruncated = "Truncated"
 )
 

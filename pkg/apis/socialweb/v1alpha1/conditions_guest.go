@@ -21,9 +21,9 @@ const (
 
 // ConditionFailureConfirmed on a ComputeContract confirms that a guest is unreachable before the
 // guest is replaced. The deployment controller sets the condition to Unknown when
-// spec.replaceUnreachableAfterSeconds has passed. The requester sets it to True when the next probe
-// fails too. If the requester has not observed the guest for that whole period, the requester
-// removes the condition instead.
+// spec.replaceUnreachableAfterSeconds has passed. The requester sets the condition to True if the
+// next probe also fails. However, it removes the condition if it was not observing the guest during
+// some part of that period.
 const ConditionFailureConfirmed = "FailureConfirmed"
 
 // Reasons for the conditions that describe a guest and its records.

@@ -7,8 +7,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// Convert_socialweb_Infra_To_v1alpha1_Infra sets spec.private on an object that has no record, even
-// if the object was stored without spec.private. A copy of the object therefore remains private
+// Convert_socialweb_Infra_To_v1alpha1_Infra sets spec.private on an object that has no record. It
+// does so even if the stored object lacks the field. A copy of the object therefore remains private
 // wherever it is created.
 //
 //nolint:revive // conversion-gen looks for this name

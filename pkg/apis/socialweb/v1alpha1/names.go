@@ -20,8 +20,8 @@ const (
 
 const (
 	// FinalizerRelease blocks the deletion of a deployment until its contracts are released. It
-	// also blocks the deletion of a ComputeContract until the ComputeContract is Released or Failed
-	// and its deployment has recorded the result.
+	// also blocks the deletion of a ComputeContract. That block ends when the ComputeContract is
+	// Released or Failed, and its deployment has recorded the result.
 	FinalizerRelease = "infra.socialweb.computer/release"
 	// FinalizerInUse blocks the deletion of an AtprotoRepo while objects are bound to it.
 	FinalizerInUse = "infra.socialweb.computer/in-use"
@@ -38,9 +38,10 @@ const (
 	// AnnotationRequested on a deployment's ComputeContract is a fingerprint of the contract's declaration
 	// at the time of the request.
 	AnnotationRequested = "infra.socialweb.computer/requested"
-	// AnnotationBaseline on a deployment's ComputeContract is a fingerprint of the contract in the
-	// deployment's spec, as computed by the Baseline method. The annotation is set only if the
-	// ComputeContract's own spec may differ from that contract, for example for an adopted guest.
+	// AnnotationBaseline is an annotation on a deployment's ComputeContract. Its value is a
+	// fingerprint of the contract in the deployment's spec; see the Baseline method. The annotation
+	// is set only if the ComputeContract's own spec may differ from that contract. An adopted guest
+	// is an example.
 	AnnotationBaseline = "infra.socialweb.computer/baseline"
 	// AnnotationReleasing marks the AtprotoRepos of a workspace that is being released, so that an
 	// interrupted release can be detected.

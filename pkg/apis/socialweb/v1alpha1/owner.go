@@ -7,9 +7,10 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// AnnotationOwner identifies the deployment that owns a ComputeContract stored on another server.
-// Its value has the form KIND/NAME/UID. An owner reference cannot be used, because that server's
-// garbage collector would not find the owner and would delete the contract.
+// AnnotationOwner identifies the deployment that owns a ComputeContract, if the two objects are on
+// different servers. Its value has the form KIND/NAME/UID. An owner reference cannot be used in
+// that case. The garbage collector on the ComputeContract's server would not find the owner, and
+// would delete the ComputeContract.
 const AnnotationOwner = "infra.socialweb.computer/owner"
 
 // ControllerOf returns a reference to the controller of o, which may be on another server, or nil if

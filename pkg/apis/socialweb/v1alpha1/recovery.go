@@ -6,8 +6,8 @@ const (
 	// repository. Nothing is requested or replaced. The message names the command that ends
 	// the hold.
 	ConditionOnHold = "OnHold"
-	// ConditionDiverged is True on a ComputeContract that ended because the repository contains
-	// awards that are unknown to the ComputeContract. The guests of those awards were not released.
+	// ConditionDiverged is True if a ComputeContract ended because it found unknown awards in the
+	// repository. The guests of those awards were not released.
 	ConditionDiverged = "Diverged"
 	// ConditionExecutor is True on the AtprotoRepo that holds the account's executor claim, and
 	// False on the account's other AtprotoRepos. It is absent if the account has no executor.
@@ -22,7 +22,7 @@ const (
 	// ReasonRepositoryRolledBack means that the PDS was restored to an earlier state.
 	ReasonRepositoryRolledBack = "RepositoryRolledBack"
 	// ReasonChangedWhileObserveOnly means that another client changed or deleted a deployment's
-	// record while the deployment had guests and execution was ObserveOnly.
+	// record. At that time, the deployment had guests, and the execution policy was ObserveOnly.
 	ReasonChangedWhileObserveOnly = "ChangedWhileObserveOnly"
 	// ReasonUnknownGuest means that the repository shows a guest that is missing from the store.
 	ReasonUnknownGuest = "UnknownGuest"

@@ -91,9 +91,9 @@ type AtprotoRepoSpec struct {
 	// It is immutable once it is set.
 	// +optional
 	DID string `json:"did,omitempty"`
-	// handle of the account, for example alice.example.com. If spec.did is empty, the handle is
-	// immutable and is resolved once, and the result is stored in status.did. If spec.did is set,
-	// the handle is not resolved.
+	// handle is the account's handle, for example alice.example.com. If spec.did is empty, the
+	// handle is immutable. It is then resolved once, and the result is stored in status.did. If
+	// spec.did is set, the handle is not resolved.
 	// +optional
 	Handle string `json:"handle,omitempty"`
 	// pds is the base URL of the account's PDS. Defaults to the PDS in the account's DID document.
@@ -125,8 +125,9 @@ type AtprotoRepoSpec struct {
 	// +optional
 	// +default="Deny"
 	StaleReads StaleReadsPolicy `json:"staleReads,omitempty"`
-	// execution controls whether the contracts of the repository's records run: Follow or ObserveOnly.
-	// Defaults to Follow if access is ReadWrite, and to ObserveOnly otherwise.
+	// execution controls whether the server runs the contracts in the repository's records. The
+	// value is Follow or ObserveOnly. Defaults to Follow if access is ReadWrite, and to ObserveOnly
+	// otherwise.
 	// +optional
 	Execution ExecutionPolicy `json:"execution,omitempty"`
 }
@@ -167,7 +168,7 @@ type AtprotoRepoStatus struct {
 	// +optional
 	Access RepoAccess `json:"access,omitempty"`
 	// executeGranted is true if spec.execution was set to Follow by a user who has the RBAC verb
-	// execute. Only the server writes this field.
+	// "execute". Only the server writes this field.
 	// +optional
 	ExecuteGranted bool `json:"executeGranted,omitempty"`
 	// conditions of the repository, including Ready, Reachable, Authorized, Streaming and SwapSupported.

@@ -29,10 +29,10 @@ const (
 // +genclient:nonNamespaced
 // +k8s:deepcopy-gen:interfaces=k8s.io/apimachinery/pkg/runtime.Object
 
-// ComputeContract is a request for one guest. A fulfiller (a controller such as the built-in
-// requester) claims the contract by changing the phase from Pending to Requesting, in an update
-// that is conditional on the resourceVersion. The fulfiller then finds a bidder and reports the
-// result in the status.
+// ComputeContract is a request for one guest. A controller that handles such requests, such as the
+// built-in requester, is called a fulfiller. It claims the contract by changing the phase from
+// Pending to Requesting. That update is conditional on the resourceVersion. The fulfiller then
+// finds a bidder and reports the result in the status.
 type ComputeContract struct {
 	metav1.TypeMeta `json:",inline"`
 	// Standard object's metadata.
@@ -83,8 +83,8 @@ type ComputeContractSpec struct {
 	// userData is the cloud-init data that the guest receives on first boot, at most 65536 bytes.
 	// +optional
 	UserData string `json:"userData,omitempty"`
-	// policy is the name of the policy that chooses among the bids, at most 253 bytes. If empty, the
-	// fulfiller uses its default policy.
+	// policy names the policy that chooses among the bids. The name is at most 253 bytes long. If
+	// it is empty, the fulfiller uses its default policy.
 	// +optional
 	Policy string `json:"policy,omitempty"`
 	// policyArgs are the arguments of the policy, in order: at most 64 strings,
@@ -92,8 +92,8 @@ type ComputeContractSpec struct {
 	// +optional
 	// +listType=atomic
 	PolicyArgs []string `json:"policyArgs,omitempty"`
-	// vmReadyTimeoutSec is how long the guest may take to become ready, in seconds, 1 to 86400. If
-	// omitted, the fulfiller uses its default timeout.
+	// vmReadyTimeoutSec is how many seconds the guest may take to become ready. The range is 1 to
+	// 86400. If omitted, the fulfiller uses its default timeout.
 	// +optional
 	VMReadyTimeoutSec *int32 `json:"vmReadyTimeoutSec,omitempty"`
 	// secretsRef names the Secret whose data is delivered to the guest.
@@ -106,8 +106,8 @@ type ComputeContractSpec struct {
 	// default image.
 	// +optional
 	Image string `json:"image,omitempty"`
-	// ports lists the TCP ports that the guest exposes in addition to SSH, at most 32, with unique names.
-	// Each port is reachable at the endpoint with the same name.
+	// ports lists up to 32 TCP ports that the guest exposes in addition to SSH. Their names must be
+	// unique. Each port is reachable at the endpoint with the same name.
 	// +optional
 	// +listType=map
 	// +listMapKey=name
@@ -116,8 +116,8 @@ type ComputeContractSpec struct {
 	// changed back to false.
 	// +optional
 	Release bool `json:"release,omitempty"`
-	// ttlSecondsAfterFinished is how long the object is kept after it becomes Released or Failed, in
-	// seconds, 0 to 315360000. If omitted, the object is kept until you delete it.
+	// ttlSecondsAfterFinished is how many seconds the object is kept after it becomes Released or
+	// Failed. The range is 0 to 315360000. If omitted, the object is kept until you delete it.
 	// +optional
 	TTLSecondsAfterFinished *int32 `json:"ttlSecondsAfterFinished,omitempty"`
 	// powerState is the desired power state: Running (the default) or Stopped. A stopped guest keeps its
@@ -129,14 +129,14 @@ type ComputeContractSpec struct {
 	// onPowerOff is Stop.
 	// +optional
 	RestartToken string `json:"restartToken,omitempty"`
-	// onPowerOff controls what happens when the guest powers itself off. Release (the default) ends the
-	// contract. Stop keeps the contract and the guest. A change from Stop to Release takes effect at the
-	// guest's next start or restart.
+	// onPowerOff controls what happens when the guest powers itself off. With Release (the
+	// default), the contract ends. With Stop, the contract and the guest are kept. A change from
+	// Stop to Release takes effect at the guest's next start or restart.
 	// +optional
 	OnPowerOff PowerOffPolicy `json:"onPowerOff,omitempty"`
-	// keepSeconds limits how long the host keeps the disk after the guest ends, in seconds, 0 to
-	// 2592000 (30 days). With 0, the host deletes the disk at once. If omitted, the host's own
-	// retention period applies.
+	// keepSeconds limits how long the host keeps the disk after the guest ends. The range is 0 to
+	// 2592000 seconds (30 days). With 0, the host deletes the disk at once. If omitted, the host's
+	// own retention period applies.
 	// +optional
 	KeepSeconds *int32 `json:"keepSeconds,omitempty"`
 }
@@ -214,8 +214,9 @@ type ComputeContractStatus struct {
 	// derived from that UID. Only the server writes this field, and it is immutable.
 	// +optional
 	AuthorityID string `json:"authorityID,omitempty"`
-	// keepSeconds is how long the host has promised to keep the disk after the guest ends, in seconds. It is 0
-	// if the disk is deleted at once, and absent if the host's receipt does not state a period.
+	// keepSeconds is how many seconds the host has promised to keep the disk after the guest ends.
+	// It is 0 if the disk is deleted at once, and absent if the host's receipt does not state a
+	// period.
 	// +optional
 	KeepSeconds *int32 `json:"keepSeconds,omitempty"`
 }

@@ -74,8 +74,8 @@ type ContractAttempt struct {
 	// +optional
 	// +listType=atomic
 	Bids []ConsideredBid `json:"bids,omitempty"`
-	// failedBidders lists the accounts (DIDs) that failed to fulfill the contract in this or an earlier
-	// attempt, at most 64. They are excluded from later attempts.
+	// failedBidders lists up to 64 accounts (DIDs) that failed to fulfill the contract in this
+	// attempt or an earlier one. They are excluded from later attempts.
 	// +optional
 	// +listType=atomic
 	FailedBidders []string `json:"failedBidders,omitempty"`

@@ -17,8 +17,9 @@ type ContractGuest struct {
 	// undelete --award`.
 	// +optional
 	Award string `json:"award,omitempty"`
-	// keepSeconds is how long the host has promised to keep the disk after the guest ends, in seconds. It is 0
-	// if the disk is deleted at once, and absent if the host's receipt does not state a period.
+	// keepSeconds is how many seconds the host has promised to keep the disk after the guest ends.
+	// It is 0 if the disk is deleted at once, and absent if the host's receipt does not state a
+	// period.
 	// +optional
 	KeepSeconds *int32 `json:"keepSeconds,omitempty"`
 }

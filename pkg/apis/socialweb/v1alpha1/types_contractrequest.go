@@ -16,8 +16,8 @@ type ContractRequest struct {
 	// +optional
 	UID types.UID `json:"uid,omitempty"`
 	// superseded is true if the contract was staged, removed or replaced after this request. The
-	// ComputeContract is released, and is deleted when it finishes. The contract can then be requested
-	// again.
+	// request's ComputeContract is released, and is deleted once it has finished. The contract can
+	// then be requested again.
 	// +optional
 	Superseded bool `json:"superseded,omitempty"`
 }

@@ -69,10 +69,10 @@ type InfraCollectionSpec struct {
 	// repoRef names the AtprotoRepo whose records are served. It is immutable.
 	// +required
 	RepoRef RepoReference `json:"repoRef"`
-	// execution controls whether the contracts of the records run: Follow or ObserveOnly. Defaults
-	// to Follow if the repository is writable, and to ObserveOnly otherwise. Setting Follow for a
-	// read-only repository requires the RBAC verb execute on the collection, because you pay for
-	// the guests that another account's records request.
+	// execution controls whether the server runs the contracts in the records. The value is Follow
+	// or ObserveOnly. Defaults to Follow if the repository is writable, and to ObserveOnly
+	// otherwise. To set Follow for a read-only repository, you need the RBAC verb "execute" on the
+	// collection. The reason is that another account's records then request guests at your expense.
 	// +optional
 	Execution ExecutionPolicy `json:"execution,omitempty"`
 	// maxItems limits how many records are served, 1 to 10000. The default is 1000. The Truncated
@@ -88,11 +88,11 @@ type InfraCollectionStatus struct {
 	// +optional
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
 	// executeGranted is true if spec.execution was set to Follow by a user who has the RBAC verb
-	// execute. Only the server writes this field.
+	// "execute". Only the server writes this field.
 	// +optional
 	ExecuteGranted bool `json:"executeGranted,omitempty"`
-	// items is the number of the repository's records that are served in this workspace, including records
-	// served independently of this collection.
+	// items is how many of the repository's records are served in this workspace. The number
+	// includes records that are served independently of this collection.
 	// +optional
 	Items int64 `json:"items,omitempty"`
 	// children lists the records, sorted by URI. The list is truncated to 1,000,000 bytes of JSON.
@@ -113,8 +113,9 @@ type CollectionChild struct {
 	// uri is the record's at-uri.
 	// +required
 	URI string `json:"uri"`
-	// name of the object that the collection serves for the record. If empty, the collection does not
-	// serve the record, and boundBy or conflict gives the reason.
+	// name is the name of the object that the collection serves for the record. It is empty if the
+	// collection does not serve the record. The field boundBy or the field conflict then gives the
+	// reason.
 	// +optional
 	Name string `json:"name,omitempty"`
 	// cid is the content identifier of the record that the object reflects.

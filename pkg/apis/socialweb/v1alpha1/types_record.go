@@ -36,9 +36,9 @@ type RecordBinding struct {
 	// bound.
 	// +required
 	RepoRef RepoReference `json:"repoRef"`
-	// uri is the at-uri of an existing record to follow, with a DID as its authority. If empty, the
-	// object has its own record, whose key is the object's name. This field is immutable once it is
-	// set.
+	// uri is the at-uri of an existing record that the object follows. The URI's authority must be
+	// a DID. If this field is empty, the object has its own record, and the record key is the
+	// object's name. This field is immutable once it is set.
 	// +optional
 	URI string `json:"uri,omitempty"`
 	// deletionPolicy controls what happens to the record when the object is deleted: Delete (the default)
@@ -68,12 +68,13 @@ type RecordStatus struct {
 	// written.
 	// +optional
 	Rev string `json:"rev,omitempty"`
-	// declarationHash is the hex-encoded SHA-256 hash of the canonical JSON (RFC 8785) of the declaration:
-	// the part of the record that you can edit through this API or at the PDS.
+	// declarationHash is the hex-encoded SHA-256 hash of the declaration in canonical JSON (RFC
+	// 8785). The declaration is the part of the record that you can edit through this API or at the
+	// PDS.
 	// +optional
 	DeclarationHash string `json:"declarationHash,omitempty"`
-	// direction is the direction in which the declaration was last synchronized: Created, Pushed, Pulled,
-	// or InSync once no writes are pending.
+	// direction is the direction in which the declaration was last synchronized: Created, Pushed or
+	// Pulled. It becomes InSync once no writes are pending.
 	// +optional
 	Direction SyncDirection `json:"direction,omitempty"`
 	// syncedAt is when direction last changed.

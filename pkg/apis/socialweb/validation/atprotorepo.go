@@ -89,8 +89,8 @@ func validateAtprotoRepoSpec(spec *socialweb.AtprotoRepoSpec, path *field.Path) 
 }
 
 // ValidateEventSource requires spec.jetstreamURL if spec.eventSource is Jetstream and the server
-// has no default Jetstream. The old object is nil for a create. An update that changes neither of
-// the two fields is accepted.
+// has no default Jetstream. The argument old is nil for a create request. An update that changes
+// neither of the two fields is accepted.
 func ValidateEventSource(repo, old *socialweb.AtprotoRepo, serverHasJetstream bool) field.ErrorList {
 	spec := &repo.Spec
 	if serverHasJetstream || spec.EventSource != socialweb.EventSourceJetstream || spec.JetstreamURL != "" {

@@ -66,9 +66,9 @@ func validateBindingUpdate(now, old *socialweb.RecordBinding, status *socialweb.
 	return errs
 }
 
-// validateSecrets checks spec.secrets against the contracts. The old argument is the spec before an
-// update, and is nil for a create. An edit of the record can remove a contract without changing
-// spec.secrets, so an existing entry for a removed contract remains valid.
+// validateSecrets checks spec.secrets against the contracts. The argument old is the spec before an
+// update, and is nil for a create request. An edit of the record can remove a contract without
+// changing spec.secrets. An existing entry therefore remains valid after its contract is removed.
 func validateSecrets(spec, old *socialweb.InfraSpec, path *field.Path) field.ErrorList {
 	if len(spec.Secrets) > MaxContractStatuses {
 		return field.ErrorList{field.TooMany(path, len(spec.Secrets), MaxContractStatuses)}

@@ -15,7 +15,7 @@ func ValidateComputeContractCreate(c *socialweb.ComputeContract) field.ErrorList
 }
 
 // ValidateComputeContractUpdate checks an update of a ComputeContract's metadata and spec. The
-// description of the guest is immutable, because a fulfiller may already be acting on it.
+// description of the guest is immutable, because a fulfiller may already be acting on it. The field
 // spec.release can change only from false to true.
 func ValidateComputeContractUpdate(c, old *socialweb.ComputeContract) field.ErrorList {
 	errs := apivalidation.ValidateObjectMetaUpdate(&c.ObjectMeta, &old.ObjectMeta, field.NewPath("metadata"))

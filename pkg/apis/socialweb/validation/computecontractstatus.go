@@ -84,8 +84,8 @@ func validatePhaseOrder(now, was *socialweb.ComputeContractStatus, path *field.P
 	return errs
 }
 
-// validatePhaseTimes rejects a change to a timestamp that is already set, and a timestamp for a
-// phase that has not been reached.
+// validatePhaseTimes rejects a change to a timestamp that is already set. It also rejects a
+// timestamp for a phase that has not been reached.
 func validatePhaseTimes(now, was *socialweb.ComputeContractStatus, path *field.Path) field.ErrorList {
 	rank := now.Phase.Rank()
 	var errs field.ErrorList

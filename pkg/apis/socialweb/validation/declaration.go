@@ -8,8 +8,8 @@ import (
 )
 
 // ValidateDeclaration checks the declaration of an Infra, which consists of its description and
-// contracts. It ignores Secrets and the record binding. path is the field path of the spec, and is
-// used in errors.
+// contracts. It ignores Secrets and the record binding. The argument path is the field path of the
+// spec, and is used in errors.
 func ValidateDeclaration(spec *socialweb.InfraSpec, path *field.Path) field.ErrorList {
 	errs := validateLength(spec.Description, MaxDescription, path.Child("description"))
 	contracts := path.Child("contracts")

@@ -33,7 +33,7 @@ func ValidateInfraStatusUpdate(infra, old *socialweb.Infra) field.ErrorList {
 }
 
 // validatePrivateSpec checks the spec fields that are not part of the declaration, such as Secrets
-// and the record binding. old and status are nil for a create.
+// and the record binding. The arguments old and status are nil for a create request.
 func validatePrivateSpec(spec, old *socialweb.InfraSpec, status *socialweb.RecordStatus, collection string, path *field.Path) field.ErrorList {
 	errs := validateSecrets(spec, old, path.Child("secrets"))
 	errs = append(errs, validateReplaceUnreachable(spec.ReplaceUnreachableAfterSeconds, path.Child("replaceUnreachableAfterSeconds"))...)

@@ -125,7 +125,7 @@ func TestValidateInfraCreate(t *testing.T) {
 }
 
 // TestValidateInfraUpdateChecksChangedFields checks that an update validates each changed field of
-// the spec by the same rules as a create.
+// the spec by the same rules as a create request.
 func TestValidateInfraUpdateChecksChangedFields(t *testing.T) {
 	for _, tc := range infraCases {
 		if !strings.HasPrefix(tc.path, "spec.contracts") && !strings.HasPrefix(tc.path, "spec.secrets") && tc.path != "spec.description" {

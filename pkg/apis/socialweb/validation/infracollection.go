@@ -52,8 +52,8 @@ func validateCollectionCreate(m *metav1.ObjectMeta, spec *socialweb.InfraCollect
 	return append(errs, validateCollectionSpec(spec, path)...)
 }
 
-// validateCollectionUpdate checks an update of a collection. spec.repoRef is immutable, because the
-// collection's children are records of that repository.
+// validateCollectionUpdate checks an update of a collection. The field spec.repoRef is immutable,
+// because the collection's children are records of that repository.
 func validateCollectionUpdate(m, old *metav1.ObjectMeta, spec, was *socialweb.InfraCollectionSpec) field.ErrorList {
 	errs := apivalidation.ValidateObjectMetaUpdate(m, old, field.NewPath("metadata"))
 	path := field.NewPath("spec")

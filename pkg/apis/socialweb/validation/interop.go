@@ -9,7 +9,8 @@ import (
 )
 
 // The owner of the socialweb.computer domain publishes lexicons that differ from this project's
-// lexicons. These constants are the limits that are lower in the domain owner's lexicons.
+// lexicons. Some limits are lower in the domain owner's lexicons. These constants are those lower
+// limits.
 const (
 	// OwnerMaxDescription is the maximum length of spec.description, in bytes.
 	OwnerMaxDescription = 1024

@@ -64,10 +64,10 @@ const (
 	MaxConditions = 32
 )
 
-// These limits apply to the total size. A PDS rejects a request body over 1,000,000 bytes. etcd
-// rejects a request over 1.5 MB, and one request can contain the object twice, as the view and the
-// intent. MaxDeclarationBytes and MaxStatusBytes together leave 300,000 bytes of a record for other
-// clients' fields.
+// These limits apply to the total size. A PDS rejects a request body over 1,000,000 bytes. The
+// limit for an etcd request is 1.5 MB, and one request can contain the object twice: in the view
+// and in the intent. After MaxDeclarationBytes and MaxStatusBytes, a record has 300,000 bytes left
+// for other clients' fields.
 const (
 	// MaxDeclarationBytes is the maximum combined size of description and contracts, encoded as
 	// JSON.

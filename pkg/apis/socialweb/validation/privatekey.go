@@ -8,8 +8,8 @@ import (
 )
 
 var (
-	// privateKeys matches the headers of SSH, TLS, PuTTY, PGP and age private keys, and the start
-	// of an OpenSSH private key without its header.
+	// privateKeys matches the headers of SSH, TLS, PuTTY, PGP and age private keys. It also matches
+	// the start of an OpenSSH private key that lacks its header.
 	privateKeys = regexp.MustCompile(`PRIVATEKEY(BLOCK)?--|PuTTY-User-Key-File-|AGE-SECRET-KEY-|b3BlbnNzaC1rZXktdjE`)
 	// encodedPEM matches a PEM header that is itself base64-encoded, as in cloud-init's
 	// write_files.

@@ -90,8 +90,8 @@ func validateStatusSize(contracts []socialweb.ContractStatus, path *field.Path) 
 	return validateSize(path, MaxStatusBytes, "the status", "shorten the messages", wire)
 }
 
-// validateChildrenSize limits the total size of status.children, because a list with as many
-// entries as spec.maxItems allows could exceed etcd's request limit.
+// validateChildrenSize limits the total size of status.children. Even a list within spec.maxItems
+// could exceed etcd's request limit.
 func validateChildrenSize(children []socialweb.CollectionChild, path *field.Path) field.ErrorList {
 	wire := make([]wireChild, len(children))
 	for i, c := range children {

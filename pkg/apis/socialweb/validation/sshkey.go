@@ -39,8 +39,8 @@ func hasKey(line string) bool {
 	return anyKey(line, func(string, string) bool { return true })
 }
 
-// anyKey looks in the line for an algorithm name that is followed by a key. It reports whether the
-// given function returns true for any such pair.
+// anyKey searches the line for pairs of an algorithm name and a key. It reports whether the
+// function "is" returns true for any pair.
 func anyKey(line string, is func(algorithm, key string) bool) bool {
 	words := strings.Fields(line)
 	for i := 0; i+1 < len(words); i++ {
