@@ -12,9 +12,9 @@ import (
 // Free is the price of a guest that costs nothing.
 var Free = Price{PerHour: new(big.Rat)}
 
-// TooLarge returns a description of a resource for which the guest requests more than the limit. It
-// returns "" if there is no such resource. It skips resources that the guest or the limit leaves
-// unset.
+// TooLarge compares the guest's CPU, memory and storage with the limit. It returns a message about
+// the first resource that exceeds the limit, or "" if the guest fits. A resource is skipped if it
+// is unset in either argument.
 func TooLarge(guest, limit *socialweb.MarketRfp_Size) string {
 	if guest == nil || limit == nil {
 		return ""

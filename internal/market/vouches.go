@@ -44,9 +44,9 @@ func NewVouches(n *Network, changed func()) *Vouches {
 	return &Vouches{network: n, changed: changed, added: make(chan struct{}, 1), accounts: map[string]*[]string{}}
 }
 
-// Of returns the sorted DIDs that an account has vouched for. It does not block. The first call
-// starts to track the account, and the second result is false until the account's vouches have been
-// read. During an outage, Of returns the last result.
+// Of returns the sorted DIDs that an account has vouched for. The method does not block. The first
+// call starts to track the account, and the second result is false until the account's vouches have
+// been read. During an outage, the method returns the DIDs that it read most recently.
 func (v *Vouches) Of(did string) (subjects []string, known bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

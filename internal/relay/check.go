@@ -37,10 +37,10 @@ func Check(ctx context.Context, c Config) (ssh.PublicKey, error) {
 	return hostKey, err
 }
 
-// checkForwarding forwards an unused port, and connects to that port as a requester would. The
-// connection is necessary because sshd with its default settings grants the forwarding request, but
-// listens only on the relay's loopback interface. The result is the address of this host as the
-// relay saw it.
+// checkForwarding forwards an unused port, and connects to that port as a requester would. A
+// granted forwarding request alone proves nothing. With its default settings, sshd grants the
+// request but listens only on the relay's loopback interface. The result is this host's address, as
+// seen by the relay.
 func (c *Config) checkForwarding(s *session, used []int) (netip.Addr, error) {
 	slices.Sort(used)
 	var unused []int

@@ -2,21 +2,22 @@ package relay
 
 const (
 	// fileBudget is the number of listeners and connections that one session may use on the relay.
-	// Each requires a file descriptor in one sshd process, whose usual limit is 1024. The remaining
-	// descriptors are for sshd itself, and for accepted connections that are about to be rejected.
+	// Each of them requires a file descriptor in the session's sshd process. That process is
+	// usually limited to 1024 descriptors. The remaining descriptors are for sshd itself, and for
+	// accepted connections that are about to be rejected.
 	fileBudget = 900
 	// maxGuaranteed is the number of connections that each port may always have, even if the other
 	// ports are busy.
 	maxGuaranteed = 8
-	// shareFactor limits the connections of one guest to this multiple of the connections that are
-	// still free. One guest can therefore use at most three quarters of the connections that other
-	// guests are not using.
+	// shareFactor limits one guest's share of the connections. A guest may have at most shareFactor
+	// times as many connections as are still free. It can therefore use at most three quarters of
+	// the capacity that other guests leave unused.
 	shareFactor = 3
 )
 
 // admits reports whether a forwarded port may accept another connection. Anyone on the internet can
-// open connections, so traffic to one port must not block other guests or the same guest's SSH
-// port. The caller must hold s.mu.
+// open connections. Traffic to one port must therefore never block other guests, and must never
+// block the same guest's SSH port. The caller must hold s.mu.
 func (s *session) admits(f *forward) bool {
 	ports := max(1, len(s.forwards))
 	guaranteed := min(max(fileBudget/(3*ports), 1), maxGuaranteed)

@@ -106,8 +106,9 @@ func TestTheTunnelFollowsTheRelaysName(t *testing.T) {
 	<-conns
 }
 
-// The relay's sshd can still hold a port for a lost session. Each connection to that port restarts
-// the timeout after which sshd would free the port, so the tunnel must connect at most once.
+// The relay's sshd can still hold a port for a lost session. It frees the port after a timeout, but
+// each connection to the port restarts that timeout. The tunnel must therefore connect at most
+// once.
 func TestAHeldPortIsContactedAtMostOnce(t *testing.T) {
 	for _, c := range []struct {
 		name    string

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// timeout limits the duration of the login and of each request to the relay. A connection also
-	// fails if the relay sends no data for this long.
+	// timeout limits how long the login may take, and how long each request to the relay may take.
+	// A connection also fails if the relay sends no data for this long.
 	timeout = 15 * time.Second
 	// dialTimeout is short, so that the tunnel soon starts a new attempt. Within one attempt, TCP
 	// retries less and less often, and would be slow to notice that the network is back.

@@ -38,8 +38,8 @@ type forward struct {
 	connections, rejected int
 }
 
-// handler serves a forwarded connection. The second context is canceled when the relay closes the
-// connection. Unread data may remain at that point.
+// handler serves a forwarded connection. The context named closed is canceled when the relay closes
+// the connection. The connection may still have unread data at that time.
 type handler func(ctx, closed context.Context, conn ssh.Channel, client netip.Addr)
 
 // newSession serves a connection until it is lost or ctx is canceled. The caller must close the session.
@@ -71,8 +71,8 @@ func (s *session) request(name string, payload []byte) (granted bool, err error)
 	return granted, err
 }
 
-// forwardRequest returns the payload of a request to listen at a port on all IPv4 addresses of the
-// relay (RFC 4254, section 7.1).
+// forwardRequest returns the payload of an SSH forwarding request (RFC 4254, section 7.1). The
+// request makes the relay listen on the given port on all its IPv4 addresses.
 func forwardRequest(port int) []byte {
 	return ssh.Marshal(struct {
 		Address string
@@ -144,7 +144,7 @@ func (s *session) accept(open ssh.NewChannel) {
 		}
 		closed, cancel := context.WithCancel(f.ctx)
 		// The connection counts toward the limits until the relay closes it. If the client does not
-		// read, that can happen after the handler has returned.
+		// read its data, the connection can stay open after the handler has returned.
 		var relayed sync.WaitGroup
 		relayed.Go(func() {
 			defer cancel()

@@ -22,9 +22,9 @@ const (
 	keepaliveInterval = 5 * time.Second
 	// recheckInterval is how often an open tunnel checks the relay's name and this host's public address.
 	recheckInterval = time.Minute
-	// maxBackoff limits the delay between logins. maxDialBackoff limits the delay between attempts
-	// while the relay is unreachable. Both stay within common firewall rules, which allow five
-	// connections in 30 seconds.
+	// maxBackoff limits the delay between logins, and maxDialBackoff limits the delay between
+	// attempts while the relay is unreachable. With these delays, the tunnel complies with common
+	// firewall rules, which allow five connections in 30 seconds.
 	maxBackoff, maxDialBackoff = 30 * time.Second, 8 * time.Second
 	// nudgeDelay is how long to wait for the relay to time out the old connection after this host's
 	// public address has changed.
@@ -202,16 +202,17 @@ type heldPorts struct {
 	nudged         bool
 }
 
-// explain returns the error for the refused ports, or nil if there are none.
+// The explain method returns an error for the refused ports, or nil if there are none.
 //
-// To free the ports, explain also connects to one of them. That makes the relay send data over the
-// previous SSH connection. The previous connection ends when this host answers the data with a TCP
-// reset, or when the relay's kernel gives up retransmitting.
+// To free the ports, the method also connects to one of them. The relay then sends data over the
+// previous SSH connection. That SSH connection ends when this host answers with a TCP reset, or
+// when the relay's kernel gives up retransmitting.
 //
-// explain connects only once, because each connection to a held port restarts sshd's
-// ClientAliveInterval, which would keep the previous connection alive. If this host's public
-// address has changed, the data never reaches this host, so no reset is sent. In that case, it is
-// faster to wait for sshd's timeout, and explain connects only after nudgeDelay.
+// The method connects only once. Each connection to a held port restarts sshd's
+// ClientAliveInterval, so repeated connections would keep the previous SSH connection alive.
+//
+// If this host's public address has changed, the data never reaches this host, so no reset is sent.
+// Waiting for sshd's timeout is then faster, so the method connects only after nudgeDelay.
 func (h *heldPorts) explain(ctx context.Context, taken []int) error {
 	if len(taken) == 0 {
 		h.addressChanged = false

@@ -60,7 +60,7 @@ func (a Account) Adoption(ctx context.Context, repo, rkey string, object metav1.
 			RFP:  v1alpha1.RecordReference{URI: market.URI(a.DID, rfpKey(rkey)), CID: award.Rfp.Cid},
 			Bid:  &v1alpha1.RecordReference{URI: award.Bid.Uri, CID: award.Bid.Cid},
 			Bids: []v1alpha1.ConsideredBid{{Bidder: summary.Bidder, Price: summary.Price}},
-			// The rfp has a single list for both the denied bidders and the bidders that failed
+			// The rfp has one list that combines the denied bidders and the bidders that failed
 			// earlier. Store the whole list here, so that the requester can rebuild the same rfp.
 			FailedBidders: rfp.DenyBidderDids,
 		},
@@ -75,8 +75,8 @@ func (a Account) Adoption(ctx context.Context, repo, rkey string, object metav1.
 	return c, nil
 }
 
-// freeAuthority returns the ID of the SSH authority that the guest of an award trusts. It fails if a
-// ComputeContract still uses that guest's disk.
+// freeAuthority returns the ID of an SSH authority. This is the authority that the award's guest
+// trusts. The function fails if a ComputeContract still uses the guest's disk.
 func freeAuthority(award string, origin *socialweb.MarketRfp, existing []v1alpha1.ComputeContract) (types.UID, error) {
 	authority, _ := ParseKey(authorizedkey.Principal(origin.AuthorizedKey))
 	if authority == "" {

@@ -33,8 +33,8 @@ const (
 	OutcomeFailed = "failed"
 )
 
-// staleAfter is the age at which a heartbeat is reported as stale. Heartbeats are written daily. A
-// bidder announces that it will end a guest after three and a half days without a heartbeat.
+// staleAfter is the age at which a heartbeat is reported as stale. Heartbeats are written daily.
+// After three and a half days without a heartbeat, a bidder announces that it will end the guest.
 const staleAfter = 48 * time.Hour
 
 // Award summarizes an award record.
@@ -135,8 +135,8 @@ type Guest struct {
 // orphans. The orphans stay rented.
 const AnnotationLeaveOrphans = "infra.socialweb.computer/leave-orphans"
 
-// Abandoned reports whether no installation sends heartbeats for the guest any more. The host will
-// eventually delete such a guest.
+// Abandoned reports whether all installations have stopped sending heartbeats for the guest. The
+// host will eventually delete such a guest.
 func (g Guest) Abandoned(now time.Time) bool { return !g.Ours && now.Sub(g.Heartbeat) > staleAfter }
 
 // responsible reports whether this installation sends the heartbeat for an award.
@@ -218,20 +218,20 @@ func (a Account) Release(ctx context.Context, rkey, reason string, now time.Time
 	}
 	award.Release = &socialweb.MarketAward_Release{At: now.UTC().Format(time.RFC3339), Reason: &reason, Outcome: new(OutcomeEnded)}
 	if award.Subject != nil && award.Subject.Record != nil {
-		// The contract may have been requested again, with the new request on hold because of this
-		// orphan. Setting the award's revision to the current time makes the outcome "ended" apply
-		// to that request too. Otherwise, releasing the orphan would cause a new guest to be
-		// rented.
+		// The user may have requested the contract again, and that request may be on hold because
+		// of this orphan. Releasing the orphan must not cause the request to rent a new guest. So
+		// set the award's revision to the current time. The outcome "ended" then also applies to
+		// the new request.
 		award.Subject.Rev = new(syntax.NewTIDFromTime(now, 0).String())
 	}
 	_, err = market.Put(ctx, a.Records, a.DID, AwardKey(rkey), award, cid)
 	return err
 }
 
-// AwardLost reports whether one of the contracts has a running guest whose award is missing from
-// the repository. Awards are not deleted while their guests run, so a missing award indicates that
-// the repository was rolled back. An award also counts as lost if its subject differs from the
-// contract's subject; see [RewrittenRev].
+// AwardLost reports whether the repository has lost the award of any running guest in contracts.
+// Awards are not deleted while their guests run, so a missing award indicates that the repository
+// was rolled back. An award also counts as lost if its subject differs from the contract's subject;
+// see [RewrittenRev].
 func (a Account) AwardLost(ctx context.Context, contracts []v1alpha1.ComputeContract) (bool, error) {
 	for i := range contracts {
 		status := &contracts[i].Status
@@ -253,9 +253,8 @@ func (a Account) AwardLost(ctx context.Context, contracts []v1alpha1.ComputeCont
 }
 
 // Unwitnessed reports whether a rollback of the deployment's record could go unnoticed. A rollback
-// is normally detected because it also removes a guest's award. Unwitnessed returns true if the
-// contracts have unreleased guests, but the rollback would remove none of their awards. See
-// [Witnesses].
+// is normally detected because it also removes a guest's award. Unwitnessed returns true if there
+// are unreleased guests and a rollback would leave all their awards in place. See [Witnesses].
 func Unwitnessed(contracts []v1alpha1.ComputeContract, record string, requestedSince map[string]string) bool {
 	guests := false
 	for i := range contracts {

@@ -23,8 +23,8 @@ const ExternalHolder = "external"
 var (
 	// ClaimKey is the key of the executor claim.
 	ClaimKey = atproto.Key{Collection: lexicons.MarketExecutor, RKey: "self"}
-	// IndexKey is the key of the index record. The authors of the lexicons have their own software,
-	// which lists the deployments that it runs in this record.
+	// IndexKey is the key of the index record. The authors of the lexicons have their own software
+	// for running deployments. That software lists its deployments in the index record.
 	IndexKey = atproto.Key{Collection: lexicons.Infra, RKey: "self"}
 )
 
@@ -69,9 +69,9 @@ func (a Account) writeClaim(ctx context.Context, claim v1alpha1.ExecutorClaim, c
 	return err
 }
 
-// Executor returns the claim that is in effect. If the account has an index record, other software
-// runs the account's deployments and counts as the executor, unless an installation has explicitly
-// taken over the account.
+// Executor returns the executor claim that is in effect. An index record means that other software
+// runs the account's deployments. That software counts as the executor unless an installation has
+// explicitly taken over the account.
 func (a Account) Executor(ctx context.Context) (v1alpha1.ExecutorClaim, error) {
 	claim, _, err := a.readClaim(ctx)
 	if err != nil {
@@ -91,8 +91,9 @@ func (a Account) withIndex(ctx context.Context, claim v1alpha1.ExecutorClaim) (v
 	return claim, err
 }
 
-// claim returns the account's executor, and claims the account if it has none. If another
-// installation already runs guests, the claim is written in that installation's name.
+// claim returns the account's executor claim. If the account has no executor, the method writes a
+// new claim. If another installation already runs guests, the new claim names that installation as
+// the executor.
 func (a Account) claim(ctx context.Context, checkIndex bool) (v1alpha1.ExecutorClaim, error) {
 	claim, cid, err := a.readClaim(ctx)
 	if err == nil && (checkIndex || claim.Holder == "") {
@@ -114,9 +115,9 @@ func (a Account) claim(ctx context.Context, checkIndex bool) (v1alpha1.ExecutorC
 	return claim, err
 }
 
-// incumbent returns the installation that already runs guests for the account. It looks only at
-// live awards, and skips those that need no executor claim. If this installation holds one of the
-// remaining awards, or if no award remains, incumbent returns this installation.
+// incumbent returns the installation that already runs guests for the account. It considers only
+// live awards that need an executor claim. It returns this installation if there is no such award,
+// or if this installation holds one of them.
 func (a Account) incumbent(awards []Award) string {
 	holder := a.Holder
 	for _, award := range awards {
@@ -131,8 +132,8 @@ func (a Account) incumbent(awards []Award) string {
 	return holder
 }
 
-// NeedsClaim reports whether only the executor of the account may request a guest for subject.
-// Private deployments and followed repositories need no claim.
+// NeedsClaim reports whether an installation must be the account's executor to request a guest for
+// the given subject. Private deployments and followed repositories need no executor claim.
 func NeedsClaim(subject *v1alpha1.AwardSubject, did string) bool {
 	return subject != nil && strings.HasPrefix(subject.Record, "at://"+did+"/")
 }
@@ -172,9 +173,9 @@ func Reverted(current, seen v1alpha1.ExecutorClaim) bool {
 	return current.Generation < seen.Generation && current.TakenOverAt <= seen.TakenOverAt
 }
 
-// Reassert restores the claim that this installation held before the repository was rolled back. It
-// does nothing if another installation has taken over the account in the meantime. The write is
-// also a new commit, which raises the repository's revision again after the rollback.
+// Reassert restores this installation's executor claim after a rollback of the repository. It does
+// nothing if another installation has taken over the account in the meantime. Writing the claim
+// also creates a commit, so the repository's revision increases again.
 func (a Account) Reassert(ctx context.Context, seen v1alpha1.ExecutorClaim) error {
 	current, cid, err := a.readClaim(ctx)
 	if err != nil || current != seen && !Reverted(current, seen) {

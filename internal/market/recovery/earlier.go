@@ -20,8 +20,9 @@ import (
 // the checks that must pass before a guest is requested.
 const AnnotationChecks = "infra.socialweb.computer/checks"
 
-// Values in AnnotationChecks. OutcomeEnded and OutcomeFailed are also valid. They prevent the
-// request if the contract's latest guest belonged to another installation and finished with that
+// These constants are values for AnnotationChecks. The annotation can also contain OutcomeEnded and
+// OutcomeFailed. Each of those two checks applies if the contract's latest guest belonged to
+// another installation. The check prevents the request if that guest finished with the named
 // outcome.
 const (
 	// CheckOrphans prevents the request if a record has the same name as the private deployment,

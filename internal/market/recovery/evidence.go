@@ -22,8 +22,8 @@ type Query struct {
 	// Claim confirms the executor claim at the PDS, and takes the claim if it is free.
 	Claim bool `json:"claim,omitempty"`
 	// Sync makes the server ingest the repository before it answers. The requester sets Sync before
-	// it writes a lost award again. The missing award is how the server detects that the repository
-	// was rolled back, so the server must look first.
+	// it rewrites a lost award. The server detects a rollback by noticing that an award is missing,
+	// so it must read the repository before the rewrite.
 	Sync bool `json:"sync,omitempty"`
 	// Record and Contract select awards by their subject. An empty Contract selects all
 	// contracts of the record.
@@ -49,8 +49,8 @@ type Evidence struct {
 	// Awards are the selected awards, oldest first. They include every award that may be unknown to
 	// the store. They may omit awards that this installation wrote recently.
 	Awards []Award `json:"awards,omitempty"`
-	// Preexisting lists the keys of the awards that may have been written before the API server
-	// started. If the store was restored from a backup, these awards may be newer than the store's
+	// Preexisting lists the keys of the awards that may be older than the API server's process. If
+	// the store was restored from a backup, these awards may be newer than the store's
 	// ComputeContracts.
 	Preexisting []string `json:"preexisting,omitempty"`
 	// RecordInUse is true if Query.Record exists and has a guest or a finished contract.
@@ -125,9 +125,9 @@ func (x *Index) Evidence(ctx context.Context, a Account, state RepoState, q Quer
 	return evidence, nil
 }
 
-// confirm reads the executor claim, and acquires the claim if nobody holds it. Until the claim
-// exists, callers are serialized, because even a failed compare-and-swap counts against the PDS's
-// write limit.
+// confirm reads the executor claim, and acquires the claim if nobody holds it. Concurrent calls run
+// one at a time until the claim exists. The reason is that even a failed compare-and-swap counts
+// against the PDS's write limit.
 func (x *Index) confirm(ctx context.Context, a Account, state RepoState) (v1alpha1.ExecutorClaim, error) {
 	x.mu.Lock()
 	if x.claim.Holder == "" {
@@ -161,9 +161,9 @@ func (x *Index) list(ctx context.Context, a Account, epoch int64, claim v1alpha1
 	return x.awards, x.preexisting, nil
 }
 
-// PrivateContract returns the digest that identifies a private deployment's contract in an award. A
-// digest is used because the names must not be published. For a restored deployment, pass the UID
-// of the original deployment.
+// PrivateContract returns a digest of a private deployment's UID and a contract's name. An award
+// identifies the contract by this digest, because the names must not be published. For a restored
+// deployment, pass the UID of the original deployment.
 func PrivateContract(deployment types.UID, contract string) string {
 	digest := sha256.Sum256([]byte(string(deployment) + "/" + contract))
 	return hex.EncodeToString(digest[:16])

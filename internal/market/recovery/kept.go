@@ -45,8 +45,8 @@ const (
 	// unconfirmedFor is how long a disk stays in the list after its guest was released, if the host
 	// has not confirmed the release.
 	unconfirmedFor = 7 * 24 * time.Hour
-	// maxReceiptReads is the maximum number of receipts that are read from one host individually.
-	// If more are needed, the host's whole collection is listed instead.
+	// maxReceiptReads limits how many of one host's receipts are read with individual requests. If
+	// more receipts are needed, the host's whole collection is listed instead.
 	maxReceiptReads = 20
 	// maxConcurrentHosts limits how many hosts are read at once.
 	maxConcurrentHosts = 8
@@ -72,8 +72,9 @@ type KeptDisk struct {
 	hostKeys []string
 }
 
-// KeptDisks lists the account's disks that are kept or may be kept, newest first. contracts are the workspace's
-// ComputeContracts. If award is not empty, the result contains only the disk of that award, in any state.
+// KeptDisks lists the account's disks that are kept or may be kept, newest first. The argument
+// contracts lists the workspace's ComputeContracts. If the argument award is not empty, the result
+// contains only that award's disk, whatever the disk's state.
 func (a Account) KeptDisks(ctx context.Context, hosts Hosts, contracts []v1alpha1.ComputeContract, award string, now time.Time) ([]KeptDisk, error) {
 	disks, err := a.disks(ctx)
 	if err != nil {

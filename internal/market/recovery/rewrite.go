@@ -28,11 +28,13 @@ func SameSubject(a, b *v1alpha1.AwardSubject) bool {
 }
 
 // Witnesses reports whether an award with the given subject can reveal a rollback of the
-// deployment's record. It can if the award was written after the record began to request the
-// contract. A rollback that removes the request from the record must then remove the award too. If
-// the guest was requested before its deployment was last published, the award is older than the
-// request in the record, and the result is false. requestedSince is the deployment's
-// status.requestedSince.
+// deployment's record. The award can do so if it is newer than the contract's request in the
+// record. Any rollback that removes the request then removes the award too.
+//
+// The award is older than the request if the guest was requested first and the deployment was
+// published afterwards. In that case, the result is false.
+//
+// The argument requestedSince is the deployment's status.requestedSince.
 func Witnesses(subject *v1alpha1.AwardSubject, record string, requestedSince map[string]string) bool {
 	return subject != nil && subject.Record == record && subject.Rev >= requestedSince[subject.Contract]
 }

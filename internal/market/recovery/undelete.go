@@ -52,9 +52,9 @@ func (a Account) KeptDisk(ctx context.Context, hosts Hosts, contracts []v1alpha1
 // parameter repo is the name of the AtprotoRepo, and the parameter existing lists the workspace's
 // ComputeContracts.
 //
-// The status already contains an attempt, so that no fulfiller can claim the ComputeContract as a
-// request for a new disk. As with an adoption, the ComputeContract contains no user data and no
-// Secret.
+// The status already contains an attempt. Otherwise a controller could claim the ComputeContract
+// and treat it as a request for a new disk. As with an adoption, the ComputeContract contains no
+// user data and no Secret.
 func (a Account) Undeletion(repo string, disk *KeptDisk, object metav1.ObjectMeta, existing []v1alpha1.ComputeContract, now time.Time) (*v1alpha1.ComputeContract, error) {
 	authority, err := freeAuthority(disk.Key, disk.origin, existing)
 	if err != nil {
@@ -87,8 +87,8 @@ func (a Account) Undeletion(repo string, disk *KeptDisk, object metav1.ObjectMet
 }
 
 // Undeleting reports whether a ComputeContract requests a kept disk and has not accepted a guest
-// yet. In that state, the ComputeContract behaves like a new request, although its SSH authority is
-// inherited as in an adoption.
+// yet. In that state, the ComputeContract behaves like a new request. However, it inherits its SSH
+// authority, as an adopted ComputeContract does.
 func Undeleting(s *v1alpha1.ComputeContractStatus) bool {
 	return s.Receipt == nil && s.Attempt != nil && s.Attempt.Undelete != nil && len(s.Attempt.Undelete.SSHHostKeys) > 0
 }

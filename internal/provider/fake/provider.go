@@ -35,9 +35,9 @@ type Call struct {
 // Provider keeps its guests in memory. The zero value is ready to use. Do not change its fields
 // after the first use.
 type Provider struct {
-	// Before and After are optional hooks. Before runs before each call. If it returns an error,
-	// the call fails and changes nothing. After runs once the call has taken effect, and its error
-	// is added to the call's result.
+	// Before and After are optional hooks. The Before hook runs ahead of each call. If it returns
+	// an error, the call fails and changes nothing. The After hook runs once the call has taken
+	// effect, and its error is added to the call's result.
 	Before, After func(ctx context.Context, o Call) error
 	// Observing is an optional hook that runs at the start of Observe and Kept. If the hook returns
 	// an error, the method returns that error.

@@ -28,9 +28,9 @@ func (p *Provider) Apply(ctx context.Context, d *provider.Deployment, plan *prov
 	return o.end(ctx, o.apply(ctx))
 }
 
-// An undeleted guest gets StopOnPowerOff as a precaution. dropPrecaution clears that field in the
-// ledger if the new plan does not set it. If the guest may already have powered itself off, the
-// field stays set, so that the power-off does not end the guest.
+// dropPrecaution clears StopOnPowerOff in the ledger of an undeleted guest, unless the new plan
+// sets that field. An undelete sets the field as a precaution. The field also stays set if the
+// guest may already have powered itself off. Otherwise that power-off would end the guest.
 func (p *Provider) dropPrecaution(ctx context.Context, l *ledger, plan *provider.Plan) error {
 	if !l.DropsPrecaution(plan) {
 		return nil
@@ -106,9 +106,9 @@ func (p *Provider) Delete(ctx context.Context, r provider.Ref, token int64) erro
 	})
 }
 
-// endGuests deletes the guests of a deployment. Before it deletes anything, it calls the given
-// function, which stores in the ledger whether to keep a disk. It skips that function if an earlier
-// call has already begun the deletion.
+// endGuests deletes the guests of a deployment. It first calls the function decide, which chooses
+// whether to keep a disk and records the choice in the ledger. If an earlier provider call has
+// already begun the deletion, decide is not called.
 func (p *Provider) endGuests(ctx context.Context, r provider.Ref, token int64, decide func(*ledger) error) error {
 	o, err := p.admit(ctx, r, token, func(l *ledger) error {
 		if l.Deleting {
@@ -127,9 +127,9 @@ func (p *Provider) endGuests(ctx context.Context, r provider.Ref, token int64, d
 	return o.end(ctx, o.deleteAll(ctx))
 }
 
-// deleteAll deletes all objects of the guests, and then the root ConfigMaps that own them. If a
-// stale provider call creates an object later, that object names a deleted root as its owner, so
-// the cluster garbage collects it.
+// deleteAll deletes all objects of the guests, and then deletes the root ConfigMaps that own them.
+// A stale provider call may still create an object afterwards. The owner of that object is a
+// deleted root, so the cluster's garbage collector removes the object.
 func (o *operation) deleteAll(ctx context.Context) error {
 	if disk := o.ledger.Entry(o.config.Clock.Now()); disk != nil {
 		if err := o.keepDisk(ctx, disk); err != nil {

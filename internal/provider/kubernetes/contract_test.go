@@ -39,8 +39,8 @@ func (w *world) guestObjects() (guests, others []string) {
 	return guests, others
 }
 
-// disks returns one string for each PersistentVolumeClaim, made of the claim's UID and the guest's
-// host key. Including the key lets tests detect that the Secret with the host key was lost or left
+// disks returns one string for each PersistentVolumeClaim. The string consists of the claim's UID
+// and the guest's host key. The key lets tests detect that the guest's Secret was lost or left
 // behind.
 func (w *world) disks() []string {
 	w.Helper()

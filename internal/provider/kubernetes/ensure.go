@@ -15,9 +15,9 @@ import (
 // defaultStorage is the disk size of a guest that does not request storage.
 var defaultStorage = resource.MustParse("10Gi")
 
-// ensure creates the missing objects of a guest and starts it, unless it has powered itself off.
-// The Service is created after the disk, so a Service without a disk means that the disk was lost.
-// A lost disk is not recreated.
+// ensure creates the missing objects of a guest. It also starts the guest, unless the guest has
+// powered itself off. The Service is created after the disk, so a Service without a disk means that
+// the disk was lost. A lost disk is not recreated.
 func (o *operation) ensure(ctx context.Context, s *observedObjects, name string) error {
 	start, service := o.starts[name], s.services[name]
 	if (service != nil || o.ledger.KeptDisk != "") && lost(s.claims[name]) {

@@ -138,8 +138,9 @@ func deletes(w *world, p *Provider, r provider.Ref, token int64) error {
 	return p.Delete(w.Context(), r, token)
 }
 
-// pause blocks the stale call before its nth request, until the newer call has finished. It returns
-// the objects that exist after the newer call, or nil if the stale call never reaches that request.
+// pause blocks the stale call before its nth request, and lets it continue when the newer call has
+// finished. The result is the set of objects that exist after the newer call. It is nil if the
+// stale call makes fewer than n requests.
 func (c *fencingCase) pause(w *world, r provider.Ref, n int) map[string]bool {
 	w.Helper()
 	if c.before > 0 {
@@ -177,9 +178,9 @@ func (c *fencingCase) pause(w *world, r provider.Ref, n int) map[string]bool {
 	return objects
 }
 
-// The test pauses a controller before each of its requests in turn, while another controller takes
-// over and makes a different change. When the first controller resumes, it must not change
-// anything.
+// The test pauses a controller before one of its requests, and repeats this for every request.
+// During the pause, another controller takes over and makes a different change. When the first
+// controller resumes, it must not change anything.
 func TestPausedControllerChangesNothingAfterTakeover(t *testing.T) {
 	t.Parallel()
 	shared := newWorld(t)

@@ -219,8 +219,8 @@ func TestDroppedGuest(t *testing.T) {
 	}
 }
 
-// TestUsersAndRuntime checks that root in a guest is unprivileged on the node unless HostUsers is
-// set, and that pods use the configured runtime class.
+// TestUsersAndRuntime checks that a guest's root user has no privileges on the node unless
+// HostUsers is set. It also checks that pods use the configured runtime class.
 func TestUsersAndRuntime(t *testing.T) {
 	t.Parallel()
 	for what, config := range map[string]Config{"user namespace": {}, "host users": {HostUsers: true}, "runtime class": {RuntimeClass: "other"}} {

@@ -95,9 +95,9 @@ func (o *operation) detach(ctx context.Context, claim *corev1.PersistentVolumeCl
 // Undelete implements provider.Keeper.
 func (p *Provider) Undelete(ctx context.Context, d *provider.Deployment, token int64) error {
 	for {
-		// Read the claim before this call passes the fencing check. The later patch succeeds only
-		// if the claim is still at that version, so a newer call can make the patch fail by
-		// changing the claim. See fenceUndelete.
+		// Read the claim before this call passes the fencing check. This call later patches the
+		// claim, on the condition that the claim has not changed since the read. A newer call can
+		// therefore make the patch fail by changing the claim. See fenceUndelete.
 		var kept *keptClaim
 		o, err := p.admit(ctx, d.Ref, token, func(l *ledger) (err error) {
 			kept, err = p.beginUndelete(ctx, l, d)
@@ -179,8 +179,8 @@ func (p *Provider) inherit(ctx context.Context, l *ledger, s *observedObjects, d
 
 // fenceUndelete stops an unfinished Undelete call from assigning a kept claim. It changes the
 // claim's resourceVersion, so that the conditional patch of that call fails. Otherwise the call
-// could make a deleted root ConfigMap the claim's owner, and the cluster would garbage collect the
-// disk.
+// could assign the claim to a deleted root ConfigMap, and the cluster's garbage collector would
+// delete the disk.
 func (p *Provider) fenceUndelete(ctx context.Context, l *ledger) error {
 	for {
 		kept, err := p.findKept(ctx, l.Workspace, l.KeptDisk)

@@ -62,9 +62,10 @@ func TestAnUndeletedGuestHasItsFiles(t *testing.T) {
 	}
 }
 
-// The test pauses a provider call before each of its requests in turn. During the pause, newer
-// calls delete the guest and keep its disk, and in some cases undelete the disk into another
-// deployment. When the paused call resumes, it must harm neither the claim nor the claim's Secret.
+// The test pauses a provider call before one of its requests, and repeats this for every request.
+// During the pause, newer calls delete the guest and keep its disk. In some cases, they also
+// undelete the disk into another deployment. When the paused call resumes, it must harm neither the
+// claim nor the claim's Secret.
 func TestAStaleCallNeverHarmsAKeptDisk(t *testing.T) {
 	t.Parallel()
 	for _, call := range []string{"Apply", "Keep", "Undelete"} {

@@ -34,9 +34,8 @@ type keptClaim struct {
 	disk provider.KeptDisk
 }
 
-// encodeEntry returns the value of annotationKept. The disk's plan can be too large for an
-// annotation if it has many long SSH keys. In that case, the plan is stored in the anchor ConfigMap
-// instead.
+// encodeEntry returns the value of annotationKept. A disk's plan with many long SSH keys can be too
+// large for an annotation. Such a plan is stored in the anchor ConfigMap instead.
 func (o *operation) encodeEntry(ctx context.Context, disk *provider.KeptDisk) (string, error) {
 	content, err := json.Marshal(disk)
 	if err != nil || len(content) <= maxEntry {

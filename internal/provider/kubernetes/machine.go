@@ -18,8 +18,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// These are the serial numbers by which a machine finds its disks, and the device to which the
-// machine writes its console output.
+// A machine finds its disks by these serial numbers, and writes its console output to this device.
 const (
 	seedSerial  = "infra-seed"
 	agentSerial = "infra-guest"
@@ -35,8 +34,9 @@ const machineGraceSeconds = 30
 // machineUser is the user ID with which KubeVirt runs machines. This user can read a containerDisk.
 const machineUser = 107
 
-// diskMaker returns the pod that writes a machine's image to its disk. The pod requests the same
-// resources as the machine, because the disk may be bound to the node that runs the pod.
+// diskMaker returns the pod that writes a machine's image to its disk. The disk may become bound to
+// the pod's node, so the machine must fit on that node. The pod therefore requests the same
+// resources as the machine.
 func (p *Provider) diskMaker(meta metav1.ObjectMeta, s *start) *corev1.Pod {
 	security := restricted(machineUser)
 	pod, size := p.podWithAgent(meta, s, security), diskSize(s.guest)
@@ -98,9 +98,9 @@ func (p *Provider) machine(meta metav1.ObjectMeta, s *start) *kubevirt.VirtualMa
 	return m
 }
 
-// macAddress returns a MAC address that is the same at each start. KubeVirt would assign a new
-// address to each instance, but cloud-init configures the network only once and may identify the
-// interface by its address.
+// macAddress returns a MAC address that is the same at each start. By default, KubeVirt assigns a
+// new address to each instance. That could break the network, because cloud-init configures it only
+// once and may identify the interface by its address.
 func macAddress(name string) string {
 	sum := sha256.Sum256([]byte(name))
 	sum[0] = 2 // locally administered
@@ -108,8 +108,8 @@ func macAddress(name string) string {
 }
 
 // userData returns the cloud-config that installs the agent in a cloud image. KubeVirt stops a
-// machine by pressing its virtual power button. The cloud-config makes that button halt the machine
-// instead of powering it off, so a power-off always comes from the guest itself.
+// machine by pressing its virtual power button. With this cloud-config, the button only halts the
+// machine and does not power it off. A power-off therefore always comes from the guest itself.
 func userData(g *provider.PlannedGuest) []byte {
 	install := []string{
 		"mount -o ro /dev/disk/by-id/virtio-" + seedSerial + " /run/infra-seed",

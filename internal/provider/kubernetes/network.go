@@ -91,9 +91,9 @@ func tenantID(r provider.Ref) string {
 	return hex.EncodeToString(sum[:16])
 }
 
-// tenantPolicy lets the guests of one tenant reach each other. The general policy would block that
-// traffic, because the cluster translates a guest's public endpoint to a private address before it
-// applies policies.
+// tenantPolicy lets the guests of one tenant reach each other. The general policy alone would block
+// that traffic, even to a guest's public endpoint. The cluster translates the endpoint to a private
+// address before it applies policies.
 func (p *Provider) tenantPolicy(r provider.Ref) *networkingv1.NetworkPolicy {
 	guests := metav1.LabelSelector{MatchLabels: map[string]string{labelTenant: tenantID(r)}}
 	return &networkingv1.NetworkPolicy{

@@ -38,8 +38,8 @@ var (
 	machines = kubevirt.SchemeGroupVersion.WithResource("virtualmachineinstances")
 )
 
-// anchorName returns the name of a deployment's anchor ConfigMap. The name contains a hash, so it
-// is a valid name for any kind of object even if the workspace and the identity are long.
+// anchorName returns the name of a deployment's anchor ConfigMap. The workspace and the identity
+// can be long, so the name uses a hash. The result is a valid name for any kind of object.
 func anchorName(r provider.Ref) string {
 	sum := sha256.Sum256([]byte(r.Workspace + "/" + r.Identity))
 	return "infra-" + hex.EncodeToString(sum[:8])
@@ -103,9 +103,9 @@ func (p *Provider) listObjects(ctx context.Context, l *ledger) (*observedObjects
 	}
 	for i := range podList.Items {
 		pod := &podList.Items[i]
-		// KubeVirt manages the launcher pods. If a launcher's machine no longer exists, the
-		// launcher is treated as an ordinary pod, because it must be deleted before another machine
-		// starts.
+		// Launcher pods are normally left to KubeVirt. A launcher whose machine no longer exists
+		// must be deleted before another machine starts. Such a launcher is therefore treated as an
+		// ordinary pod.
 		if owner := rootOf(pod); s.hasMachine(owner) {
 			s.launchers[owner] = pod
 		} else {

@@ -218,8 +218,8 @@ func TestPoweredOff(t *testing.T) {
 	}
 }
 
-// A machine stops while a provider call is in progress. The call must not restart the machine,
-// because the console has not been read yet to find out whether the guest powered itself off.
+// A machine stops while a provider call is in progress. The call must not restart the machine. Only
+// the console shows whether the guest powered itself off, and the console has not been read yet.
 func TestMachineThatStopsDuringACallIsKept(t *testing.T) {
 	p, err := newProvider(t, nil)
 	if err != nil {

@@ -23,11 +23,11 @@ type operation struct {
 }
 
 // admit checks the fencing token and starts an operation. If the token is lower than the ledger's
-// token, the caller has lost its lease, and admit changes nothing. The callback begin records the
-// intended change in the ledger.
+// token, the caller has lost its lease, and admit changes nothing. The function in the argument
+// begin records the intended change in the ledger.
 //
-// Unless the deployment is being deleted, admit creates a new root ConfigMap if there is none or if
-// the anchor is marked as busy.
+// The operation gets a new root ConfigMap if no root exists or if the anchor is marked as busy. No
+// root is created while the deployment is being deleted.
 func (p *Provider) admit(ctx context.Context, r provider.Ref, token int64, begin func(*ledger) error) (*operation, error) {
 	for {
 		anchor, l, err := p.read(ctx, r)
@@ -61,10 +61,10 @@ func (p *Provider) admit(ctx context.Context, r provider.Ref, token int64, begin
 	}
 }
 
-// end finishes an operation. If the operation succeeded, end clears Busy in the ledger. If it
-// failed, Busy stays set, because a request to the cluster may still be in flight. If another
-// provider call has started in the meantime, end returns ErrStaleToken instead of the operation's
-// error.
+// The end method finishes an operation. If the operation succeeded, the method clears Busy in the
+// ledger. If the operation failed, Busy stays set, because a request to the cluster may still be in
+// flight. If another provider call has started in the meantime, the result is ErrStaleToken instead
+// of the operation's error.
 func (o *operation) end(ctx context.Context, failed error) error {
 	if failed != nil {
 		if err := o.checkCurrent(ctx); errors.Is(err, provider.ErrStaleToken) {

@@ -44,8 +44,8 @@ type Config struct {
 	// HostUsers runs guests without a user namespace. It is meant for nodes that do not support
 	// user namespaces. Root in a guest is then also root on the node, but lacks most capabilities.
 	HostUsers bool
-	// Restricted makes pods comply with the restricted level of the Pod Security Standards. Root is
-	// then the only user in a guest. Restricted cannot be combined with HostUsers.
+	// Restricted makes pods comply with the "restricted" level of the Pod Security Standards. A
+	// guest then has only one user, root. This option cannot be combined with HostUsers.
 	Restricted bool
 	// RuntimeClass is the runtime class of the guests' pods. If it is empty, they use the cluster's
 	// default runtime.

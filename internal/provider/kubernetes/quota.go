@@ -104,9 +104,9 @@ func (l claimLimit) usage(claim *corev1.PersistentVolumeClaim) int64 {
 	return l.amount(claim)
 }
 
-// claimLimits returns the limits that apply to a new claim. refusal is the message with which the
-// cluster rejected the claim. If the claim uses the cluster's default storage class, only that
-// message reveals the name of the class.
+// claimLimits returns the limits that apply to a new claim. The argument refusal is the cluster's
+// error message for the rejected claim. If the claim uses the cluster's default storage class, only
+// that message reveals the name of the class.
 func claimLimits(quotas []corev1.ResourceQuota, claim *corev1.PersistentVolumeClaim, refusal string) []claimLimit {
 	var limits []claimLimit
 	for i := range quotas {
@@ -131,8 +131,8 @@ func claimLimits(quotas []corev1.ResourceQuota, claim *corev1.PersistentVolumeCl
 	return limits
 }
 
-// chooseVictims returns the kept disks to evict so that a new claim fits. If no eviction achieves that, it
-// returns no disks and false.
+// chooseVictims selects the kept disks that must be evicted to make room for a new claim. If
+// evictions cannot make enough room, it returns no disks and false.
 func chooseVictims(limits []claimLimit, claim *corev1.PersistentVolumeClaim, existing []corev1.PersistentVolumeClaim, kept []provider.KeptDisk) ([]provider.KeptDisk, bool) {
 	byKey, excess := map[string]*corev1.PersistentVolumeClaim{}, make([]int64, len(limits))
 	for i, l := range limits {

@@ -13,8 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// annotationShort is set on a guest's Pod or VirtualMachineInstance. It counts the consecutive
-// earlier runs that exited soon after they started.
+// annotationShort is set on a guest's Pod or VirtualMachineInstance. It counts how many times in a
+// row the guest has exited soon after starting.
 const annotationShort = "hosting.socialweb.computer/short-starts"
 
 // annotationBoot is set on a guest's Pod or VirtualMachineInstance. It contains the ledger's boot
@@ -119,8 +119,8 @@ func machineRun(m *kubevirt.VirtualMachineInstance, launcher *corev1.Pod) *run {
 	return r
 }
 
-// failure returns the reason that KubeVirt cannot run a machine, for example that the cluster
-// rejects its pod. It returns "" if there is no such failure.
+// failure returns the reason why KubeVirt cannot run a machine. For example, the cluster may have
+// rejected the machine's pod. The result is "" if there is no such failure.
 func failure(m *kubevirt.VirtualMachineInstance) string {
 	for i := range m.Status.Conditions {
 		if c := &m.Status.Conditions[i]; c.Type == kubevirt.VirtualMachineInstanceSynchronized && c.Status == corev1.ConditionFalse {

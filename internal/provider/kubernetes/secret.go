@@ -43,8 +43,9 @@ const (
 const secretStore = "kubernetes"
 
 // ensureSecret creates or updates the Secret that contains a guest's cloud-init seed. The host key
-// never changes. An existing seed is normally kept if its fingerprint is up to date. If rewrite is
-// true, the seed is written anyway, because another version of this software may have generated it.
+// never changes. An existing seed is normally kept if its fingerprint is up to date. If the
+// argument rewrite is true, the seed is written anyway. This replaces a seed that another version
+// of this software may have generated.
 func (o *operation) ensureSecret(ctx context.Context, existing *metav1.PartialObjectMetadata, meta metav1.ObjectMeta, s *start, rewrite bool) error {
 	data := map[string][]byte{metaDataKey: s.metaData}
 	if isMachine(&meta) {

@@ -20,9 +20,10 @@ type start struct {
 	boot        int64
 }
 
-// plan computes the desired run of each guest. The fingerprint omits the image, the storage and the
-// ports, because changing them does not require a restart. The image and the storage affect only
-// the disk, and the ports affect only the Service.
+// The plan method computes how each guest should run, including a fingerprint of its configuration.
+// The fingerprint omits the image, the storage and the ports, because changing them does not
+// require a restart. The image and the storage affect only the disk, and the ports affect only the
+// Service.
 func (o *operation) plan() error {
 	o.starts = map[string]*start{}
 	for i := range o.ledger.Plan.Guests {

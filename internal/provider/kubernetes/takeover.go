@@ -10,9 +10,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// takeOver transfers the objects of earlier, unfinished provider calls to this call's root
-// ConfigMap, and deletes the earlier roots. The earlier calls may still be running, but they cannot
-// change anything after takeOver returns.
+// takeOver takes ownership of the objects that unfinished provider calls left behind. It transfers
+// the objects to this call's root ConfigMap, and then deletes the earlier roots. The earlier calls
+// may still be running, but they cannot change anything after takeOver returns.
 func (o *operation) takeOver(ctx context.Context) error {
 	last := len(o.ledger.Roots) - 1
 	if last == 0 {

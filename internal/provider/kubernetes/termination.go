@@ -45,12 +45,12 @@ func poweredOff(m *kubevirt.VirtualMachineInstance, launcher *corev1.Pod) bool {
 		launcher != nil && launcher.DeletionTimestamp == nil && launcher.Status.Phase == corev1.PodSucceeded
 }
 
-// writeEnds finds the machines that have powered themselves off, and stores the termination status
-// of each on the machine's claim. The claim is used because the instance and its console log may be
-// deleted long before the guest is.
+// writeEnds finds the machines that have powered themselves off. It stores each machine's
+// termination status on that machine's claim. The claim is used because the instance and its
+// console log may be deleted long before the guest is deleted.
 //
-// Ending a guest can delete its disk, so writeEnds also requires that the agent reported the
-// power-off on the console. The agent of a killed machine reports nothing.
+// Ending a guest can delete its disk, so a power-off counts only if the agent reported it on the
+// console. The agent of a killed machine reports nothing.
 func (o *operation) writeEnds(ctx context.Context) error {
 	if !o.ledger.Machines {
 		return nil
@@ -108,8 +108,8 @@ func (o *operation) endOnConsole(ctx context.Context, launcher string) (*guest.E
 }
 
 // lastEnd returns the last termination status in the console output. The agent writes a status
-// whenever it stops, including for a reboot, and writes its host key whenever it starts. A status
-// that is followed by a host key is therefore ignored.
+// whenever it stops, even for a reboot. It writes its host key whenever it starts. If a host key
+// follows a status, the machine has started again, so that status is ignored.
 func lastEnd(console []byte) *guest.End {
 	var last *guest.End
 	for line := range bytes.Lines(console) {

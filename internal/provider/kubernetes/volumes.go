@@ -28,8 +28,8 @@ var systemDirs = []string{"bin", "etc", "home", "lib", "lib64", "opt", "root", "
 // agentMount makes the agent available in a guest's containers.
 var agentMount = corev1.VolumeMount{Name: agentVolume, MountPath: agentDir, ReadOnly: true}
 
-// volumes returns a guest's seed and Secret volumes, and the mounts of all its volumes. name is the
-// name of the guest's objects.
+// volumes returns the volumes for a guest's seed and Secrets. The second result contains the mounts
+// for all of the guest's volumes. The argument name is the name of the guest's objects.
 func volumes(name string, g *provider.PlannedGuest) ([]corev1.Volume, []corev1.VolumeMount) {
 	more := []corev1.Volume{{Name: seedVolume, VolumeSource: secret(name)}}
 	mounts := []corev1.VolumeMount{agentMount, {Name: seedVolume, MountPath: seedDir, ReadOnly: true}}

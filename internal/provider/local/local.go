@@ -22,8 +22,8 @@ const Name = "local"
 // Image is the only supported image. It consists of the host's own programs.
 const Image = "host"
 
-// New creates the provider. Only the accounts (DIDs) in tenants may run guests, because a guest can reach every
-// service that listens on this host.
+// New creates the provider. The argument tenants lists the accounts (DIDs) that may run guests.
+// Other accounts are refused, because a guest can reach every service that listens on this host.
 func New(c supervisor.Config, tenants ...string) (*supervisor.Provider, error) {
 	if c.Agent == "" {
 		return nil, errors.New("local provider: the infra-guest binary is required")

@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	// keepFailure is how long the cache keeps returning the error of a failed download before it
-	// retries the download. The period is long enough for every deployment that waits for the image
-	// to be reconciled and receive the error.
+	// keepFailure is how long the cache remembers a failed download before it retries. Until then,
+	// the cache returns the download's error. The period is long enough to reconcile all waiting
+	// deployments, so that each of them receives the error.
 	keepFailure = 15 * time.Second
 	// keepUnused is how long an image stays in the cache after the last guest that used it was
 	// deleted.
@@ -33,8 +33,8 @@ const (
 	partialPrefix = ".new-"
 )
 
-// cache downloads images in the background, and deletes the images that no guest uses any more. The
-// modification time of an image file records when the cache last saw a guest use it.
+// cache downloads images in the background, and deletes the images that no guest uses any more. An
+// image file's modification time records when the image was last known to be in use.
 type cache struct {
 	dir string
 	// guestDirs returns the directories of all guests.
@@ -61,8 +61,8 @@ func newCache(dir string, guestDirs func() ([]string, error)) *cache {
 // path returns where an image is stored.
 func (c *cache) path(i *image) string { return filepath.Join(c.dir, i.digest+".qcow2") }
 
-// ensure returns nil if the image is in the cache. Otherwise it starts a download and returns a
-// provider.PendingError, or returns why the last download failed.
+// ensure returns nil if the image is in the cache. If a download has failed recently, it returns
+// that download's error. Otherwise it starts a download and returns a provider.PendingError.
 func (c *cache) ensure(i *image) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -118,8 +118,8 @@ func (c *cache) run(ctx context.Context) {
 	c.running.Wait()
 }
 
-// expire deletes abandoned downloads, and old images that no disk depends on. It deletes nothing if
-// it cannot read a guest's disk.
+// expire deletes abandoned downloads. It also deletes old images if no disk depends on them. It
+// deletes nothing if it cannot read a guest's disk.
 func (c *cache) expire(now time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

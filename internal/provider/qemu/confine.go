@@ -20,10 +20,10 @@ const (
 	ReasonOutdated   = "RestartRequired"
 )
 
-// stopTimeout and emulatedStopTimeout limit how long a machine may take to shut down, with and
-// without KVM. After the timeout, infra-vm kills QEMU, so infra-vm always exits within exitTimeout.
-// The timeouts are long because the guest's systemd waits 90 seconds for a hanging service, and
-// then still has to unmount the disks.
+// These timeouts limit how long a machine may take to shut down. The limit is stopTimeout with KVM,
+// and emulatedStopTimeout without KVM. When the limit is reached, infra-vm kills QEMU, so infra-vm
+// always exits within exitTimeout. The limits are long because the guest's systemd waits 90 seconds
+// for a hanging service, and then still has to unmount the disks.
 const (
 	stopTimeout         = 2 * time.Minute
 	emulatedStopTimeout = 3 * time.Minute
@@ -80,10 +80,10 @@ func (h *host) warning() *provider.Warning {
 	return &provider.Warning{Reason: reason, Message: strings.Join(problems, "; ")}
 }
 
-// scope returns a command prefix that runs a program in a new systemd scope without forking. The
-// scope is a cgroup outside the controller's unit, so a restart of that unit does not affect the
-// machine. When the host shuts down, systemd sends SIGTERM to the scope before the host's disks are
-// unmounted.
+// scope returns a prefix for a command line. The prefix runs the program in a new systemd scope,
+// and does not fork. The scope is a cgroup outside the controller's unit, so restarting that unit
+// does not affect the machine. When the host shuts down, systemd sends SIGTERM to the scope before
+// the host's disks are unmounted.
 func scope(name string, cpus int, memory int64) []string {
 	// QEMU, its translation cache and the network's buffers require memory and CPU time of their own.
 	const overhead = 768 << 20

@@ -25,9 +25,9 @@ ip address flush dev enp0s2
 ifup --interfaces /tmp/eni/etc/network/interfaces.d/50-cloud-init* enp0s2
 `
 
-// inScope starts a fake infra-vm from a fake controller unit, stops that unit, and prints the
-// cgroup limits of the surviving process. The script /tmp/controller contains the provider's
-// command.
+// inScope is a script in which a fake controller unit starts a fake infra-vm. The script then stops
+// the unit, and prints the cgroup limits of the surviving process. The unit runs /tmp/controller,
+// which contains the provider's command.
 const inScope = `set -e
 cat > /tmp/vm <<'END'
 trap 'echo machine received SIGTERM > /dev/kmsg; exit' TERM

@@ -38,9 +38,9 @@ type denyList struct {
 	denied vm.Denied
 }
 
-// newDenyList returns a deny list that starts with the addresses in the file from the provider's
-// previous run. The old addresses are used because the network may still be down, so the current
-// addresses may not be discoverable yet.
+// newDenyList returns a deny list. The list initially contains the addresses that the provider
+// saved during its previous run. They are needed because the network may still be down, which
+// prevents the discovery of the current addresses.
 func newDenyList(dir string, c *Config) *denyList {
 	l := &denyList{dir: dir, advertised: c.Advertised, public: c.PublicAddress, lookup: net.DefaultResolver.LookupNetIP}
 	var previous vm.Denied

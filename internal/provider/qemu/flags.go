@@ -58,8 +58,8 @@ func ParseDeny(destinations []string) ([]netip.Prefix, error) {
 	return out, nil
 }
 
-// Dialer returns a function that connects to a guest's port on behalf of a remote client, so that the guest
-// sees the client's address. firstUID is Config.FirstUID.
+// Dialer returns a function that connects to a guest's port on behalf of a remote client. The guest
+// sees the client's address as the source. The argument firstUID is Config.FirstUID.
 func Dialer(firstUID int) func(ctx context.Context, address string, client netip.Addr) (net.Conn, error) {
 	return func(ctx context.Context, address string, client netip.Addr) (net.Conn, error) {
 		return vm.DialFor(ctx, address, client, firstUID)

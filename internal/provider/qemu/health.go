@@ -101,9 +101,9 @@ type availability struct {
 	// next is the time of the next attempt, and delay is the current backoff.
 	next  time.Time
 	delay time.Duration
-	// The probing field is true while a probe is running. downloadFailed is true if the last error
-	// came from a download. A successful probe does not clear such an error, because a probe reads
-	// only the first byte of the image.
+	// The probing field is true while a probe is running. The downloadFailed field is true if the
+	// last error came from a download. A successful probe does not clear such an error, because a
+	// probe reads only the first byte of the image.
 	probing, downloadFailed bool
 }
 
@@ -130,9 +130,9 @@ func (c *cache) availabilityOf(i *image) *availability {
 	return c.sources[i.key()]
 }
 
-// available returns the error of the last attempt to reach an image, and starts another attempt in
-// the background if one is due. The attempt downloads the image only if a guest has already
-// requested that image.
+// The available method returns the error from the last attempt to reach an image. If another
+// attempt is due, the method starts it in the background. That attempt downloads the image only if
+// a guest has already requested the image.
 func (c *cache) available(i *image) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

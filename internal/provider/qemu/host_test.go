@@ -121,8 +121,8 @@ func must(t *testing.T, err error) {
 func stopped(g *provider.Guest) bool { return g.Phase == v1alpha1.GuestLost && g.Down }
 
 // The test runs two machines on one host. They must run as different users, and must reach each
-// other only on published ports. They must also keep running when the controller restarts, shut
-// down cleanly when the host does, and be killed if they hang.
+// other only on published ports. They must keep running when the controller restarts. When the host
+// shuts down, they must shut down cleanly. A machine that hangs must be killed.
 func TestMachinesShareAHost(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Fatal("this test switches users: run it as root")

@@ -11,7 +11,7 @@ import (
 )
 
 // maxExcerpt is the maximum length of a console excerpt. The excerpt must fit in a receipt's
-// reason, and in the requester's message that quotes the reason.
+// reason. The requester quotes that reason in a message, so the excerpt must fit there too.
 const maxExcerpt = 600
 
 // outdated is the warning for a machine that has been running since before an upgrade.

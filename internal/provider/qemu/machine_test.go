@@ -28,9 +28,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// TestMachine checks that a machine runs user data, serves its ports, keeps its disk when the
-// provider restarts, and stays off after it powers itself off. It can reach its host only if Reach
-// allows that.
+// TestMachine checks that a machine runs user data, serves its ports, and keeps its disk when the
+// provider restarts. The machine must stay off after it powers itself off. It must be able to reach
+// its host only if Reach allows that.
 func TestMachine(t *testing.T) {
 	key, dir, w := testguest.NewKey(t), t.TempDir(), workload(t)
 	w.Name, w.Ports = "main", []v1alpha1.WorkloadPort{{Name: "http", Port: 8080}}

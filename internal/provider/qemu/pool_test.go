@@ -38,8 +38,8 @@ func fill(t *testing.T, p *supervisor.Provider, pool *provider.Pool) {
 }
 
 // checkHandOver takes a guest from a pool, configures it and restarts it. The parameters serve and
-// identity are scripts. The first must start a web server on port 8080. The second must print the
-// same output before and after the restart.
+// identity are scripts. The serve script must start a web server on port 8080. The identity script
+// must print the same output before and after the restart.
 func checkHandOver(t *testing.T, w v1alpha1.Workload, serve, identity string) {
 	t.Helper()
 	dir := t.TempDir()

@@ -48,12 +48,13 @@ type Config struct {
 	// Deny lists the networks that guests must not connect to. It takes precedence over Reach, and also applies to
 	// guests that are already running.
 	Deny []netip.Prefix
-	// Advertised is the host name or address at which clients reach the guests, such as that of a
-	// router or a relay. A guest that connects to this address can reach only the published ports
-	// of guests. Advertised may be empty.
+	// Advertised is the host name or address at which clients reach the guests. For example, it can
+	// belong to a router or a relay. A guest that connects to this address can reach only the
+	// published ports of guests. Advertised may be empty.
 	Advertised string
-	// PublicAddress, if set, returns the host's address on the internet, or the zero value while
-	// the address is unknown. Guests cannot connect to that address. The function must not block.
+	// PublicAddress is an optional function that returns the host's address on the internet. Guests
+	// cannot connect to that address. The function returns the zero value while the address is
+	// unknown, and it must not block.
 	PublicAddress func() netip.Addr
 	// NestedVirtualization exposes the CPU's virtualization extensions to machines. A change takes
 	// effect when a machine next starts.

@@ -117,8 +117,9 @@ func (p *Provider) run(at deploymentDir, g *guest, desc *Guest) error {
 			return err
 		}
 	}
-	// The guest reads the seed only when it starts. The guest is stopped before the seed is
-	// written, so that a crash of the controller cannot leave it running with an old seed.
+	// The guest reads the seed only when it starts, so stop the guest before writing the seed. In
+	// the opposite order, a crash of the controller could leave the guest running with the old
+	// seed.
 	if running != nil && len(files) > 0 {
 		if err := running.end(p.stopTimeout()); err != nil {
 			return err

@@ -70,8 +70,9 @@ func (s *storedLedger) UnmarshalJSON(data []byte) error {
 	return json.Unmarshal(bytes.Trim(data, "[]"), s.ledger)
 }
 
-// admit checks the fencing token of a provider call and returns the ledger. A caller whose token is lower than the
-// ledger's has lost its lease and must not change anything. The caller must hold the lock.
+// admit checks the fencing token of a provider call and returns the ledger. If the token is lower
+// than the ledger's token, the caller has lost its lease and must not change anything. The caller
+// must hold the lock.
 func (at deploymentDir) admit(r provider.Ref, token int64) (*provider.Ledger, error) {
 	l, err := at.ledger()
 	switch {

@@ -45,8 +45,8 @@ func exists(path string) (bool, error) {
 }
 
 // GuestDirs returns the directories of all guests and kept disks in a provider's directory. It
-// fails if that directory contains neither deployments nor pools, because such a directory may be
-// the mount point of a volume that is not mounted.
+// fails if that directory contains neither deployments nor pools. Such a directory may be the empty
+// mount point of a missing volume.
 func GuestDirs(dir string) ([]string, error) {
 	// A disk can move to or from the kept disks while the guests are being listed. The kept disks
 	// are therefore listed both before and after the guests.
@@ -60,8 +60,8 @@ func GuestDirs(dir string) ([]string, error) {
 }
 
 func activeGuestDirs(dir string) ([]string, error) {
-	// Pools are listed before deployments, so that a guest that moves from a pool to a deployment
-	// in the meantime is listed at least once.
+	// A guest can move from a pool to a deployment during this call. Pools are listed first, so
+	// that such a guest is listed at least once.
 	pooled, poolErr := guestDirsIn(filepath.Join(dir, poolsDir))
 	if poolErr != nil && !errors.Is(poolErr, fs.ErrNotExist) {
 		return nil, poolErr
@@ -82,9 +82,10 @@ func guestDirsIn(root string) ([]string, error) {
 	return dirsBelow(root, "", "", "guests") // workspaces, identities and guests
 }
 
-// dirsBelow returns the directories that are len(levels) levels below root. If an element of levels
-// is not empty, dirsBelow enters the subdirectory with that name before it lists that level. The
-// subdirectory may be missing.
+// dirsBelow walks down from root and returns the directories at the last level. Each element of
+// levels describes one step, which lists the subdirectories of the directories found so far. If the
+// element is not empty, the step first enters the subdirectory with that name. It is not an error
+// if that subdirectory is missing.
 func dirsBelow(root string, levels ...string) ([]string, error) {
 	dirs := []string{root}
 	for _, below := range levels {

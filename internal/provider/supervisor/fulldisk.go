@@ -11,10 +11,10 @@ import (
 // isFull reports whether an error means that the host's disk is full.
 func isFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
-// recordDeletion writes a ledger in which the deployment is marked as deleted. If the host's disk
-// is full, it first removes the guests' disks to free space. The guests' record files remain. If
-// the controller crashes before the ledger is written, those files stop the next Apply call from
-// creating new disks.
+// recordDeletion writes a ledger that marks the deployment as deleted. If the host's file system is
+// full, recordDeletion first removes the guests' disks to free space. It keeps each guest's record
+// file, because the controller may crash before the ledger is written. The record files then stop
+// the next Apply call from creating new disks.
 func (at deploymentDir) recordDeletion(l *provider.Ledger) error {
 	err := at.write(l)
 	if !isFull(err) {

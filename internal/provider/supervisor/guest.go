@@ -22,8 +22,8 @@ type guest struct {
 	dir    string // the guest's disk
 	step   func(string)
 	record record
-	// inside is true while the guest's record and log are inside the guest's directory instead of
-	// next to that directory. That is the case for a guest in a pool.
+	// The inside field is true while the guest is in a pool. The guest's record and log are then
+	// inside the guest's directory. Otherwise they are next to that directory.
 	inside bool
 }
 

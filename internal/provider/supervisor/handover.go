@@ -99,8 +99,8 @@ func (g *guest) moveRecordOut() error {
 }
 
 // completeHandOver gives an identity to a guest that came from a pool. If the running guest does
-// not accept the identity, completeHandOver stops the guest, so that the guest restarts with the
-// new seed.
+// not accept the identity, completeHandOver stops the guest. The guest then restarts with the new
+// seed.
 func (p *Provider) completeHandOver(ctx context.Context, g *guest, desc *Guest) error {
 	files, err := g.changedSeed(p.kind, desc)
 	if err != nil {
@@ -128,8 +128,8 @@ func (p *Provider) completeHandOver(ctx context.Context, g *guest, desc *Guest) 
 }
 
 const (
-	// refillPause is how long the pools wait after a hand-over before they start another guest, so
-	// that the new guest's boot does not slow down the requester's first login.
+	// refillPause is how long the pools wait after a hand-over before they start another guest.
+	// Without the pause, booting that guest would slow down the requester's first login.
 	refillPause = 15 * time.Second
 	// maxRefillPause limits how long consecutive hand-overs can extend that pause.
 	maxRefillPause = time.Minute

@@ -113,8 +113,9 @@ func (p *Provider) checkProblem(ctx context.Context) *provider.Problem {
 	return problem
 }
 
-// checkStart returns an error if a guest's process would fail immediately. The caller can then skip
-// the start and report the real cause, without increasing the guest's restart backoff.
+// checkStart returns an error if a guest's process would fail immediately. The caller can then
+// report the real cause instead of starting the process. This also avoids increasing the guest's
+// restart backoff.
 func (p *Provider) checkStart() error {
 	if space, err := p.config.space(p.config.Dir); err == nil && space.Usable() < 0 {
 		return p.diskProblem(syscall.ENOSPC)

@@ -54,9 +54,9 @@ func (at deploymentDir) keepable(l *provider.Ledger) (*guest, error) {
 	return g, nil
 }
 
-// keepDisk writes the decision to keep a disk to the ledger, stops the guest and moves the guest's
-// disk. If the host's file system is full, keepDisk evicts other kept disks. It deletes the guest's
-// disk only if no other kept disks remain.
+// keepDisk keeps the disk of a deleted guest. It records that decision in the ledger, stops the
+// guest and moves the disk. If the host's file system is full, keepDisk evicts other kept disks. It
+// deletes the guest's disk only if no other kept disks remain.
 func (p *Provider) keepDisk(ctx context.Context, at deploymentDir, l *provider.Ledger) error {
 	for {
 		err := p.moveToKept(ctx, at, l)

@@ -21,9 +21,9 @@ const (
 	// keptDir has a subdirectory for each workspace. That subdirectory contains the workspace's
 	// kept disks, each named after its ID.
 	keptDir = "kept"
-	// keptFile is the file in a kept disk's directory that describes the disk. This file is called
-	// the disk's entry. Removing the file marks the disk as deleted, in one step that requires no
-	// free space. A disk's directory without this file is therefore garbage.
+	// keptFile describes a kept disk and is stored in the disk's directory. This file is called the
+	// disk's entry. Removing the file marks the disk as deleted. The removal is a single step and
+	// requires no free space. A disk's directory without this file is therefore garbage.
 	keptFile = "kept.json"
 )
 
@@ -111,9 +111,9 @@ func disksOf(entries []*cachedEntry) []provider.KeptDisk {
 	return disks
 }
 
-// listKept returns the kept disks, and separately the directories that have no keptFile. It skips a
-// disk whose keptFile is unreadable, so that the disk is never deleted and the other disks are
-// still listed.
+// listKept returns the kept disks. Its second result lists the directories that have no keptFile.
+// If a disk's keptFile is unreadable, the disk appears in neither result. Such a disk is therefore
+// never deleted, and the other disks are still listed.
 func (p *Provider) listKept(ctx context.Context) (entries []*cachedEntry, garbage []string, err error) {
 	dirs, err := keptDirs(p.config.Dir)
 	if err := errors.Join(err, p.checkVolume()); err != nil {

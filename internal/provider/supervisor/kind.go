@@ -23,11 +23,12 @@ type Kind interface {
 	// arguments must include --dir followed by the guest's directory, because the provider finds
 	// the process by those two arguments.
 	//
-	// The process keeps the disk and the agent's reports in that directory. The reports are the public host key
-	// and, once the guest has powered itself off, state/end.json as defined by package guest.
+	// The process stores the disk and the agent's reports in that directory. One report is the
+	// public host key. The other report is state/end.json, which is written when the guest powers
+	// itself off. Package guest defines that file.
 	Command(g *Guest) []string
-	// OwnPorts reports whether guests have their own ports, each of which requires a host port. Otherwise the
-	// guests share the host's network.
+	// OwnPorts reports whether each guest has its own network ports. If so, each of those ports
+	// requires a port on the host. Otherwise the guests share the host's network.
 	OwnPorts() bool
 }
 

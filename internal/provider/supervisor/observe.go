@@ -36,9 +36,9 @@ func (p *Provider) Observe(ctx context.Context, r provider.Ref) (*provider.Obser
 		}
 		o.Guests = append(o.Guests, *g)
 	}
-	// Since this call read the ledger, another controller may have written a stop request to the
-	// ledger and stopped a guest. The guest would then wrongly appear to have ended by powering
-	// itself off, so check that the ledger is unchanged.
+	// Check that the ledger has not changed since this call read it. In the meantime, another
+	// controller may have recorded a stop request and stopped a guest. With the old ledger, that
+	// stop would look like a power-off that ended the guest.
 	if slices.ContainsFunc(o.Guests, func(g provider.Guest) bool { return g.Phase == v1alpha1.GuestEnded }) {
 		if now, err := at.ledger(); err != nil || now == nil || now.Fingerprint != l.Fingerprint || now.Boot != l.Boot {
 			return nil, errors.Join(errors.New("the ledger changed while the guests were observed"), err)

@@ -48,8 +48,8 @@ func (p *Provider) stopTimeout() time.Duration {
 type Warmer interface {
 	// Ready reports whether the pooled guest that runs in the given directory has finished booting.
 	Ready(dir string) bool
-	// HandOver makes a running guest from a pool behave as if it had started with the files of g.
-	// The guest's directory has already moved to g.Dir. The call can be repeated. If the call
-	// fails, the guest is restarted.
+	// HandOver reconfigures a running guest from a pool. Afterwards, the guest behaves as if it had
+	// started with the files for g. The guest's directory has already moved to g.Dir. The call can
+	// be repeated. If the call fails, the guest is restarted.
 	HandOver(ctx context.Context, g *Guest) error
 }

@@ -158,8 +158,8 @@ func (p *Provider) pooledGuests(at deploymentDir) (ready, others []*guest, err e
 	return ready, others, nil
 }
 
-// upToDate reports whether the start of a pooled guest was completed, and the guest's seed files
-// match the provider's current settings.
+// upToDate reports whether a pooled guest was fully started and has current seed files. The files
+// are current if they match the provider's settings.
 func (p *Provider) upToDate(g *guest) bool {
 	if g.record.Pooled == nil || g.record.Process == nil {
 		return false
@@ -168,8 +168,8 @@ func (p *Provider) upToDate(g *guest) bool {
 	return err == nil && len(changed) == 0
 }
 
-// mayStillBoot reports whether to keep a pooled guest that is not ready. A guest that has exited is
-// kept until the duration provider.Steady has passed since its start. Otherwise the pool would boot
+// mayStillBoot reports whether to keep a pooled guest that is not ready. If the guest has exited,
+// it is kept until its start is at least provider.Steady in the past. Otherwise the pool would boot
 // a broken image in a tight loop.
 func (p *Provider) mayStillBoot(g *guest) bool {
 	age := p.config.Clock.Since(g.record.StartedAt)

@@ -34,9 +34,9 @@ func ClaimedPorts(dir string) ([]int, error) {
 	return ports, nil
 }
 
-// PortOwner identifies the guest that has claimed a port in a provider's directory, or returns ""
-// if the port is free. All ports of a guest have the same owner, except the SSH port of a guest
-// that came from a pool.
+// PortOwner identifies the guest that has claimed a port. The argument dir is the provider's
+// directory. The result is "" if the port is free. All ports of a guest have the same owner, with
+// one exception: the SSH port of a guest that came from a pool.
 func PortOwner(dir string, port int) string {
 	owner, _ := os.Readlink(filepath.Join(dir, "ports", strconv.Itoa(port))) // the port may have been freed
 	if i := strings.LastIndexByte(owner, '#'); i > strings.LastIndexByte(owner, '/') {
@@ -93,9 +93,9 @@ func (r *record) setPort(name string, port int) {
 	r.Ports[name] = port
 }
 
-// choosePort allocates a port to an owner. For the same owner, the search always begins at the same
-// port. If a controller claimed a port and crashed before it wrote the port to the guest's record,
-// the next search therefore finds that port again.
+// choosePort allocates a port to an owner. For a given owner, the search always begins at the same
+// port. A controller may claim a port and crash before it saves the port in the guest's record. The
+// next search then finds that port again.
 func (p *Provider) choosePort(ctx context.Context, owner string) (int, error) {
 	first, n := p.config.Ports[0], p.config.Ports[1]-p.config.Ports[0]
 	h := fnv.New32a()
@@ -140,8 +140,8 @@ func (p *Provider) freePort(port int) error {
 }
 
 // freePortsOf frees the ports of the guest in dir, or of all guests below dir. It checks each
-// port's owner, because after an interrupted removal, a port in a guest's record can already belong
-// to another guest.
+// port's owner instead of trusting the guest's record. After an interrupted removal, the record can
+// list a port that already belongs to another guest.
 func (p *Provider) freePortsOf(dir string) error {
 	ports, err := ClaimedPorts(p.config.Dir)
 	if err != nil {

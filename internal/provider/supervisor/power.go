@@ -37,10 +37,10 @@ func (g *guest) powerOff(grace time.Duration) error {
 	return g.stop(grace)
 }
 
-// beginBoot stops the process of the previous boot, and discards that boot's power-off report. The
-// new boot counter is written to the guest's record last. If the controller crashes before that,
-// the record still shows the previous boot, so the old report is not mistaken for a report of the
-// new boot.
+// beginBoot stops the process of the previous boot, and discards that boot's power-off report. As
+// its last step, it writes the new boot counter to the guest's record. If the controller crashes
+// earlier, the record still shows the previous boot. The old report therefore cannot be mistaken
+// for a report of the new boot.
 func (g *guest) beginBoot(boot int64, grace time.Duration) error {
 	if err := g.stop(grace); err != nil {
 		return err
@@ -73,10 +73,12 @@ func keepsPoweredOff(l *provider.Ledger) bool {
 	return phase == v1alpha1.GuestStopped
 }
 
-// consumePowerOff moves the power-off report of a Stopped guest from the state directory to the
-// guest's record. This protects the guest after a downgrade: a version of this program without
-// power states would treat the report as the guest's end, and would delete the disk. The guest's
-// state does not change, so no fencing token is required.
+// consumePowerOff removes a Stopped guest's power-off report from the state directory, and saves
+// the report in the guest's record. This protects the guest after a downgrade. An older version of
+// this program has no power states. If it found the report, it would end the guest and delete the
+// disk.
+//
+// The guest's state does not change, so no fencing token is required.
 func (at deploymentDir) consumePowerOff(ctx context.Context, name string) error {
 	unlock, err := lockFile(ctx, filepath.Join(at.dir, "lock"))
 	if err != nil {

@@ -16,9 +16,9 @@ import (
 
 // recordPlan writes a plan to the ledger.
 //
-// If guests share the host's network, recordPlan refuses a plan that adds a port that is already
-// taken. The guest could not listen on that port, and its endpoint would lead to another program.
-// The ledgers record which deployment uses each port, so a stopped guest keeps its ports.
+// If guests share the host's network, a plan must not add a port that is already taken. The guest
+// could not listen on that port, and its endpoint would lead to another program. Such a plan is
+// refused. The ledgers record which deployment uses each port, so a stopped guest keeps its ports.
 func (p *Provider) recordPlan(ctx context.Context, at deploymentDir, l *provider.Ledger, generation int64, plan *provider.Plan) error {
 	if added := addedPorts(appliedPlan(l), plan); len(added) > 0 && !p.kind.OwnPorts() {
 		unlock, err := lockFile(ctx, filepath.Join(p.config.Dir, "ports.lock"))
@@ -58,8 +58,8 @@ func declaredPorts(plan *provider.Plan) map[int32]int {
 	return ports
 }
 
-// addedPorts returns the ports that are declared by more guests in the new plan than in the
-// previous plan. The value for each port is the number of guests that declare it in the new plan.
+// addedPorts counts, for each port, how many guests declare it in the next plan. The result
+// includes only the ports whose count is higher than in the last plan.
 func addedPorts(last, next *provider.Plan) map[int32]int {
 	ports := declaredPorts(next)
 	for port, n := range declaredPorts(last) {

@@ -16,8 +16,8 @@ const (
 	// spaceInterval is how often the free space is checked once a disk has been kept.
 	spaceInterval = 500 * time.Millisecond
 	// Kept disks must leave a twentieth of the file system free. That reserve is capped at
-	// maxFreeBytes and maxFreeInodes. Both caps exceed what several guests can write between two
-	// checks of the free space.
+	// maxFreeBytes and maxFreeInodes. Both caps are large enough that several guests cannot use up
+	// the reserve between two checks.
 	freeFraction  = 20
 	maxFreeBytes  = 1 << 30
 	maxFreeInodes = 1000
@@ -43,8 +43,8 @@ func shortage(dir string) (int64, error) {
 	return missing, nil
 }
 
-// keptChanged triggers a measurement of the kept disks, and makes the provider watch the free space
-// until the provider is closed.
+// keptChanged triggers a measurement of the kept disks. It also starts the monitoring of free
+// space, which continues until the provider is closed.
 func (p *Provider) keptChanged() {
 	p.kept.untidy.Store(true)
 	p.kept.watch.Do(func() {

@@ -25,9 +25,9 @@ type Config struct {
 	Agent string
 	// Address is the address at which guests listen and clients reach them. It defaults to 127.0.0.1.
 	Address string
-	// Ports is the range of host ports to allocate to guests, such as for SSH. It includes the first value and
-	// excludes the second. It defaults to 31000 through 32767, which operating systems do not assign as ephemeral
-	// ports.
+	// Ports is the range of host ports to allocate to guests, for example for SSH. The range
+	// includes the first value and excludes the second. The default is 31000 through 32767, because
+	// operating systems do not use those ports as ephemeral ports.
 	Ports [2]int
 	// ReservePort, if set, is called for each newly allocated port. By that time, [ClaimedPorts]
 	// already lists the port. If ReservePort returns false, another port is chosen.

@@ -12,13 +12,13 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// volumePollInterval is how often the provider checks whether a volume has been mounted on the
-// provider's directory, while that directory is empty.
+// volumePollInterval is how often the provider checks its directory while the directory is empty.
+// The check detects that a volume has been mounted there.
 const volumePollInterval = time.Second
 
 // checkVolume returns ErrStorageUnavailable if the deployments have disappeared from the directory.
-// The provider never removes a ledger, so they can disappear only if the volume was unmounted or
-// moved.
+// The provider never removes a ledger, so deployments can disappear only if the volume was
+// unmounted or moved.
 func (p *Provider) checkVolume() error {
 	populated := p.populated.Load()
 	found, err := exists(filepath.Join(p.config.Dir, "deployments"))

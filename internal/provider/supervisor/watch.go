@@ -32,10 +32,10 @@ type watch struct {
 	reportChanged bool
 }
 
-// follow starts to monitor a guest's process unless it is already monitored, and reports whether
-// the guest responds. If the guest has not responded yet, follow probes it directly instead of
-// waiting for the monitor. Otherwise, two controllers could detect the first response at different
-// times and report conflicting states.
+// follow reports whether a guest responds. It also starts to monitor the guest's process, if
+// necessary. If the guest has not responded yet, follow probes it directly instead of waiting for
+// the monitor. Otherwise, two controllers could detect the first response at different times and
+// report conflicting states.
 func (p *Provider) follow(ctx context.Context, at deploymentDir, g *guest, running process) bool {
 	if p.hasResponded(g, running, false) {
 		return true
@@ -77,9 +77,8 @@ func (p *Provider) follow(ctx context.Context, at deploymentDir, g *guest, runni
 	return hasResponded
 }
 
-// hasResponded reports whether a monitored guest is known to have responded to an SSH probe. The
-// caller passes true as the last argument if the guest has just responded, and hasResponded
-// remembers that.
+// hasResponded reports whether a monitored guest has answered an SSH probe. The argument now is
+// true if the guest has just answered. The method remembers that answer for later calls.
 func (p *Provider) hasResponded(g *guest, running process, now bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

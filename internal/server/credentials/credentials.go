@@ -48,8 +48,8 @@ type Credentials struct {
 	OAuth string
 }
 
-// Provider looks up credentials. Expect frequent calls: callers do not cache the result, so that
-// they notice a changed password.
+// Provider looks up credentials. An implementation must expect frequent calls. Callers do not cache
+// the result, because they need to notice a changed password.
 type Provider interface {
 	// Get returns the named credentials of a workspace. It returns ErrNotFound if they do not
 	// exist, and ErrUnavailable if the lookup fails.

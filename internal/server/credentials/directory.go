@@ -61,9 +61,9 @@ func readFile(path string) ([]byte, error) {
 	return b, err
 }
 
-// checkNames rejects names that could refer to another workspace's credentials. The API also
-// validates both names. checkNames is the last check before the names become part of a path or of a
-// Secret's name.
+// checkNames rejects a workspace name or credentials name that could refer to another workspace's
+// credentials. The API also validates both names. This function is the last check before they
+// become part of a path or a Secret's name.
 func checkNames(workspace, name string) error {
 	if msgs := validation.IsDNS1123Label(workspace); len(msgs) > 0 {
 		return fmt.Errorf("workspace %q: %s", workspace, msgs[0])

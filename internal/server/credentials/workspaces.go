@@ -46,8 +46,8 @@ type Workspaces struct {
 
 var _ Provider = (*Workspaces)(nil)
 
-// NewWorkspaces returns a Provider that reads the Secrets in one namespace of each workspace,
-// through the virtual workspaces of an APIExport.
+// NewWorkspaces returns a Provider that reads Secrets from the given namespace of each workspace.
+// The Provider reads them through the virtual workspaces of an APIExport.
 func NewWorkspaces(e *export.Client, namespace string, c clock.PassiveClock) *Workspaces {
 	return &Workspaces{export: e, namespace: namespace, clock: c, reading: make(chan struct{}, 1), home: map[string]string{}}
 }
@@ -83,10 +83,10 @@ func (w *Workspaces) Secret(ctx context.Context, workspace, namespace, name stri
 	if err != nil {
 		return nil, err
 	}
-	// Account credentials have the same label as Secrets for guests, so this Secret could contain
-	// an account's password. Such a Secret is never sent to a guest. The user who bound it to the
-	// guest might lack the permission to read it. This server cannot check that permission, because
-	// kcp does not identify the user.
+	// Never send a Secret with an account's password to a guest. This Secret could contain one,
+	// because account credentials and Secrets for guests have the same label. The user who bound
+	// the Secret to the guest might lack the permission to read the password. This server cannot
+	// check that permission, because kcp does not identify the user.
 	if len(secret.Data[IdentifierKey]) > 0 && len(secret.Data[PasswordKey]) > 0 {
 		return nil, fmt.Errorf("%w: Secret %s/%s contains an account password (keys %s and %s) and cannot be sent to a guest", ErrNotFound, w.namespace, name, IdentifierKey, PasswordKey)
 	}
@@ -248,8 +248,9 @@ func isSecretNotFound(err error, name string) bool {
 	return d != nil && d.Kind == "secrets" && d.Name == name && !apierrors.HasStatusCause(err, metav1.CauseTypeUnexpectedServerResponse)
 }
 
-// whyForbidden determines why a shard denied access, because kcp gives no reason. It returns nil if
-// the shard reports no APIBinding for the APIExport in the workspace.
+// whyForbidden determines why a shard denied access. This is needed because kcp gives no reason.
+// The result is nil if the shard does not report that the workspace has an APIBinding for the
+// APIExport.
 func (w *Workspaces) whyForbidden(ctx context.Context, at, workspace string) error {
 	bindings, err := w.export.BindingsIn(ctx, at, workspace)
 	if apierrors.IsForbidden(err) {

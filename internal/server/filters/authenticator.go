@@ -15,8 +15,9 @@ import (
 // embedded authenticator. It logs and counts authentication failures on workspace paths.
 //
 // A certificate from the shards' CA never grants the group system:masters on this server. This rule
-// is needed because kcp puts its shards and some administrators in that group, and the shards' CA
-// may also be in --client-ca-file, as it is with kcp's operator.
+// is needed because kcp puts its shards and some administrators in that group. Without the rule,
+// they would be privileged here if --client-ca-file also contained the shards' CA. That is the case
+// when kcp's operator is used.
 type Authenticator struct{ authenticator.Request }
 
 // AuthenticateRequest implements authenticator.Request.
@@ -44,8 +45,7 @@ func (a Authenticator) AuthenticateRequest(r *http.Request) (*authenticator.Resp
 type mastersFilter struct{}
 
 // withoutMasters marks a request so that it is not authenticated as a member of system:masters. It
-// is used if the request's client certificate is signed by the shard CA but does not belong to a
-// shard.
+// is used for clients that have a certificate from the shard CA but are not shards.
 func withoutMasters(ctx context.Context, v *requestLogInfo) context.Context {
 	return context.WithValue(ctx, mastersFilter{}, v)
 }

@@ -17,9 +17,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// A certificate from the shard CA cannot grant the group system:masters. A front proxy with a
-// certificate from that CA can still forward requests of users in that group. Certificates from
-// other CAs can still grant the group.
+// A certificate from the shard CA cannot grant the group system:masters. A front proxy may use such
+// a certificate, and can still forward requests from members of that group. Certificates from other
+// CAs can still grant the group.
 func TestShardCACannotGrantMasters(t *testing.T) {
 	ca, other := newAuthority(t, "kcp"), newAuthority(t, "other")
 	plain := func(c *x509.Certificate) { c.Subject.Organization = nil }

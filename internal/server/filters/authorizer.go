@@ -72,14 +72,14 @@ func (e *entry) unauthenticated(ctx context.Context, err error) {
 	e.refuse(ctx, metrics.RejectedUnauthenticated, more...)
 }
 
-// Authorizer authorizes requests on workspace paths.
+// Authorizer authorizes requests on workspace paths. Its rules depend on the client:
 //
-// If a request comes from a shard, kcp has already authorized it, so Authorizer rejects only the
-// kinds of request that kcp never sends.
-//
-// Any other client, except the server itself, is admitted only if the field Open is true and the
-// client has the verb "access" on the workspace's path. Requests that do not come from a shard must
-// also pass the embedded authorizer, which is unaware of workspaces.
+//   - A request from a shard has already been authorized by kcp. Authorizer rejects only the kinds
+//     of request that kcp never sends.
+//   - A request from the server itself must pass the embedded authorizer, which is unaware of
+//     workspaces.
+//   - A request from any other client must also pass the embedded authorizer. In addition, the
+//     field Open must be true, and the client must have the verb "access" on the workspace's path.
 type Authorizer struct {
 	authorizer.Authorizer
 	// Open allows clients other than shards to use workspace paths.
@@ -138,9 +138,9 @@ func (a Authorizer) decide(ctx context.Context, attrs authorizer.Attributes) aut
 	return a.deny(ctx, e, attrs, metrics.RejectedAccess, "the user needs the verb "+accessVerb+" on the non-resource URL "+path)
 }
 
-// deny returns a denial. The authorizer is also asked about other permissions during a request, and
-// denying one of those does not reject the request. deny therefore logs the denial only if attrs
-// describes the request itself or an impersonation.
+// deny returns a denial. It logs the denial only if attrs describes the request itself or an
+// impersonation. The server also checks other permissions while it handles a request. Denying one
+// of those permissions does not reject the request, so such a denial is not logged.
 func (Authorizer) deny(ctx context.Context, e *entry, attrs authorizer.Attributes, why metrics.RejectionReason, reason string) authzResult {
 	info, ok := request.RequestInfoFrom(ctx)
 	same := ok && info.Verb == attrs.GetVerb() && info.Resource == attrs.GetResource() && info.Subresource == attrs.GetSubresource() && info.Name == attrs.GetName()

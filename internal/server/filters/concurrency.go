@@ -10,18 +10,18 @@ import (
 type concurrencyLimit struct {
 	what, limit  string // labels for error messages and for the metric
 	perWorkspace int    // limit for each workspace, or 0 for no limit
-	// shared is a threshold for the requests of all workspaces together. Above it, each workspace
-	// is limited to an equal share. Without this limit, a few workspaces with slow PDSes could use
-	// all of the server's concurrency. Zero means no limit.
+	// The shared field is a threshold for the total number of requests from all workspaces. Above
+	// the threshold, each workspace is limited to an equal share. Without this limit, a few
+	// workspaces with slow PDSes could use all of the server's concurrency. Zero means no limit.
 	shared int
 
 	counts map[string]int // requests in flight by workspace, without zero entries
 	total  int
 }
 
-// Share sets the threshold above which each workspace is limited to an equal share. The threshold
-// is half of the server's own concurrency limits, so the other half remains available to workspaces
-// that are below their share.
+// Share sets the thresholds above which each workspace is limited to an equal share. The arguments
+// are the server's own concurrency limits, and each threshold is half of its limit. The other half
+// remains available to workspaces that are below their share.
 func (l *Limits) Share(reads, writes int) {
 	if l != nil {
 		l.reads.shared, l.writes.shared = reads/2, writes/2

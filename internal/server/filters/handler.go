@@ -17,10 +17,10 @@ import (
 // ClustersPrefix precedes the workspace name in a request path.
 const ClustersPrefix = "/clusters/"
 
-// New returns the outermost handler, which puts the request's workspace into its context. /apis/…
-// selects the default workspace, and /clusters/<workspace>/apis/… selects the named workspace. The
-// name "*", which may be escaped as %2A, selects all workspaces. Inner handlers see the path
-// without the workspace prefix. Authorizer decides who may use workspace paths.
+// New returns the outermost handler, which stores a request's workspace in the request's context.
+// The path /apis/… selects the default workspace, and /clusters/<workspace>/apis/… selects the
+// named workspace. The name "*" selects all workspaces, and may be escaped as %2A. Inner handlers
+// see the path without the workspace prefix. Authorizer decides who may use workspace paths.
 func New(next http.Handler, codecs runtime.NegotiatedSerializer, shards *Shards) http.Handler {
 	return handler{next, codecs, shards}
 }
@@ -60,9 +60,9 @@ func (d handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	d.next.ServeHTTP(w, r2)
 }
 
-// enter determines the workspace of a request. It returns either the request's entry and the URL
-// without the workspace prefix, or a rejection. All results are nil if the request is admitted and
-// does not use a workspace path.
+// enter determines the workspace of a request. For a workspace path, it returns the request's
+// entry, and also the URL without the workspace prefix. For any other path, all results are nil. If
+// the request is not admitted, enter returns only a rejection.
 func (d handler) enter(r *http.Request, v *requestLogInfo, c caller) (*entry, *url.URL, *rejection) {
 	rest, atPrefix, inWorkspace := d.kcp.cut(v.path)
 	if refused := d.kcp.admit(c, atPrefix, inWorkspace); refused != nil {
@@ -105,8 +105,8 @@ func splitWorkspace(rest, method string) (ws string, inner *url.URL, err error) 
 	return ws, inner, nil
 }
 
-// checkSegments rejects an escaped path if decoding it once or twice could change how it splits
-// into segments. No valid object name is rejected.
+// checkSegments rejects an escaped path whose segments could change when the path is decoded once
+// or twice. It never rejects a valid object name.
 func checkSegments(escaped, method string) error {
 	for s := range strings.SplitSeq(escaped, "/") {
 		if s == "" {

@@ -7,9 +7,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// isJSONPatch reports whether a request is a JSON Patch. Such a patch can append to a list, so it
-// is not safe to retry. This filter makes the check, because the storage layer cannot see the patch
-// type.
+// isJSONPatch reports whether a request is a JSON Patch. Such a patch is not safe to retry, because
+// it can append to a list. The check is in this filter because the storage layer cannot see the
+// patch type.
 func isJSONPatch(r *http.Request) bool {
 	kind, _, _ := strings.Cut(r.Header.Get("Content-Type"), ";")
 	return r.Method == http.MethodPatch && types.PatchType(strings.TrimSpace(kind)) == types.JSONPatchType

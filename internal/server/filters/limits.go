@@ -25,9 +25,9 @@ type LimitConfig struct {
 	MaxInflight, MaxWatches int
 }
 
-// Limits restricts the write rate and concurrency of each workspace's requests from kcp. It is
-// needed because all kcp users reach this server as a single client. It does not limit other
-// clients, such as the controller, administrators and the server itself.
+// Limits restricts the requests that come from kcp. It limits the write rate and the concurrency of
+// each workspace. This is needed because all kcp users reach this server as a single client. Other
+// clients are not limited, such as the controller, administrators and the server itself.
 type Limits struct {
 	rate  float64 // writes per second, or 0 for no limit
 	clock clock.PassiveClock

@@ -171,7 +171,8 @@ func TestConcurrencyLimits(t *testing.T) {
 }
 
 // TestShare checks that workspaces with slow requests cannot use all of the server's concurrency.
-// Each is limited to its share, and a workspace below its share is admitted.
+// Each workspace is limited to its share. A workspace that is below its share can still send
+// requests.
 func TestShare(t *testing.T) {
 	t.Parallel()
 	const reads, writes, evil = 40, 20, 5

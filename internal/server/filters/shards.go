@@ -19,9 +19,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// Shards admits requests from kcp shards. kcp has authenticated and authorized such a request, but
-// only for the workspace in its path. A shard's certificate therefore works only on workspace
-// paths, and never identifies a user. A nil *Shards admits no shards.
+// Shards admits requests from kcp shards. Such a request has been authenticated and authorized by
+// kcp, but only for the workspace in the request's path. A shard's certificate therefore works only
+// on workspace paths, and never identifies a user. A nil *Shards admits no shards.
 type Shards struct {
 	prefix      string   // path prefix that kcp uses, including /clusters/
 	names       []string // patterns for the allowed common names
@@ -70,8 +70,9 @@ type caller struct {
 	masters bool
 }
 
-// cut takes an escaped path, and removes the prefix that precedes the workspace name. inWorkspace
-// is true if the path has such a prefix, and atPrefix is true if that prefix is reserved for kcp.
+// cut removes the prefix before the workspace name from an escaped path. The result inWorkspace is
+// true if the path has such a prefix. The result atPrefix is true if that prefix is reserved for
+// kcp.
 func (d *Shards) cut(escaped string) (rest string, atPrefix, inWorkspace bool) {
 	if d != nil && d.prefix != ClustersPrefix {
 		if rest, ok := strings.CutPrefix(escaped, d.prefix); ok {

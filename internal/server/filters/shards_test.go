@@ -23,9 +23,9 @@ func TestWhoIsAShard(t *testing.T) {
 	throughMiddle := certificate(t, middle, shardName, nil)
 	server := func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} }
 	middleForServers := certificate(t, ca, "kcp servers", func(c *x509.Certificate) { asAuthority(c); server(c) })
-	// answers contains the expected rejection reasons for three paths: one with kcp's path prefix,
-	// a plain workspace path, and a path outside any workspace. An empty reason means that the
-	// request is admitted.
+	// The answers type contains the expected rejection reasons for three paths. These are a path
+	// with kcp's prefix, a plain workspace path, and a path outside any workspace. An empty reason
+	// means that the request is admitted.
 	type answers struct{ own, plain, other metrics.RejectionReason }
 	stranger := answers{metrics.RejectedCertificate, "", ""}
 	for name, c := range map[string]struct {

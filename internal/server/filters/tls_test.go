@@ -28,8 +28,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testhttp"
 )
 
-// site is a TLS server with the real authentication and authorization filters. It responds with the
-// user's name, the workspace and the user's groups.
+// site is a TLS server with the real authentication and authorization filters. Each response
+// contains the user's name, the workspace and the user's groups.
 type site struct {
 	*httptest.Server
 	ca  *dynamiccertificates.DynamicFileCAContent
@@ -140,8 +140,8 @@ func (s *site) get(t *testing.T, c *http.Client, path string, headers ...string)
 	return g
 }
 
-// If shards and ordinary clients share a CA, a shard's certificate never identifies a user and no
-// certificate grants system:masters. Other clients work as usual.
+// In this test, shards and ordinary clients share a CA. A shard's certificate must never identify a
+// user, and no certificate may grant system:masters. Other clients must work as usual.
 func TestOneAuthorityForAll(t *testing.T) {
 	ca := newAuthority(t, "everybody's")
 	s := newSite(t, ca)

@@ -16,8 +16,8 @@ const (
 	// extraShard and extraCluster are keys of a user's extra fields. They record the request's
 	// shard and workspace.
 	extraShard, extraCluster = "kcp.io/shard", "kcp.io/cluster"
-	// systemNames is the prefix of the user and group names that have a special meaning in
-	// Kubernetes, and therefore in this server's host cluster.
+	// systemNames is the prefix of Kubernetes's reserved user names and group names. These names
+	// have a special meaning in the cluster that hosts this server.
 	systemNames = "system:"
 )
 

@@ -1,12 +1,13 @@
-// Package gcfinalizers completes foreground and orphan deletions where no garbage collector runs.
+// Package gcfinalizers completes deletions with the Foreground or Orphan propagation policy when no
+// garbage collector runs.
 //
-// Such a deletion adds the finalizer "foregroundDeletion" or "orphan", which normally only a
-// garbage collector removes. kcp's garbage collector does not see virtual resources, and a server
-// without a host cluster has no garbage collector at all.
+// Such a deletion adds the finalizer "foregroundDeletion" or "orphan". Normally, only a garbage
+// collector removes these finalizers. In kcp, the garbage collector does not see virtual resources.
+// A server without a host cluster has no garbage collector at all.
 //
-// Every kind that has dependents already handles them under its own finalizer. This package
-// therefore only has to remove the garbage collector's finalizers once the kind's own finalizers
-// are gone. It does not follow owner references that users add.
+// If a kind has dependents, its own finalizer already takes care of them. This package therefore
+// waits until an object's own finalizers are gone, and then removes the garbage collector's
+// finalizers. It does not follow owner references that users add.
 package gcfinalizers
 
 import (
@@ -113,8 +114,8 @@ func (r *Remover) watch(ctx context.Context, resource schema.GroupVersionResourc
 	}
 }
 
-// remaining returns the finalizers that an object must keep. due is true if the object has garbage
-// collection finalizers that must be removed now.
+// remaining returns the finalizers that an object must keep. The second result is true if the
+// object has garbage collection finalizers that must be removed now.
 func (r *Remover) remaining(obj metav1.Object) (finalizers []string, due bool) {
 	if obj.GetDeletionTimestamp() == nil || r.HostCluster && obj.GetAnnotations()[workspaces.Annotation] == workspaces.Default {
 		return nil, false

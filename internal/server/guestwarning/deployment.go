@@ -77,8 +77,8 @@ func (w Warner) Deployment(ctx context.Context, change registry.Change) []string
 			continue
 		}
 		// A guest without a ComputeContract either belongs to another installation or is an orphan.
-		// Warn only if the write reaches another installation, because a write to the deployment
-		// never ends an orphan.
+		// Changing the deployment never ends an orphan. So warn only if the change reaches another
+		// installation.
 		if g.Elsewhere = request.ComputeContract == ""; g.Elsewhere && !w.reachesExecutor(ctx, old, updated) {
 			continue
 		}
@@ -101,10 +101,11 @@ func (w Warner) reachesExecutor(ctx context.Context, old, updated *deployment) b
 	return repo != nil && meta.IsStatusConditionFalse(repo.Status.Conditions, v1alpha1.ConditionExecutor)
 }
 
-// replaces reports whether a write triggers the replace policy OnChange for a contract that stays
+// replaces reports whether a write triggers the OnChange replace policy of a contract that stays
 // requested. That happens in two cases:
 //   - The write changes the contract so that it needs a new guest.
-//   - The write sets the policy, and an earlier write has made such a change.
+//   - The write sets the policy, and the contract already needs a new guest because of an earlier
+//     change.
 func (w Warner) replaces(ctx context.Context, old, updated *deployment, status socialweb.ContractStatus, computeContract string) bool {
 	if updated.requested(status.Name).Replace != socialweb.ReplaceOnChange {
 		return false

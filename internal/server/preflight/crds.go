@@ -17,16 +17,16 @@ var (
 	crds        = schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}
 )
 
-// automanaged is the label of an APIService that kube-apiserver created for CRDs. kube-apiserver
-// reverts any attempt to point such an APIService at a Service.
+// automanaged is the label that kube-apiserver sets when it creates an APIService for CRDs. If
+// someone points such an APIService at a Service, kube-apiserver reverts the change.
 const automanaged = "kube-aggregator.kubernetes.io/automanaged"
 
-// checkHiddenCRDs reports the CRDs whose objects become inaccessible when the APIService refers to
-// this server.
+// checkHiddenCRDs reports the CRDs that this server would hide. Their objects become inaccessible
+// when the APIService refers to this server.
 //
 // If CRDs still serve the group and version, the result is a Finding, because registering this
 // server would hide their objects. If the APIService already refers to a Service, the result is
-// only a warning, because the CRDs are already hidden and refusing to start would not help.
+// only a warning. The CRDs are already hidden in that case, so refusing to start would not help.
 func (l checker) checkHiddenCRDs(ctx context.Context, r *Report, apiService string) error {
 	byCRDs, byService, err := l.owner(ctx, apiService)
 	if err != nil {
@@ -74,8 +74,8 @@ func (l checker) owner(ctx context.Context, apiService string) (byCRDs, byServic
 	return byCRDs, !byCRDs, nil
 }
 
-// crds returns the names of the group's CRDs that serve the version. It returns nothing if the
-// client lacks the permission to list CRDs, as the server's own service account does.
+// crds returns the names of the CRDs that serve the given group and version. It returns nothing if
+// the client is not allowed to list CRDs. The server's own service account lacks that permission.
 func (l checker) crds(ctx context.Context, group, version string) ([]string, error) {
 	list, err := l.objects.Resource(crds).List(ctx, metav1.ListOptions{})
 	switch {

@@ -23,8 +23,8 @@ type grant struct {
 	rights []permission
 	// remedy is the command that creates the object, with %s in place of the subject.
 	remedy string
-	// unless describes another way to provide the permissions. Preflight cannot detect that
-	// alternative, so if this field is set, a missing grant is only a warning.
+	// The field named unless describes another way to provide the permissions. Preflight cannot
+	// detect that alternative. If this field is set, a missing grant is therefore only a warning.
 	unless string
 }
 
@@ -154,8 +154,9 @@ func verbs(r permission, verbs ...string) []permission {
 	return out
 }
 
-// maxConcurrentReviews limits the access reviews in flight. They run in parallel because dozens of
-// sequential reviews could exceed the check's timeout on a slow control plane.
+// maxConcurrentReviews limits how many access reviews run at the same time. There are dozens of
+// reviews. If they ran one after another, they could exceed the check's timeout on a slow control
+// plane.
 const maxConcurrentReviews = 8
 
 // missing runs access reviews. For each grant, it returns descriptions of the permissions that were

@@ -128,9 +128,9 @@ func TestMissingRights(t *testing.T) {
 	}
 }
 
-// If the server lacks the permission to get every Secret in the credentials namespace, the result
-// is only a warning. A Role that names each Secret would be sufficient, and the check cannot detect
-// such a Role.
+// The server may lack the permission to get all Secrets in the credentials namespace. The check
+// reports that only as a warning. A Role that names each Secret would be sufficient, and the check
+// cannot detect such a Role.
 func TestCredentialsByNameAreEnough(t *testing.T) {
 	c := newCluster(t)
 	c.forbidden = []string{"get secrets in creds"}

@@ -11,8 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm/network"
 )
 
-// QEMU inherits these file descriptors, followed by the machine's files. Because QEMU inherits the
-// directory's lock, the lock is held until both infra-vm and QEMU have exited.
+// QEMU inherits these file descriptors. The descriptors of the machine's files come after them.
+// Because QEMU inherits the directory's lock, the lock is held until both infra-vm and QEMU have
+// exited.
 const (
 	networkFD = 3 + iota
 	monitorFD
@@ -60,9 +61,9 @@ func (c *command) block(format, path string, writable bool) object {
 	return object{"driver": format, "read-only": !writable, "file": object{"driver": "file", "filename": c.share(path, writable)}}
 }
 
-// overlay returns QEMU's description of the disk of a cloud image. The description names the base
-// image explicitly. The disk's header also contains that path, but is untrusted, because QEMU can
-// overwrite it.
+// overlay returns the QEMU options for the disk of a cloud image. The options include the path of
+// the base image. The disk's header also contains that path, but the header is untrusted because
+// QEMU can overwrite it.
 func (c *command) overlay(dir string) object {
 	disk := c.block("qcow2", filepath.Join(dir, overlayDisk), true)
 	disk["backing"] = c.block("qcow2", filepath.Join(dir, baseLink), false)

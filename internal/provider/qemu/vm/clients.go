@@ -12,10 +12,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm/network"
 )
 
-// clientSocket returns the name of the Unix socket that accompanies a forwarded TCP address. A
-// proxy connects to this socket to pass on a client's connection together with the client's
-// address. The socket is abstract, so, like a TCP port, it requires no disk space and disappears
-// with its process.
+// clientSocket returns the name of the Unix socket for a forwarded TCP address. A proxy uses this
+// socket instead of the TCP port, so that it can also send the client's address. The socket is in
+// the abstract namespace. Like a TCP port, it requires no disk space and disappears with its
+// process.
 func clientSocket(address string) string { return "@infra-vm/" + address }
 
 // trustedListener accepts connections only from root and from the user of this process.
@@ -35,8 +35,8 @@ func (l trustedListener) Accept() (net.Conn, error) {
 	}
 }
 
-// DialFor connects to a machine through a forwarded TCP address of this host, so that the machine
-// sees the given client as the source of the connection. firstUID is the first of the machines'
+// DialFor connects to a machine through a forwarded TCP address of this host. The machine sees the
+// given client as the source of the connection. The argument firstUID is the first of the machines'
 // 65536 user IDs, or zero. If an earlier version of infra-vm started the machine, DialFor falls
 // back to a plain TCP connection.
 func DialFor(ctx context.Context, address string, client netip.Addr, firstUID int) (net.Conn, error) {

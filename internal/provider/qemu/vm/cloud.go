@@ -14,9 +14,9 @@ import (
 const (
 	// seedDisk is the NoCloud disk, which also contains the agent.
 	seedDisk = "seed.img"
-	// legacyNetworkConfig is a file that exists only for machines that an earlier version of
-	// infra-vm created. These machines must keep using the file. With a different network
-	// configuration, cloud-init would rename their interface and leave it unconfigured.
+	// legacyNetworkConfig is a file that only earlier versions of infra-vm create. A machine that
+	// has this file must keep using it. If the network configuration changed, cloud-init would
+	// rename the machine's interface and leave it unconfigured.
 	legacyNetworkConfig = "cidata/network-config"
 )
 

@@ -29,9 +29,9 @@ const (
 	bootSize = 8 << 10
 	// saveInterval is how often new output is saved.
 	saveInterval = 2 * time.Second
-	// firstReport is the delay before bootFile is first written. The delay doubles after each
-	// write, because the host publishes the file's content, so each update costs a write to the
-	// host's PDS.
+	// firstReport is the delay before bootFile is first written. The host publishes the file's
+	// content, so each update costs a write to the host's PDS. The delay therefore doubles after
+	// each update.
 	firstReport = 30 * time.Second
 )
 
@@ -102,9 +102,9 @@ func (c *console) save(report bool) {
 	}
 }
 
-// BootOutput returns the tail of the console if the first boot of the machine in a guest's
-// directory is slow or fails. The output is untrusted, but contains no data of the tenant. The
-// second result is false once the agent has started.
+// BootOutput returns the last console output of a machine whose first boot is slow or has failed.
+// The argument is the guest's directory. The output is untrusted, but contains none of the tenant's
+// data. The second result is false once the agent has started.
 func BootOutput(dir string) (output []byte, ok bool) {
 	state := filepath.Join(dir, stateDir)
 	if hasHostKey(state) || !exists(filepath.Join(state, bootFile)) {
@@ -117,8 +117,9 @@ func hasHostKey(state string) bool { return exists(filepath.Join(state, guest.Ho
 
 func last(b []byte, n int) []byte { return b[max(0, len(b)-n):] }
 
-// readTail returns the last n bytes of a file, or nil if it is not a regular file or cannot be
-// read. The type is checked because the machine's user can replace the file with a link or a pipe.
+// readTail returns the last n bytes of a file. It returns nil if the file is unreadable or is not a
+// regular file. The file's type is checked because the machine's user can replace the file with a
+// link or a pipe.
 func readTail(path string, n int64) []byte {
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
 	if err != nil {

@@ -17,8 +17,8 @@ const DeniedFile = "denied.json"
 // deniedMaxAge is how long a running machine uses the content of DeniedFile before it reads the file again.
 const deniedMaxAge = time.Second
 
-// Denied lists the destinations that the host's machines must not connect to. A change applies to the new
-// connections of running machines.
+// Denied lists the destinations that the host's machines must not connect to. A change to the list
+// also affects running machines, but only their new connections.
 type Denied struct {
 	// Networks are denied without exception.
 	Networks []netip.Prefix `json:"networks,omitempty"`

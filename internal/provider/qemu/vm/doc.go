@@ -15,6 +15,7 @@
 //	handover.sock   where a pooled machine receives its ports and identity
 //	state/          its console, and the host key and termination status that its agent reported
 //
-// The agent is infra-guest. With a kernel and an initrd, it is the first process. In a cloud image,
-// cloud-init installs it as a service from a NoCloud disk that also contains the binary.
+// The agent is infra-guest. If the machine boots from a kernel and an initrd, the agent is the
+// first process. If the machine boots from a cloud image, cloud-init installs the agent as a
+// service. It uses a NoCloud disk that also contains the agent's binary.
 package vm

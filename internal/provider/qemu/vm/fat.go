@@ -7,8 +7,8 @@ import (
 	"os"
 )
 
-// These constants describe the layout of the disk that writeFAT creates, in sectors. The FAT type
-// depends on the number of clusters, which is chosen so that the type is FAT16.
+// writeFAT creates a disk with this layout. Positions on the disk are counted in sectors. The
+// number of clusters determines the FAT type, and this number selects FAT16.
 const (
 	sectorSize     = 512
 	partitionStart = 2048
@@ -26,8 +26,8 @@ const (
 var little = binary.LittleEndian
 
 // writeFAT creates a sparse disk with one FAT16 partition that contains the given files. The file
-// names must be ASCII. QEMU's vvfat driver is not used, because Red Hat's builds omit it, and
-// because QEMU would need access to a directory.
+// names must be ASCII. QEMU's vvfat driver is not an alternative: Red Hat's builds omit it, and it
+// would require QEMU to have access to a directory.
 func writeFAT(path, label string, files []archiveFile) (err error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {

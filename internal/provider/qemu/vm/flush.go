@@ -14,8 +14,8 @@ const (
 	// FlushSignal makes infra-vm kill the machine without a shutdown, after the machine has written
 	// its cached data to the disk.
 	FlushSignal = syscall.SIGUSR1
-	// FlushTimeout is how long to wait after FlushSignal before killing infra-vm. A machine that is
-	// paused or has an older agent never replies.
+	// FlushTimeout is how long to wait between sending FlushSignal and killing infra-vm. The limit
+	// is needed because a machine never confirms the flush if it is paused or has an older agent.
 	FlushTimeout = 2 * time.Second
 )
 

@@ -41,8 +41,9 @@ type handOverReply struct {
 // Ready reports whether the pooled machine in a directory has finished booting.
 func Ready(dir string) bool { return exists(filepath.Join(dir, stateDir, readyFile)) }
 
-// HandOver gives the pooled machine in a directory its identity, and returns when the machine accepts logins.
-// A repeated call with the same identity has the same result, and a call with another identity fails.
+// HandOver assigns an identity to the pooled machine in dir. It returns when the machine accepts
+// logins. Repeating the call with the same identity has the same result. Repeating it with another
+// identity fails.
 func HandOver(ctx context.Context, dir string, identity *Identity) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*agentTimeout)
 	defer cancel()

@@ -54,8 +54,9 @@ func (m *Machine) makeInitrd(dir, agent string) (err error) {
 	return err
 }
 
-// copyImage copies the image's kernel and initrd to the guest's directory, and returns the size of the initrd.
-// If the image no longer exists, it reuses the copies of the last start.
+// copyImage copies the image's kernel and initrd to the guest's directory, and returns the size of
+// the initrd. If the image no longer exists, copyImage reuses the copies from the machine's
+// previous start.
 func (m *Machine) copyImage(dir string) (size int64, err error) {
 	linux, err := os.ReadFile(m.Kernel)
 	if errors.Is(err, fs.ErrNotExist) && exists(filepath.Join(dir, kernel)) {

@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// isolatedFile is locked by infra-vm to show that the process has the current isolation features:
-// it hides nested virtualization, enforces [Denied] and forwards the addresses of clients. Earlier
-// versions of infra-vm lack these features and do not lock the file.
+// isolatedFile is a file that infra-vm locks to show that it has the current isolation features.
+// With these features, infra-vm hides nested virtualization, enforces [Denied] and forwards the
+// addresses of clients. Earlier versions of infra-vm lack these features and do not lock the file.
 const isolatedFile = "isolated"
 
 // markIsolated locks isolatedFile until the result is closed.
@@ -25,8 +25,8 @@ func markIsolated(dir string) (*os.File, error) {
 	return f, nil
 }
 
-// Outdated reports whether the running machine in a guest's directory was started by an earlier
-// version of infra-vm, which provides weaker isolation.
+// Outdated reports whether an earlier version of infra-vm is running the guest's machine. Earlier
+// versions provide weaker isolation.
 func Outdated(dir string) bool {
 	f, err := os.Open(filepath.Join(dir, isolatedFile))
 	if err != nil {

@@ -32,8 +32,8 @@ type Machine struct {
 	// Pooled is true if the machine waits for a [HandOver]. Until then, its ports are not forwarded.
 	Pooled bool `json:"pooled,omitempty"`
 	// PreserveHostname stops cloud-init from setting the hostname, so that only the agent sets it.
-	// Otherwise, at the next boot, cloud-init would apply the hostname from the hand-over and
-	// overwrite any hostname that the tenant has set.
+	// Otherwise cloud-init would overwrite a hostname that the tenant has set. At the next boot, it
+	// would apply the name that the machine received when it left its pool.
 	PreserveHostname bool `json:"preserveHostname,omitempty"`
 }
 

@@ -14,17 +14,17 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/freespace"
 )
 
-// pausedFile is locked while the machine is paused. A lock is used instead of writing to the file,
-// because locking works on a full disk, and the lock disappears when the process exits.
+// pausedFile is locked while the machine is paused. Unlike a write to the file, a lock works on a
+// full disk and disappears when the process exits.
 const pausedFile = "paused"
 
 // resumeInterval is the minimum time for which a machine stays paused before it is resumed to retry
 // its write.
 const resumeInterval = 5 * time.Second
 
-// The host's free space is checked more often as it runs low. The interval between checks is the
-// time in which a machine could fill the free space at writeRate bytes per millisecond, limited to
-// this minimum and maximum.
+// The host's free space is checked more often as it runs low. A machine is assumed to write
+// writeRate bytes per millisecond. The interval between checks is the time needed to fill the free
+// space at that rate. The interval always stays between minSpaceInterval and maxSpaceInterval.
 const (
 	minSpaceInterval, maxSpaceInterval = 100 * time.Millisecond, time.Second
 	writeRate                          = 1 << 20
@@ -65,11 +65,12 @@ type event struct {
 	Data  struct{ Reason, Action string }
 }
 
-// run handles events until QEMU exits, and reports whether the machine has powered itself off.
+// The run method handles events until QEMU exits, and reports whether the machine has powered
+// itself off.
 //
-// It pauses a machine whose disk grows while the host's free space is below the reserved minimum.
-// QEMU itself pauses a machine whose write fails for lack of space. In both cases no write is lost,
-// and run resumes the machine later.
+// If the host's free space is below the reserved minimum and the machine's disk grows, the method
+// pauses the machine. If a write fails for lack of space, QEMU itself pauses the machine. In both
+// cases no write is lost, and the method resumes the machine later.
 func (m *monitor) run() (poweredOff bool) {
 	m.execute("qmp_capabilities")
 	events := make(chan event)
@@ -108,8 +109,8 @@ func (m *monitor) markPaused() {
 }
 
 // checkSpace pauses or resumes the machine, depending on the host's free space. A resumed machine
-// is still reported as paused until it has run for resumeInterval, because the write that it
-// retries can fail again.
+// retries its failed write, which can fail again. The machine is therefore still reported as paused
+// until it has run for resumeInterval.
 func (m *monitor) checkSpace() {
 	now := m.usage()
 	full, grown := now.usable < 0, now.allocated > m.last.allocated

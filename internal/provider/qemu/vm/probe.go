@@ -23,10 +23,12 @@ const probeTime = 20 * time.Second
 // derived from the written value.
 var probe = append([]byte{0xb0, 42, 0xe6, 0xf4, 0xf4}, append(make([]byte, 505), 0x55, 0xaa)...)
 
-// Accelerator returns KVM if a test machine boots with KVM and is not much slower than with
-// emulation. The test is necessary because, inside another hypervisor, /dev/kvm can exist and be
-// unusable. If the test fails, Accelerator returns Emulation. It returns an error if QEMU does not
-// work at all. The test machine runs as the given user, where 0 means the current user.
+// Accelerator boots a test machine to choose between KVM and Emulation. It returns KVM if the
+// machine boots with KVM and is not much slower than with emulation. It returns an error if QEMU
+// does not work at all.
+//
+// The test is necessary because /dev/kvm can exist but be unusable inside another hypervisor. The
+// test machine runs as the given user, where 0 means the current user.
 func Accelerator(ctx context.Context, user int) (string, error) {
 	disk, err := os.CreateTemp("", "infra-vm-")
 	if err != nil {

@@ -38,8 +38,8 @@ var checked struct {
 	err  error
 }
 
-// CheckPrograms returns an error that names the package to install if a required program is missing
-// or too old. It runs QEMU only if the binary has changed since the last call.
+// CheckPrograms returns an error if a required program is missing or too old. The error names the
+// package to install. The check runs QEMU only if QEMU's binary has changed since the last call.
 func CheckPrograms() error {
 	for _, name := range []string{emulator, "qemu-img", "mke2fs"} {
 		if _, err := findProgram(name); err != nil {

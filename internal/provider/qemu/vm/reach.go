@@ -98,9 +98,9 @@ func (p *policy) route(protocol string, to netip.AddrPort) (netip.AddrPort, bool
 	return to, publicaddr.Is(a) && !slices.Contains(p.blocked, to.Port()) && !p.own(a)
 }
 
-// toGuest returns the address to dial if the destination is the published port of a guest. A
-// machine cannot reach the host's loopback address directly, so the machine connects to the
-// gateway's address instead.
+// toGuest reports whether the destination is a guest's published port, and returns the address to
+// dial. A machine cannot reach the host's loopback address directly. If the ports are published on
+// that address, the machine connects to the gateway's address instead.
 func (p *policy) toGuest(to netip.AddrPort) (netip.AddrPort, bool) {
 	if !p.isPublished(to.Port()) {
 		return to, false

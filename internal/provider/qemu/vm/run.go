@@ -19,7 +19,7 @@ import (
 )
 
 // lockTime is how long to wait for the directory's lock. If the previous infra-vm process was
-// killed, its QEMU process holds the lock until QEMU exits.
+// killed, its QEMU process keeps the lock until QEMU has also exited.
 const lockTime = 5 * time.Second
 
 // stateDir is the only part of a guest's directory that the machine's user owns.
@@ -213,8 +213,8 @@ func (p *process) run(ctx context.Context) error {
 	return err
 }
 
-// powerCutFile exists in the state directory if the machine's last shutdown timed out, so that the
-// machine was killed. The file is empty, so it can usually be created on a full disk.
+// powerCutFile is a marker in the state directory. It shows that the machine was killed because its
+// last shutdown timed out. The file is empty, so it can usually be created on a full disk.
 const powerCutFile = "power-cut"
 
 // PowerWasCut reports whether the machine in a guest's directory was killed because it did not shut down in time.
@@ -231,8 +231,8 @@ func (p *process) stopWith(ctx, running context.Context) error {
 		return nil
 	case <-ctx.Done():
 	}
-	// Shut down gracefully only if that is necessary. If the machine has no cloud image and its
-	// agent has not started yet, it is safe to kill the machine immediately.
+	// Shut down gracefully only if that is necessary. A machine without a cloud image can safely be
+	// killed as long as its agent has not started.
 	if p.cloud || p.line.agentStarted() {
 		p.line.stop()
 		button := time.AfterFunc(min(powerButtonDelay, p.stopTimeout/2), func() { p.monitor.execute("system_powerdown") })

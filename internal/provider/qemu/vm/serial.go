@@ -14,8 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
-// serialLine is the serial connection to the agent. It saves the agent's reports to files. In a
-// sandbox, the agent writes the same files directly.
+// serialLine is the serial connection to the agent. It saves the agent's reports to files. An agent
+// that runs in a sandbox instead of a machine writes the same files directly.
 type serialLine struct {
 	conn  net.Conn
 	state string // the state directory
@@ -90,9 +90,9 @@ func (l *serialLine) send(m guest.HostMessage) {
 	}
 }
 
-// end writes the file that shows that the machine has powered itself off. Without that file, the
-// provider would start the machine again. If the host's disk is full, end therefore retries until
-// ctx is canceled.
+// The end method writes a file to record that the machine has powered itself off. Without that
+// file, the provider would start the machine again. If the host's disk is full, the method
+// therefore retries until ctx is canceled.
 func (l *serialLine) end(ctx context.Context) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

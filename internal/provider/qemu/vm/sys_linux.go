@@ -8,11 +8,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// startDependent starts a process that does not receive SIGTERM, and that is killed when the
-// calling thread exits. The calling goroutine must be locked to its thread.
+// startDependent starts a process that is shielded from SIGTERM. The process is killed when the
+// calling thread exits, so the calling goroutine must be locked to its thread.
 //
-// SIGTERM is a problem because systemd sends it to every process at once when the host shuts down.
-// QEMU would exit before the machine has shut down.
+// When the host shuts down, systemd sends SIGTERM to every process at once. If QEMU received that
+// signal, it would exit before the machine has shut down.
 func startDependent(cmd *exec.Cmd) error {
 	var blocked, previous unix.Sigset_t
 	blocked.Val[0] = 1<<(unix.SIGTERM-1) | 1<<(unix.SIGHUP-1) | 1<<(unix.SIGINT-1)

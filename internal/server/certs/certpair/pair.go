@@ -28,9 +28,9 @@ type Pair struct {
 	Key crypto.Signer
 }
 
-// Sign generates an ECDSA P-256 key and a certificate that is based on the template. The parameters
-// begin and end are the certificate's validity period. The certificate is signed by ca, or is
-// self-signed if ca is nil. The certificate never expires later than ca.
+// Sign generates an ECDSA P-256 key and a certificate that is based on the template. The
+// certificate is valid from the time begin to the time end, but never expires later than ca. It is
+// signed by ca, or is self-signed if ca is nil.
 func Sign(ca *Pair, begin, end time.Time, template x509.Certificate) (*Pair, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

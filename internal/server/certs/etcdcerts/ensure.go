@@ -24,10 +24,12 @@ const (
 	fieldManager = "infra-apiserver-etcd-certificates"
 )
 
-// Ensure generates any certificates that the Secrets lack, and returns etcd's TLS files as a map
-// from file name to content. The CA is written before the client certificate. If Ensure is
-// interrupted in between, the next call sees that the client certificate is from a different CA,
-// and replaces the client certificate.
+// Ensure generates any certificates that are missing from the Secrets. It returns etcd's TLS files
+// as a map from file name to content.
+//
+// The CA is written before the client certificate. If Ensure is interrupted between the two writes,
+// the client certificate is still from a different CA. The next call detects the mismatch and
+// replaces the client certificate.
 func Ensure(ctx context.Context, o Options) (map[string][]byte, error) {
 	if o.Clock == nil {
 		o.Clock = clock.RealClock{}

@@ -15,8 +15,8 @@ import (
 )
 
 // Run fills in the Secrets and writes etcd's files. It retries until it succeeds or ctx is
-// canceled, and reports why an attempt failed. Failures are expected at first, because the cluster
-// may not be up, and the Secrets and RBAC rules may not have been applied yet.
+// canceled, and reports why an attempt failed. Failures are expected at first. The cluster may not
+// be up yet, or the Secrets and RBAC rules may not exist yet.
 func Run(ctx context.Context, o Options) error {
 	backoff := wait.Backoff{Duration: time.Second, Factor: 2, Jitter: 0.2, Steps: 5, Cap: 15 * time.Second}
 	var files map[string][]byte

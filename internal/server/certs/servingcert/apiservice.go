@@ -26,8 +26,8 @@ const automanaged = "kube-aggregator.kubernetes.io/automanaged"
 var errServedByCRDs = errors.New("the APIService belongs to CustomResourceDefinitions and is not modified")
 
 // registration identifies the APIServices whose caBundle is kept in sync with the Secret. Each API
-// group has one APIService. The zero value has no APIServices. In that case, clients must get the
-// CA in another way.
+// group has one APIService. The zero value has no APIServices, so clients must get the CA in
+// another way.
 type registration struct {
 	client dynamic.ResourceInterface
 	names  []string

@@ -35,9 +35,9 @@ func newLeaf(now time.Time, lifetime time.Duration, ca *certpair.Pair, names []s
 	})
 }
 
-// canServe reports whether p has not expired and is valid for all the names. A certificate that is
-// not yet valid is accepted, because the replica that issued it may have a faster clock, and
-// clients use their own clocks.
+// canServe reports whether the certificate p has not expired and is valid for all the names. It
+// accepts a certificate whose validity period has not begun yet. The issuing replica's clock may be
+// ahead, and clients check the period against their own clocks.
 func canServe(p *certpair.Pair, now time.Time, names []string) bool {
 	return p != nil && now.Before(p.Cert.NotAfter) &&
 		!slices.ContainsFunc(names, func(name string) bool { return p.Cert.VerifyHostname(name) != nil })

@@ -9,17 +9,17 @@ import (
 
 const (
 	// leafLifetime is the validity period of a serving certificate. The certificate is replaced
-	// when only leafRenewal of that period remains. Replicas that are stopped for a month therefore
-	// still start with a valid certificate.
+	// when its remaining validity falls to leafRenewal. Replicas can therefore be stopped for a
+	// month and still start with a valid certificate.
 	leafLifetime = 90 * 24 * time.Hour
 	leafRenewal  = 30 * 24 * time.Hour
-	// authorityLifetime is the validity period of a CA. The CA is replaced when only
-	// authorityRenewal of that period remains. authorityRenewal exceeds leafLifetime, so a leaf's
-	// validity never has to be cut short because its CA expires.
+	// authorityLifetime is the validity period of a CA. The CA is replaced when its remaining
+	// validity falls to authorityRenewal. That value exceeds leafLifetime, so a CA's expiry never
+	// shortens the validity of a leaf.
 	authorityLifetime = 2 * 365 * 24 * time.Hour
 	authorityRenewal  = 180 * 24 * time.Hour
-	// overlap is how long a new CA is trusted before it signs the replacement for a valid leaf. A
-	// kube-apiserver needs a few seconds to load a new CA.
+	// overlap is how long a new CA must be trusted before it may sign the replacement for a valid
+	// leaf. The delay is needed because a kube-apiserver takes a few seconds to load a new CA.
 	overlap = 10 * time.Minute
 	// maxTrusted limits the number of CAs in the bundle, in case the newest CA's key is lost
 	// repeatedly.
@@ -77,8 +77,9 @@ func (s state) leafDue(now time.Time, names []string, published bool) bool {
 }
 
 // leafNames returns the DNS names for the next leaf. If the current leaf is not due for renewal,
-// the result includes the current leaf's names. Replicas can be configured with different names, as
-// during a rolling update, and would otherwise keep removing each other's names.
+// the result includes the current leaf's names. The reason is that replicas can be configured with
+// different names, for example during a rolling update. If the current names were dropped, the
+// replicas would keep removing each other's names.
 func (s state) leafNames(now time.Time, names []string) []string {
 	out := slices.Clone(names)
 	if s.leaf != nil && now.Before(s.leaf.Cert.NotAfter.Add(-leafRenewal)) {

@@ -105,8 +105,9 @@ func TestLeavesStayTrusted(t *testing.T) {
 	}
 }
 
-// New names are added to those of a valid leaf, so that replicas with different flags do not
-// overwrite each other. The next renewal drops the names that are no longer configured.
+// While a leaf is valid, new names are added to its existing names. Replicas with different flags
+// therefore do not remove each other's names. The next renewal drops the names that are no longer
+// configured.
 func TestNames(t *testing.T) {
 	s := fresh(t, epoch)
 	other := []string{"other.infra.svc"}

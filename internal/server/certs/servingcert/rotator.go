@@ -52,9 +52,9 @@ type Config struct {
 	Clock clock.WithTicker
 }
 
-// Rotator renews the certificate in the Secret and provides it to the server as a
-// dynamiccertificates.CertKeyContentProvider. Until it has read the Secret, it serves a temporary
-// untrusted certificate, which is enough for probes.
+// Rotator renews the certificate in the Secret. It provides the certificate to the server by
+// implementing dynamiccertificates.CertKeyContentProvider. Until the Rotator has read the Secret,
+// it serves a temporary certificate. That certificate is untrusted, but is sufficient for probes.
 type Rotator struct {
 	content
 	config   Config
@@ -62,8 +62,9 @@ type Rotator struct {
 	trigger  chan struct{}
 	ready    atomic.Pointer[error] // points to a nil error once a certificate from the Secret has been served
 
-	// Only Run uses the fields below. served is the current certificate, or nil while the temporary
-	// certificate is in use. trusted contains the CAs that were last seen in the APIServices.
+	// Only Run uses the fields below. The served field is the current certificate, or nil while the
+	// temporary certificate is in use. The trusted field contains the CAs that were last seen in
+	// the APIServices.
 	served  *certpair.Pair
 	trusted []*x509.Certificate
 	// unregistered is true if an APIService was missing during the last reconcile.
@@ -144,9 +145,9 @@ func (r *Rotator) reconcile(ctx context.Context) error {
 // reconcileOnce reads the current state, plans changes, writes the Secret, publishes the CA bundle
 // and serves the certificate, in that order. It returns a conflict if another replica wrote first.
 //
-// The APIServices are read before the Secret is read, and are written after the Secret is written.
-// The CAs from the Secret are therefore never older than the caBundle that they replace. With
-// another order, a slow replica could restore old CAs.
+// It reads the APIServices before it reads the Secret, and writes them after it writes the Secret.
+// The CAs from the Secret are therefore never older than the caBundle that they replace. If the
+// order were different, a slow replica could restore old CAs.
 func (r *Rotator) reconcileOnce(ctx context.Context) error {
 	registered, registrationErr := r.register.get(ctx)
 	r.unregistered = r.register.client != nil && len(registered) < len(r.register.names) && registrationErr == nil
@@ -183,8 +184,8 @@ func (r *Rotator) reconcileOnce(ctx context.Context) error {
 	return registrationErr
 }
 
-// serve starts to serve the given leaf certificate. However, if clients may not trust that
-// certificate yet, and the current certificate is still valid, serve keeps the current one.
+// serve switches to the given leaf certificate. It postpones the switch if clients may not trust
+// the leaf yet and the current certificate is still valid.
 func (r *Rotator) serve(ctx context.Context, leaf *certpair.Pair) error {
 	if canServe(r.served, r.config.Clock.Now(), r.config.DNSNames) && !slices.ContainsFunc(r.trusted, leaf.SignedBy) {
 		return nil

@@ -82,8 +82,9 @@ func newCluster(t *testing.T, apiServices ...runtime.Object) *cluster {
 	return c
 }
 
-// syncWatch waits for the watch on the Secret, and then updates the Secret so that the informer
-// sees it. Unlike a real server, the fake loses events between a list and the following watch.
+// syncWatch waits until the informer watches the Secret. It then updates the Secret, so that the
+// informer receives an event. This is needed because the fake client, unlike a real server, loses
+// events between listing and watching.
 func (c *cluster) syncWatch(t *testing.T) {
 	t.Helper()
 	<-c.watched
@@ -147,8 +148,9 @@ func (c *cluster) bundle(t *testing.T) string {
 	return string(b)
 }
 
-// settled waits until every replica serves the Secret's certificate and the APIService trusts it.
-// The certificate must differ from the one in the parameter "before".
+// settled waits until every replica serves the Secret's certificate and the APIService trusts that
+// certificate. The argument named before is the previous certificate, and the served certificate
+// must differ from it.
 func (c *cluster) settled(t *testing.T, before string, replicas ...*Rotator) (served string) {
 	t.Helper()
 	eventually(t, func() (ok bool) {
@@ -158,9 +160,9 @@ func (c *cluster) settled(t *testing.T, before string, replicas ...*Rotator) (se
 	return served
 }
 
-// renewed advances the clock by d, and keeps advancing it until the replicas have settled. The
-// extra steps are needed because a replica that was busy during the first step sets its timer only
-// after that step.
+// renewed advances the clock by d, and then keeps advancing it until the replicas have settled. A
+// replica may be busy during the first step and set its timer only afterwards. The extra steps make
+// that timer fire.
 func (c *cluster) renewed(t *testing.T, before string, d time.Duration, replicas ...*Rotator) (served string) {
 	t.Helper()
 	c.pass(t, d, len(replicas))

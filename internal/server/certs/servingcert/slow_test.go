@@ -14,8 +14,8 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 )
 
-// If another replica rotates the CA between any two reads of a slow replica, the slow replica does
-// not restore the old CAs. After one reconcile, the caBundle contains the new CAs.
+// Another replica may rotate the CA between any two reads of a slow replica. The slow replica must
+// not restore the old CAs. After one reconcile, the caBundle must contain the new CAs.
 func TestSlowReplicaDoesNotRestoreOldCAs(t *testing.T) {
 	old := fresh(t, epoch)
 	lost := old

@@ -26,8 +26,8 @@ const (
 type state struct {
 	// leaf is nil if the Secret has no usable serving certificate.
 	leaf *certpair.Pair
-	// trusted contains the CAs, newest first. signer is the newest CA with its key, or nil if the
-	// key is missing or does not match.
+	// The trusted field contains the CAs, newest first. The signer field is the newest CA with its
+	// key. It is nil if the key is missing or does not match.
 	trusted []*x509.Certificate
 	signer  *certpair.Pair
 }

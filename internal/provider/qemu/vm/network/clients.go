@@ -15,8 +15,8 @@ var (
 	thisNetwork = netip.MustParsePrefix("0.0.0.0/8")
 	carrierNAT  = netip.MustParsePrefix("100.64.0.0/10")
 	// StandIns contains substitute addresses. The machine sees one of them if a client's real
-	// address is unusable or must be hidden. The range is reserved, so it is not a private range,
-	// and no host on the internet uses it.
+	// address is unusable or must be hidden. The addresses come from a reserved range. They are not
+	// private addresses, and no host on the internet uses them.
 	StandIns = netip.MustParsePrefix("240.0.0.0/5")
 )
 
@@ -29,9 +29,9 @@ func AnnounceClient(conn io.Writer, client netip.Addr) error {
 	return err
 }
 
-// clientOf returns the source address that the machine sees for an inbound connection. It reads the
-// address from [AnnounceClient] only on a Unix socket, so a TCP client cannot forge its address by
-// sending data.
+// clientOf returns the source address that the machine sees for an inbound connection. On a Unix
+// socket, it reads the address that [AnnounceClient] wrote. On a TCP connection, it reads nothing,
+// so a TCP client cannot forge its address by sending data.
 func clientOf(conn net.Conn) (netip.Addr, error) {
 	if remote, ok := conn.RemoteAddr().(*net.TCPAddr); ok {
 		client := remote.AddrPort().Addr().Unmap()
@@ -46,7 +46,7 @@ func clientOf(conn net.Conn) (netip.Addr, error) {
 	if _, err := io.ReadFull(conn, address[:]); err != nil {
 		return netip.Addr{}, err
 	}
-	// Private addresses are hidden, because the relay is not trusted, and because a private address
+	// Private addresses are hidden for two reasons. The relay is not trusted, and a private address
 	// in the relay's network is not part of the host's network.
 	return visibleAddress(netip.AddrFrom16(address).Unmap(), false), conn.SetReadDeadline(time.Time{})
 }

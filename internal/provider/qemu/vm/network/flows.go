@@ -100,8 +100,8 @@ func (n *Network) forward(ctx context.Context, l net.Listener, port uint16) erro
 	return nil
 }
 
-// dialMachine connects to a port of the machine. The source address of the new connection
-// represents the client of the given inbound connection.
+// dialMachine connects to a port of the machine on behalf of an inbound connection. The source
+// address of the new connection represents the inbound connection's client.
 func (n *Network) dialMachine(ctx context.Context, inbound net.Conn, port uint16) (net.Conn, error) {
 	client, err := clientOf(inbound)
 	if err != nil {

@@ -105,8 +105,8 @@ func appendFrame(batch []byte, packet *stack.PacketBuffer) []byte {
 	return batch
 }
 
-// ended converts the error that closed the connection to errEnded. The result includes the original
-// error only if that error is unexpected.
+// ended returns errEnded for a closed connection. The argument is the error that closed the
+// connection. If that error is unexpected, the result wraps it too.
 func ended(err error) error {
 	if err == nil || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, context.Canceled) {
 		return errEnded

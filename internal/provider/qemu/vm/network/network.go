@@ -1,6 +1,6 @@
-// Package network connects one virtual machine through a user-space TCP/IP stack, so it requires no
-// privileges on the host. The machine has one address. Through its gateway, the machine can connect
-// to a destination if the host can reach it and Config.Route allows it.
+// Package network provides the network of one virtual machine. It uses a user-space TCP/IP stack,
+// so it requires no privileges on the host. The machine has one address and a gateway. It can
+// connect to any destination that is reachable from the host and allowed by Config.Route.
 package network
 
 import (
@@ -36,10 +36,9 @@ const (
 	minMTU, maxMTU = 1500, 65520
 )
 
-// MTU returns the MTU of the link for a value of Config.Bandwidth. Large frames save CPU time in
-// the machine, in QEMU and in this process. They are safe to use, because they never leave the
-// host. If the bandwidth is low, the MTU is reduced so that sending one frame takes at most 10
-// milliseconds.
+// MTU returns the link's MTU for the given Config.Bandwidth. Large frames save CPU time in the
+// machine, in QEMU and in this process. They are safe to use, because they never leave the host. If
+// the bandwidth is low, the MTU is reduced so that sending one frame takes at most 10 milliseconds.
 func MTU(bandwidth int64) int {
 	if bandwidth == 0 {
 		return maxMTU
@@ -55,8 +54,8 @@ type Config struct {
 	// Nameserver receives the DNS queries that the machine sends to its gateway, regardless of Route. If it is
 	// empty, the gateway does not resolve names.
 	Nameserver string
-	// Listeners maps each listener on the host to a port of the machine, to which the listener's
-	// connections are forwarded. The machine sees the address of each client. A connection to a
+	// Listeners maps each listener on the host to a port of the machine. The listener's connections
+	// are forwarded to that port. The machine sees the address of each client. A connection to a
 	// Unix listener must start with [AnnounceClient].
 	Listeners map[net.Listener]uint16
 	// Ping is the socket through which the machine's echo requests are sent. Run closes it. If Ping

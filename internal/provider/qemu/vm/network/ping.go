@@ -33,9 +33,9 @@ func OpenPingSocket() (net.PacketConn, error) {
 	return raw, nil
 }
 
-// pings holds back the machine's echo requests. Otherwise the TCP/IP stack would answer every
-// request itself, even for an unreachable address. The host sends a copy of each request, and the
-// stack receives the original only after the destination has replied.
+// The pings type holds back the machine's echo requests. Otherwise the TCP/IP stack would answer
+// every request itself, even for an unreachable address. The host sends a copy of each request to
+// the destination. The stack receives the original request only after the destination has replied.
 type pings struct {
 	conn net.PacketConn
 	// ident identifies this machine's replies on a raw socket. On a datagram socket, the kernel

@@ -64,8 +64,8 @@ func TestOnlyReachableAddressesAnswerAPing(t *testing.T) {
 		require.Nil(t, failed)
 		conn := gonet.NewUDPConn(&queue, endpoint)
 		require.NoError(t, conn.SetReadDeadline(time.Now().Add(testwait.Timeout)))
-		// Replies arrive in the order of the requests. If the unreachable address were wrongly
-		// answered, that reply would arrive first.
+		// Replies arrive in the order of the requests, and the reachable address is pinged last. A
+		// wrong reply from an unreachable address would therefore arrive first.
 		for _, size := range []int{56, 4000} {
 			request := append([]byte{byte(header.ICMPv4Echo), 0, 0, 0, 0, 0, 0, 1}, bytes.Repeat([]byte("x"), size)...)
 			for _, to := range []string{blocked, "192.168.127.9", gone, want} {
