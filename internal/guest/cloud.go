@@ -6,18 +6,20 @@ import (
 	"strings"
 )
 
-// cloudConfig makes cloud-init install the agent as a service. It runs at every boot, because the
-// agent and its units may have been updated. The agent is stopped after the console's getty,
-// because stopping the getty hangs up the serial line that the agent uses to report to the host.
+// cloudConfig makes cloud-init install the agent as a service. The script runs at every boot,
+// because the agent and its units may have been updated.
 //
-// The agent must also run in emergency and rescue mode, so its unit is ordered after sysinit.target
-// but does not require that target. The agent does not start if /var/lib/infra-guest/seed is
-// missing, because it would generate another host key.
+// systemd stops the console's getty before it stops the agent. Stopping the getty hangs up the
+// serial line on which the agent reports to the host.
 //
-// An instance of infra-guest-maintenance@.service runs during each of these modes. That service
-// keeps the network up, and its runtime directory is the [Maintenance.Marker]. A failed boot can
-// enter a mode before the unit is installed. cloud-init still runs in such a boot, so the script
-// starts the service if a mode is already active.
+// The agent must also run in emergency mode and in rescue mode. Its unit is therefore ordered after
+// sysinit.target, but does not require that target. If /var/lib/infra-guest/seed is missing,
+// systemd does not start the agent, because the agent would generate another host key.
+//
+// In each of the two modes, an instance of infra-guest-maintenance@.service keeps the network up.
+// The runtime directory of that service is the [Maintenance.Marker]. A failed boot can enter a mode
+// before the service is installed. Such a boot still runs cloud-init, so the script starts the
+// service if a mode is already active.
 const cloudConfig = `#cloud-config
 bootcmd:
 - |
@@ -69,10 +71,10 @@ bootcmd:
   systemctl enable --now --no-block infra-guest.service
 `
 
-// CloudConfig returns the user data that turns a cloud image into a guest. The address is the
-// machine's own IP address and prefix, and the gateway is the first address of that prefix. The
-// install argument lists shell commands, which must mount the seed at /run/infra-seed and write the
-// agent to /usr/local/sbin/infra-guest.new. The options are passed to the agent.
+// CloudConfig returns the user data that turns a cloud image into a guest. The argument address is
+// the machine's own IP address and prefix. The first address of that prefix serves as the gateway.
+// The argument install lists shell commands. They must mount the seed at /run/infra-seed, and write
+// the agent to /usr/local/sbin/infra-guest.new. The options are passed to the agent.
 func CloudConfig(address netip.Prefix, install []string, options ...string) string {
 	var more strings.Builder
 	for _, o := range options {

@@ -56,9 +56,9 @@ func ReadEnd(state string) (*End, error) {
 	return &end, nil
 }
 
-// readFile reads a small regular file that a guest has written. The guest controls the directory
-// and the provider may run as root, so a symbolic link could expose any file of the host, and a
-// named pipe could block forever.
+// readFile reads a small regular file that a guest has written. It rejects other file types,
+// because the guest controls the directory. The provider may run as root, so a symbolic link could
+// expose any file of the host. A named pipe could block the read forever.
 func readFile(path string) ([]byte, error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
 	if errors.Is(err, syscall.ELOOP) {

@@ -3,8 +3,8 @@ package guest
 import "net/netip"
 
 // Network contains the addresses of a guest that is a virtual machine. All machines can use the
-// same addresses, because each machine has a private network that it shares only with the host
-// process that runs it.
+// same addresses, because each machine has a private network. The only other member of that network
+// is the host process that runs the machine.
 var Network = struct {
 	Prefix           netip.Prefix
 	Address, Gateway netip.Addr
@@ -23,12 +23,13 @@ const (
 	MachineLine = "computer.socialweb.guest"
 )
 
-// ClientVersionPrefix begins the SSH identification of the requester's clients. The agent serves these
-// clients itself, even if the image has OpenSSH.
+// ClientVersionPrefix is the prefix of the SSH identification string that the requester's clients
+// send. The agent serves these clients itself, even if the image has OpenSSH.
 const ClientVersionPrefix = "SSH-2.0-infra-"
 
-// ClockBanner begins the SSH banner with which the agent refuses a certificate that is expired or not yet valid.
-// The guest's time follows in the format of RFC 3339.
+// ClockBanner is the prefix of an SSH banner. The agent sends that banner when it refuses a
+// certificate that is expired or not yet valid. The prefix is followed by the guest's time in RFC
+// 3339 format.
 const ClockBanner = "infra-guest: the certificate is not valid at this guest's time, which is "
 
 // HostMessage is a message between the agent and the host.

@@ -20,8 +20,8 @@ var MaintenanceModes = []Maintenance{Emergency, Rescue}
 func (m Maintenance) Marker() string { return "/run/infra-guest-" + string(m) }
 
 // ServerVersion returns the SSH identification of an agent in this mode. The identification names
-// the software as "OpenSSH", so that OpenSSH's client sends the request eow@openssh.com. The client
-// sends that request only to OpenSSH servers, to report that its own output was closed.
+// the software as "OpenSSH", because OpenSSH's client sends the request eow@openssh.com only to
+// OpenSSH servers. That request reports that the client's output was closed.
 func (m Maintenance) ServerVersion() string {
 	const version = "SSH-2.0-OpenSSH_compatible infra-guest"
 	if m == "" {

@@ -8,9 +8,10 @@ import (
 	genericapiserver "k8s.io/apiserver/pkg/server"
 )
 
-// serveCoreGroup serves discovery for a core group, v1, that contains only the kind List. The
-// output of `kubectl get -o yaml` for several objects is a v1 List, and kubectl refuses to apply it
-// unless discovery lists that group. In a cluster, kube-apiserver serves the group.
+// serveCoreGroup serves discovery for a minimal core group, v1, whose only kind is List. The
+// command `kubectl get -o yaml` prints several objects as a v1 List. If discovery did not include
+// the core group, kubectl would refuse to apply that output. In a cluster, kube-apiserver serves
+// the group.
 func serveCoreGroup(s *genericapiserver.GenericAPIServer) {
 	for path, answer := range map[string]any{
 		"/api": &metav1.APIVersions{TypeMeta: metav1.TypeMeta{Kind: "APIVersions"}, Versions: []string{"v1"}},

@@ -42,9 +42,9 @@ func explainStoreError(dir string, err error) error {
 		"start again and follow \"The store was lost\" in docs/recovery.md; guests keep their disks (%w)", dir, err)
 }
 
-// checkStore reads the whole database of the etcd in dir, if the database exists, to detect damage
-// early. etcd itself opens the database in a goroutine, where a damaged page would end the process
-// with a stack trace.
+// checkStore detects damage early by reading etcd's whole database in dir. It does nothing if the
+// database does not exist. Without this check, etcd would open the database in a goroutine, where a
+// damaged page would end the process with a stack trace.
 func checkStore(dir string) (err error) {
 	path := EtcdDatabase(dir)
 	info, err := os.Stat(path)
@@ -79,9 +79,9 @@ func checkStore(dir string) (err error) {
 	})
 }
 
-// newEtcdLogger returns a logger that writes warnings to etcd.log in dir. etcd handles a fatal
-// error by logging it, which exits the process. The logger therefore also prints the cause of a
-// fatal error to standard error, where the user can see it.
+// newEtcdLogger returns a logger that writes warnings to the file etcd.log in dir. When etcd logs a
+// fatal error, the process exits. The logger therefore also prints the cause of a fatal error to
+// standard error, where the user can see it.
 func newEtcdLogger(dir string) *zap.Logger {
 	encoding := zap.NewProductionEncoderConfig()
 	encoding.EncodeTime = zapcore.RFC3339TimeEncoder

@@ -12,9 +12,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
-// WritePrivate atomically writes a file that only the current user can read, and creates its
-// directory. It skips the write if the file already has the right permissions and content, so that
-// the installation can restart even on a full disk.
+// WritePrivate atomically writes a file that only the current user can read. It creates the file's
+// directory if necessary. If the file already has the right permissions and content, WritePrivate
+// skips the write. The installation can therefore restart even on a full disk.
 func WritePrivate(path string, content []byte) error {
 	if info, err := os.Lstat(path); err == nil && info.Mode() == 0o600 {
 		if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, content) {

@@ -23,8 +23,8 @@ func DefaultImage() hostingv1alpha1.OfferedImage {
 	return hostingv1alpha1.OfferedImage{Name: "debian-13", Source: defaultImage, Description: "Debian 13 cloud image"}
 }
 
-// PinImage returns the image to offer for a source, which is either a local path or a URL with a
-// checksum. If the source is empty, it returns the default image, Debian 13.
+// PinImage returns the image that the host should offer. The source is either a local path or a URL
+// with a checksum. If the source is empty, PinImage returns the default image, Debian 13.
 func PinImage(source string) (image hostingv1alpha1.OfferedImage, err error) {
 	if source == "" {
 		return DefaultImage(), nil

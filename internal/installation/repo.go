@@ -20,7 +20,7 @@ import (
 const (
 	// RepoName is the name of the account's AtprotoRepo, and of its credentials.
 	RepoName = "default"
-	// settleTimeout limits how long startup waits for the AtprotoRepo or the offer, because an
+	// settleTimeout is the longest time that startup waits for the AtprotoRepo or the offer. An
 	// unresponsive PDS must not prevent the server from starting.
 	settleTimeout = 10 * time.Second
 )
@@ -38,9 +38,9 @@ func ReplaceFirehose(spec *v1alpha1.AtprotoRepoSpec) {
 	}
 }
 
-// EnsureRepo creates or updates the named AtprotoRepo, which uses the credentials with the same
-// name. It calls the configure function on the spec in both cases, and preserves the user's other
-// changes.
+// EnsureRepo creates or updates the named AtprotoRepo. A new object refers to the credentials that
+// have the same name. EnsureRepo calls the configure function on the spec of both a new and an
+// existing object. It preserves the user's changes to other fields.
 func EnsureRepo(ctx context.Context, server *rest.Config, name string, spec v1alpha1.AtprotoRepoSpec, configure func(*v1alpha1.AtprotoRepoSpec)) error {
 	client, err := typed.NewForConfig(server)
 	if err != nil {

@@ -45,8 +45,8 @@ func (g *runGroup) start(ctx context.Context, name string, run func(context.Cont
 }
 
 // stop stops the components in reverse order, and returns their errors joined with the given cause.
-// A component that fails cancels the group's context. If the cause is only that cancellation, stop
-// omits the cause.
+// When a component fails, it cancels the group's context. If the cause is merely that cancellation,
+// only the components' errors are returned.
 func (g *runGroup) stop(cause error) error {
 	g.cancel()
 	var failures error

@@ -18,7 +18,7 @@ type Components struct {
 	// DID identifies the installation's account. The account's credentials must already be in the
 	// data directory.
 	DID string
-	// ConfigureRepo sets the fields that the caller manages in the account's AtprotoRepo. It is
+	// ConfigureRepo lets the caller set fields in the spec of the account's AtprotoRepo. It is
 	// called for both a new and an existing object.
 	ConfigureRepo func(*v1alpha1.AtprotoRepoSpec)
 	// ConfigureServer, if set, changes the options of the API server.
@@ -57,8 +57,9 @@ type Info struct {
 	Etcd string
 }
 
-// Serve runs the API server and the controllers until ctx is canceled, and then stops them in the reverse order
-// and returns nil. An error means that a component did not start, or stopped by itself.
+// Serve runs the API server and the controllers until ctx is canceled. It then stops them in
+// reverse order and returns nil. An error means that a component did not start, or stopped by
+// itself.
 func (in *Installation) Serve(ctx context.Context, c Components) (err error) {
 	dir, steps := in.config.DataDir, in.config.Steps
 	info := Info{Server: "https://" + in.listener.Addr().String(), Kubeconfig: filepath.Join(dir, "admin.kubeconfig"), Etcd: in.etcd.Endpoint()}

@@ -62,8 +62,8 @@ func (in *Installation) newServer(pki PKI, components *Components) (*infraserver
 		c.ShutdownWatchTerminationGracePeriod = drainTimeout
 		// Make the loopback client verify the installation's certificate, which is valid at any
 		// time. By default, k8s.io/apiserver generates a separate certificate for this client. If
-		// the clock is wrong at startup, that certificate becomes invalid when the clock is
-		// corrected.
+		// the clock were wrong at startup, the generated certificate would become invalid after the
+		// clock was corrected.
 		loopback := &c.LoopbackClientConfig.TLSClientConfig
 		loopback.ServerName, loopback.CAData, loopback.CAFile = "", nil, pki.CACert
 		return authenticateBy(pki, &c.Config)
@@ -77,8 +77,8 @@ func (in *Installation) newServer(pki PKI, components *Components) (*infraserver
 	return s, nil
 }
 
-// authenticateBy authenticates clients by certificates that the installation's CA signed, and
-// authorizes the group system:masters for all requests.
+// authenticateBy configures the server to accept client certificates from the installation's CA. It
+// also allows the group system:masters to make any request.
 func authenticateBy(pki PKI, c *genericapiserver.Config) error {
 	ca, err := dynamiccertificates.NewDynamicCAContentFromFile("client-ca", pki.CACert)
 	if err != nil {

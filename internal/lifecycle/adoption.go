@@ -12,9 +12,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// AdoptionMeta returns the metadata of a ComputeContract that binds an orphan to a contract. It
-// returns an error if the contract cannot adopt a guest. The last argument lists the workspace's
-// ComputeContracts.
+// AdoptionMeta returns the metadata for a ComputeContract through which a contract adopts an
+// orphan. It returns an error if the contract cannot adopt a guest. The last argument lists the
+// workspace's ComputeContracts.
 func AdoptionMeta(d *Deployment, contract string, existing []v1alpha1.ComputeContract) (metav1.ObjectMeta, error) {
 	refuse := func(format string, args ...any) (metav1.ObjectMeta, error) {
 		return metav1.ObjectMeta{}, recovery.Refuse("%s %q %s", d.Kind, d.Name, fmt.Sprintf(format, args...))
@@ -32,9 +32,9 @@ func AdoptionMeta(d *Deployment, contract string, existing []v1alpha1.ComputeCon
 		}
 	}
 	object := ContractMeta(d, contract)
-	// Use the contract's usual ComputeContract name if it is free. Before the controller requests a
-	// guest, it reads that name from the API server, so it will find the adopted guest and not
-	// request a second one.
+	// Use the contract's usual ComputeContract name if it is free. The controller looks up that
+	// name on the API server before it requests a guest. It will therefore find the adopted guest,
+	// and will not request a second one.
 	for slices.ContainsFunc(existing, func(cc v1alpha1.ComputeContract) bool { return cc.Name == object.Name }) {
 		object.Name = shorten(plainName(d, contract), validation.DNS1123SubdomainMaxLength, object.Name+"/adopted")
 	}
@@ -54,8 +54,9 @@ func ContractMeta(d *Deployment, contract string) metav1.ObjectMeta {
 	return object
 }
 
-// recordAnnotations returns the annotations that identify the deployment's record, or the
-// deployment itself if it is private. The requester copies this reference into the award.
+// recordAnnotations returns the annotations that identify the deployment's record. For a private
+// deployment, they identify the deployment itself. The requester copies this reference into the
+// award.
 func recordAnnotations(d *Deployment) map[string]string {
 	if d.Status.Record == nil && origin.Restored(d) {
 		return map[string]string{origin.Annotation: d.Annotations[origin.Annotation]}
@@ -67,8 +68,8 @@ func recordAnnotations(d *Deployment) map[string]string {
 }
 
 // adoptedSpec returns the spec that an adopted guest is assumed to have. It omits the reference to
-// the Secret, because that reference is lost together with the store. A user who adds the reference
-// again must not cause the guest to be replaced.
+// the Secret, because that reference is lost together with the store. If a user adds the reference
+// again, that edit must not cause the guest to be replaced.
 func adoptedSpec(d *Deployment, c *v1alpha1.Contract) *v1alpha1.ComputeContractSpec {
 	spec := contractSpec(d, c)
 	spec.SecretsRef = nil
@@ -81,8 +82,8 @@ func adoptedGuest(cc *v1alpha1.ComputeContract) bool {
 }
 
 // makeRoomForAdopted lets a requested contract start tracking a guest that was adopted for it. It
-// removes the contract's old entry in status.requests and the contract's terminal phase. Either
-// would prevent the adopted ComputeContract from getting an entry.
+// removes the contract's old entry from status.requests, and clears the contract's terminal phase.
+// If the old entry or the phase remained, the adopted ComputeContract could not get an entry.
 func (o *Observed) makeRoomForAdopted(contract string) {
 	if cc := o.Found[contract]; cc != nil && !Finished(cc) && o.Deployment.Owns(cc) {
 		return

@@ -20,8 +20,9 @@ const retryTaken = time.Minute
 // Decision is the result of Decide.
 type Decision struct {
 	// AddFinalizer is true if the deployment's finalizer must be added before the status is
-	// written. The order matters: once status.requests lists a ComputeContract, that
-	// ComputeContract may be created, and the deployment must not disappear before releasing it.
+	// written. As soon as status.requests lists a ComputeContract, the controller may create that
+	// ComputeContract. From then on, the finalizer must keep the deployment in place until the
+	// ComputeContract is released.
 	AddFinalizer bool
 	// Status is the next status. It shares memory with the current one.
 	Status v1alpha1.EphemeralInfraStatus

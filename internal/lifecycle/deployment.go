@@ -97,10 +97,10 @@ func (d *Deployment) lastPhase(contract string) v1alpha1.ContractPhase {
 	return ""
 }
 
-// withheld reports whether a contract's Secret must not be sent to its guest. A user approves each
-// Secret for one recipient. The Secret is withheld if the contract has since been changed in the
-// record, and now describes a different recipient. Earlier versions of this software stored no
-// recipient, so a Secret without one is never withheld.
+// withheld reports whether a contract's Secret must not be sent to the guest. A user approves each
+// Secret for one recipient. If a later edit of the record gives the contract a different recipient,
+// the Secret is withheld. Earlier versions of this software stored no recipient, so a Secret
+// without a recipient is never withheld.
 func (d *Deployment) withheld(contract string) bool {
 	c := d.contract(contract)
 	for i := range d.Spec.Secrets {

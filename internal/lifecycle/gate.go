@@ -33,16 +33,18 @@ type Collection struct {
 	Granted bool
 }
 
-// Gate decides whether a deployment may request guests. repo and collection may be nil.
+// Gate decides whether a deployment may request guests. The arguments repo and collection may be
+// nil.
 //
 // The account that owns a record controls the spec, but this installation pays for the guests. A
-// deployment with a record therefore runs only if the installation can write the repository, or if
-// an authorized user has allowed execution. A deployment without a record needs no such permission.
-// No deployment requests guests in a workspace that is gone.
+// deployment with a record therefore needs permission to run. It has that permission if the
+// installation can write the repository, or if an authorized user has allowed execution. A
+// deployment without a record needs no such permission. If a workspace is gone, none of its
+// deployments may request guests.
 //
-// A collection's policy applies only to the collection's own repository, because anyone who can
-// edit a deployment can name any collection. A missing collection blocks execution, because the
-// collection may have the policy ObserveOnly and not be in the cache yet.
+// A collection's policy applies only to the collection's own repository, because a deployment's
+// editor can name any collection. If the collection is missing, execution is blocked. The
+// collection may just not be in the cache yet, and its policy may be ObserveOnly.
 func Gate(d *Deployment, w Workspace, repo *v1alpha1.AtprotoRepo, collection *Collection) Verdict {
 	if d.workspaceGone(w) {
 		return Verdict{Reason: v1alpha1.ReasonWorkspaceGone, Message: messageGone}

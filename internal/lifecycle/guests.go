@@ -11,8 +11,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// This file copies what ComputeContracts report about their guests into the private part of
-// the deployment's status. None of it is published in the record.
+// Each ComputeContract reports information about its guest. This file copies that information into
+// the private part of the deployment's status. None of it is published in the record.
 
 const (
 	// maxEndpoints, maxAddress and maxAward are the limits that the API sets for status.guests. A
@@ -53,9 +53,8 @@ func guestsOf(results []result) []v1alpha1.ContractGuest {
 }
 
 // mirror describes a condition that is copied from ComputeContracts to their deployment. The
-// deployment has the condition as long as any of its ComputeContracts does. If the
-// ComputeContract's reason is not in the field named reasons, the deployment gets the first reason
-// in that field instead.
+// deployment has the condition as long as any of its ComputeContracts does. The reasons field lists
+// the allowed reasons. Any other reason is replaced by the first one in that list.
 type mirror struct {
 	kind    string
 	status  metav1.ConditionStatus
@@ -98,9 +97,9 @@ func (m mirror) describe(results []result) (reason, message string) {
 	return reason, joinNames(explained(results, affected, func(r result) string { return r.condition(m.kind, m.status).Message }))
 }
 
-// condition returns a condition of the contract's ComputeContract if that condition has the given
-// status. For RecordsWritable, it also checks the replacement ComputeContract, which has its own
-// records.
+// condition returns the given condition of the contract's ComputeContract. It returns nil unless
+// the condition has the given status. For RecordsWritable, it also checks the replacement
+// ComputeContract, which has its own records.
 func (r result) condition(kind string, status metav1.ConditionStatus) *metav1.Condition {
 	from := []*v1alpha1.ComputeContract{r.live}
 	if kind == v1alpha1.ConditionRecordsWritable {

@@ -42,9 +42,9 @@ func otherExecutor(repo string) Verdict {
 	}
 }
 
-// EvidenceQuery returns the repository query that must run before a decision can be carried out, or
-// nil if no query is required. Pass a preliminary decision, which Decide has made while
-// Observed.Evidence was nil.
+// EvidenceQuery returns the repository query that must run before a decision can be carried out. It
+// returns nil if no query is required. The caller passes a preliminary decision, which it gets by
+// calling Decide with a nil Observed.Evidence.
 func EvidenceQuery(o *Observed, decision *Decision) *recovery.Query {
 	d := o.Deployment
 	if !o.Gate.Claimed || d.Status.Record == nil || d.DeletionTimestamp != nil {
@@ -94,8 +94,9 @@ func divergence(cc *v1alpha1.ComputeContract) string {
 	return meta.FindStatusCondition(cc.Status.Conditions, v1alpha1.ConditionDiverged).Reason
 }
 
-// recovered returns a copy of o in which the deployment's status reflects adopted guests and the
-// evidence from the repository. If the deployment is on hold, the copy's Gate allows no requests.
+// recovered returns a copy of o with an updated deployment status. That status includes adopted
+// guests, and reflects the evidence from the repository. If the deployment is on hold, the copy's
+// Gate allows no requests.
 func (o Observed) recovered() *Observed {
 	d := *o.Deployment
 	d.Status.Requests, d.Status.Replacements, d.Status.Contracts = slices.Clone(d.Status.Requests), slices.Clone(d.Status.Replacements), slices.Clone(d.Status.Contracts)
@@ -159,8 +160,8 @@ func (o *Observed) dropDiverged(contract string) {
 	}
 	switch next := d.replacement(contract); {
 	case next != nil && !next.Superseded:
-		// The store was restored from a backup that was taken during a replacement. After that
-		// backup, the new guest took over from the old one, so track the new guest instead.
+		// The store was restored from a backup, and a replacement was in progress at the time of
+		// that backup. The new guest has since taken over from the old one, so track the new guest.
 		o.reset(contract, nil)
 		d.Status.Requests, o.Found[contract] = append(d.Status.Requests, *next), o.Replacements[contract]
 		d.Status.Replacements = slices.DeleteFunc(d.Status.Replacements, func(r v1alpha1.ContractRequest) bool { return r.Contract == contract })
@@ -191,9 +192,9 @@ func (o *Observed) known() []*v1alpha1.ComputeContract {
 	})
 }
 
-// awardsOf searches the evidence for two awards of a contract. The first result is a live award
-// that belongs to no ComputeContract. The second result is the newest award that has an outcome and
-// belongs to the contract's current request, rather than to an earlier one. Either result can be
+// awardsOf searches the evidence for two of a contract's awards. The first result is a live award
+// that belongs to no ComputeContract. The second result is the newest award that has an outcome. It
+// must belong to the contract's current request, not to an earlier request. Either result can be
 // nil.
 func (o *Observed) awardsOf(contract string) (unknown, finished *recovery.Award) {
 	if o.Evidence == nil || o.observer() {
@@ -242,9 +243,8 @@ func (o *Observed) hasUnknownGuest(contract string) bool {
 	return unknown != nil || o.Deployment.request(contract) == nil && active(o.Deployment.lastPhase(contract)) && o.unaccounted(contract)
 }
 
-// replacementReleased reports whether a replacement guest is still running according to the store,
-// but has been released according to the repository. The requester will soon detect this mismatch
-// too.
+// replacementReleased reports whether the repository shows a replacement guest as released, while
+// the store shows it as running. The requester will soon detect this mismatch too.
 func (o *Observed) replacementReleased() bool {
 	if o.Evidence == nil {
 		return false

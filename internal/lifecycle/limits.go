@@ -15,10 +15,10 @@ import (
 // whose contracts keep changing.
 
 const (
-	// maxRequests limits the entries in status.requests, including entries whose guests are being
-	// released. It equals the maximum number of declared contracts. The status can therefore list
-	// every declared contract, plus the same number of contracts that were removed from the spec
-	// but still have an entry.
+	// maxRequests is the maximum number of entries in status.requests, including entries whose
+	// guests are being released. It equals the maximum number of declared contracts. A contract
+	// that was removed from the spec stays in the status while it has an entry. The status
+	// therefore lists at most twice this number of contracts.
 	maxRequests = 128
 	// maxStatusBytes limits the size of status.contracts as JSON.
 	maxStatusBytes = 300_000

@@ -62,9 +62,9 @@ func overdue(d *Deployment, now time.Time) bool {
 	return d.Kind == KindEphemeralInfra && d.Status.ExpiresAt != nil && !d.Status.ExpiresAt.After(now)
 }
 
-// complete reports whether an EphemeralInfra has finished its work. At least one contract must be
-// requested or released, and all such contracts must have finished. A superseded request does not
-// count as finished.
+// complete reports whether an EphemeralInfra has finished its work. At least one contract must have
+// the state Requested or Released, and all such contracts must have finished. A superseded request
+// does not count as finished.
 func complete(d *Deployment, results []result) bool {
 	if d.Kind != KindEphemeralInfra || d.Spec.EndWhen == v1alpha1.EndDeadline {
 		return false

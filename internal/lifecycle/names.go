@@ -22,10 +22,10 @@ func ContractName(d *Deployment, contract string) string {
 	return name
 }
 
-// HashedName returns the name to use if the result of ContractName belongs to another owner. For
-// example, deployment "a-b" with contract "c" collides with deployment "a" with contract "b-c". A
-// deleted owner may also have left a ComputeContract behind. The hash covers the deployment's UID
-// and the contract's name, so the result is unique.
+// HashedName returns a fallback name, for use when another owner's object already has the name from
+// ContractName. For example, deployment "a-b" with contract "c" collides with deployment "a" with
+// contract "b-c". A deleted owner may also have left a ComputeContract behind. The hash covers the
+// deployment's UID and the contract's name, so the result is unique.
 func HashedName(d *Deployment, contract string) string {
 	return shorten(plainName(d, contract), validation.DNS1123SubdomainMaxLength, string(d.UID)+"/"+contract)
 }
@@ -59,6 +59,7 @@ func shorten(name string, limit int, text string) string {
 	return strings.TrimRight(name[:keep], "-.") + "-" + hex.EncodeToString(sum[:])[:hashLen]
 }
 
-// FieldManager returns the field manager for one deployment's ComputeContracts. With separate
-// managers, two deployments that use the same name get a conflict instead of a merged object.
+// FieldManager returns the field manager for one deployment's ComputeContracts. Each deployment has
+// its own manager. If two deployments apply a ComputeContract with the same name, they therefore
+// get a conflict instead of a merged object.
 func FieldManager(uid types.UID) string { return "infra-controller/" + string(uid) }

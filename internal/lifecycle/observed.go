@@ -10,11 +10,13 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Observed contains all inputs of a decision. The caller must read the deployment before the other
-// inputs. If the caller's later status write succeeds, the deployment did not change during the
-// other reads. An entry in the status is always written before its ComputeContract is created. A
-// ComputeContract that has no entry therefore cannot belong to a request in progress, but may come
-// from a caller with a stale deployment.
+// Observed contains all inputs of a decision. The caller must read the deployment first, and the
+// other inputs afterwards. A successful status write then proves that the deployment did not change
+// during the other reads.
+//
+// The controller always writes an entry to the status before it creates the ComputeContract. A
+// ComputeContract without an entry therefore cannot belong to a request in progress. It may have
+// been created by a caller that had a stale deployment.
 type Observed struct {
 	// Deployment is the object to reconcile. It may come from a cache.
 	Deployment *Deployment
@@ -26,13 +28,13 @@ type Observed struct {
 	Gate Verdict
 	// Workspace is the workspace state that was passed to Gate.
 	Workspace Workspace
-	// Found maps each contract's name to the ComputeContract that the caller read for it; see
-	// Lookups. A nil value means that the ComputeContract does not exist.
+	// Found maps each contract's name to its ComputeContract, as read by the caller; see Lookups. A
+	// nil value means that the ComputeContract does not exist.
 	Found map[string]*v1alpha1.ComputeContract
 	// Replacements is like Found, for the entries in status.replacements.
 	Replacements map[string]*v1alpha1.ComputeContract
-	// Untracked lists the ComputeContracts that the deployment owns but that have no entry in its
-	// status. Each of them has been confirmed by an uncached read.
+	// Untracked lists the deployment's own ComputeContracts that have no entry in the deployment's
+	// status. The caller has confirmed each of them with an uncached read.
 	Untracked []*v1alpha1.ComputeContract
 	// Listed is true if Untracked comes from an uncached list and is therefore complete.
 	Listed bool

@@ -3,8 +3,7 @@ package lifecycle
 import "socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 
 // contractPhases maps the phase of a ComputeContract to the phase of a contract. An empty phase
-// counts as Pending, because a ComputeContract that is served as a custom resource is created
-// without a phase.
+// counts as Pending. If ComputeContracts are served as custom resources, a new one has no phase.
 var contractPhases = map[v1alpha1.ComputeContractPhase]v1alpha1.ContractPhase{
 	"":                         v1alpha1.ContractPhaseRequesting,
 	v1alpha1.ComputePending:    v1alpha1.ContractPhaseRequesting,

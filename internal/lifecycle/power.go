@@ -10,8 +10,8 @@ import (
 )
 
 // The power request is the only part of a contract that is copied to an existing ComputeContract.
-// The fingerprint of the spec excludes the power request, so changing it never makes a guest
-// outdated and never triggers a replacement.
+// The fingerprint of the spec excludes the power request. A new power request therefore never makes
+// a guest outdated, and never triggers a replacement.
 
 // syncPower adds the actions that copy the contract's power request to its ComputeContracts.
 func (s step) syncPower(r *result) {

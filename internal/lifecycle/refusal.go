@@ -26,8 +26,9 @@ type Refusal struct {
 	Text string
 }
 
-// refusalUpdateInterval is the minimum time between updates to a refusal's message. Without it, an error that differs
-// on each attempt would cause an endless loop of status writes and retries.
+// refusalUpdateInterval is the minimum time between updates to a refusal's message. An error's text
+// can differ on each attempt. Without this interval, such an error would cause an endless loop of
+// status writes and retries.
 const refusalUpdateInterval = 30 * time.Second
 
 // messageNames reports a name collision.
@@ -131,8 +132,9 @@ func (d *Deployment) hideSecrets(text string) string {
 	})
 }
 
-// Redact wraps err so that its message omits field values and the names of the deployment's
-// Secrets. An API error can contain these, because it can quote the request.
+// Redact wraps err so that its message omits field values. The message also omits the names of the
+// deployment's Secrets. An API error can quote the request, and so can reveal these values and
+// names.
 func (d *Deployment) Redact(err error) error { return &redactedError{err, d.hideSecrets(err.Error())} }
 
 // redactedError replaces the message of an error.

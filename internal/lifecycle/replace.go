@@ -28,11 +28,11 @@ func (d *Deployment) replaces(contract string) bool {
 }
 
 // replaced reports whether to replace a failed contract now. The failure must already be in the
-// status, so that users can see it. With the policy OnChange, an edit of the contract skips the
-// replaceAfter delay, because the edit may fix the failure.
+// status, so that users can see it. If the policy is OnChange and a user has edited the contract,
+// the replaceAfter delay does not apply. The edit may have fixed the failure.
 func (s step) replaced() bool {
-	// s.last is nil if a replacement guest has just taken over. In that case, the failure in the
-	// status belongs to the previous guest, and is no reason to replace the new one.
+	// The field s.last is nil if a replacement guest has just taken over. In that case, the failure
+	// in the status belongs to the previous guest, and is no reason to replace the new one.
 	if !s.known || s.paused || s.last == nil || !s.Deployment.replaces(s.name) {
 		return false
 	}
@@ -40,8 +40,8 @@ func (s step) replaced() bool {
 	return s.found == nil || s.due(s.found) || c.Replace == v1alpha1.ReplaceOnChange && !current(s.Deployment, c, s.found)
 }
 
-// due reports whether replaceAfter has passed since a ComputeContract was requested, or since its
-// creation if it was never claimed.
+// due reports whether the delay replaceAfter has passed since a ComputeContract was requested. If
+// no controller has claimed the ComputeContract, the delay is measured from its creation.
 func (s step) due(cc *v1alpha1.ComputeContract) bool {
 	since := cc.Status.RequestedAt
 	if since == nil {
@@ -50,10 +50,10 @@ func (s step) due(cc *v1alpha1.ComputeContract) bool {
 	return !s.Now.Before(since.Add(replaceAfter))
 }
 
-// ready reports whether a new guest can take over from the old one. The new guest must have applied
-// its user data, or have been in the phase Held for at least replaceAfter. That period excludes any
-// time during which the controller was stopped or its machine was asleep. A guest that has started
-// and then powered itself off is also ready.
+// ready reports whether a new guest can take over from the old one. The new guest is ready once it
+// has applied its user data. It is also ready once it has been in the phase Held for replaceAfter.
+// That period excludes any time during which the controller was stopped or the controller's machine
+// was asleep. Finally, a guest is ready if it has started and then powered itself off.
 func (s step) ready(cc *v1alpha1.ComputeContract) bool {
 	if cc.Spec.Release || configurationFailure(cc) != "" {
 		return false
@@ -71,8 +71,8 @@ func (s step) ready(cc *v1alpha1.ComputeContract) bool {
 	return c == nil || c.Status == metav1.ConditionTrue || waited
 }
 
-// configurationFailure returns the reason why a guest has started but could not be configured, or
-// "" if there is no such failure.
+// configurationFailure explains why a started guest could not be configured. It returns "" if there
+// is no such failure.
 func configurationFailure(cc *v1alpha1.ComputeContract) string {
 	c := meta.FindStatusCondition(cc.Status.Conditions, v1alpha1.ConditionConfigured)
 	if c == nil || c.Status != metav1.ConditionFalse || cc.Status.Phase != v1alpha1.ComputeHeld && cc.Status.HeldAt == nil {

@@ -6,15 +6,16 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// An edited contract with the replace policy OnChange temporarily has two ComputeContracts: the
-// current one in status.requests and the new one in status.replacements. When the new guest is
-// ready, one status write swaps the entries, and the old ComputeContract is released. No further
-// replacement starts until the old ComputeContract is deleted.
+// If a user edits a contract that has the replace policy OnChange, the contract temporarily has two
+// ComputeContracts. The current one is listed in status.requests, and the new one in
+// status.replacements. When the new guest is ready, the controller swaps the entries in a single
+// status write, and releases the old ComputeContract. No further replacement starts until the old
+// ComputeContract is deleted.
 
 // exchanged swaps the contract's entries in status.requests and status.replacements. It does so if
 // the replacement is ready, or if the current ComputeContract has ended. In the second case, the
-// contract continues with the replacement instead of finishing, provided that the status does not
-// report the contract as finished yet.
+// contract continues with the replacement instead of finishing. That is possible only until the
+// status reports the contract as finished.
 func (s step) exchanged() step {
 	if s.other == nil || s.other.Superseded || s.entry == nil || s.entry.Superseded || s.want != wantRequested || !s.known || s.paused {
 		return s

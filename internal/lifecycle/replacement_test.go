@@ -28,8 +28,9 @@ func requestedAs(cc *v1alpha1.ComputeContract, vmName, name string) *v1alpha1.Co
 	return cc
 }
 
-// summarizeReplacement is like summarize, but appends the status.replacements entry and the reason
-// of ContractsCurrent. In the result, NEXT stands for the name of the new ComputeContract.
+// summarizeReplacement is like summarize, but appends two items: the entry in status.replacements,
+// and the reason of the ContractsCurrent condition. In the result, NEXT stands for the name of the
+// new ComputeContract.
 func summarizeReplacement(d Decision) string {
 	other := "-"
 	for _, r := range d.Status.Replacements {
@@ -104,9 +105,9 @@ func TestReplacementSteps(t *testing.T) {
 	}
 }
 
-// replacing returns a state in which the contract named "front" has an outdated ComputeContract
-// with UID 7 and a replacement with UID 8. The arguments use the same notation as the helper
-// function named contract.
+// replacing returns a state in which the contract named "front" has two ComputeContracts. The
+// outdated one has UID 7, and its replacement has UID 8. The arguments use the same notation as the
+// helper function named contract.
 func replacing(seven, eight string) *Observed {
 	d := infra(requested).withEntry("infra-web-front/7").withReplacement(hashed + "/8").withPhase("Deployed")
 	d.Spec.Contracts[0].Replace = v1alpha1.ReplaceOnChange

@@ -13,21 +13,21 @@ import (
 
 // This file handles objects that were recreated from an export or a manifest. See [recovery.AnnotationChecks].
 
-// copyRetention is how long a failed ComputeContract is kept if it was recreated from an export and
-// belongs to a deployment. The delay lets users read why the ComputeContract failed.
+// copyRetention is how long a deployment's ComputeContract is kept if it was recreated from an
+// export. Such a copy fails, and the delay lets users read the reason.
 const copyRetention = 10 * time.Minute
 
 // messageRecordHidden is a contract's status message. Do not reword it: hiddenRecordRemedy searches
 // stored statuses for this text to choose the message of the OnHold condition.
 const messageRecordHidden = "the account has a guest or a finished job for a record with the same name"
 
-// checkAnnotations returns the annotation that lists the checks to run before a guest is requested
-// for a contract. It returns nil if no checks are required.
+// checkAnnotations returns an annotation that lists safety checks for a contract. The checks must
+// run before the contract's guest is requested. The result is nil if no checks are required.
 func checkAnnotations(d *Deployment, contract string) map[string]string {
 	restored, private := origin.Restored(d), d.Spec.Record == nil
 	byAccident := private && d.Annotations[origin.AnnotationNoDefaultRepo] != ""
-	// The checks for earlier runs of the contract apply only while the spec has never been edited.
-	// A user who stages a finished contract and requests it again does want it to run again.
+	// Check for earlier runs of the contract only if the spec has never been edited. If a user
+	// stages a finished contract and requests it again, the user wants a second run.
 	initial := d.Generation == 1
 	var checks []string
 	if byAccident || restored && private {
@@ -63,8 +63,8 @@ func divergedStatus(contract, reason string) *v1alpha1.ContractStatus {
 	return &v1alpha1.ContractStatus{Name: contract, Phase: phase, Message: message}
 }
 
-// hiddenRecordRemedy returns advice for a private deployment that is on hold because the account
-// has a record with the same name. It returns "" for any other deployment.
+// hiddenRecordRemedy returns advice for one kind of hold: the deployment is private, but the
+// account has a record with the same name. It returns "" for any other deployment.
 func hiddenRecordRemedy(d *Deployment) string {
 	if d.Spec.Record != nil || !slices.ContainsFunc(d.Status.Contracts, func(c v1alpha1.ContractStatus) bool { return c.Message == messageRecordHidden }) {
 		return ""
@@ -78,8 +78,9 @@ func hiddenRecordRemedy(d *Deployment) string {
 		"To use the record, run `kubectl delete %s` and apply the manifest again. To get a separate guest, do the same with spec.private: true", object)
 }
 
-// copyExpiry returns when to delete a deployment's ComputeContract that was recreated from an
-// export. It returns the zero time for any other ComputeContract.
+// copyExpiry returns the time at which to delete a copy. A copy is a deployment's ComputeContract
+// that was recreated from an export. For any other ComputeContract, copyExpiry returns the zero
+// time.
 func copyExpiry(cc *v1alpha1.ComputeContract) time.Time {
 	if divergence(cc) != origin.ReasonRestored || !origin.HasDeploymentLabels(cc) {
 		return time.Time{}

@@ -55,12 +55,12 @@ func comparedSpec(d *Deployment, c *v1alpha1.Contract, cc *v1alpha1.ComputeContr
 }
 
 // current reports whether a ComputeContract still satisfies its contract. If the ComputeContract
-// has no guest yet, any edit to the requested guest or its host makes the ComputeContract outdated.
-// The edited request may find a host where the old request found none.
+// has no guest yet, it becomes outdated after any edit to the guest's description or to the choice
+// of host. The edited request may find a host even if the old request found none.
 func current(d *Deployment, c *v1alpha1.Contract, cc *v1alpha1.ComputeContract) bool {
 	now := comparedSpec(d, c, cc)
-	// Compare the fingerprint of the spec that the controller originally applied. The stored spec
-	// can differ from it, because a webhook or a schema may have changed the spec.
+	// Compare with the fingerprint of the spec that the controller originally applied. The stored
+	// spec can differ from the applied spec, because a webhook or a schema may have changed it.
 	if cc.Annotations[v1alpha1.AnnotationRequested] == fingerprint(now) || equality.Semantic.DeepEqual(fingerprinted(now), fingerprinted(&cc.Spec)) {
 		return true
 	}
@@ -74,12 +74,12 @@ func current(d *Deployment, c *v1alpha1.Contract, cc *v1alpha1.ComputeContract) 
 
 // missingBaseline returns the value for AnnotationBaseline if a ComputeContract requires that
 // annotation but lacks it. Otherwise it returns "". The annotation is required if the
-// ComputeContract's spec differs from what the contract originally declared. This happens if an
-// earlier version adopted the guest, or if a webhook changed the spec.
+// ComputeContract's spec differs from the contract's original declaration. The two differ if an
+// earlier version of this software adopted the guest, or if a webhook changed the spec.
 //
 // In that case, the fingerprint is the only trace of the original declaration. missingBaseline
-// compares the fingerprint with the contract's current spec. It tries the spec both with and
-// without the fields that choose a host, because those fields may have been added later.
+// compares the fingerprint with the contract's current spec. A user may have added the fields that
+// choose a host later, so it tries the spec both with and without those fields.
 func missingBaseline(now *v1alpha1.ComputeContractSpec, cc *v1alpha1.ComputeContract) string {
 	requested := cc.Annotations[v1alpha1.AnnotationRequested]
 	if requested == "" || cc.Annotations[v1alpha1.AnnotationBaseline] != "" || requested == fingerprint(&cc.Spec) {

@@ -13,8 +13,8 @@ import (
 
 const hostA, hostB, hostC = "did:web:a.example", "did:web:b.example", "did:web:c.example"
 
-// An earlier version of this software, at commit 476aedf, computed these values for the deployment
-// that withEveryField returns.
+// These values were computed by an earlier version of this software, at commit 476aedf. The input
+// was the deployment that withEveryField returns.
 const (
 	releasedFingerprint        = "04c9d87a8ca528bedf2c1445b9e83c6b2bb5bd3e0223df675c3779554f250813"
 	releasedAdoptedFingerprint = "07a896b5a0a19ce2fe38f2253cfd38992212da624209d350a98ad8958fee53ea"

@@ -9,9 +9,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// These contract messages are published in the record. Do not reword messageVanished. The
-// controller looks for that text in stored statuses, and does not request a second guest for a
-// contract that has it.
+// These messages appear in a contract's status, and are published in the record. Do not reword
+// messageVanished, because the controller looks for that text in stored statuses. If a contract has
+// that message, the controller does not request a second guest.
 const (
 	messageVanished = "its ComputeContract vanished before it was Released or Failed; stage the contract to be able to request it again"
 	messageTaken    = "the names for its ComputeContract belong to other objects"
@@ -32,15 +32,16 @@ type step struct {
 	name  string
 	entry *v1alpha1.ContractRequest
 	last  *v1alpha1.ContractStatus
-	// The found field is the ComputeContract that the contract's entry names. If there is no entry,
-	// it is the ComputeContract with the name that a new entry would get. The known field is true
-	// if the caller has looked up that name.
+	// The field named found holds the ComputeContract to which the contract's entry refers. If
+	// there is no entry, it holds the ComputeContract whose name a new entry would use. The field
+	// named known is true if the caller has looked up that name.
 	found *v1alpha1.ComputeContract
 	known bool
 	// canRequest is false if a new entry would exceed maxRequests.
 	canRequest bool
-	// The other field is the contract's entry in status.replacements, and the replacement field is
-	// that entry's ComputeContract. canReplace is false if status.replacements is full.
+	// The field named other is the contract's entry in status.replacements, and the field named
+	// replacement is that entry's ComputeContract. The field canReplace is false if
+	// status.replacements is full.
 	other       *v1alpha1.ContractRequest
 	replacement *v1alpha1.ComputeContract
 	canReplace  bool
@@ -55,7 +56,7 @@ type result struct {
 	acts   []Action
 	// stale is true if the contract changed after its ComputeContract was created.
 	stale bool
-	// The replaced field is true if the outdated guest is replaced automatically. If that
+	// The field named replaced is true if the outdated guest is replaced automatically. If that
 	// replacement has failed, replacementFailure gives the reason.
 	replaced           bool
 	replacementFailure string
@@ -100,9 +101,8 @@ func (s step) decide() result {
 		return s.existing(cc)
 	case cc != nil && entry.UID == cc.UID && OwnerOf(cc) == nil:
 		// If the deployment is deleted with the Orphan propagation policy, the garbage collector
-		// removes the ComputeContract's owner reference. The guest must still be released. Without
-		// an owner reference, changes to the ComputeContract may not trigger a reconcile of the
-		// deployment, so poll.
+		// removes the ComputeContract's owner reference. The guest must still be released. Poll the
+		// ComputeContract, because its changes may no longer trigger a reconcile of the deployment.
 		r := s.existing(cc)
 		r.requeue = true
 		return r
@@ -279,8 +279,9 @@ func (s step) gone() result {
 	return s.over(v1alpha1.ContractPhaseReleased)
 }
 
-// The over method removes the contract's entry from status.requests, and treats the contract as
-// never requested. If the deployment is being deleted, the contract gets the given phase instead.
+// The method named over removes the contract's entry from status.requests, and treats the contract
+// as never requested. If the deployment is being deleted, the contract gets the given phase
+// instead.
 func (s step) over(at v1alpha1.ContractPhase) result {
 	s.entry = nil
 	if s.mode == modeDeleting {

@@ -13,15 +13,15 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// provisionalPrefix marks a value of AnnotationBaseline that matches every spec. An undeleted guest
-// has such a baseline until its contract is first edited. The undelete command recreates the
-// contract from an rfp, which lacks the original user data and keys. The first edit probably adds
-// them again, and must not cause the guest to be replaced.
+// provisionalPrefix marks a provisional value of AnnotationBaseline, which matches every spec. An
+// undeleted guest has such a baseline until its contract is first edited. The undelete command
+// recreates the contract from an rfp, which lacks the original user data and keys. The first edit
+// probably restores the user data and keys, so it must not cause the guest to be replaced.
 const provisionalPrefix = "provisional-"
 
-// Undeletion returns the ComputeContract that binds the disk of an ended guest to a contract. It
-// returns an error if the contract cannot use the disk. The caller must pass all ComputeContracts
-// of the workspace.
+// Undeletion returns a ComputeContract through which a contract reuses the disk of an ended guest.
+// It returns an error if the contract cannot use the disk. The caller must pass all
+// ComputeContracts of the workspace.
 func Undeletion(account recovery.Account, repo string, disk *recovery.KeptDisk, d *Deployment, contract string, existing []v1alpha1.ComputeContract, now time.Time) (*v1alpha1.ComputeContract, error) {
 	object, err := AdoptionMeta(d, contract, existing)
 	if err != nil {

@@ -36,7 +36,7 @@ func (s step) unreachableDeadline() time.Time {
 	return c.LastTransitionTime.Add(time.Duration(*after) * time.Second)
 }
 
-// unreachableTooLong reports whether, according to the status, the guest has been unreachable long
+// unreachableTooLong reports whether the status shows that the guest has been unreachable long
 // enough to be replaced. It returns false if no new guest can be requested at the moment, or if a
 // replacement is already in progress.
 func (s step) unreachableTooLong() bool {
@@ -57,8 +57,8 @@ func (s step) replacesUnreachable() bool {
 		!c.LastTransitionTime.Time.Before(s.unreachableDeadline()) && s.Now.Sub(c.LastTransitionTime.Time).Abs() <= confirmationTerm
 }
 
-// requestProbe returns the action that asks the requester to confirm that the guest is unreachable.
-// It returns no action if a confirmation is unnecessary or has already been requested.
+// requestProbe returns a RequestProbe action, which asks the requester to confirm that the guest is
+// unreachable. It returns no action if a confirmation is unnecessary or has already been requested.
 func (s step) requestProbe(cc *v1alpha1.ComputeContract) []Action {
 	const kind = v1alpha1.ConditionFailureConfirmed
 	if !s.unreachableTooLong() || meta.IsStatusConditionPresentAndEqual(cc.Status.Conditions, kind, metav1.ConditionUnknown) {

@@ -41,7 +41,8 @@ func (d *Deployment) shownOnly() bool {
 }
 
 // decideEnded keeps the status that the server read from the record. It ignores the deadline,
-// because enforcing the deadline would delete a record that its author keeps as history.
+// because enforcing the deadline would delete the record. The record's author is keeping it as
+// history.
 func (o *Observed) decideEnded() Decision {
 	d := o.Deployment
 	status := d.Status

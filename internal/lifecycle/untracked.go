@@ -6,12 +6,12 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// adopt creates status.requests entries for untracked ComputeContracts, at most one per contract.
-// It also returns the untracked ComputeContracts that no contract needs.
+// adopt creates entries in status.requests for untracked ComputeContracts, at most one per
+// contract. It also returns the untracked ComputeContracts that no contract needs.
 //
-// An entry can be missing for two reasons: the deployment was rebuilt from its record, or a stale
-// caller created the ComputeContract after the request had ended. The subsequent status write fails
-// if the entry has been added in the meantime.
+// An entry can be missing for two reasons. The deployment may have been rebuilt from its record. Or
+// a caller with a stale deployment may have created the ComputeContract after the request had
+// ended. If another caller has added the entry in the meantime, the next status write fails.
 func adopt(o *Observed, m mode) (adopted []v1alpha1.ContractRequest, unwanted []*v1alpha1.ComputeContract) {
 	d := o.Deployment
 	// If a replacement was in progress, prefer the ComputeContract whose guest is running.

@@ -34,9 +34,9 @@ func (d *Deployment) workspaceGone(w Workspace) bool {
 	return w == WorkspaceGone || w == WorkspaceUnknown && meta.IsStatusConditionFalse(d.Status.Conditions, v1alpha1.ConditionWorkspaceBound)
 }
 
-// workspaceCondition updates the WorkspaceBound condition. An object first gets the condition when
-// its workspace is found to be gone. This avoids a write to every object in the workspaces that
-// stay bound.
+// workspaceCondition updates the WorkspaceBound condition. An object does not get the condition
+// until its workspace is found to be gone. If a workspace stays bound, its objects therefore need
+// no extra write.
 func workspaceCondition(is Workspace, conditions *[]metav1.Condition, gone string, set func(kind string, is bool, reason, message string)) {
 	const kind = v1alpha1.ConditionWorkspaceBound
 	switch is {

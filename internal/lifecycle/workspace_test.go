@@ -21,8 +21,8 @@ func describeWorkspaceBound(conditions []metav1.Condition) string {
 }
 
 // contractWorkspaceCondition returns a ComputeContract's updated WorkspaceBound condition, and
-// whether the update requires a write. It appends a complaint to the result if the update drops
-// another condition or is not idempotent.
+// reports whether the update requires a write. If the update drops another condition or is not
+// idempotent, the function appends an error message to the result.
 func contractWorkspaceCondition(before []metav1.Condition, sees Workspace) (condition string, written bool) {
 	cc := contract("7:Held")
 	cc.Status.Conditions = append(slices.Clone(before), metav1.Condition{Type: "Other", Status: metav1.ConditionTrue, Reason: "Other"})

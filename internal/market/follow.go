@@ -12,8 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
-// migrationCheckInterval is how often a followed account's DID is resolved again, in case the
-// account has moved to another PDS without an event.
+// migrationCheckInterval is how often Follow resolves an account's DID again. An account can move
+// to another PDS without sending an event.
 const migrationCheckInterval = time.Hour
 
 // An outage is reported if a source is disconnected during outageChecks consecutive checks.
@@ -38,9 +38,9 @@ type streams struct {
 }
 
 // Follow watches an account until ctx is canceled. Whenever the account changes a market record or
-// a vouch, Follow calls notify with the record's key. An empty key means that events may have been
-// missed. Follow sends an empty key when it starts, and both during and after an outage. Events are
-// only hints, so callers must read the records.
+// a vouch record, Follow calls notify with the record's key. An empty key means that events may
+// have been missed. Follow sends an empty key when it starts, and both during and after an outage.
+// Events are only hints, so callers must read the records.
 func (n *Network) Follow(ctx context.Context, did string, notify func(atproto.Key)) {
 	n.follow(ctx, did, nil, notify)
 }

@@ -10,8 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
-// Followers enqueues a work queue key whenever a record that the key depends on changes. All keys
-// that follow the same account share one subscription.
+// Followers adds a key to a work queue whenever there is a change to a record that the key depends
+// on. All keys that follow the same account share one subscription.
 type Followers[K comparable] struct {
 	network *Network
 	enqueue func(K)
@@ -33,9 +33,8 @@ type followed[K comparable] struct {
 	unusedSince time.Time
 }
 
-// keepFollowing is how long the subscription to an account stays open after the last key has
-// stopped following it. The next request usually involves the same bidder, and can reuse the
-// stream.
+// keepFollowing is how long a subscription to an account stays open once no key follows the
+// account. The next request usually involves the same bidder, and can reuse the stream.
 const keepFollowing = 10 * time.Minute
 
 // NewFollowers returns an empty set of subscriptions. The callback must not block.
@@ -86,8 +85,9 @@ func (f *Followers[K]) Announced(rkey string) []string {
 	return slices.Clone(f.announced.by[rkey])
 }
 
-// Follow subscribes k to a record key in the given accounts, and replaces any previous subscription
-// of k. The wildcard account Everybody matches only bids.
+// Follow subscribes the work queue key k to one record key in the given accounts. The new
+// subscription replaces any previous subscription of k. The wildcard account Everybody matches only
+// bids.
 func (f *Followers[K]) Follow(k K, rkey string, dids []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -13,9 +13,9 @@ import (
 // Everybody is the wildcard that matches all accounts.
 const Everybody = events.Everybody
 
-// FollowEverybody calls notify for each record that any account changes in the collections. An empty
-// DID means that events may have been missed. It returns when ctx is canceled, or immediately if no
-// Jetstream is configured.
+// FollowEverybody calls notify whenever any account changes a record in the given collections. An
+// empty DID means that events may have been missed. FollowEverybody returns when ctx is canceled,
+// or immediately if no Jetstream is configured.
 func (n *Network) FollowEverybody(ctx context.Context, notify func(did string, key atproto.Key), collections ...string) {
 	if n.Jetstream == "" {
 		return

@@ -10,8 +10,8 @@ import (
 // disks of ended guests, and can undelete them.
 const FeatureKeep = "keep"
 
-// KeptUntil returns the time until which the bidder keeps the disk, according to a final receipt.
-// It returns the zero time if the receipt does not contain that time.
+// KeptUntil returns the time at which the bidder stops keeping the disk. It reads that time from a
+// final receipt, and returns the zero time if the receipt has none.
 func KeptUntil(r *socialweb.MarketReceipt) time.Time {
 	if !IsFinal(r.State) || r.KeptUntil == nil || r.Disk == nil {
 		return time.Time{}

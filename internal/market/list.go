@@ -18,9 +18,9 @@ const (
 	listTimeout  = 2 * time.Minute
 )
 
-// ListLimited returns the records in a collection of another account, as a map from record key to
-// record. If the collection exceeds the limits, it returns the records read so far, and false as
-// the second result.
+// ListLimited reads a collection of another account, and returns a map from record key to record.
+// If the collection exceeds the limits, the map contains only the records that were read so far,
+// and the second result is false.
 func ListLimited(ctx context.Context, c *atproto.Client, collection string) (records map[string]*atproto.Record, complete bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()

@@ -22,9 +22,9 @@ import (
 const (
 	// resolveAfter is how long an account's PDS address is cached. Use ReadFresh before an irreversible step.
 	resolveAfter = 5 * time.Minute
-	// After a call finds an account's PDS unavailable, further calls for that account fail
-	// immediately, for a period between minBackoff and maxBackoff. A PDS that hangs would otherwise
-	// delay other requests.
+	// If a call finds that an account's PDS is unavailable, further calls for that account fail
+	// immediately. This backoff lasts between minBackoff and maxBackoff. Without it, an
+	// unresponsive PDS would delay other requests.
 	minBackoff, maxBackoff = time.Second, time.Minute
 	// maxConcurrentReads and readEachTimeout limit ReadEach. The timeout is short, because the
 	// result is useful even if it omits slow accounts.
@@ -43,8 +43,8 @@ type NetworkConfig struct {
 	// Jetstream is the URL of an event stream for all accounts. If it is empty, accounts can only
 	// be followed individually.
 	Jetstream string
-	// If Jetstream is empty, accounts on a busy PDS are followed through events.PublicJetstream.
-	// DisablePublicJetstream turns that fallback off.
+	// DisablePublicJetstream turns off a fallback that applies if the Jetstream field is empty. The
+	// fallback uses events.PublicJetstream to follow accounts on a busy PDS.
 	DisablePublicJetstream bool
 	// Clock defaults to the real clock.
 	Clock clock.WithTicker
@@ -115,8 +115,8 @@ func (n *Network) read(ctx context.Context, did string, key atproto.Key, fresh b
 	return r, err
 }
 
-// ReadEach reads a record from several accounts concurrently. The result omits accounts that did not
-// respond. A nil record is proven to be absent.
+// ReadEach reads a record from several accounts concurrently. The result omits accounts that did
+// not respond. A nil value means that the account's PDS proved that the record does not exist.
 func (n *Network) ReadEach(ctx context.Context, dids []string, key atproto.Key) map[string]*atproto.Record {
 	ctx, cancel := context.WithTimeout(ctx, readEachTimeout)
 	defer cancel()
@@ -176,8 +176,8 @@ func (n *Network) recordResult(ctx context.Context, did string, begun time.Time,
 }
 
 // recordEvent clears an account's backoff when an event for the account arrives. The event triggers
-// a read, and that read must reach the PDS. If it failed with the cached error, the change could be
-// missed, because the event is delivered only once.
+// a read, which must reach the PDS. The event is delivered only once, so the change could be missed
+// if that read failed with the cached error.
 func (n *Network) recordEvent(did string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -101,8 +101,8 @@ func TestNetwork(t *testing.T) {
 	}
 }
 
-// TestReadAfterAnOutage checks that a read after an event succeeds even if the PDS was recently
-// unavailable. An event is delivered only once, so it must clear the backoff.
+// TestReadAfterAnOutage checks that a read succeeds after an event has arrived, even if the PDS was
+// recently unavailable. An event is delivered only once, so it must clear the backoff.
 func TestReadAfterAnOutage(t *testing.T) {
 	n, alice, sent, _ := onePDS(t)
 	ctx, end := context.WithCancel(t.Context())

@@ -55,8 +55,8 @@ type cacheEntry struct {
 	listing int64 // the account's number of listings when the entry was cached
 }
 
-// Of returns a client that adds the cache to the given client. The account argument can be any name
-// that uniquely identifies the account.
+// Of returns a wrapper around the given client that uses the cache. The account argument can be any
+// name that uniquely identifies the account.
 func (m *RecordCache) Of(own Own, account string, c clock.PassiveClock) *CachedRecords {
 	m.once.Do(func() { m.seen = lru.New(maxCachedRecords) })
 	listings, _ := m.listings.LoadOrStore(account, new(atomic.Int64))

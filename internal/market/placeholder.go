@@ -8,10 +8,11 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// Placeholder returns a ManagedDeployment that the hosting controller fills in from the provider's
-// ledger. The rebuild annotation requests that. A controller that does not support the annotation
-// would create a new guest instead, so the placeholder is also paused. Its workload has the minimum
-// size, because a quota rejects a workload without a size.
+// Placeholder returns a ManagedDeployment that has the rebuild annotation. That annotation asks the
+// hosting controller to fill in the object from the provider's ledger. The placeholder is also
+// paused, because a controller that does not support the annotation would otherwise create a new
+// guest. The placeholder's workload has the minimum size, because a quota rejects a workload
+// without a size.
 func Placeholder(name, identity, tenant, provider, region string) *v1alpha1.ManagedDeployment {
 	return &v1alpha1.ManagedDeployment{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{v1alpha1.AnnotationRebuild: v1alpha1.RebuildAndResume}},

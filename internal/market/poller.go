@@ -6,10 +6,9 @@ import (
 	"time"
 )
 
-// Schedule lists the times at which to poll for another account's response to a record that this
-// installation wrote. Each time is a multiple of the duration of that write. The duration is a
-// useful unit, because the other account makes a known number of similar PDS calls before it
-// responds.
+// Schedule lists the times at which to poll for a response. This installation writes a record, and
+// another account responds to it. Each time is a multiple of how long the write took. That unit is
+// useful because the other account makes a known number of similar PDS calls before it responds.
 type Schedule []int
 
 // These are the schedules for the three waits in the market protocol.
@@ -19,25 +18,25 @@ var (
 	// AwaitAward starts polling once the requester has had time to read the bid, check the executor
 	// claim and write the award.
 	AwaitAward = Schedule{3, 4, 5, 7}
-	// AwaitGuest starts polling once the bidder has had time to claim the award, start a guest that
-	// is a local process, and write the receipt. The schedule does not cover a virtual machine,
-	// which takes longer to boot.
+	// AwaitGuest is the schedule for awaiting a guest's receipt. Its first poll leaves the bidder
+	// time to claim the award, start the guest and write the receipt. It assumes that the guest is
+	// a local process. A virtual machine takes too long to boot for this schedule.
 	AwaitGuest = Schedule{6, 7, 8, 9, 11, 14, 18, 24}
 )
 
 const (
 	// minPollUnit and maxPollUnit limit the unit of a Schedule.
 	minPollUnit, maxPollUnit = 70 * time.Millisecond, 250 * time.Millisecond
-	// Polling is used only while at most maxPolled keys are waiting. If more keys are waiting, the
+	// The Poller polls only while at most maxPolled keys are waiting. If more keys are waiting, the
 	// PDSes are busy. Polling is unnecessary in that case, because only an idle PDS delays its
 	// events.
 	maxPolled = 4
 )
 
 // Poller decides when to read a record that another account is about to write. Polling is faster
-// than waiting for an event. When the reference PDS implementation is idle, it sends the event for
-// a commit up to a second late, whereas a read returns the commit immediately. The zero value is
-// ready to use, and a nil Poller never polls.
+// than waiting for an event. The reference PDS implementation delays events by up to a second when
+// it is idle, but a read returns the new record immediately. The zero value is ready to use, and a
+// nil Poller never polls.
 type Poller[K comparable] struct {
 	mu    sync.Mutex // guards waits
 	waits map[K]wait

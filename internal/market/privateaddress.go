@@ -19,8 +19,8 @@ func (n *Network) AddressRefused(did string) bool {
 	return refused
 }
 
-// noteRefusal stores whether a call was refused because of a private address, which AddressRefused
-// reports later. It logs the first refusal.
+// noteRefusal records whether a call was refused because its target is a private address.
+// AddressRefused later reports this result. The first refusal is also logged.
 func (n *Network) noteRefusal(ctx context.Context, did string, err error) {
 	if !errors.Is(err, pdsnet.ErrAddressRefused) {
 		n.refused.Remove(did)

@@ -14,17 +14,17 @@ import (
 
 const (
 	// proofTTL is how long a record is reused after its proof has been verified. The record should
-	// still be cached when its event arrives, and an idle PDS can delay an event by one second, so
-	// proofTTL must be longer than that.
+	// still be cached when its event arrives. An idle PDS can delay an event by one second, so
+	// proofTTL must be longer than one second.
 	proofTTL = 3 * time.Second
 	// maxProofs limits the size of the cache.
 	maxProofs = 1024
 )
 
-// proofCache briefly keeps records of other accounts whose proofs have been verified. A poll often
-// finds a record before the record's event arrives, and that event must not cause a second read. An
-// event for a later revision invalidates the cached record before any follower is notified, so the
-// cache never hides a change from a follower.
+// proofCache briefly keeps the verified records of other accounts. A poll often finds a record
+// before the record's event arrives, and that event must not cause a second read. If an event
+// announces a later revision, the cached record is invalidated before any follower is notified. The
+// cache therefore never hides a change from a follower.
 type proofCache struct {
 	mu      sync.Mutex // guards the entries and gaps
 	entries *lru.Cache // ownKey → *proof
@@ -32,8 +32,8 @@ type proofCache struct {
 	gaps int64
 }
 
-// proof is an entry of the cache. The entry is added before the read starts, so that an event that
-// arrives during the read can be recorded in the entry.
+// proof is an entry of the cache. The entry is added before the read starts. If an event arrives
+// during the read, it can therefore be recorded in the entry.
 type proof struct {
 	begun time.Time
 	gaps  int64

@@ -126,15 +126,15 @@ func (a *Account) GroupNames() ([]string, error) {
 	return names, err
 }
 
-// OnlyRootMapped reports whether processes in this guest cannot switch to another user, as in a
-// container without capabilities.
+// OnlyRootMapped reports whether root is the only user that this guest can run processes as. An
+// example is a container without capabilities.
 func OnlyRootMapped() bool {
 	has, err := unix.PrctlRetInt(unix.PR_CAPBSET_READ, unix.CAP_SETUID, 0, 0, 0)
 	return err == nil && has == 0
 }
 
-// mappedID returns id if this guest can use it, and otherwise 0, the ID of root. If an unprivileged
-// user started the guest, its user namespace maps only root.
+// mappedID returns id if this guest can use it. Otherwise it returns 0, the ID of root. If an
+// unprivileged user started the guest, the guest's user namespace maps only root.
 func mappedID(kind string, id uint32) uint32 {
 	if OnlyRootMapped() {
 		return 0

@@ -15,7 +15,8 @@ func (a *Account) CanLogIn() bool {
 }
 
 // LoginEnvironment returns the variables that pam_env sets for a login, as NAME=value strings. If
-// they include PATH, it prepends guest.BinDir, which contains the agent's commands.
+// PATH is among them, the function prepends guest.BinDir to its value. That directory contains the
+// agent's commands.
 func LoginEnvironment() []string {
 	var env []string
 	for _, path := range []string{"/etc/environment", "/etc/default/locale"} {

@@ -15,16 +15,17 @@ import (
 // bootFile stores the value of Seed.Boot with which the guest last started.
 const bootFile = "boot"
 
-// SeedIsCurrent reports whether the provider's seed could be copied to the disk during this boot.
-// The seed contains the provider's latest start request. If the seed is not current, the provider
-// may have requested a start after the power-off that is recorded on the disk. In that case, the
-// caller must ignore the recorded power-off and let the guest run.
+// SeedIsCurrent reports whether the disk allowed this boot to store the provider's seed. The seed
+// contains the provider's latest start request.
+//
+// If the seed is not current, the caller must ignore any power-off that is recorded on the disk,
+// and let the guest run. The provider may have requested a start after that power-off.
 func SeedIsCurrent(state string) bool { return Maintenance() == "" && !readOnly(state) }
 
 func readOnly(dir string) bool { return errors.Is(unix.Access(dir, unix.W_OK), unix.EROFS) }
 
-// BeginBoot deletes the record of an earlier power-off if the provider has been instructed to start
-// the guest since then. As long as that record exists, the guest refuses to run again.
+// BeginBoot deletes the record of an earlier power-off if the provider has requested a new start
+// since then. As long as that record exists, the guest refuses to run again.
 func BeginBoot(state string, seed *Seed) error {
 	path, boot := filepath.Join(state, bootFile), strconv.FormatInt(seed.Boot, 10)
 	if last, err := os.ReadFile(path); seed.Boot == 0 || err == nil && string(last) == boot {

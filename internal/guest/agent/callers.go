@@ -14,9 +14,10 @@ import (
 // status. Each element is a pidfd, which becomes readable when its process exits.
 type callers []unix.PollFd
 
-// add stores the process that sent a request. Normally, it stores the leader of that process's
-// session instead, because the leader runs the whole SSH command. On a terminal, it stores the
-// process itself, because the leader is an interactive shell that keeps running.
+// add stores a process to wait for. The argument pid identifies the process that sent a request.
+// Normally add stores the session leader of that process, because the leader runs the whole SSH
+// command. On a terminal, the leader is an interactive shell that keeps running, so add stores the
+// sender itself.
 func (c *callers) add(pid int) {
 	c.wait(0)
 	if leader, err := unix.Getsid(pid); err == nil && leader > 1 && !atTerminal(pid) {

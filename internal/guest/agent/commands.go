@@ -13,9 +13,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/account"
 )
 
-// linkCommands creates a symbolic link to the agent in guest.BinDir, which comes first in the PATH.
-// If the agent is the init process, linkCommands adds links for the shutdown commands. It also adds
-// links for missing programs that user data expects, such as sudo.
+// linkCommands creates symbolic links in guest.BinDir that point to the agent. That directory comes
+// first in the PATH. If the agent is the init process, the links include the shutdown commands.
+// They also replace programs such as sudo, if user data expects them and the image lacks them.
 func linkCommands() error {
 	if err := os.MkdirAll(guest.BinDir, 0o755); err != nil { //nolint:gosec // every user runs these commands
 		return err

@@ -36,9 +36,8 @@ func (a *Agent) awaitHandOver(ctx context.Context, port int, hostKey ssh.PublicK
 	}
 }
 
-// replaceSeed applies the keys and the hostname of new meta-data. Before it applies them, it writes
-// the meta-data to the disk, so that the agent finds the new values if it restarts while the
-// machine keeps running.
+// replaceSeed applies the keys and the hostname from new meta-data. It first writes the meta-data
+// to the disk. The agent then finds the new values even if it restarts without a reboot.
 func (a *Agent) replaceSeed(metaData string) error {
 	if err := atomicfile.Write(filepath.Join(a.Seed.dir, "meta-data"), []byte(metaData), 0o644); err != nil {
 		return err

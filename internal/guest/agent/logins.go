@@ -52,9 +52,9 @@ func (a *Agent) usesOpenSSH() bool {
 	return a.System && (a.instance == nil || a.instance.Version != firstRelease) && openssh.Installed()
 }
 
-// sshdPolicy reports which keys the agent's own SSH server accepts for a user other than root: the
-// contract's keys, and the user's own keys. If the image has OpenSSH, a login through the agent
-// must not bypass the restrictions in sshd_config.
+// sshdPolicy reports whether the agent's SSH server accepts the contract's keys, and whether it
+// accepts the user's own keys. The policy applies to users other than root. If the image has
+// OpenSSH, a login through the agent must not bypass the restrictions in sshd_config.
 func (a *Agent) sshdPolicy(ctx context.Context, user *account.Account, client net.Addr) (contractKeys, ownKeys bool) {
 	if !a.usesOpenSSH() {
 		return true, true

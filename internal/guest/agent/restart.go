@@ -21,8 +21,8 @@ func startID() string {
 	return id
 }
 
-// restarted stores the current startID in the instance. It reports whether the guest has restarted,
-// so that bootcmd has to run again. The caller holds the lock.
+// restarted stores the current startID in the instance, and reports whether the guest has
+// restarted. After a restart, bootcmd has to run again. The caller holds the lock.
 func (i *instance) restarted() (bool, error) {
 	id := startID()
 	if i.Version == firstRelease || i.Start == id {

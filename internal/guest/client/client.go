@@ -141,8 +141,8 @@ func isConnectionError(err error) bool {
 		errors.Is(err, io.ErrClosedPipe) || errors.As(err, &network)
 }
 
-// unreachable wraps err in ErrUnreachable. If ctx is done, it wraps the context's cause instead,
-// because in that case err does not indicate a problem of the guest.
+// unreachable wraps err in ErrUnreachable. If ctx is done, err does not indicate a problem in the
+// guest, so unreachable wraps the context's cause instead.
 func unreachable(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("%w: %w", ErrUnreachable, context.Cause(ctx))

@@ -12,8 +12,8 @@ import (
 // peersFile lists the endpoints of all guests of the deployment.
 const peersFile = "/etc/infra/peers"
 
-// inMachine is a command that succeeds only in a guest of the qemu provider. It checks for the disk
-// device, because a sandbox inside such a guest does not have that device.
+// inMachine is a command that succeeds only in a guest of the qemu provider. It also checks for the
+// disk device, to exclude a sandbox that runs inside such a guest.
 const inMachine = `/bin/sh -c 'test -b /dev/vda && grep -qx ` + guest.MachineLine + ` /sys/class/virtio-ports/*/name'`
 
 // WritePeers atomically replaces the guest's list of peers. It uses only the shell, so it works

@@ -7,8 +7,8 @@ import (
 )
 
 // LogTail returns at most the last n bytes of the log, with a note about anything omitted. It stops
-// reading early if the log exceeds the output limit or the deadline of ctx passes. In that case, it
-// returns the end of what it has read.
+// reading early if the log exceeds the output limit, or if ctx reaches its deadline. In that case,
+// it returns the end of the part that it has read.
 func (c *Client) LogTail(ctx context.Context, n int) ([]byte, error) {
 	t := &tail{size: n}
 	err := c.Log(ctx, t)

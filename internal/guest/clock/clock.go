@@ -21,8 +21,8 @@ import (
 const (
 	// interval is how often the clocks are compared.
 	interval = 5 * time.Second
-	// tolerance is the smallest jump that is corrected. It exceeds the error of two readings of the
-	// hardware clock, which counts whole seconds.
+	// tolerance is the smallest jump that is corrected. The hardware clock counts whole seconds, so
+	// each reading has an error. The tolerance exceeds the combined error of two readings.
 	tolerance = 3 * time.Second
 	// maxReadTime limits how long reading the clocks may take. A slower reading is discarded.
 	maxReadTime = 500 * time.Millisecond

@@ -1,10 +1,10 @@
-// Package cloudinit prepares and reads the files with which the image's cloud-init applies user data
-// that arrives after the boot. It starts no programs.
+// Package cloudinit lets the image's cloud-init apply user data that arrives after the boot. The
+// package only writes and reads cloud-init's files, and starts no programs.
 //
-// The agent runs cloud-init's stages for a separate NoCloud instance. The datasource is defined in
-// a file that only these runs read, so every boot still uses the provider's seed, which installs
-// the agent. cloud-init records finished modules separately for each instance, so it does not
-// repeat the modules of either instance.
+// The agent runs cloud-init's stages for a separate NoCloud instance. A file defines the datasource
+// of that instance, and cloud-init reads the file only when the agent runs it. Every boot therefore
+// still uses the provider's seed, which installs the agent. Because cloud-init tracks finished
+// modules separately for each instance, it does not repeat the modules of either instance.
 package cloudinit
 
 import (
@@ -52,8 +52,9 @@ func Installed() bool {
 	return err == nil
 }
 
-// AwaitBootCommand returns a command that ends when cloud-init's run at boot has finished, or nil if
-// systemd is not running. The command also ends if cloud-init has failed or is disabled.
+// AwaitBootCommand returns a command that waits until cloud-init has finished its part of the boot.
+// The command also ends if cloud-init has failed or is disabled. If systemd is not running,
+// AwaitBootCommand returns nil.
 func AwaitBootCommand() []string {
 	if _, err := os.Stat("/run/systemd/system"); err != nil {
 		return nil
@@ -85,8 +86,8 @@ no_ssh_fingerprints: true
 ssh: {emit_keys_to_console: false}
 `
 
-// Prepare writes the files that make cloud-init use this instance when its first stage runs next.
-// It returns the environment variable that every stage requires.
+// Prepare writes the files that select this instance for the next run of cloud-init's first stage.
+// It returns an environment variable, which the caller must pass to every stage.
 func (i *Instance) Prepare(data *userdata.CloudInit) (variable string, err error) {
 	hostname, err := os.Hostname()
 	if err != nil {
@@ -156,8 +157,9 @@ var (
 	failedCode   = regexp.MustCompile(`Exit code: (\d{1,3})\b`)
 )
 
-// Failure returns the first module that failed in a stage, and the exit code of its command or 1. The
-// module is empty if it is unknown. cloud-init's message is not returned, because it can quote user data.
+// Failure returns the first module that failed in a stage, and the exit code of the module's
+// command. An unknown module is reported as "", and an unknown exit code as 1. Failure omits
+// cloud-init's error message, because the message can quote user data.
 func (s Stage) Failure() (module string, exitCode int) {
 	var status struct{ V1 map[string]json.RawMessage }
 	var stage struct{ Errors []string }

@@ -43,8 +43,8 @@ func DefaultUser() string {
 // the user data arrived. The result is "" if someone has used the account, or if cloud-init has
 // already applied user data.
 //
-// The agent removes an unused default user to match other clouds, where the user data decides
-// whether this user exists and what its settings are.
+// On other clouds, the user data decides whether this user exists, and configures the user. To
+// behave in the same way, the agent removes an unused default user.
 func UnusedDefaultUser() string {
 	if earlier, _ := filepath.Glob(filepath.Join(cloudDir, "instances", idPrefix+"*")); len(earlier) > 0 {
 		return ""

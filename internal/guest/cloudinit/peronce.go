@@ -12,10 +12,10 @@ const (
 	perOnceDoneDir = perOnceDir + ".done"
 )
 
-// RenewPerOnce makes cloud-init run its "per-once" script directory again, so that scripts that the
-// user data adds there are executed. Without this step, cloud-init would skip the directory,
-// because the first boot has marked it as done. RenewPerOnce moves the scripts of the first boot
-// away, so that they do not run twice.
+// RenewPerOnce makes cloud-init run the scripts in its "per-once" directory again, because the user
+// data may add scripts there. Without this step, cloud-init would skip the directory, because the
+// first boot has marked it as done. RenewPerOnce moves the first boot's scripts out of the
+// directory, so that they do not run twice.
 func RenewPerOnce() error {
 	marks, _ := filepath.Glob(cloudDir + "/sem/config_scripts?per?once.once") // the pattern is valid
 	if len(marks) == 0 {

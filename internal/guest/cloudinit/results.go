@@ -80,9 +80,9 @@ func (i *Instance) takeScripts() error {
 	return errors.Join(errs...)
 }
 
-// Rendered returns the steps that the agent runs itself for opaque user data, which is user data
-// that only cloud-init can parse. It reads the files that Collect has saved. The plan is empty if
-// cloud-init's first stage failed before it produced these files.
+// Rendered returns the steps that the agent must run for opaque user data. User data is opaque if
+// only cloud-init can parse it. Rendered reads the files that Collect has saved. The plan is empty
+// if cloud-init's first stage failed before it produced these files.
 func (i *Instance) Rendered(data *userdata.CloudInit) (*userdata.Plan, error) {
 	config, err := os.ReadFile(filepath.Join(i.Dir, renderedConfig))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -14,13 +14,13 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
-// `cloud-init status` reports "running" as long as status.json exists in runDir and result.json
-// does not. Both files are relative links into cloudDir.
+// The command `cloud-init status` reports "running" as long as runDir contains status.json but no
+// result.json. Both files are relative links into cloudDir.
 //
-// cloud-init creates result.json before the user data has finished, both when it runs at boot and
-// when the agent runs it. Deleting the file would race with a process that is waiting for it.
-// HoldStatus therefore moves runDir into heldRoot. There, the relative link status.json still
-// resolves, but result.json does not.
+// However, cloud-init creates result.json before the user data has finished. This happens at boot,
+// and also when the agent runs cloud-init. If the agent deleted the file, a waiting process could
+// still see it first. HoldStatus therefore moves runDir into heldRoot. There, the relative link
+// status.json still resolves, but result.json does not.
 const (
 	heldRoot   = runDir + ".held"
 	heldRunDir = heldRoot + runDir
@@ -69,9 +69,9 @@ func ReleaseStatus() error {
 	return errors.Join(os.RemoveAll(heldRoot), restoreCloudID())
 }
 
-// restoreCloudID recreates the file to which cloud-init's cloud-id link points. While HoldStatus is
-// in effect, that file resolves to a different path than usual. cloud-init's first stage therefore
-// assumes that the file belongs to another cloud, and deletes the file.
+// restoreCloudID recreates the target file of the cloud-id link, which cloud-init's first stage
+// deletes. While HoldStatus is in effect, the link resolves to an unusual path. The stage therefore
+// assumes that the file belongs to another cloud.
 func restoreCloudID() error {
 	const link = runDir + "/cloud-id"
 	target, _ := os.Readlink(link) // older versions have no link

@@ -44,8 +44,9 @@ func keepNetwork(_ streams, args []string) (int, error) {
 }
 
 // runMachine runs the agent of a virtual machine, either as the init process or as a service. It
-// shuts the machine down at the request of a user or the host. Messages for the host are written to
-// the file named by console, or to infra-vm's serial port if console is empty.
+// shuts the machine down at the request of a user or the host. The argument console names the file
+// that receives messages for the host. If console is empty, the messages are written to infra-vm's
+// serial port.
 func runMachine(config agent.Config, console string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()

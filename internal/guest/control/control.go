@@ -1,6 +1,6 @@
-// Package control is the protocol between the commands in a guest and its agent. It uses a socket that
-// only root can open. The request and the response are JSON values. The requested data follows the
-// response until the agent closes the connection.
+// Package control implements the protocol between a guest's commands and the guest's agent. It uses
+// a socket that only root can open. The request and the response are JSON values. After the
+// response, the agent sends the requested data and closes the connection.
 package control
 
 import (

@@ -21,11 +21,11 @@ var Dirs = []string{"bin", "etc", "home", "lib", "lib64", "opt", "root", "sbin",
 // filledFile marks a complete copy. Its name does not collide with any of Dirs.
 const filledFile = ".infra-guest-filled"
 
-// Fill copies the file system in the directory named by root to a disk. It does nothing if a
-// complete copy exists, and starts over if an earlier copy was interrupted.
+// Fill copies a file system to a disk. The argument root is the top directory of the file system.
+// Fill does nothing if a complete copy exists, and starts over if an earlier copy was interrupted.
 //
-// onlyRoot means that the superuser is the only user and has no capabilities. In that case, the
-// superuser owns all copied files, and unreadable files are copied as empty files.
+// The argument onlyRoot means that the superuser is the only user and has no capabilities. In that
+// case, the superuser owns all copied files, and unreadable files are copied as empty files.
 func Fill(root, disk string, onlyRoot bool) error {
 	filled := filepath.Join(disk, filledFile)
 	if _, err := os.Lstat(filled); !errors.Is(err, fs.ErrNotExist) {

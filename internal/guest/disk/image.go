@@ -22,8 +22,8 @@ const machineDisk = "disk.img"
 
 // WriteImage converts a qcow2 or raw image to a raw disk on a volume. The image must be the only
 // file in the source directory. WriteImage does nothing if the disk exists, and starts over if an
-// earlier conversion was interrupted. The disk gets the requested size in bytes, limited to the
-// volume's free space, but is never smaller than the image.
+// earlier conversion was interrupted. The argument size is the requested size of the disk in bytes.
+// It is capped at the volume's free space, but the disk is never smaller than the image.
 func WriteImage(from, volume string, size int64) error {
 	path := filepath.Join(volume, machineDisk)
 	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
@@ -61,8 +61,8 @@ func WriteImage(from, volume string, size int64) error {
 	return atomicfile.Sync(volume)
 }
 
-// open opens a disk image. It rejects an image with a backing file, because the image could name
-// any file in the container as its backing file and so expose that file.
+// open opens a disk image. It rejects an image that has a backing file. Such an image could expose
+// any file in the container by naming it as the backing file.
 func open(f *os.File) (image.Image, error) {
 	disk, err := qcow2.Open(f, func(io.ReaderAt, image.Type) (image.Image, error) {
 		return &raw.Raw{}, errors.New("disks with a backing file are not supported")

@@ -103,7 +103,8 @@ func (r *rules) openNFTables(ctx context.Context) error {
 }
 
 // filters reports whether a chain can drop the agent's packets. It returns false for a chain that
-// belongs to iptables, because iptables rejects a table to which another program has added rules.
+// belongs to iptables. If another program added rules to such a chain, iptables would reject the
+// whole table.
 func (c *nftChain) filters() bool {
 	builtIn := strings.ToUpper(c.Hook) // iptables' name for the chain
 	ofIPTables := c.Family != "inet" && c.Name == builtIn && installed("iptables")

@@ -1,5 +1,6 @@
-// Package logfile stores a size-limited log in files. It keeps the beginning, the end and the number
-// of bytes omitted between them. The log can be read during writes and after a restart.
+// Package logfile stores a size-limited log in files. It keeps the beginning and the end of the
+// log, and counts the omitted bytes between them. The log can be read while it is being written,
+// and after a restart.
 package logfile
 
 import (
@@ -171,8 +172,8 @@ func (l *Log) Copy(ctx context.Context, w io.Writer, stop <-chan struct{}) error
 	}
 }
 
-// copyFrom writes the log to w, from the given offset to the end of the segment that contains the
-// offset. It returns the next offset.
+// copyFrom writes part of one segment to w. The part starts at the given offset in the log, and
+// ends where the segment ends. copyFrom returns the next offset.
 func (l *Log) copyFrom(w io.Writer, at int64) (int64, error) {
 	l.mu.Lock()
 	i := len(l.segments) - 1

@@ -120,8 +120,8 @@ func install() error {
 	return writeDefaultEtc()
 }
 
-// writeDefaultEtc creates passwd, group and hosts in /etc if the initrd did not provide them. It
-// also replaces empty files, because no login works without an entry for root.
+// writeDefaultEtc creates the files /etc/passwd, /etc/group and /etc/hosts if the initrd did not
+// provide them. It also replaces empty files, because no login works without an entry for root.
 func writeDefaultEtc() error {
 	for name, content := range map[string]string{
 		"passwd": "root:x:0:0:root:/root:/bin/sh\n", "group": "root:x:0:\n", "hosts": "127.0.0.1 localhost\n::1 localhost\n",

@@ -57,9 +57,9 @@ func (s settings) admits(user string, groups []string) bool {
 		allowed("allowusers", user) && allowed("allowgroups", groups...) && !matches("denyusers", true, user) && !matches("denygroups", true, groups...)
 }
 
-// contractOnly is an sshd_config block that lifts the restrictions on root, but accepts only the
-// contract's keys. A list in a Match block replaces the global list. To cancel the global deny
-// lists, the block sets them to "/", which matches no user or group.
+// contractOnly is an sshd_config block that lets root log in despite the system's restrictions, but
+// only with the contract's keys. A list inside a Match block replaces the corresponding global
+// list. The block therefore sets DenyUsers and DenyGroups to "/", which matches no user or group.
 const contractOnly = `Match User root
 AuthorizedKeysFile ` + dir + "/" + rootKeysFile + `
 AuthorizedKeysCommand none
@@ -74,9 +74,9 @@ DenyGroups /
 ForceCommand none
 ChrootDirectory none`
 
-// configure returns the configuration files that extend the system's sshd settings for root, as a
-// map from file name to content. sshd uses the first value of each keyword, so the system's file is
-// included last.
+// configure returns sshd configuration files as a map from file name to content. The files extend
+// the system's settings for the root user. They include the system's file last, because sshd uses
+// the first value of each keyword.
 func configure(system settings, systemFile, hostKeyFile string, hasPAM bool) map[string]string {
 	// List the contract's key files first, so that they take precedence over root's authorized_keys
 	// file. cloud-init writes the same keys to that file, but restricts them to a forced command.
@@ -98,8 +98,8 @@ func configure(system settings, systemFile, hostKeyFile string, hasPAM bool) map
 	if hasPAM && system.has("usepam", "no") { // PAM must not add a way to log in with a password
 		lines = append(lines, "UsePAM yes", "KbdInteractiveAuthentication no")
 	}
-	// Put root's settings in a separate file. A Match block ends at the end of an included file, so
-	// it cannot extend to the system's settings that follow.
+	// Put root's settings in a separate file. A Match block ends where its included file ends.
+	// Root's block therefore cannot capture the system's settings, which come next.
 	lines = append(lines, "Include "+dir+"/"+rootConfigFile, "Include "+systemFile)
 	files := map[string]string{configFile: strings.Join(lines, "\n"), rootConfigFile: ""}
 	if !system.admits("root", []string{"root"}) {

@@ -32,8 +32,9 @@ const (
 	program = "/usr/sbin/sshd"
 	// dir contains the generated configuration and the contract's public keys.
 	dir = guest.RunDir + "/ssh"
-	// identifyTime is how long a client may take to send its identification. Some clients wait for
-	// the server to identify itself first, so they are passed to sshd after this timeout.
+	// identifyTime is how long the agent waits for a client's identification. Some clients send
+	// nothing until the server has identified itself. The agent passes those clients to sshd after
+	// this timeout.
 	identifyTime = 2 * time.Second
 )
 

@@ -1,5 +1,6 @@
-// Package process starts programs and reaps all exited children, as an init process must. Using
-// os/exec directly would conflict with the reaper, because only one caller can wait for a child.
+// Package process starts programs and reaps all exited children, which is the duty of an init
+// process. If other code used os/exec directly, it would conflict with the reaper, because only one
+// caller can wait for a child.
 package process
 
 import (
@@ -136,8 +137,8 @@ func (p *Process) Signal(sig syscall.Signal) error {
 	return syscall.Kill(-p.Pid, sig)
 }
 
-// SignalAll sends sig to every process in the guest if this process is the init process. Otherwise
-// it signals only the process groups that the Table has started.
+// SignalAll sends sig to the guest's processes. If the caller is the init process, every process
+// receives the signal. Otherwise only the process groups that the Table has started receive it.
 func (t *Table) SignalAll(sig syscall.Signal) error {
 	t.reap() // a process that has already exited is not interrupted
 	t.mu.Lock()

@@ -8,8 +8,8 @@ import (
 	"sync"
 )
 
-// shortest is the minimum length that a line of a secret must have to be masked. Shorter strings
-// often occur in output by chance.
+// shortest is the minimum length of a masked string. A shorter line of a secret is not masked,
+// because short strings often occur in output by chance.
 const shortest = 6
 
 var mask = []byte("***")
@@ -54,9 +54,9 @@ func (w *Writer) write(p []byte, last bool) error {
 		if !last {
 			safe -= w.partialMatch(text)
 		}
-		// The end of the text is held back if it could be the beginning of a secret. Do not mask a
-		// match that starts in that part, because the next write may show that it belongs to a
-		// longer secret.
+		// The end of the text is held back if it could be the beginning of a secret. Do not yet
+		// mask a match that starts in that part. The next write may show that the match belongs to
+		// a longer secret.
 		at, length := w.next(text)
 		if at >= safe {
 			out, w.held = append(out, text[:safe]...), bytes.Clone(text[safe:])

@@ -6,8 +6,8 @@ import (
 	"os"
 )
 
-// Check tests whether a sandbox can be created, using a temporary directory. args are passed to
-// Start, and must make the program exit as soon as it has entered the sandbox.
+// Check tries to create a sandbox in a temporary directory. It passes args to Start. These
+// arguments must make the program exit as soon as it has entered the sandbox.
 func Check(args []string, stderr io.Writer) (code int, err error) {
 	dir, err := os.MkdirTemp("", "infra-guest-")
 	if err != nil {

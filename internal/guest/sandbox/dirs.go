@@ -9,10 +9,10 @@ import (
 )
 
 // While the sandbox is being set up, the guest's root directory is the working directory, and all
-// guest paths are relative. An earlier run may have left symbolic links anywhere. Until the root
-// directory is changed, an absolute link points to the host's files. When these functions need a
-// directory, they therefore remove anything else that they find at its path. There is no race,
-// because nothing else runs in the guest yet.
+// guest paths are relative. An earlier run may have left symbolic links anywhere. Until the process
+// changes its root directory, an absolute link points to the host's files. Therefore, if a path
+// must be a directory, these functions remove any other kind of file from that path. There is no
+// race, because nothing else runs in the guest yet.
 
 // makeDir creates a directory and its parents.
 func makeDir(path string) error {

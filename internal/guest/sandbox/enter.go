@@ -47,8 +47,9 @@ func Enter(hostname string) error {
 	return nil
 }
 
-// endWithParent blocks until the supervisor has exited, and then exits this process. Unlike the
-// parent-death signal, this also works if the supervisor exited before that signal was configured.
+// endWithParent blocks until the supervisor has exited, and then exits this process. The
+// parent-death signal would not be enough, because the supervisor can exit before that signal is
+// configured.
 func endWithParent() {
 	unix.CloseOnExec(parentFD)
 	unix.CloseOnExec(lockFD)
@@ -56,9 +57,9 @@ func endWithParent() {
 	os.Exit(1)
 }
 
-// takeDisk opens the guest's home and state directories as detached mounts, and changes into the
-// disk directory. It must run before the process switches to the guest's root user, because that
-// user may not have access to the parents of these directories.
+// takeDisk opens the guest's home and state directories as detached mounts, and makes the disk
+// directory the working directory. It must run before the process switches to the guest's root
+// user. That user may not have access to the parents of these directories.
 func takeDisk() (home, state int, err error) {
 	const flags = unix.OPEN_TREE_CLONE | unix.OPEN_TREE_CLOEXEC | unix.AT_RECURSIVE
 	if home, err = unix.OpenTree(unix.AT_FDCWD, "home", flags); err != nil {

@@ -10,8 +10,9 @@ import (
 	"strings"
 )
 
-// sharedEtc lists the entries of the host's /etc that programs need to find libraries, host names,
-// time zones, certificates and other programs. It must not include personal data or credentials.
+// sharedEtc lists the entries of the host's /etc that the guest can see. Programs use them to find
+// libraries, host names, time zones, certificates and other programs. The list must not include
+// personal data or credentials.
 var sharedEtc = []string{
 	"alternatives", "bash.bashrc", "bashrc", "ca-certificates", "ca-certificates.conf", "crypto-policies", "debian_version", "fonts", "gai.conf",
 	"host.conf", "inputrc", "java-11-openjdk", "java-17-openjdk", "java-21-openjdk", "java-25-openjdk", "ld.so.cache", "ld.so.conf", "ld.so.conf.d", "locale.alias",

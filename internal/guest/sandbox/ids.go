@@ -58,8 +58,8 @@ func (i ids) attributes() *syscall.SysProcAttr {
 	return a
 }
 
-// The own method makes the guest's root the owner of a directory. It is not recursive, because the
-// guest already owns the directory's contents.
+// The method named own changes a directory's owner to the guest's root user. It is not recursive,
+// because the guest already owns the directory's contents.
 func (i ids) own(path string) error {
 	if !i.many {
 		return nil

@@ -45,9 +45,9 @@ const SeedDir = "seed"
 // StateDir is the path of the agent's state directory inside a guest.
 const StateDir = "/var/lib/infra-guest/state"
 
-// Start re-executes this program with args inside a new sandbox in dir, and returns its exit code.
-// It forwards SIGTERM and SIGINT to the child as SIGTERM. The child is killed if this process exits
-// for any reason.
+// Start creates a sandbox in dir, and re-executes this program inside it with args. It returns the
+// child's exit code. If this process receives SIGTERM or SIGINT, it sends SIGTERM to the child. The
+// child is killed if this process exits for any reason.
 func Start(dir string, args []string, stderr io.Writer) (int, error) {
 	ids := chooseIDs()
 	lock, err := prepare(dir, ids)
@@ -111,7 +111,7 @@ func Start(dir string, args []string, stderr io.Writer) (int, error) {
 	return 0, err
 }
 
-// guestDirs maps the name of each subdirectory that the guest owns to its file mode. The guest can
+// guestDirs lists the subdirectories that the guest owns, with their file modes. The guest can
 // change the contents of these directories, but cannot replace the directories themselves. The
 // "disk" subdirectory is the guest's root directory, so every user in the guest needs access to it.
 var guestDirs = map[string]os.FileMode{"home": 0o700, "state": 0o700, "disk": 0o755}

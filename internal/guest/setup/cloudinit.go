@@ -25,9 +25,10 @@ func (s *Setup) awaitBoot(ctx context.Context) {
 // step that prepares the guest for running cloud-init.
 const defaultUserStep = "default user"
 
-// withoutCloudInit returns a plan that skips cloud-init's three stages, if those stages would only
-// write files that the agent can write itself. If SELinux is enabled, the stages are not skipped,
-// because cloud-init gives the files their SELinux labels.
+// withoutCloudInit returns a plan that skips cloud-init's three stages if they are not needed. They
+// are not needed if they would only write files, and the agent can write those files itself. If
+// SELinux is enabled, the stages always run, because cloud-init gives the files their SELinux
+// labels.
 func withoutCloudInit(plan *userdata.Plan, journal *Journal) *userdata.Plan {
 	if plan.CloudInit == nil || plan.CloudInit.Files == nil || selinux.Enabled() || slices.Contains(journal.Finished, defaultUserStep) {
 		return plan
@@ -82,8 +83,8 @@ type cloudInitRun struct {
 
 func (r *cloudInitRun) stage(ctx context.Context, stage cloudinit.Stage) error {
 	var err error
-	// Every boot makes cloud-init use the provider's configuration again. The first stage loads the
-	// requester's user data, so it must run again even if the plan resumes at a later stage.
+	// Run the first stage even if the plan resumes at a later stage. Every boot resets cloud-init
+	// to the provider's configuration, and only the first stage loads the requester's user data.
 	if !r.started {
 		r.started, err = true, r.load(ctx)
 	}

@@ -15,8 +15,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/userdata"
 )
 
-// writeFile writes a file and creates its parent directories. If writeFile is retrying an append
-// and the file already ends with the content, it does not append the content again.
+// writeFile writes a file and creates its parent directories. When it retries an interrupted append
+// operation, it first checks the end of the file. If the content is already there, writeFile does
+// not append it again.
 func writeFile(f userdata.File, again bool) error {
 	uid, gid, err := owner(f.Owner)
 	if err != nil {

@@ -30,9 +30,9 @@ func (s *Setup) runScript(ctx context.Context, what string, script userdata.Scri
 	return err
 }
 
-// writeProgram writes an executable file that is about to be run. It blocks forks while it writes,
-// because a forked child would briefly keep the file open, and the kernel refuses to execute a file
-// that is open for writing.
+// writeProgram writes an executable file that is about to be run. It prevents this process from
+// forking during the write, because a forked child would briefly keep the file open. The kernel
+// refuses to execute a file that is open for writing.
 func writeProgram(path string, content []byte) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err

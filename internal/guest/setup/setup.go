@@ -53,8 +53,9 @@ type Setup struct {
 	End func(*userdata.Power)
 }
 
-// Do applies the rest of a plan, and records failed steps in the journal. It returns an error only if
-// it cannot save the journal or read the user data that cloud-init has rendered.
+// Do applies the remaining steps of a plan, and records failed steps in the journal. It returns an
+// error in only two cases: it cannot save the journal, or it cannot read the user data that
+// cloud-init has rendered.
 func (s *Setup) Do(ctx context.Context, plan *userdata.Plan, journal *Journal) error {
 	s.awaitBoot(ctx)
 	plan = withoutCloudInit(plan, journal)

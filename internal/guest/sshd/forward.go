@@ -113,9 +113,9 @@ func (c *connection) unlisten(payload []byte) bool {
 	return ssh.Unmarshal(payload, &address) == nil && c.closeListener(address.String())
 }
 
-// serveListener opens a channel to the client for each connection, until the listener is closed. If
-// another listener is registered under the same key, or the client has disconnected, it closes the
-// listener and returns false.
+// serveListener accepts connections in the background until the listener is closed. For each
+// connection, it opens a channel to the client. If the key is already in use or the client has
+// disconnected, serveListener closes the listener and returns false.
 func (c *connection) serveListener(key string, listener net.Listener, channelType string, describe func(net.Conn) []byte) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// These tables map the terminal mode opcodes of RFC 4254, section 8, and RFC 8160 to termios
-// settings. A client uses the opcodes to describe its terminal.
+// These tables map terminal mode opcodes to termios settings. A client uses the opcodes to describe
+// its terminal. They are defined in section 8 of RFC 4254 and in RFC 8160.
 var (
 	characters = map[byte]int{
 		1: unix.VINTR, 2: unix.VQUIT, 3: unix.VERASE, 4: unix.VKILL, 5: unix.VEOF, 6: unix.VEOL, 7: unix.VEOL2, 8: unix.VSTART,

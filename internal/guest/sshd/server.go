@@ -31,7 +31,7 @@ type Config struct {
 	SFTP func() []string
 	// Delegate, if set, can pass a new connection to another server. It returns true if that server
 	// has taken over the connection. That server uses its own file descriptor for the connection.
-	// ctx is canceled when the login timeout expires.
+	// The argument ctx is canceled when the login timeout expires.
 	Delegate func(ctx context.Context, conn *net.TCPConn) bool
 	// Maintenance, if set, returns the mode that the server reports in its identification and at each login.
 	Maintenance func() guest.Maintenance
@@ -96,8 +96,8 @@ func (s *Server) admit(conn ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Permissio
 	return permissions, nil
 }
 
-// Serve accepts connections until ctx is canceled or the listener fails, and closes the listener.
-// Existing connections stay open.
+// Serve accepts connections until ctx is canceled or the listener fails. It then closes the
+// listener, but leaves existing connections open.
 func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 	defer context.AfterFunc(ctx, func() { _ = listener.Close() })()
 	for {
@@ -189,8 +189,8 @@ func (s *Server) serve(ctx context.Context, raw net.Conn) {
 	}
 }
 
-// Close waits for the sessions to report their exit status, and then closes every connection. ctx
-// limits how long it waits for sessions and clients.
+// Close waits for the sessions to report their exit status, and then closes every connection. When
+// ctx ends, Close stops waiting for sessions and clients.
 func (s *Server) Close(ctx context.Context) {
 	s.beginClose()
 	await(ctx, &s.sessions)

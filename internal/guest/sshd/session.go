@@ -126,9 +126,10 @@ func (s *session) handle(request *ssh.Request) error {
 	return errors.New("unsupported request")
 }
 
-// subsystem starts the SFTP server without a shell, because some images have no shell. It uses the
-// shell in two cases: if the key has a forced command, which takes precedence, and if the user's
-// shell refuses logins, so that the user gets no access.
+// subsystem starts the SFTP server. It normally bypasses the shell, because some images have no
+// shell. There are two exceptions:
+//   - If the key has a forced command, the shell runs that command instead.
+//   - If the user's shell refuses logins, that shell runs, and so denies SFTP access too.
 func (s *session) subsystem(name string) error {
 	if name != "sftp" {
 		return fmt.Errorf("unknown subsystem %q", name)

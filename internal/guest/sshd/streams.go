@@ -51,8 +51,8 @@ func (s *session) runInTerminal(cmd *exec.Cmd) (finish func(), err error) {
 }
 
 // openTerminal opens a pseudoterminal with a non-blocking master, so that Close interrupts a read.
-// Do not pass the master to package pty, and do not call the master's Fd method. Either can switch
-// the master to blocking mode.
+// Do not pass the master to package pty, and do not call the master's Fd method. Each of these
+// actions can switch the master to blocking mode.
 func openTerminal() (master, terminal *os.File, err error) {
 	blocking, terminal, err := pty.Open()
 	if err != nil {
@@ -120,8 +120,9 @@ func (s *session) runWithPipes(cmd *exec.Cmd) (finish func(), err error) {
 	}, nil
 }
 
-// closeOutput handles a client that can no longer pass on the program's output, as in `ssh guest
-// yes | head`. The program receives SIGPIPE at its next write, or SIGHUP if it has a terminal.
+// closeOutput is called when the client can no longer write the program's output anywhere, as in
+// `ssh guest yes | head`. The program then receives SIGPIPE at its next write. A program with a
+// terminal receives SIGHUP instead.
 func (s *session) closeOutput() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -27,8 +27,8 @@ func aliasedFile(n int) string {
 	return configHeader + "write_files:\n- &f {path: /f, encoding: gz+b64, content: " + content + "}\n" + strings.Repeat("- *f\n", n-1)
 }
 
-// User data that expands too far is refused with a reason, and with a bounded amount of memory.
-// The test is not parallel, because it counts the allocations of the whole process.
+// If user data expands too far, the parser refuses it with a reason, and uses only a bounded amount
+// of memory. The test is not parallel, because it counts the allocations of the whole process.
 func TestBudget(t *testing.T) {
 	const tooLarge, tooMany = "larger than 16 MiB", "more than 100000 YAML values"
 	repeat := strings.Repeat

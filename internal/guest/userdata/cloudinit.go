@@ -41,9 +41,9 @@ func ParseForCloudInit(data []byte) (*Plan, error) {
 	return plan, err
 }
 
-// ParseRendered returns the steps that the agent runs itself if only cloud-init could read the user
-// data; see CloudInit.Opaque. The arguments are cloud-init's output: the cloud-config, and the
-// scripts as a map from file name to content.
+// ParseRendered returns the agent's steps for user data that only cloud-init can read; see
+// CloudInit.Opaque. Both arguments come from cloud-init's output. The argument config is the
+// cloud-config, and scripts maps each script's file name to its content.
 func ParseRendered(config []byte, scripts map[string][]byte) (*Plan, error) {
 	plan, err := (&parser{cloudInit: true}).parse(config)
 	if err != nil {
@@ -118,9 +118,9 @@ var (
 	statusCommand = regexp.MustCompile(`cloud-init[\s,"']+status`)
 )
 
-// plainFiles returns the files of write_files if the agent can write them in place of cloud-init.
-// Otherwise it returns nil. The agent can do so only if cloud-init has no other key to apply, and
-// if the agent is certain to produce the same files as cloud-init.
+// plainFiles returns the files under the key write_files if the agent can write them without
+// cloud-init. Otherwise it returns nil. There are two conditions. First, cloud-init must have no
+// other key to apply. Second, the agent must be certain to produce the same files as cloud-init.
 func (p *parser) plainFiles(keys []entry) []File {
 	configs := slices.DeleteFunc(slices.Clone(p.decoded), func(part decodedPart) bool { return part.mime == shellScript })
 	if len(keys) != 1 || keys[0].key != "write_files" || len(configs) != 1 {

@@ -46,8 +46,9 @@ func (p *parser) cloudConfig() error {
 
 func ignore(*yaml.Node, string) error { return nil }
 
-// The only method returns a reader for a boolean key of which the agent supports just one value.
-// The argument is that value. The reader reports the opposite value as unsupported.
+// The method named only returns a reader for a boolean key. The agent supports just one of the
+// key's two values, and the argument gives that value. The reader reports the opposite value as
+// unsupported.
 func (p *parser) only(position bool) func(*yaml.Node, string) error {
 	return func(node *yaml.Node, path string) error {
 		value, err := boolean(node, path)

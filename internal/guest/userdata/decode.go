@@ -77,7 +77,7 @@ func fromUTF16(data []byte, order binary.ByteOrder) []byte {
 }
 
 // fromBase64 decodes data, or returns nil if data is not base64. Plain user data cannot be mistaken
-// for base64, because it begins with # or, in a MIME message, contains a colon.
+// for base64: a script or cloud-config begins with #, and a MIME message contains a colon.
 func fromBase64(data []byte) []byte {
 	if bytes.ContainsFunc(data, func(r rune) bool { return r == '#' || r == ':' || r > unicode.MaxASCII }) {
 		return nil // return early to avoid copying the data

@@ -60,8 +60,9 @@ func (p *parser) files(node *yaml.Node, path string) error {
 // 644 were read as a decimal number, the result would be the useless mode 01204.
 var missingZero = regexp.MustCompile(`^[1-7]?[67][0-7]{2}$`)
 
-// permissions parses a file mode. A string is read as octal. A number is read as in YAML 1.1, so
-// 420 is decimal. This matters because YAML and JSON libraries write 0644 as 420.
+// permissions parses a file mode. A string is read as octal. A number follows the rules of YAML
+// 1.1, so 420 is read as decimal. Decimal modes are needed because YAML and JSON libraries write
+// 0644 as 420.
 func (p *parser) permissions(node *yaml.Node, path string) (fs.FileMode, error) {
 	value, err := text(node, path)
 	if err != nil {

@@ -27,8 +27,9 @@ var (
 	}
 )
 
-// lookUpKey reports whether cloud-init supports the key at a path such as users[0].shell. For an
-// unknown key, it also returns the supported key that was probably meant, or "" if there is none.
+// lookUpKey reports whether cloud-init supports a key. The argument is the key's path, such as
+// users[0].shell. If the key is unknown, the second result is the supported key that was probably
+// meant, or "" if there is none.
 func lookUpKey(path string) (known bool, similar string) {
 	key, keys := path, topKeys
 	if end := strings.IndexAny(path, "[."); end >= 0 {

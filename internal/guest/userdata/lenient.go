@@ -15,9 +15,9 @@ import (
 // This file relaxes the parser for guests with cloud-init, so that they accept all user data that
 // cloud-init would run.
 
-// skip handles an error that makes only one part or one key unusable. If the guest has cloud-init,
-// which would still apply the rest, skip adds the error to the plan. It returns the error only if
-// the whole user data must be rejected.
+// skip handles an error that affects only one part or one key of the user data. If the guest has
+// cloud-init, skip records the error in the plan, because cloud-init would still apply the rest. It
+// returns the error only if the whole user data must be rejected.
 func (p *parser) skip(err error) error {
 	if err == nil || !p.cloudInit || errors.Is(err, errTooLarge) || errors.Is(err, errTooManyNodes) {
 		return err
@@ -57,9 +57,9 @@ func (p *parser) leaveUnread(err error) error {
 }
 
 // Rejected describes the parts of the user data that neither the agent nor cloud-init could parse.
-// It returns an error if that applies to all parts. The argument is the merged cloud-config that
-// cloud-init has produced. cloud-init names each merged part in a comment there, so a part without
-// such a comment was rejected.
+// If no part could be parsed, it returns an error. The argument is the merged cloud-config from
+// cloud-init. That text has a comment that names each merged part. If a part's name is missing,
+// cloud-init has rejected the part.
 func (c *CloudInit) Rejected(config []byte) (problems []string, err error) {
 	for _, name := range slices.Sorted(maps.Keys(c.unread)) {
 		if !bytes.Contains(config, []byte("\n# "+name+"\n")) {

@@ -129,8 +129,8 @@ func (p *parser) multipart(parts *multipart.Reader) error {
 	}
 }
 
-// safeName returns the last element of a path, with every character that is special in a path or a
-// shell replaced by an underscore.
+// safeName returns the last element of a path. If a character has a special meaning in a path or a
+// shell, safeName replaces it with an underscore.
 func safeName(name string) string {
 	name = name[strings.LastIndexAny(name, `/\`)+1:]
 	name = name[:min(len(name), maxName)]

@@ -18,8 +18,8 @@ func message(parts ...string) string {
 	return b.String() + "--==42==--\n"
 }
 
-// The parts of a message form one plan. Scripts are sorted by name, as in cloud-init, and the last
-// #cloud-config part that sets a key wins.
+// The parts of a message are combined into one plan. Scripts are sorted by name, as in cloud-init.
+// If several #cloud-config parts set the same key, the last part wins.
 func TestMessage(t *testing.T) {
 	t.Parallel()
 	text := message(

@@ -41,8 +41,8 @@ type Plan struct {
 	// cloud-init rejects the whole user data instead.
 	Invalid []string
 	// QueriesCloudInit is true if the user data runs `cloud-init status`. The agent normally makes
-	// that command report "running" until the user data has finished. User data that runs
-	// `cloud-init status --wait` would then wait for itself.
+	// that command report "running" until the user data has finished. If the agent did so for user
+	// data that runs `cloud-init status --wait`, the user data would wait for itself forever.
 	QueriesCloudInit bool
 }
 

@@ -9,8 +9,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/export"
 )
 
-// ListBound queries every shard once for the workspaces that bind the export. If it returns an
-// error, the error explains why the result may be incomplete.
+// ListBound returns the workspaces that bind the export. It queries every shard once. A non-nil
+// error explains why the result may be incomplete.
 func ListBound(ctx context.Context, e *export.Client) (workspaces map[string]bool, missing error) {
 	shown, missing := New(Config{Export: e}).list(ctx)
 	workspaces = map[string]bool{}
@@ -20,9 +20,8 @@ func ListBound(ctx context.Context, e *export.Client) (workspaces map[string]boo
 	return workspaces, missing
 }
 
-// list queries every shard for the workspaces that bind the export. It returns a map from each
-// workspace to the URL of its shard. If it returns an error, the error explains why the map may be
-// incomplete.
+// list finds the workspaces that bind the export by querying every shard. It returns a map from
+// each workspace to the URL of its shard. A non-nil error explains why the map may be incomplete.
 func (w *Watcher) list(ctx context.Context) (shown map[string]string, missing error) {
 	shown = map[string]string{}
 	var urls []string

@@ -37,13 +37,13 @@ type Config struct {
 	// Clock schedules the polls.
 	Clock clock.WithTicker
 	// Workspaces returns the workspaces that have objects on this server. Only these workspaces can
-	// be reported as gone. It is called at the start of each poll.
+	// be reported as gone. The Watcher calls this function at the start of each poll.
 	Workspaces func() []string
 	// Changed is called after each poll for every workspace whose state changed. It must not block.
 	Changed func(workspace string)
-	// Observe, if set, is called after each poll. It receives the number of workspaces that are
-	// known to bind the export, the number of workspaces that have objects here but are gone, and
-	// whether the poll was complete.
+	// Observe, if set, is called after each poll. The argument bound counts the workspaces that are
+	// known to bind the export. The argument gone counts the workspaces that are gone but still
+	// have objects here. The last argument reports whether the poll was complete.
 	Observe func(bound, gone int, complete bool)
 }
 
@@ -61,9 +61,9 @@ type observation struct {
 	// The at field is the URL of the shard that last listed the workspace. It is empty if no shard
 	// has listed the workspace.
 	at string
-	// absent is when the workspace was first found to be missing: the end time of the first
-	// complete poll that no longer listed it. It is zero if there has been no such poll since the
-	// workspace was last listed.
+	// absent is the time when the workspace was first found to be missing. That is the end time of
+	// the first complete poll that did not list the workspace. The value is zero until such a poll,
+	// and is reset when the workspace is listed again.
 	absent time.Time
 	gone   bool
 }

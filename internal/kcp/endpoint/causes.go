@@ -11,8 +11,8 @@ const (
 	// certificate from the shard CA. Any client can receive this cause.
 	CauseShardsOnly metav1.CauseType = "ShardCertificateRequired"
 	// CauseName means that the shard CA signed the client's certificate, but the certificate's name
-	// is not allowed. Only clients with a certificate from the shard CA receive this cause or
-	// CauseWrongPath.
+	// is not allowed. A client receives CauseName or CauseWrongPath only if its certificate is from
+	// the shard CA.
 	CauseName metav1.CauseType = "ShardNameNotAllowed"
 	// CauseWrongPath means that the client is an allowed shard, but the path is outside the shard
 	// endpoint.

@@ -1,6 +1,6 @@
-// Package export reads what kcp exposes to the provider of an APIExport: the URL of each shard's
-// virtual workspace, the APIBindings of the workspaces that bind the export, and the objects covered
-// by their accepted permission claims.
+// Package export reads the data that kcp exposes to the provider of an APIExport. It finds the URL
+// of each shard's virtual workspace, and lists the APIBindings that refer to the export. It also
+// reads the objects that accepted permission claims make accessible.
 //
 //	client, err := export.New(config, "computecontracts")
 //	slice, err := client.Slice(ctx)

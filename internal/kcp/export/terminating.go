@@ -35,8 +35,8 @@ type logicalCluster struct {
 	} `json:"status"`
 }
 
-// Terminating is a workspace whose deletion is blocked by the terminator of its WorkspaceType. A
-// terminator is similar to a finalizer.
+// Terminating is a workspace that is being deleted, but is still waiting for its WorkspaceType's
+// terminator. A terminator blocks deletion like a finalizer.
 type Terminating struct {
 	// Workspace is the name of the workspace's logical cluster.
 	Workspace string

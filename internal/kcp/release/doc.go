@@ -14,7 +14,7 @@
 //     controller releases their contracts first, and the server publishes the result in the
 //     records.
 //  4. Delete the ComputeContracts that have no owner.
-//  5. Apply the OrphanPolicy, and delete the deployments whose status only reported unmanaged
+//  5. Apply the OrphanPolicy, and delete the deployments that were kept only to report unmanaged
 //     guests.
 //  6. Delete the AtprotoRepos.
 //

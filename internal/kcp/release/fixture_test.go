@@ -105,9 +105,9 @@ func (s *fixture) eventually(what string, is func(ctx context.Context) (bool, er
 	})
 }
 
-// populate creates these objects in the workspace "goes": an Infra with a Held contract, a staged
-// EphemeralInfra, a collection of alice's records, and a ComputeContract without an owner. The
-// arguments are the names of the records that bob's account already contains.
+// populate creates four objects in the workspace "goes": an Infra with a Held contract, a staged
+// EphemeralInfra, a collection of alice's records, and an unowned ComputeContract. The arguments
+// name the records that already exist in bob's account.
 func (s *fixture) populate(existing ...string) {
 	s.Helper()
 	ctx, client := s.Context(), s.in("goes")
@@ -218,8 +218,8 @@ func (s *fixture) settle() {
 	}
 }
 
-// isPublished reports whether the controller has set a status and the record has the same phase. It
-// returns true if the deployment has no record in repo's account.
+// isPublished reports whether the status has a phase, and whether the deployment's record shows
+// that phase. It also returns true if the deployment has no record in repo's account.
 func isPublished(ctx context.Context, repo *atproto.Client, status v1alpha1.InfraStatus) (bool, error) {
 	if status.Record == nil {
 		return true, nil

@@ -9,9 +9,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// TestCheckGone checks when a workspace counts as gone. Every deployment must have the condition
-// WorkspaceBound=False, while other kinds may lack the condition. At least one object must have
-// WorkspaceBound=False, and no object may have WorkspaceBound=True.
+// TestCheckGone checks the rules that decide whether a workspace is gone. Every deployment must
+// have the condition WorkspaceBound=False, but other kinds may lack the condition. At least one
+// object must have WorkspaceBound=False, and no object may have WorkspaceBound=True.
 func TestCheckGone(t *testing.T) {
 	t.Parallel()
 	withBound := func(is metav1.ConditionStatus) (i item) {

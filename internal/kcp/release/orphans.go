@@ -16,8 +16,9 @@ import (
 )
 
 // OrphanPolicy determines what a release does with orphans, which are guests that have no
-// ComputeContract. By default, releasing a workspace does not end its orphans. This installation
-// may have taken the account over from another installation that still uses those guests.
+// ComputeContract. By default, a release does not end the workspace's orphans. They may have been
+// rented by another installation that used the account earlier, and that installation may still
+// need them.
 type OrphanPolicy string
 
 const (
@@ -64,7 +65,8 @@ func hasGuest(c v1alpha1.ContractStatus) bool {
 
 // showsUnmanagedGuest reports whether a deployment's status lists a guest, although the deployment
 // has no ComputeContract. Such a deployment is deleted only after the OrphanPolicy has been
-// applied. If the policy ends the guest, the deployment can still publish that fact in its record.
+// applied. If the policy ends the guest, the deployment then still exists, and can report the
+// guest's end in its record.
 func showsUnmanagedGuest(o *item) bool {
 	return o.DeletionTimestamp == nil && o.Spec.Record != nil && len(o.Status.Requests) == 0 && slices.ContainsFunc(o.Status.Contracts, hasGuest)
 }
@@ -119,8 +121,8 @@ type noRetry struct{ rest.Interface }
 // Get implements rest.Interface.
 func (c noRetry) Get() *rest.Request { return c.Interface.Get().MaxRetries(0) }
 
-// listGuests returns the award keys of the guests for which the workspace sends heartbeats. It also
-// returns the number of guests that belong to another installation.
+// listGuests returns the award key of each guest that the workspace's heartbeats keep alive. It
+// also returns the number of guests that belong to another installation.
 func (r *run) listGuests(ctx context.Context, repo *item) (awards []string, others int, err error) {
 	c, err := r.Server.in(r.Workspace)
 	if err != nil {
@@ -204,8 +206,8 @@ func (r *run) finish(ctx context.Context, has objects) error {
 	return errors.Join(errs...)
 }
 
-// markReleased sets a deployment and its active contracts to the phase Released. It is called when
-// the account no longer rents any guest.
+// markReleased sets the phase Released on a deployment and on its active contracts. It is called
+// when the account no longer rents any guest.
 func (r *run) markReleased(ctx context.Context, resource string, o *item) error {
 	statuses := slices.Clone(o.Status.Contracts)
 	for i, c := range statuses {

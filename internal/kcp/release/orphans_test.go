@@ -27,10 +27,10 @@ func (s *fixture) requirePublished(name, phase string) {
 	require.Equal(s, phase, status["contracts"].([]any)[0].(map[string]any)["phase"], "status: %v", status)
 }
 
-// inherit simulates taking over an account from an installation that was lost. It first writes the
+// inherit simulates a takeover of an account whose installation was lost. It first writes the
 // records that the lost installation would have written for the named Infra. It then creates a
-// workspace with the same name as the Infra, and takes over the account there. The Infra's guest is
-// now an orphan, and inherit returns the key of that guest's award.
+// workspace that has the Infra's name, and makes that workspace take over the account. The Infra's
+// guest is now an orphan, and inherit returns the key of that guest's award.
 func (s *fixture) inherit(name string) (award string) {
 	s.Helper()
 	const host, cid = "did:plc:aaaaaaaaaaaaaaaaaaaaaaaa", "bafyreidfayvfuwqa7qlnopdjiqrxzs6blmoeu4rujcjtnci5beludirz2a"

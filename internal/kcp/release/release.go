@@ -105,8 +105,9 @@ func (r *run) checkGone(has objects) error {
 	has.each(func(resource string, o *item) {
 		is := bound(o)
 		marked = marked || is == metav1.ConditionFalse
-		// Only deployments must have the WorkspaceBound condition. The server does not always set
-		// it on AtprotoRepos and collections, and ComputeContracts may be served by another server.
+		// Require the WorkspaceBound condition only on deployments. The server does not always set
+		// the condition on AtprotoRepos and collections, and another server may serve the
+		// ComputeContracts.
 		deploys := resource == infras || resource == ephemerals
 		if o.DeletionTimestamp == nil && is != metav1.ConditionFalse && (deploys || is == metav1.ConditionTrue) {
 			unmarked = append(unmarked, title(resource, o))

@@ -57,8 +57,8 @@ func (s *fixture) runIn(ctx context.Context, out io.Writer, o release.Options) e
 	return release.Run(ctx, o)
 }
 
-// TestRelease releases an unbound workspace over several interrupted runs during a PDS outage. The
-// records must remain, and other workspaces must not change.
+// TestRelease releases an unbound workspace during a PDS outage, and interrupts the release several
+// times. The records must remain, and other workspaces must not change.
 func TestRelease(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
@@ -121,8 +121,8 @@ func TestRelease(t *testing.T) {
 	}
 }
 
-// checkRefusals checks that a workspace that is not marked as gone requires Force. The default
-// workspace and invalid names are rejected even with Force.
+// checkRefusals checks that a release requires Force unless the workspace is marked as gone. The
+// default workspace and invalid names are rejected even with Force.
 func (s *fixture) checkRefusals() {
 	s.Helper()
 	s.kcp.Shard(0).Bind("quiet", true) // Otherwise the controller would mark the workspace as gone after the grace period.

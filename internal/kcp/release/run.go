@@ -88,9 +88,9 @@ func (r *run) stopped(ctx context.Context, left []string, last error) error {
 	return errors.Join(err, last)
 }
 
-// checkStillGone returns an error if any object has the condition WorkspaceBound=True, which means
-// that the workspace binds the APIExport again. An object without that condition is ignored,
-// because it may be too new for the controller to have reconciled it.
+// checkStillGone returns an error if any object has the condition WorkspaceBound=True. That
+// condition means that the workspace binds the APIExport again. An object without the condition is
+// ignored, because the controller may not have reconciled a new object yet.
 func (r *run) checkStillGone(has objects) error {
 	var back []string
 	has.each(func(resource string, o *item) {
@@ -129,8 +129,8 @@ func (r *run) step(ctx context.Context, has objects) error {
 	return errors.Join(errs...)
 }
 
-// The all method calls f for every object of the given resources. The calls run in parallel,
-// because each can block on an unavailable PDS.
+// The method named all calls f for every object of the given resources. The calls run in parallel,
+// because each call can block on an unavailable PDS.
 func (r *run) all(ctx context.Context, has objects, f func(context.Context, string, *item) error, of []string) []error {
 	var errs []error
 	var group errgroup.Group
@@ -171,8 +171,8 @@ func (r *run) markReleasing(ctx context.Context, resource string, o *item) error
 }
 
 // deleteCollection deletes a collection with the Orphan propagation policy, which keeps the
-// collection's objects. A later step deletes those objects, after it has set their deletion policy
-// to retain their records.
+// collection's objects. A later step sets the deletion policy of those objects to Retain, and then
+// deletes them. Their records therefore remain.
 func (r *run) deleteCollection(ctx context.Context, resource string, o *item) error {
 	if o.DeletionTimestamp != nil {
 		return nil
@@ -190,9 +190,9 @@ func (r *run) mayDelete(o *item) bool {
 	return r.Force || o.DeletionTimestamp != nil || bound(o) == metav1.ConditionFalse
 }
 
-// awaitsPublication reports whether a deployment that is being deleted has no guests left, and
-// waits only for its record to be updated. The server completes the deletion as soon as the record
-// reports that the guests have ended.
+// awaitsPublication reports whether a deployment's deletion is waiting only for an update of its
+// record. Such a deployment has no guests left. The server completes the deletion as soon as the
+// record reports that the guests have ended.
 func awaitsPublication(o *item) bool {
 	return o.DeletionTimestamp != nil && o.Spec.Record != nil && len(o.Status.Requests) == 0 && !slices.ContainsFunc(o.Status.Contracts, hasGuest)
 }

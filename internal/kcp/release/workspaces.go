@@ -14,9 +14,9 @@ import (
 type Workspace struct {
 	// Name is the name of the workspace.
 	Name string
-	// Reporting is the number of objects that are expected to show whether the workspace is bound.
-	// These are all Infras and EphemeralInfras, and any other object that has a WorkspaceBound
-	// condition. Flagged is the number of objects on which that condition is False.
+	// Reporting counts the objects that are expected to have a WorkspaceBound condition. It
+	// includes all Infras and EphemeralInfras, and any other object that actually has the
+	// condition. Flagged counts the objects on which that condition is False.
 	Reporting, Flagged int
 	// Objects is the number of objects of each resource.
 	Objects map[string]int

@@ -19,9 +19,9 @@ func (w *workspace) adapt(ctx context.Context, objects []*unstructured.Unstructu
 		return nil, err
 	}
 	export, cached := ofKind(objects, "APIExport"), ofKind(objects, kindCached, kindClusterCached)
-	// The kcp version that removed identityHash also creates a ClusterCachedResource for each
-	// APIExport automatically. If kcp rejects the field, Init therefore does not need to create
-	// that object.
+	// If kcp rejects the identityHash field, Init does not need to create a ClusterCachedResource.
+	// The kcp version that removed the field also creates that object automatically for each
+	// APIExport.
 	automatic := w.rejectsIdentityHash(ctx, export)
 	if automatic {
 		if err := removeIdentityHash(export); err != nil {

@@ -56,9 +56,9 @@ func (w *workspace) apply(ctx context.Context, obj *unstructured.Unstructured, d
 	}
 }
 
-// content returns the parts of an object that are compared to detect whether an apply changed the
-// object. It omits the annotations, because kcp can write them at any time. kcp can also write the
-// status at any time, so the status is included only if the manifest sets it.
+// content returns the parts of an object that show whether an apply request changed it. It omits
+// the annotations, because kcp can write them at any time. For the same reason, it omits the status
+// unless the manifest sets a status.
 func content(u, manifest *unstructured.Unstructured) map[string]any {
 	c := u.DeepCopy()
 	c.SetManagedFields(nil)
@@ -103,8 +103,9 @@ func (w *workspace) checkApply(ctx context.Context, obj *unstructured.Unstructur
 	}
 }
 
-// isCRDMissing reports whether an apply failed only because the object's CustomResourceDefinition
-// does not exist yet. A real run applies the definition first.
+// isCRDMissing reports whether an apply request failed only because the object's
+// CustomResourceDefinition does not exist yet. This is expected in a dry run, whereas a real run
+// applies the definition first.
 func isCRDMissing(obj *unstructured.Unstructured, err error) bool {
 	return apierrors.IsNotFound(err) && obj.GetKind() == "InfraEndpointSlice"
 }

@@ -24,9 +24,9 @@ type cachedResource struct {
 	Status cachev1alpha1.CachedResourceStatus `json:"status"`
 }
 
-// findCached returns the existing object that replicates the same resource as the manifest, or nil.
-// kcp allows only one such object for each resource, and the object's name depends on who created
-// it.
+// findCached looks for an existing object that replicates the same resource as the manifest. It
+// returns nil if there is none. For each resource, kcp allows only one such object, whose name
+// depends on who created it.
 func (w *workspace) findCached(ctx context.Context, manifest *unstructured.Unstructured) (*cachedResource, error) {
 	var want cachedResource
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(manifest.Object, &want); err != nil {

@@ -90,8 +90,8 @@ func managed(e *apisv1alpha2.APIExport) bool {
 	return slices.ContainsFunc(e.ManagedFields, func(m metav1.ManagedFieldsEntry) bool { return m.Manager == FieldManager })
 }
 
-// describeUsage returns a summary of how many workspaces bind an export and how many objects they
-// have. If counting fails, it describes the error instead.
+// describeUsage summarizes how many workspaces bind an export, and how many objects they have. If
+// it cannot count them, it returns a description of the error instead.
 func (w *workspace) describeUsage(ctx context.Context, e *apisv1alpha2.APIExport) string {
 	workspaces, objects, err := w.count(ctx, e)
 	if err != nil {

@@ -15,10 +15,11 @@ var (
 	ErrNotReady = errors.New("all manifests were applied, but tenants cannot use the export yet")
 )
 
-// Init sets up the provider workspace. It first runs all checks, and returns ErrRefused without
-// writing if they find a fault. It then applies the objects in order and waits for kcp to reconcile
-// them, returning ErrNotReady after a timeout. Fields that other managers added to the objects are
-// preserved. Any other error means that the options are invalid or a request failed.
+// Init sets up the provider workspace. It first runs all checks. If a check finds a fault, Init
+// writes nothing and returns ErrRefused. Otherwise it applies the objects in order, and preserves
+// any fields that other managers have added. It then waits for kcp to reconcile the objects, and
+// returns ErrNotReady if that wait times out. Any other error means that the options are invalid or
+// a request failed.
 func Init(ctx context.Context, o Options) (*Report, error) {
 	r := &Report{}
 	if err := o.Validate(); err != nil {

@@ -28,8 +28,8 @@ type Options struct {
 	// Config is the client config of the provider workspace. Its URL ends with
 	// /clusters/<workspace>.
 	Config *rest.Config
-	// URLs are the addresses at which shards reach this server's shard endpoint. There must be one
-	// for each distinct virtual workspace URL of the shards.
+	// URLs are the addresses at which shards reach this server's shard endpoint. Each shard has a
+	// virtual workspace URL, and the list needs one address for each distinct value of that URL.
 	URLs []string
 	// CABundle contains the PEM certificates that verify this server's certificate. If it is empty,
 	// the CAs in Config are used.
@@ -41,8 +41,8 @@ type Options struct {
 	Export string
 	// DryRun prints the planned changes without making them.
 	DryRun bool
-	// Force takes over fields that other field managers own. It also allows changing the URLs even
-	// if workspaces have objects on the current server.
+	// Force makes Init take over fields that other field managers own. It also lets Init change the
+	// URLs even if workspaces have objects on the current server.
 	Force bool
 	// Timeout is how long Init waits for kcp to reconcile the applied objects.
 	Timeout time.Duration

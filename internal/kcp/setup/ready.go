@@ -48,9 +48,9 @@ func await(ctx context.Context, timeout time.Duration, ready check) (*Finding, e
 	}
 }
 
-// established returns a check that passes if the resource of a CustomResourceDefinition is served.
-// The check lists the resource, because the Established condition becomes true slightly before the
-// resource is served.
+// established returns a check that passes once kcp serves the resource of a
+// CustomResourceDefinition. The check sends a list request for the resource. It cannot rely on the
+// Established condition, which becomes true slightly too early.
 func (w *workspace) established(name string) check {
 	return func(ctx context.Context) (*Finding, error) {
 		var crd apiextensionsv1.CustomResourceDefinition

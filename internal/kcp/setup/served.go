@@ -8,8 +8,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 )
 
-// minVersion is the first kcp version whose shards read endpoint slices of any kind and
-// authenticate only with their client certificate.
+// minVersion is the oldest supported kcp version. Starting with this version, shards read endpoint
+// slices of any kind, and authenticate only with their client certificate.
 var minVersion = version.MustParseGeneric("0.32.0")
 
 // flagGate is the flag that every shard requires.

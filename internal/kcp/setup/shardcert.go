@@ -11,9 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/endpoint"
 )
 
-// checkShardCertificate sends a discovery request to the shard endpoint, authenticated with a
-// shard's certificate. No other check proves that the endpoint accepts shards. If the options
-// contain no shard certificate, the check is therefore reported as inconclusive.
+// checkShardCertificate uses a shard's certificate to send a discovery request to the shard
+// endpoint. No other check proves that the endpoint accepts shards. If the options contain no shard
+// certificate, the result is therefore inconclusive.
 func (o *Options) checkShardCertificate(ctx context.Context, r *Report) error {
 	if o.ShardCertificate == nil {
 		r.unknown(Finding{

@@ -39,8 +39,9 @@ func (w *workspace) checkShards(ctx context.Context, urls []string, r *Report) {
 	r.fault(match(found, urls)...)
 }
 
-// match returns a Finding for each shard that does not match exactly one URL. A URL matches if it
-// starts with the shard's prefix, which is the rule that shards apply themselves.
+// match checks that each shard matches exactly one URL, and returns a Finding for each shard that
+// does not. A URL matches if it starts with the shard's prefix. The shards themselves apply the
+// same rule.
 func match(found []shard, urls []string) []Finding {
 	var out []Finding
 	for _, s := range found {

@@ -124,9 +124,9 @@ func (o *Options) probeAnonymously(ctx context.Context, client *http.Client, bas
 	return nil
 }
 
-// reportUnidentified adds a finding that an anonymous probe could not identify the shard endpoint.
-// It adds nothing if there is a shard certificate, because the probe with that certificate gives a
-// definite result.
+// reportUnidentified reports an inconclusive result after an anonymous probe has failed to identify
+// the shard endpoint. It reports nothing if there is a shard certificate, because the probe with
+// that certificate gives a definite result.
 func (o *Options) reportUnidentified(r *Report, base, why string) {
 	if o.ShardCertificate == nil {
 		r.unknown(Finding{

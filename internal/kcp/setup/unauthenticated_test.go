@@ -112,9 +112,9 @@ func TestAnonymousProbe(t *testing.T) {
 	}
 }
 
-// expect runs the anonymous probe and checks its findings. The last two arguments are substrings of
-// the expected fault and of the expected inconclusive finding. An empty string means that no such
-// finding is expected.
+// expect runs the anonymous probe and checks its findings. The argument fault is a substring of the
+// expected fault, and unknown is a substring of the expected inconclusive finding. An empty string
+// means that no such finding is expected.
 func expect(t *testing.T, name string, o *Options, fault, unknown string) {
 	t.Helper()
 	r := &Report{}

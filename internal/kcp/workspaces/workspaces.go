@@ -32,8 +32,8 @@ func With(ctx context.Context, ws string) context.Context {
 	return context.WithValue(ctx, contextKey{}, ws)
 }
 
-// From returns the workspace of the request. ok is false for internal callers that have no request,
-// such as the statistics and the consistency checker. Those callers read only etcd.
+// From returns the workspace of the request. The result ok is false for internal callers that have
+// no request, such as the statistics and the consistency checker. Those callers read only etcd.
 func From(ctx context.Context) (ws string, ok bool) {
 	ws, ok = ctx.Value(contextKey{}).(string)
 	return ws, ok
