@@ -115,7 +115,7 @@ func startNeighborhood(b *testing.B, busy, jetstream bool) *neighborhood {
 }
 
 // awaitChoice waits until the installations have switched from firehoses to polling. It returns
-// once no firehose has been open for two seconds, which also gives the first polls time to finish.
+// after two seconds without an open firehose. That delay also lets the first polls finish.
 func (n *neighborhood) awaitChoice(b *testing.B) {
 	b.Helper()
 	seen := time.Now()
@@ -141,8 +141,9 @@ func (n *neighborhood) shell(ctx context.Context, i int) (time.Duration, error) 
 	return took, n.requester.remove(ctx, name)
 }
 
-// BenchmarkBusyPDS measures an idle host while unrelated accounts write posts to the PDSes that the
-// host reads. It then measures how long it takes to get a guest from that host.
+// BenchmarkBusyPDS measures an idle host that reads from busy PDSes. Unrelated accounts keep those
+// PDSes busy by writing posts. The benchmark then measures how long it takes to get a guest from
+// the host.
 func BenchmarkBusyPDS(b *testing.B) {
 	build(b)
 	with, without := startNeighborhood(b, true, true), startNeighborhood(b, true, false)
@@ -167,8 +168,8 @@ func BenchmarkBusyPDS(b *testing.B) {
 	}
 	with.awaitChoice(b)
 	without.awaitChoice(b)
-	// The first request is measured separately, because it is the only request that arrives while
-	// the host still polls at its idle rate.
+	// The first request is measured separately. Only this request arrives while the host is still
+	// polling at its idle rate.
 	first := make([]time.Duration, len(all))
 	for i, n := range all {
 		var err error
@@ -195,8 +196,8 @@ func BenchmarkStartWithPosts(b *testing.B) {
 	n := newMeteredNetwork(b, nil)
 	pds, clients := n.addPDS(b, "poster", "empty")
 	clients["poster"].Post(b, manyPosts)
-	// bytes contains the network traffic of each server start, with one slice per account. The
-	// first start has no data directory yet.
+	// Each account has one slice, which records the network traffic of every server start. During
+	// the first start, the data directory does not exist yet.
 	var bytes [2][]int64
 	var sides []measure.Side
 	for i, account := range pds.Accounts {

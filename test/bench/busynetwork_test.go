@@ -19,8 +19,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 )
 
-// meteredNetwork serves embedded PDSes, their directory and a Jetstream over TLS, and counts the bytes on the
-// installations' sockets in both directions. The benchmark itself uses other, uncounted addresses.
+// meteredNetwork serves embedded PDSes, their PLC directory and a Jetstream over TLS. It counts the
+// bytes that the installations send and receive. The benchmark itself connects to other addresses,
+// where nothing is counted.
 type meteredNetwork struct {
 	bytes, firehoses atomic.Int64
 	// If delay is set, it wraps each handler whose traffic is counted.
@@ -73,8 +74,8 @@ func (n *meteredNetwork) serve(s *httptest.Server, h http.Handler) {
 	s.StartTLS()
 }
 
-// addPDS starts a PDS. It returns the PDS with the URL that installations use, and a client for
-// each account. The traffic of these clients is not counted.
+// addPDS starts a PDS, and returns the PDS and a client for each account. The returned PDS's URL is
+// meant for the installations. The clients use another URL, so their traffic is not counted.
 func (n *meteredNetwork) addPDS(b *testing.B, names ...string) (*testpds.Server, map[string]*testpds.Client) {
 	b.Helper()
 	counted := n.listen(b)

@@ -14,8 +14,8 @@ import (
 	"k8s.io/client-go/util/workqueue"
 )
 
-// BenchmarkContention measures patches of one object by many clients while its record is edited at the
-// PDS. The clients do not retry, so every 429 and 504 counts as a failure.
+// In BenchmarkContention, many clients patch one object while the object's record is edited at the
+// PDS. The clients do not retry, so every 429 or 504 response counts as a failure.
 func BenchmarkContention(b *testing.B) {
 	const clients, patches, editEvery, puts = 50, 1000, 10, 100
 	var cid string

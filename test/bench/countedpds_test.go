@@ -12,8 +12,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 )
 
-// countedPDS is an embedded PDS with two addresses. The server under test uses one address, at
-// which connections, event streams and requests are counted. The benchmark itself uses the other.
+// countedPDS is an embedded PDS with two addresses. The server under test uses the first address,
+// and the benchmark itself uses the second. Connections, event streams and requests are counted
+// only at the first.
 type countedPDS struct {
 	*testpds.Server        // uses the uncounted address
 	counted         string // base URL for the server under test

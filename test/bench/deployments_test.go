@@ -36,8 +36,9 @@ func deploymentsSection() *measure.Section {
 }
 
 // BenchmarkDeployments measures the deployment controller. An atproto client writes many records
-// that request contracts. The measurement ends when every deployment is Deployed and its record
-// shows that phase. The cost per contract must not depend on the number of contracts.
+// whose contracts are in the Requested state. The measurement ends when every deployment is
+// Deployed and its record shows that phase. The cost per contract must not depend on the number of
+// contracts.
 func BenchmarkDeployments(b *testing.B) {
 	few, all := converge(b, fewDeployments), converge(b, manyDeployments)
 	row := func(what, goal, where string, of func(*converged) float64, show func(float64) string) {

@@ -103,8 +103,8 @@ func BenchmarkGuests(b *testing.B) {
 		Name: fmt.Sprintf("Idle CPU time of the server and its controllers, with more than %d held guests", heldGuests), Result: settled.cpu.String(), Baseline: "with none: " + idle.cpu.String(),
 		Ratio: settled.cpu.Seconds() / idle.cpu.Seconds(), Goal: "≤ 1.2", Breakdown: fmt.Sprintf("health probes during %s; PDS writes in that period: %.0f", restTime, settled.puts),
 	})
-	// The server's additional idle CPU time is attributed entirely to probing the guests, so the
-	// result is an upper bound for the cost of probing.
+	// All of the server's extra idle CPU time is attributed to the probes of the guests. The result
+	// is therefore an upper bound for the cost of probing.
 	probing := (settled.cpu - idle.cpu).Seconds() / restTime.Seconds()
 	row(measure.Row{
 		Name: fmt.Sprintf("CPU time of probing more than %d healthy guests", heldGuests), Result: fmt.Sprintf("%.2f %% of a core", 100*probing), Baseline: "the budget: 3 %",

@@ -227,8 +227,8 @@ func (h *hostedWorld) Notify(changed func(provider.Ref)) (stop func()) {
 	return func() {}
 }
 
-// idle returns the CPU time that is used during restTime while nothing happens. It covers the
-// server and this process, which runs the controller.
+// idle waits for restTime without any load, and returns the CPU time used during that wait. The
+// result includes both the server and this process. The controller runs in this process.
 func (*hostedWorld) idle(b *testing.B, e *env) time.Duration {
 	b.Helper()
 	spent := func() time.Duration {

@@ -41,7 +41,8 @@ type twoInstallations struct {
 }
 
 // startTwoInstallations starts both installations and publishes an offer named "bench" for the
-// requester. hostFlags returns the controller flags that enable the offer's provider for a tenant.
+// requester. The hostFlags function receives the tenant's DID. It must return the controller flags
+// that enable the offer's provider.
 func startTwoInstallations(b *testing.B, offer *hosting.ComputeOfferSpec, hostFlags func(tenant string) []string) *twoInstallations {
 	b.Helper()
 	build(b)

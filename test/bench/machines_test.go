@@ -115,8 +115,9 @@ func warmPoolRows(b *testing.B) []measure.Row {
 	return rows
 }
 
-// startWarmPool returns when an offer's pool is full. The offer has no spare capacity to refill the
-// pool, because booting a replacement would slow down the next sample.
+// startWarmPool sets up an offer with a warm pool, and waits until the pool is full. The offer has
+// no spare capacity to refill the pool, because booting a replacement would slow down the next
+// sample.
 func startWarmPool(b *testing.B, path string) *twoInstallations {
 	b.Helper()
 	dir := b.TempDir()

@@ -30,9 +30,9 @@ import (
 const (
 	// idlePeriod is the interval at which an idle reference PDS polls for new events.
 	idlePeriod = time.Second
-	// pointsPerGuest and requestsPerGuest are the goals for what one guest costs at the PDSes from
-	// creation to deletion, in rate limit points and in requests. Each goal covers the requester
-	// and the host together.
+	// These goals limit the load that one guest causes at the PDSes, from its creation to its
+	// deletion. pointsPerGuest is in rate limit points, and requestsPerGuest is in requests. Each
+	// goal covers the requester and the host together.
 	pointsPerGuest, requestsPerGuest = 19, 30
 )
 
@@ -61,8 +61,8 @@ func BenchmarkMarket(b *testing.B) {
 	var all calls
 	var traces []string
 	times := measure.Alternate(b, 0, singleGuests, func(ctx context.Context, i int) (time.Duration, error) {
-		// Wait until both firehoses are idle. The extra delay spreads the samples over the period
-		// at which an idle PDS polls for events.
+		// Wait until both firehoses are idle. An idle PDS polls for events periodically, and the
+		// extra delay spreads the samples evenly over that period.
 		time.Sleep(2*idlePeriod + time.Duration(i)*idlePeriod/singleGuests)
 		two.link.take()
 		begin, name := time.Now(), fmt.Sprintf("one-%d", i)

@@ -16,13 +16,12 @@ import (
 	"socialweb.computer/infra-apiserver/test/bench/measure"
 )
 
-// BenchmarkRelayAfterANewAddress measures how long the tunnel takes to recover after its
-// connections to the relay are silently dropped, as happens when the host gets a new public
-// address.
+// BenchmarkRelayAfterANewAddress silently drops the tunnel's connections to the relay, and measures
+// how long the tunnel takes to recover. Such drops happen when the host gets a new public address.
 //
-// The baseline is the time that the same sshd takes to free the port of an `ssh -R` client that
-// never reconnects. The baseline is the median of three such clients, because sshd rounds its timer
-// to seconds and can therefore skip a whole interval.
+// The baseline uses an `ssh -R` client that never reconnects. It measures how long the same sshd
+// takes to free that client's port. Because sshd rounds its timer to seconds, it can skip a whole
+// interval. The baseline is therefore the median of three such clients.
 func BenchmarkRelayAfterANewAddress(b *testing.B) {
 	const allowance = 15 * time.Second
 	server, guest, ours, theirs := startRelay(b), serveEcho(b), reservePort(b), []int{reservePort(b), reservePort(b), reservePort(b)}

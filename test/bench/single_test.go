@@ -67,8 +67,8 @@ func BenchmarkGetBusy(b *testing.B) {
 	}, ratio(ours.median(), theirs.median()))
 }
 
-// BenchmarkGetCached measures the lowest possible latency of a GET, which is the cost of the API
-// machinery and TLS without a call to etcd or the PDS.
+// BenchmarkGetCached measures a GET that calls neither etcd nor the PDS. Such a request has the
+// lowest possible latency, because only the API machinery and TLS take time.
 func BenchmarkGetCached(b *testing.B) {
 	e := start(b, nil)
 	if _, err := e.put(b.Context(), "one", "one", ""); err != nil {

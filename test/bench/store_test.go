@@ -97,8 +97,8 @@ type storeSide struct {
 
 const watchedKey = "/watched"
 
-// putToWatch writes watchedKey, and waits for the event on the given watch. The event also stays
-// queued on the client's other watch.
+// putToWatch writes watchedKey, and waits until the given watch delivers the event. The client's
+// other watch receives the same event, which stays in that watch's queue.
 func putToWatch(ctx context.Context, c storeSide, seen clientv3.WatchChan) error {
 	r, err := c.Put(ctx, watchedKey, "")
 	if err != nil {

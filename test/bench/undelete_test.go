@@ -15,9 +15,9 @@ import (
 	"socialweb.computer/infra-apiserver/test/bench/measure"
 )
 
-// undeleteRows measures how much longer a release takes if the host keeps the disk, and how long an
-// undelete takes. The request argument is the time from requesting a new guest to getting a shell
-// in it.
+// undeleteRows makes two measurements: the extra time that a release takes if the host keeps the
+// disk, and the duration of an undelete. The argument named request is how long a new guest took to
+// provide a shell after it was requested.
 func undeleteRows(b *testing.B, two *twoInstallations, request time.Duration) []measure.Row {
 	b.Helper()
 	e := two.requester

@@ -25,10 +25,10 @@ func mustJSON(b *testing.B, v any) []byte {
 	return data
 }
 
-// BenchmarkWatchBusy measures the time from the response to an external putRecord until the watch
-// event. The baseline is a plain firehose subscriber. The watch and the subscriber must observe the
-// same writes, because the PDS's sequencer polls with exponential backoff, and its delay therefore
-// differs from write to write.
+// BenchmarkWatchBusy measures the delay of a watch event after an external client's putRecord call
+// returns. The baseline is a plain firehose subscriber. The PDS's sequencer polls with exponential
+// backoff, so its delay differs from write to write. The watch and the subscriber must therefore
+// observe the same writes.
 func BenchmarkWatchBusy(b *testing.B) {
 	const n = 100
 	e := start(b, nil)
@@ -82,8 +82,8 @@ func (e *env) watch(b *testing.B) watch.Interface {
 	return w
 }
 
-// putTimes writes a record n times. For each write, it returns one sample per function in awaits:
-// the time from the PDS's response until that function saw the event.
+// putTimes writes a record n times. For each write, it returns one sample per function in awaits. A
+// sample is the time from the PDS's response until that function saw the event.
 func (e *env) putTimes(b *testing.B, n int, pause time.Duration, cid *string, awaits ...func(text string) time.Time) times {
 	b.Helper()
 	var out times

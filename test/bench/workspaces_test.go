@@ -37,8 +37,9 @@ func workspacesSection() *measure.Section {
 }
 
 // BenchmarkWorkspaces measures the cost of an idle workspace, and how much idle workspaces slow
-// down an active one. It compares few and many workspaces on the same server, whose PDS runs in
-// another process. Memory and counts are measured on the idle server, after a garbage collection.
+// down an active one. It measures the same server first with few workspaces and then with many. The
+// PDS runs in another process. Memory use and resource counts are read while the server is idle,
+// after a garbage collection.
 func BenchmarkWorkspaces(b *testing.B) {
 	workspaceRows = nil
 	n := *workspaces
@@ -139,8 +140,8 @@ func (t *tenants) openAll(b *testing.B, from, to int) (out times) {
 	return out
 }
 
-// timed describes the operations that are measured in one workspace while the others are idle.
-// Their order matches the result of tenants.times.
+// The timed list describes the operations that are measured in one workspace while the other
+// workspaces are idle. It has the same order as the result of tenants.times.
 var timed = []struct{ name, where string }{
 	{"Consistent LIST of a workspace", "one getLatestCommit"},
 	{"Create in a workspace", "putRecord, two etcd writes"},

@@ -158,9 +158,9 @@ func files(t *testing.T, dir string, words ...string) (out []string) {
 }
 
 // A Secret must reach only its guest, and a provider's error output must appear only in verbose
-// logs. The test searches for both in every version of the objects, in etcd, in the records, in the
-// metrics and in the log at its default level. Kubernetes Events need no separate check, because
-// they only repeat the text of the conditions.
+// logs. The test searches for the Secret's value and for that output. It checks every version of
+// the objects, etcd, the records, the metrics and the default-level log. Kubernetes Events need no
+// separate check, because they only repeat the text of the conditions.
 func TestSecretsDoNotLeak(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.MkdirAll(filepath.Join(dir, "secrets", "token"), 0o700); err != nil {

@@ -66,9 +66,9 @@ func (a authority) client(t *testing.T, e *env, name string) *env {
 	return &out
 }
 
-// A kcp shard's client certificate grants access to kcp's workspaces and nothing else, and kcp's
-// paths require such a certificate. A workspace can run the contracts in an account's records only
-// if --kcp-execute-dids lists the account for that workspace.
+// A kcp shard's client certificate grants access only to kcp's workspaces. Requests to the kcp
+// paths require such a certificate. A workspace needs permission to run the contracts in an
+// account's records. The flag --kcp-execute-dids grants that permission per workspace and account.
 func TestKCPShardAuthentication(t *testing.T) {
 	devOnly(t, "the aggregator does not forward a shard's client certificate")
 	ca := newAuthority(t, "kcp")

@@ -46,7 +46,7 @@ func TestEmptyListCanBeWatched(t *testing.T) {
 }
 
 // A list contains every object in full (kagent-dev/tools#69). A paginated list contains each object
-// once, and all pages have the same resourceVersion despite concurrent writes
+// once. All pages have the same resourceVersion, even during concurrent writes
 // (karmada-io/karmada#3402, argoproj/argo-cd#6915).
 func TestListsAndPages(t *testing.T) {
 	e := start(t)
@@ -83,9 +83,9 @@ func TestListsAndPages(t *testing.T) {
 	}
 }
 
-// manyObjects is a number of objects that fills several pages. The populate function creates the
-// objects, and adds the label half=yes to those that its filter selects. The e2e build tag replaces
-// both variables.
+// manyObjects is large enough to fill several pages of a list. The populate function creates the
+// objects. Its filter argument selects the objects that get the label half=yes. The e2e build tag
+// replaces both variables.
 var (
 	manyObjects = 250
 	populate    = create

@@ -13,9 +13,9 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// plane replaces the dev server. The same tests then go through the aggregator of a real control
-// plane to two replicas that use the reference PDS. The tests run one at a time, and each starts
-// without objects.
+// The control plane in this variable replaces the dev server. The same tests then send their
+// requests through a real aggregator to two replicas. The replicas use the reference PDS. The tests
+// run one at a time, and each starts without objects.
 var plane *harness.Plane
 
 func init() {

@@ -15,9 +15,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A bookmark has a kind, an API version and a resourceVersion that is later than the start of the
-// watch. Bookmarks are sent only on request (antrea-io/antrea#8123, rancher/steve#1229). The cache
-// sends a bookmark shortly before a watch times out.
+// A bookmark has a kind, an API version and a resourceVersion. That resourceVersion is later than
+// the start of the watch. Bookmarks are sent only on request (antrea-io/antrea#8123,
+// rancher/steve#1229). The cache sends a bookmark shortly before a watch times out.
 func TestBookmarks(t *testing.T) {
 	e := start(t)
 	e.create(t, "a")
@@ -25,10 +25,10 @@ func TestBookmarks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Write to another kind, so that the resourceVersion advances without an event. On its own, the
-	// cache would learn of the new version only from etcd's progress notifications, which can take
-	// two notification intervals. A list at the new resourceVersion makes the cache catch up
-	// immediately.
+	// Create an object of another kind, so that the resourceVersion advances without an event. Then
+	// send a list request at the new resourceVersion, which makes the cache catch up immediately.
+	// Otherwise the cache would have to wait for etcd's progress notifications, for up to two
+	// notification intervals.
 	other, err := e.Client.SocialwebV1alpha1().EphemeralInfras().Create(t.Context(), &v1alpha1.EphemeralInfra{ObjectMeta: metav1.ObjectMeta{GenerateName: "e-"}}, metav1.CreateOptions{})
 	if err != nil {
 		t.Fatal(err)

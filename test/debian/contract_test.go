@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// contract is a script that starts the agent with a certificate authority. It also defines shell
-// functions that try to log in with the contract's certificate or with an ordinary key. They print
-// "in" on success and "out" on failure.
+// The contract script starts the agent with a certificate authority. It also defines shell
+// functions that attempt a login, either with the contract's certificate or with an ordinary key.
+// The functions print "in" on success and "out" on failure.
 const contract = accounts + `
 ssh-keygen -q -t ed25519 -N '' -f /test/authority
 ssh-keygen -q -t ed25519 -N '' -f /test/owner
@@ -63,8 +63,8 @@ func TestSSHConfigurationKeepsTheContract(t *testing.T) {
 	}
 }
 
-// While SELinux is enforcing, the agent serves logins and applies sshd_config itself. The test only
-// simulates the enforcing mode.
+// If SELinux is in enforcing mode, the agent itself serves logins and applies sshd_config. The test
+// only simulates that mode.
 func TestLoginsUnderSELinux(t *testing.T) {
 	t.Parallel()
 	cases := []struct{ config, want string }{

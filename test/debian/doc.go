@@ -1,7 +1,7 @@
 // Package debian tests guests against Debian's own programs.
 //
-// The differential tests run the same SSH sessions against OpenSSH and the agent, and the same user data
-// under cloud-init and the agent. Each side runs in a throwaway copy of the test image's root file
-// system, in namespaces without a network. One more test boots the image as a virtual machine through
-// the market. Run them as root with `make e2e-debian`.
+// The differential tests compare the agent with two programs. They compare SSH sessions with
+// OpenSSH, and the effects of user data with cloud-init. Each side runs in a throwaway copy of the
+// test image's root file system, inside namespaces that have no network. One more test rents a
+// virtual machine with that image through the market. Run the tests as root with `make e2e-debian`.
 package debian

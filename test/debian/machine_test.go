@@ -79,9 +79,9 @@ const (
 	token = "correct horse"
 )
 
-// A Debian 13 machine that is rented through the market applies an ordinary cloud-config, accepts
-// plain ssh and serves its port. The machine also works after a stop and a start, and can be
-// repaired in emergency mode and in rescue mode.
+// The test rents a Debian 13 machine through the market. The machine applies an ordinary
+// cloud-config, accepts plain ssh and serves its port. It still works after it is stopped and
+// started. It can also be repaired in emergency mode and in rescue mode.
 func TestMachineFromTheMarket(t *testing.T) {
 	t.Parallel()
 	repository, address := serveRepository(t)

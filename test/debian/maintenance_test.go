@@ -10,16 +10,16 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testkubectl"
 )
 
-// earlierUnits is a script that reverts the agent's systemd units to those that version 476aedf
-// installed. The next boot must upgrade them.
+// earlierUnits is a script that reverts the agent's systemd units to their state at commit 476aedf.
+// The next boot must upgrade the units.
 const earlierUnits = `set -e
 cd /etc/systemd/system
 rm emergency.target.wants/infra-guest* rescue.target.wants/infra-guest* infra-guest-maintenance@.service
 sed -Ei '/^(DefaultDependencies|IgnoreOnIsolate|Conflicts)=/d; s/ emergency.target rescue.target//' infra-guest.service`
 
 // breakBoot is a script that adds a failing mount, blocks OpenSSH logins, and disables cloud-init
-// and the network service. It also writes the file that records a power-off, which a guest has when
-// the provider has just restarted it.
+// and the network service. It also writes the file that records a power-off. A guest has that file
+// when the provider has just restarted the guest.
 const breakBoot = `set -e
 echo 'LABEL=root /mnt no-such-type defaults,noexec 0 0' >>/etc/fstab
 echo 'account required pam_deny.so' >>/etc/pam.d/sshd

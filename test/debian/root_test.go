@@ -86,8 +86,9 @@ export -f await listening
 // marker separates the outputs of the steps.
 const marker = "\n=====\n"
 
-// inRoot runs bash scripts one after another in a throwaway Debian system, and returns the output of
-// each. The files appear in /test. The system has only a loopback interface and no privileges on the host.
+// inRoot runs bash scripts one after another in a throwaway Debian system, and returns the output
+// of each. The given files are placed in /test. The system's only network interface is loopback,
+// and the system has no privileges on the host.
 func inRoot(t *testing.T, files map[string]string, steps ...string) []string {
 	t.Helper()
 	dir := t.TempDir()

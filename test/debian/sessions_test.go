@@ -37,8 +37,8 @@ while True:
     c.sendall(b"uid %d\n" % struct.unpack("3i", c.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[1]); c.close()
 `
 
-// sessions lists the client commands to compare. want must appear in OpenSSH's output, which proves
-// that the case itself works.
+// sessions lists the client commands to compare. The want field must appear in OpenSSH's output.
+// That check proves that the test case itself works.
 var sessions = []struct{ name, script, want string }{
 	{"streams", `echo in | ssh app@guest 'cat; echo error >&2; exit 7' 2>/tmp/errors; echo $?; cat /tmp/errors`, "in\n7\nerror"},
 	{"identity", `ssh app@guest 'id; pwd; umask; echo $0; ls /proc/self/fd; grep -E "^Sig(Blk|Ign)" /proc/self/status'`, "4(adm)"},

@@ -13,8 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest"
 )
 
-// cloudInit is a script that restricts cloud-init to a local seed. It also defines a shell function
-// that runs cloud-init in the same way as a boot.
+// cloudInit is a script that restricts cloud-init to a local seed. It also defines the shell
+// function "boot", which runs cloud-init as a real boot would.
 const cloudInit = `
 printf '%s\n' 'datasource_list: [NoCloud]' 'network: {config: disabled}' 'growpart: {mode: "off"}' 'resize_rootfs: false' \
   'ssh_genkeytypes: [ed25519]' 'locale: false' 'datasource: {NoCloud: {fs_label: null, seedfrom: /test/provider/}}' >/etc/cloud/cloud.cfg.d/99-test.cfg
@@ -36,8 +36,8 @@ restart_agent() { # with the record of an earlier start
 }
 `
 
-// These scripts are the three ways to apply /test/user-data. withBoth resembles a provider's guest,
-// which boots before it receives its user data.
+// These scripts are the three ways to apply /test/user-data. The withBoth script imitates a
+// provider's guest, which boots first and receives its user data later.
 const (
 	withCloudInit = cloudInit + "cp /test/user-data /test/provider/user-data; boot"
 	withAgent     = cloudInit + "/var/lib/cloud/scripts/per-once/image; start_agent; configure"

@@ -14,8 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// denial is a CEL expression that denies the description "denied" and the phase Degraded. It
-// applies to the objects of the fixture type named "admitted".
+// denial is a CEL expression that denies the description "denied" and the phase Degraded. The tests
+// apply it to the Infras of the "admitted" fixture.
 const denial = `request.operation == "DELETE" ? oldObject.spec.description != "denied" :
 	request.?subResource.orValue("") == "status" ? object.status.phase != "Degraded" : object.spec.description != "denied"`
 
@@ -40,8 +40,8 @@ func allOperations() admissionregistrationv1.RuleWithOperations {
 	}
 }
 
-// inForce waits until every replica denies a request with an error that contains the given word.
-// Each replica has its own watch on the admission configuration.
+// inForce waits until every replica denies a request. The error must contain the given word. Each
+// replica has its own watch on the admission configuration.
 func (a *admitted) inForce(t *testing.T, word string) {
 	t.Helper()
 	for _, r := range plane.Replicas {

@@ -109,8 +109,9 @@ func (a *admitted) update(ctx context.Context, write func(*v1alpha1.Infra) error
 	})
 }
 
-// verb is one kind of write request. Its do function writes the description, or writes the phase if
-// the request updates the status. For a deletion, the description selects the object to delete.
+// The verb type describes one kind of write request. Its function "do" writes the given
+// description. For a status update, the function writes the given phase instead. For a deletion,
+// the description selects the object to delete.
 type verb struct {
 	name string
 	do   func(ctx context.Context, description string, phase v1alpha1.DeploymentPhase) error

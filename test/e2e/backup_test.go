@@ -15,10 +15,10 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// An object can be restored in the way that backup tools do it: they create the object without its
-// UID and status, and then write the status (vmware-tanzu/velero#1241, #1943). This works whether
-// the object's record was deleted or retained. If the record was retained, the restored object
-// binds to that record.
+// Backup tools restore an object in two steps (vmware-tanzu/velero#1241, #1943). They create the
+// object without its UID and status, and then write the status. Such a restore works whether the
+// object's record was deleted or retained. If the record was retained, the restored object binds to
+// that record.
 func TestBackupAndRestore(t *testing.T) {
 	t.Parallel()
 	infras := plane.Admin().Infra.SocialwebV1alpha1().Infras()

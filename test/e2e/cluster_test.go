@@ -63,8 +63,8 @@ func contentType(method string) string {
 }
 
 // A ResourceQuota counts only namespaced objects, so it does not count this API's kinds
-// (rancher/rancher#52602). If a quota names this API's kinds, its limits for other kinds must still
-// be enforced.
+// (rancher/rancher#52602). A quota may still name this API's kinds. Its limits for other kinds must
+// then remain enforced.
 func TestQuota(t *testing.T) {
 	t.Parallel()
 	k := plane.Kubectl(t)

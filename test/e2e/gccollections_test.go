@@ -17,8 +17,8 @@ import (
 const collected = "collected"
 
 // Deleting a collection has the same result whether or not the real garbage collector runs. The
-// children and their records are deleted. With the Orphan policy, they are kept instead, and the
-// children have no owner.
+// children and their records are deleted. With the Orphan policy, the children and their records
+// are kept, and the children lose their owner.
 func TestGarbageCollectionOfCollections(t *testing.T) {
 	t.Parallel()
 	a := plane.Account(t, collected)

@@ -33,9 +33,9 @@ func TestNoisyUserIsHeldBack(t *testing.T) {
 	replica := plane.Replicas[0]
 	noisy := newGetter(t, replica.Direct(plane.ConfigFor(t, name)))
 	others := newGetter(t, replica.Direct(plane.Config()))
-	// Once the replica has seen the FlowSchema, the replica allows the user two concurrent requests
-	// and queues no further requests. The test uses lists, because a watch counts against this
-	// limit only while the watch is starting.
+	// Once the replica has seen the FlowSchema, it limits the user to two concurrent requests. It
+	// does not queue further requests. The test sends list requests, because a watch counts against
+	// this limit only during its startup.
 	harness.Eventually(t, func(ctx context.Context) error {
 		var refused, served atomic.Int32
 		var wg sync.WaitGroup

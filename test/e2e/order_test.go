@@ -19,8 +19,8 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// With concurrent writes to both replicas, a watch on either replica sees strictly increasing
-// resourceVersions, including every version that was returned to a writer
+// Clients write to both replicas concurrently. A watch on either replica must see strictly
+// increasing resourceVersions. It must also see every version that a writer received in a response
 // (mckinsey/agents-at-scale-ark#1958).
 func TestCommitOrder(t *testing.T) {
 	t.Parallel()

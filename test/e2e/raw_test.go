@@ -86,8 +86,8 @@ type kind struct {
 	other, another string
 }
 
-// kinds lists all kinds of the main API group. The AtprotoRepo never connects to a PDS, and the
-// collections refer to an AtprotoRepo that does not exist.
+// kinds lists all kinds of the main API group. The sample AtprotoRepo never connects to a PDS. The
+// sample collections refer to an AtprotoRepo that does not exist.
 var kinds = append([]kind{
 	{"Infra", "infras", "inf", `{"description":"one","contracts":[{"name":"web"}]}`, "description", `"two"`, `"three"`},
 	{"EphemeralInfra", "ephemeralinfras", "einf", `{"description":"one","ttlSeconds":3600,"contracts":[{"name":"web"}]}`, "description", `"two"`, `"three"`},

@@ -36,8 +36,8 @@ var scheme = func() *runtime.Scheme {
 	return s
 }()
 
-// api simulates the API server by applying the registry's strategies to versioned objects. It
-// modifies the objects in place and stores nothing.
+// The api type simulates the API server. It applies the registry's strategies to objects of the
+// versioned API types. It modifies the objects in place and stores nothing.
 type api struct {
 	t     *testing.T
 	clock *clocktesting.FakeClock

@@ -1,3 +1,4 @@
-// Package health tests the verdicts that Helm, Flux and Argo CD reach about every kind. The objects pass
-// through the registry's strategies and the controllers' decision functions, without a server.
+// Package health tests how Helm, Flux and Argo CD judge the health of every kind. The tests run no
+// server. Instead, they pass the objects through the registry's strategies and the controllers'
+// decision functions.
 package health

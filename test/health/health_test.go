@@ -29,8 +29,8 @@ type state struct {
 	cause string
 	// argo is Argo CD's verdict, if it differs from the kstatus verdict.
 	argo string
-	// ready is the expected status of a deployment's Ready condition. The field named "column" is
-	// the expected phase in `kubectl get`. Both fields are optional.
+	// The field named "ready" is the expected status of a deployment's Ready condition. The field
+	// named "column" is the expected phase in `kubectl get`. Both fields are optional.
 	ready  metav1.ConditionStatus
 	column string
 }

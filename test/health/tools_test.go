@@ -19,8 +19,8 @@ var argoHealth = map[status.Status]string{
 	status.FailedStatus:      "Degraded",
 }
 
-// runArgoCheck runs the shipped health check for an object. Like Argo CD without useOpenLibs, it
-// provides neither the string nor the math library.
+// runArgoCheck runs this project's Argo CD health check for an object. The script gets neither the
+// string library nor the math library. Argo CD omits them too, unless useOpenLibs is set.
 func runArgoCheck(t *testing.T, u *unstructured.Unstructured) (health, message string) {
 	t.Helper()
 	manifest, err := os.ReadFile("../../artifacts/argocd/argocd-cm.yaml")

@@ -226,8 +226,8 @@ func reports(conditions ...metav1.Condition) step {
 }
 
 // hosted returns a step that runs the hosting controller's decision function once. If guests are
-// given, the provider has a ledger. The ledger matches the current spec if the argument named
-// "refused" is nil.
+// given, the simulated provider also has a ledger. That ledger normally matches the current spec.
+// If the error argument is not nil, the ledger matches the previous spec.
 func hosted(refused error, guests ...hosting.GuestStatus) step {
 	return func(w *world) {
 		d := w.object.(*hosting.ManagedDeployment)

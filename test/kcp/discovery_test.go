@@ -9,8 +9,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// TestDiscovery checks the wildcard discovery requests that kcp sends, with an escaped and a
-// literal asterisk. It also checks discovery within a single workspace.
+// TestDiscovery checks the wildcard discovery requests that kcp sends. It tries the asterisk both
+// escaped and unescaped. It also checks discovery within a single workspace.
 func TestDiscovery(t *testing.T) {
 	parallel(t)
 	e := start(t)

@@ -42,8 +42,8 @@ func start(t testing.TB) *env {
 	return shared.env()
 }
 
-// slots limits the number of parallel tests. The tests share one PDS. On a slow machine, more
-// parallel tests would make the PDS so slow that the server's requests time out.
+// slots limits the number of parallel tests, because the tests share one PDS. On a slow machine,
+// more parallel tests would overload the PDS, and the server's requests would time out.
 var slots = make(chan struct{}, 8)
 
 // parallel runs a test in parallel once a slot is free.

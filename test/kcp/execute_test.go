@@ -11,9 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A shard's certificate does not authorize executing the records of a read-only account, regardless
-// of identity headers. Only the server's --kcp-execute-dids flag authorizes that. In this test, the
-// flag allows one account in one workspace.
+// A shard's certificate is not enough to run the contracts of a read-only account, whatever
+// identity headers the shard sends. Only the server's --kcp-execute-dids flag grants that
+// permission. In this test, the flag allows one account in one workspace.
 func TestExecution(t *testing.T) {
 	parallel(t)
 	e := start(t)

@@ -120,10 +120,10 @@ func TestKubectl(t *testing.T) {
 			t.Errorf("kubectl printed %q, want %q", got, want)
 		}
 	}
-	// done is like wantOutput, but for a command that client-go may retry, for example after a slow
-	// PDS write. If the request was retried, done also accepts an error that contains the text in
-	// the "before" argument, such as "already exists". Such an error means that the first attempt
-	// succeeded.
+	// The done helper is like wantOutput, but is meant for commands that client-go may retry, for
+	// example after a slow PDS write. A retry can fail because the first attempt has already
+	// succeeded. The argument named "before" is the expected text of such an error, such as
+	// "already exists". The helper accepts that error only if the request was retried.
 	done := func(want, before, stdin string, args ...string) {
 		t.Helper()
 		s.retried.Store(false)

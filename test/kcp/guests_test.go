@@ -26,14 +26,15 @@ import (
 
 const (
 	computeContracts = groupPath + "/computecontracts"
-	// secretName is the name of a Secret in the workspace's default namespace. The Secret has the
-	// label that the permission claim selects, and its key "token" has the value secretToken.
+	// secretName is the name of a Secret in the workspace's default namespace. The Secret's label
+	// matches the selector of the permission claim. The Secret stores secretToken under the key
+	// "token".
 	secretName, secretToken = "web-tls", "of-the-workspace"
 )
 
-// host runs infra-controller with all controllers, configured for kcp. The tenant's guests run as
-// local processes. The kcp argument is the kubeconfig for the workspace that contains the
-// APIExport.
+// The host method runs infra-controller with all controllers, configured for kcp. The tenant's
+// guests run as local processes. The argument named "kcp" is the kubeconfig for the workspace that
+// contains the APIExport.
 func (e *env) host(t *testing.T, tenant *tenant, kcp string) {
 	t.Helper()
 	const name = "hosts"
@@ -192,8 +193,8 @@ func (w *tenant) logIn(t *testing.T, contract string) (guest *ssh.Client, addres
 	return guest, address
 }
 
-// A contract in a workspace gets a guest that receives one of the workspace's Secrets. TestKCP
-// checks the same through a real kcp.
+// A contract in a workspace gets a guest, and the guest receives one of the workspace's Secrets.
+// TestKCP checks the same behavior through a real kcp.
 func TestGuest(t *testing.T) {
 	e := newEnvAt(t, envOptions{accounts: 4})
 	w := e.tenant(t, "guests")

@@ -50,9 +50,8 @@ func (h *hanging) tried() int {
 	return len(h.logins)
 }
 
-// One workspace has many accounts on a PDS that never responds. Their number exceeds the number of
-// accounts that the server checks concurrently. An account in another workspace must still become
-// ready.
+// One workspace has many accounts on a PDS that never responds. There are more of these accounts
+// than the server can check concurrently. An account in another workspace must still become ready.
 func TestAccountsThatHang(t *testing.T) {
 	parallel(t)
 	e := start(t)

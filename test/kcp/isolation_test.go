@@ -68,8 +68,9 @@ func (e *env) sides(t *testing.T, one, two string) [2]*side {
 	return [2]*side{a, b}
 }
 
-// Two workspaces have objects with the same names and many concurrent writers. No write response,
-// list, page, table, error or watch event in one workspace reveals anything about the other.
+// Two workspaces have objects with the same names, and many clients write to them concurrently.
+// Nothing that one workspace returns may reveal anything about the other. The test checks the
+// responses to writes, as well as lists, pages, tables, errors and watch events.
 //
 // This test does not run in parallel, because sharing the PDS would make writes time out on a slow
 // machine.

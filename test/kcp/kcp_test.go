@@ -30,23 +30,23 @@ import (
 
 // These environment variables point TestKCP to a real kcp.
 const (
-	// kcpKubeconfig names the kubeconfig of a workspace administrator. The test creates a provider
-	// and a consumer workspace below that workspace.
+	// This variable contains the path of a workspace administrator's kubeconfig. The test creates a
+	// provider workspace and a consumer workspace below that administrator's workspace.
 	kcpKubeconfig = "KCP_KUBECONFIG"
-	// kcpURL names the variable with the URL at which the shards reach the test's server, such as
+	// This variable contains the URL that the shards use to reach the test's server, such as
 	// https://127.0.0.1:7443/services/infra. The URL must start with the shards'
-	// --shard-virtual-workspace-url. The server listens on the URL's port on loopback.
+	// --shard-virtual-workspace-url. The server listens on loopback, at the URL's port.
 	kcpURL = "KCP_URL"
 	// kcpShardCA names the file with the CAs that signed the shards' --shard-client-cert-file.
 	kcpShardCA = "KCP_SHARD_CLIENT_CA_FILE"
-	// kcpDataDir names a data directory that `infra-apiserver dev` created. The test uses only the
-	// directory's CA, which signs the server's certificate. The shards must use the directory's
-	// pki/ca.crt as --shard-virtual-workspace-ca-file.
+	// This variable contains the path of a data directory that `infra-apiserver dev` created. The
+	// test uses only the directory's CA, which signs the server's certificate. The shards must use
+	// the directory's pki/ca.crt as --shard-virtual-workspace-ca-file.
 	kcpDataDir = "KCP_DATA_DIR"
 )
 
-// TestKCP runs through a real kcp. It sets up the provider workspace, binds the export in another
-// workspace, and runs the same checks as the tests with a simulated shard.
+// TestKCP runs through a real kcp. It sets up the provider workspace, and binds the APIExport in
+// another workspace. It then repeats the checks that other tests make with a simulated shard.
 func TestKCP(t *testing.T) {
 	file := os.Getenv(kcpKubeconfig)
 	if file == "" {
@@ -123,8 +123,8 @@ func TestKCP(t *testing.T) {
 	checkWorkspaceDeletion(t, e, user, consumerWorkspace.remove, consumerWorkspace.gone)
 }
 
-// signedAs creates a data directory that has the same CA as an existing directory. The existing
-// directory cannot be reused, because a data directory belongs to one account and each run creates
+// signedAs creates a new data directory, and copies the CA from an existing one. The test cannot
+// reuse the existing directory. A data directory belongs to one account, and each test run creates
 // new accounts.
 func signedAs(t *testing.T, of string) string {
 	t.Helper()

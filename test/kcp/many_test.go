@@ -18,7 +18,8 @@ const manyWorkspaces = 20
 
 // lifecycle creates, edits and deletes an Infra in a workspace, and checks the record after each
 // step. It works with both a simulated shard and a real kcp. A real kcp does not let a workspace's
-// users write a status, so status updates use the separate controller client.
+// users write a status. The function therefore updates the status through a separate client, the
+// argument named "controller".
 func lifecycle(t *testing.T, w *tenant, controller v1alpha1client.SocialwebV1alpha1Interface) {
 	t.Helper()
 	mine := "in " + w.name
@@ -89,7 +90,7 @@ func lifecycle(t *testing.T, w *tenant, controller v1alpha1client.SocialwebV1alp
 
 // TestManyWorkspaces runs the lifecycle function in many workspaces concurrently, over one
 // connection. Wildcard reads must return the objects of all these workspaces. The test does not run
-// in parallel with other tests, which would share the PDS.
+// in parallel, because it would then have to share the PDS with other tests.
 func TestManyWorkspaces(t *testing.T) {
 	e := start(t)
 	everyone := (&tenant{shard: e.shard, base: prefix + "/clusters/%2A", name: "%2A"}).watch(t, infras+"?watch=1&resourceVersion=0&allowWatchBookmarks=true")

@@ -131,8 +131,9 @@ func TestStatus(t *testing.T) {
 	}
 }
 
-// For a virtual resource, kcp does not check for unknown fields, apply defaults or validate, so
-// this server must do all three. A rejected request must not create a record.
+// kcp skips three steps for a virtual resource: checking for unknown fields, applying defaults and
+// validating. This server must therefore perform all three. A rejected request must not create a
+// record.
 func TestWhatKCPSkips(t *testing.T) {
 	parallel(t)
 	w := start(t).tenant(t, "skipped")

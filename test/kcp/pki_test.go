@@ -43,8 +43,9 @@ func (a authority) write(t testing.TB) string {
 	return file
 }
 
-// client issues a shard's client certificate. Like kcp, it sets the group system:masters, which the
-// server must ignore. The optional functions modify the certificate template before it is signed.
+// The client method issues a shard's client certificate. Like kcp's own certificates, it has the
+// group system:masters. The server must ignore that group. The optional functions modify the
+// certificate template before it is signed.
 func (a authority) client(t testing.TB, cn string, change ...func(*x509.Certificate)) *tls.Certificate {
 	t.Helper()
 	return a.issue(t, time.Now().Add(-time.Hour), time.Now().Add(24*time.Hour), cn, change...)

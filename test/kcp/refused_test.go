@@ -62,8 +62,8 @@ func newVictim(t *testing.T) *victim {
 	return v
 }
 
-// untouched checks that the store and the records have not changed, and that the refusals metric
-// has counted every rejected request.
+// untouched checks that the store and the records have not changed. It also checks that every
+// rejected request was counted in the metric for refusals.
 func (v *victim) untouched(t *testing.T) {
 	t.Helper()
 	v.before.untouched(t, v.env.stored(t, v.account, v.neighbour.account))

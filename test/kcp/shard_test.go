@@ -30,18 +30,18 @@ const (
 	asTable    = "application/json;as=Table;v=v1;g=meta.k8s.io,application/json;as=Table;v=v1beta1;g=meta.k8s.io,application/json"
 )
 
-// shard simulates a kcp shard. It sends the requests of all users in all of its workspaces over one
-// connection, and authenticates with a client certificate. kcp removes the Authorization,
-// Impersonate-* and X-Remote-* headers from those requests.
+// The shard type simulates a kcp shard. A shard sends all requests over one connection, whichever
+// user or workspace they come from. It authenticates with a client certificate. kcp removes the
+// Authorization, Impersonate-* and X-Remote-* headers from those requests.
 type shard struct {
 	server string // https://HOST:PORT
 	host   string // the Host header, or empty for the server's own address
 	http   *http.Client
 }
 
-// connect returns a shard that presents the certificate c, or no certificate if c is nil. Unlike a
-// normal TLS client, the shard presents the certificate even if its issuer is not among the CAs
-// that the server asks for.
+// connect returns a shard that presents the certificate c. If c is nil, the shard presents no
+// certificate. A normal TLS client withholds a certificate unless the server lists its issuer as
+// acceptable. This shard presents the certificate anyway.
 func (e *env) connect(t testing.TB, c *tls.Certificate) *shard {
 	t.Helper()
 	serving, err := os.ReadFile(filepath.Join(e.data, "pki", "ca.crt"))
@@ -64,8 +64,8 @@ func (e *env) connect(t testing.TB, c *tls.Certificate) *shard {
 	return &shard{server: e.dev.Server, host: kcpHost, http: &http.Client{Transport: transport}}
 }
 
-// request describes an HTTP request. The path is relative to the workspace in the methods of the
-// tenant type, and absolute in the methods of the shard type.
+// The request type describes an HTTP request. The tenant type's methods treat the path as relative
+// to the workspace. The shard type's methods treat it as absolute.
 type request struct {
 	method string // the default is GET
 	path   string // escaped, with its query

@@ -14,9 +14,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
 
-// The stored type is a snapshot of the server's state. It maps each etcd key to its mod revision,
-// and each repository's DID to its rev. For an AtprotoRepo, the value is the metadata and spec
-// instead of the mod revision, because the server can update the status at any time.
+// The type named "stored" is a snapshot of the server's state. It maps each etcd key to its mod
+// revision, and each repository's DID to its rev. An AtprotoRepo's key maps to the object's
+// metadata and spec instead. Its mod revision is unsuitable, because the server can update the
+// status at any time.
 type stored map[string]string
 
 func (e *env) stored(t testing.TB, repositories ...*testpds.Client) stored {

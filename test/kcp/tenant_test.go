@@ -107,8 +107,8 @@ func (w *tenant) do(t testing.TB, r request) response {
 	return w.shard.do(t, r)
 }
 
-// send is like the do method, but retries when the server asks for a retry, which happens if the
-// PDS is slow. It does not retry if the response has one of the given status codes.
+// send is like the method named "do", but retries when the server asks for a retry. The server does
+// so if the PDS is slow. If the response has one of the given status codes, send does not retry.
 func (w *tenant) send(t testing.TB, r request, wanted ...int) (a response) {
 	t.Helper()
 	resent := false
@@ -123,9 +123,10 @@ func (w *tenant) send(t testing.TB, r request, wanted ...int) (a response) {
 	return a
 }
 
-// must is like send(), but requires the request to succeed. If a retried create or update gets a
-// conflict, the first attempt has succeeded, so the method reads and returns the object. For the
-// same reason, it accepts NotFound for a retried delete.
+// The method named "must" is like send, but requires the request to succeed. A retry can fail
+// because the first attempt has already succeeded. If a retried create or update request gets a
+// conflict, the method therefore reads and returns the object. It also accepts NotFound for a
+// retried delete request.
 func (w *tenant) must(t testing.TB, r request) response {
 	t.Helper()
 	a := w.send(t, r)

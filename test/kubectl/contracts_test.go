@@ -25,9 +25,9 @@ func (e env) recorded(t *testing.T) string {
 	return strings.Join(out, " ")
 }
 
-// testContracts checks that a client-side apply and a strategic merge patch merge contracts and
-// secrets by name. Defaults cause no diff, contracts from other clients are kept, and the record
-// has the applied order.
+// testContracts checks that contracts and secrets are merged by name. It tests both a client-side
+// apply and a strategic merge patch. Default values cause no diff, and contracts from other clients
+// are kept. The record lists the contracts in the order of the applied manifest.
 func testContracts(t *testing.T, e env) {
 	t.Cleanup(func() { e.remove(t, "contracts") })
 	apply := func(want, record string, contracts ...string) {
@@ -82,9 +82,9 @@ func testContracts(t *testing.T, e env) {
 	if got := e.field(t, "contracts", ".spec.contracts[*].name"); !sameWords(got, "a b theirs") {
 		t.Errorf("contracts after the apply = %q, want a, b and theirs", got)
 	}
-	// If the manifest omits contracts that kubectl applied earlier, a server-side apply removes
-	// them. The apply keeps the contracts from other clients, and any contract state that was not
-	// set by an apply.
+	// A server-side apply removes contracts that kubectl applied earlier, if the manifest now omits
+	// them. It keeps the contracts from other clients. It also keeps a contract's state, unless an
+	// apply set that state.
 	e.k.RunIn(t, contractsManifest(a), "apply", "--server-side", "--force-conflicts", "-f", "-")
 	if got := e.recorded(t); !sameWords(got, "a=requested theirs=staged") {
 		t.Errorf("after a server-side apply: %q, want a=requested theirs=staged", got)

@@ -14,8 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// asPlugin is an environment variable that makes the test binary act as the plugin, so that the
-// test does not have to build the plugin.
+// asPlugin is the name of an environment variable. If the variable is set, the test binary acts as
+// the plugin. The test therefore does not have to build the plugin.
 const asPlugin = "TEST_AS_KUBECTL_INFRA"
 
 // completionTime is the plugin's timeout for completions. After that time, the plugin returns no
@@ -56,8 +56,8 @@ func withPlugin(t *testing.T, k *testkubectl.Kubectl) *testkubectl.Kubectl {
 	return k
 }
 
-// testPlugin checks that kubectl finds the plugin, that the plugin uses kubectl's cluster, and that
-// its output, exit code and completions reach the user.
+// testPlugin checks that kubectl finds the plugin, and that the plugin uses kubectl's cluster. The
+// plugin's output, exit code and completions must reach the user.
 func testPlugin(t *testing.T, e env) {
 	e.create(t, "plugged")
 	k := withPlugin(t, e.k)

@@ -50,8 +50,8 @@ func request(t *testing.T, d *testdev.Dev, name string, ok func(*v1alpha1.Comput
 	})
 }
 
-// fetchFromBack is user data that finds the guest named "back" in the list of peers, and retries
-// until that guest serves a page.
+// fetchFromBack is user data. It looks up the guest named "back" in the list of peers. It then
+// requests a page from that guest, and retries until the request succeeds.
 const fetchFromBack = `#!/bin/sh
 until wget -q -O - "http://$(awk '$1 == "back" && $2 == "http" {print $3 ":" $4}' /etc/infra/peers)/page"; do sleep 1; done
 `

@@ -44,9 +44,9 @@ func pointsLeft(t *testing.T, d *testdev.Dev) int {
 	return points.Left
 }
 
-// spend uses up the given number of write points. It sends a batch that exceeds the PDS's limit of
-// 200 writes, so the number must be more than 200. The PDS charges for the batch and then refuses
-// it.
+// spend uses up the given number of write points. The number must be more than 200, which is the
+// PDS's limit for the writes in one batch. The function sends an oversized batch. The PDS charges
+// for the batch and then refuses it.
 func spend(t *testing.T, c *testpds.Client, points int) {
 	t.Helper()
 	write := map[string]any{"$type": "com.atproto.repo.applyWrites#delete", "collection": "com.example.none", "rkey": "a"}
@@ -91,8 +91,8 @@ func TestEveryGuestCanBeReleased(t *testing.T) {
 	d := testdev.Start(t, testdev.Options{PDS: pds, Controller: true, Guests: testguest.Program(t)})
 	api, alice, ctx := d.Client.SocialwebV1alpha1(), pds.Clients()["alice"], t.Context()
 
-	// The first guest comes from a record that is written directly to the PDS, with the alternative
-	// size fields and the largest allowed user data.
+	// The first guest comes from a record that is written directly to the PDS. That record uses the
+	// alternative size fields, and has the largest allowed user data.
 	const head, tail = "#!/bin/sh\n#", "\necho complete\n"
 	alice.Put(t, lexicons.Infra, "first", map[string]any{"$type": lexicons.Infra, "createdAt": "2026-01-02T03:04:05Z", "contracts": []any{
 		map[string]any{"name": "a", "state": "requested", "cpus": 1, "mem": "1G", "userData": head + strings.Repeat("x", 65536-len(head+tail)) + tail},

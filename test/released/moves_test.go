@@ -12,9 +12,9 @@ const internalPrefix = "socialweb.computer/infra-apiserver/internal/"
 
 var internalName = regexp.MustCompile(regexp.QuoteMeta(internalPrefix) + `[\w/]+\.\w+`)
 
-// readMoves returns a function that updates one line from a released version's list of exported
-// declarations. The function replaces the names of internal types in that line with their current
-// names from moves.txt.
+// readMoves reads moves.txt, which maps the released names of internal types to their current
+// names. It returns a function that applies this mapping to one line. The lines come from a
+// released version's list of exported declarations.
 func readMoves(t *testing.T) func(string) string {
 	t.Helper()
 	text, err := os.ReadFile("moves.txt")

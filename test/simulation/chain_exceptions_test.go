@@ -17,27 +17,26 @@ import (
 //
 //	L1 If neither the repository nor any store still knows of a guest, the host deletes the guest
 //	   after its notice period.
-//	L2 A request can get a second guest if the repository has lost the award, and the store that
-//	   runs the request is not the store that recorded the first guest.
-//	L3 The server mistakes a rollback for an edit or a deletion if it sees no sign of the rollback.
-//	   The signs are a lower revision, and a missing or changed award for one of the deployment's
-//	   guests.
-//	L4 A finished request of a private deployment can run again after its store is restored.
-//	L5 If a guest has powered off, and the host's repository has lost the receipt that reports the
-//	   power-off, the replace policy treats the guest as failed.
-//	L6 A contract keeps waiting until a user stages it if its guest no longer exists, and the host
-//	   has lost either the receipt or the ComputeOffer that wrote the receipt.
-//	L7 A contract makes another attempt if the guest's disk is lost, and the store is restored from
-//	   a backup that predates the first login to the guest.
+//	L2 If the repository has lost the award, a request can get a second guest. This happens only
+//	   if the request now runs in a different store, which did not record the first guest.
+//	L3 If a rollback leaves no sign, the server mistakes it for an edit or a deletion. One sign is
+//	   a lower revision. Another is a missing or changed award for one of the deployment's guests.
+//	L4 After a store is restored, a private deployment's finished request can run again.
+//	L5 A guest powers off, and the host's repository loses the receipt that reports this. The
+//	   replace policy then treats the guest as failed.
+//	L6 A contract's guest no longer exists, and the host has lost either the receipt or the
+//	   ComputeOffer that wrote it. The contract then keeps waiting until a user stages it.
+//	L7 A guest's disk is lost, and the store is restored from a backup. If the backup predates the
+//	   first login to the guest, the contract makes another attempt.
 
 // diskFacts records which evidence of a guest the faults have destroyed.
 type diskFacts struct {
 	awardLost, forgotten, exitLost bool
 	// store is the incarnation of the store that delivered the user data.
 	store int
-	// promised is the latest keptUntil time that a receipt has stated for the disk. The field named
-	// "discarded" is true if the host has chosen to delete the disk. The fields "promised",
-	// "destroyed" and "discarded" are set only on the first guest that had the disk.
+	// The field named "promised" is the latest keptUntil time from any receipt for the disk. The
+	// field named "discarded" is true if the host has chosen to delete the disk. The fields
+	// "promised", "destroyed" and "discarded" are set only on the disk's first guest.
 	promised             time.Time
 	destroyed, discarded bool
 }

@@ -16,29 +16,29 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// oracle keeps its own log of what users have instructed, independently of every store and
-// repository. It checks these invariants:
+// The oracle keeps its own log of the users' instructions. That log is independent of every store
+// and repository. The oracle checks these invariants:
 //
 //	C1 A guest that may hold data is ended only on a user's instruction.
 //	C2 The user data of a request reaches at most one guest. A second guest is permitted only if
 //	   a replace policy reacts to a failure, if an operator resumes a withdrawn request, or if an
 //	   operator adopts the request's guest into another deployment.
 //	C3 Once the controllers are idle, every running guest has a ComputeContract or is reported.
-//	C4 A release is never overwritten, and an award never changes its holder.
-//	C5 The documented commands complete a recovery: every guest can be used again, no request
-//	   waits unless it is on hold, and deleting everything leaves no guest.
+//	C4 A release is never overwritten, and the holder of an award never changes.
+//	C5 The documented commands are enough for a full recovery. Afterwards, every guest is usable,
+//	   and no request waits unless it is on hold. Deleting everything then leaves no guest.
 //	C6 A disk is in at most one guest, and an undelete never creates a disk.
-//	C7 A disk exists until the latest keptUntil time that a receipt has stated for it, unless the
-//	   disk breaks or the host deletes it. A disk with data is kept after its guest ends, unless
-//	   the request has opted out.
+//	C7 A disk exists until the latest keptUntil time from any of its receipts, unless the disk
+//	   breaks or the host deletes it. A disk with data is kept after its guest ends, unless the
+//	   request has opted out.
 //
 // chain_exceptions_test.go lists the exceptions.
 type oracle struct {
 	disks []*disk
 	// requests maps each request's unique user data to the request.
 	requests map[string]*userRequest
-	// revoked maps a deployment, a "deployment/contract" or an award to the sequence number of
-	// the last instruction that ends its guests.
+	// revoked contains the sequence number of the last instruction to end certain guests. The key
+	// identifies those guests. It is a deployment, a "deployment/contract" pair or an award.
 	revoked map[string]int
 	// adoptions maps each award to the requests that have adopted the award's guest.
 	adoptions map[string][]*userRequest
@@ -93,9 +93,9 @@ func (o *oracle) adopted(award string, d *lifecycle.Deployment, contractName str
 	}
 }
 
-// resumed notes that an operator has resumed a deployment. Withdrawn requests in the deployment's
-// declaration may run again after the resume. A request counts as withdrawn if the previous record
-// contained the request and the current record does not.
+// The method named "resumed" notes that an operator has resumed a deployment. If the deployment's
+// declaration contains withdrawn requests, those requests may now run again. A request counts as
+// withdrawn if it was in the previous record but is missing from the current record.
 func (c *chain) resumed(v *view, previous records) {
 	for userData, r := range c.requests {
 		r.overwritten = r.overwritten || c.declares(previous, userData) && !c.declares(c.alice.current(), userData)

@@ -22,8 +22,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// This file models how the API server follows a repository. It mirrors ingest.go, hold.go and
-// executor.go of package repostore, and executor.go of package repomanager, which all require etcd.
+// This file models how the API server follows a repository. The real code requires etcd. It is in
+// repostore/ingest.go, repostore/hold.go, repostore/executor.go and repomanager/executor.go.
 
 // These are keys in the server's work queue. Any other key is the name of a deployment whose status
 // must be published.

@@ -10,8 +10,9 @@ import (
 
 // Each of these scenarios reproduces a bug that TestChain found.
 
-// orphan creates an orphan: it deploys a guest, and restores the store from a backup that predates
-// the guest. It returns the guest and a later backup, which contains the guest.
+// The orphan method creates an orphan. It deploys a guest, and then restores the store from a
+// backup that predates the guest. It returns the guest, and a second backup that does contain the
+// guest.
 func (s *site) orphan(name string) (*disk, siteDump) {
 	before := s.backUp()
 	g := s.deploy(name, "")

@@ -192,9 +192,9 @@ func (c *chain) until(condition func() bool) {
 	}
 }
 
-// settle runs all processes for the given period without new faults. As the period goes on, timers
-// fire later and later after they are due. This keeps a simulation of several weeks cheap, even if
-// a controller polls.
+// settle runs all processes for the given period without new faults. Timers fire with a delay, and
+// the delay grows as the period goes on. The delay makes it cheap to simulate several weeks, even
+// if a controller polls.
 func (c *chain) settle(period time.Duration) {
 	start, end := c.now, c.now.Add(period)
 	for rounds, shortWaits := 0, 0; ; rounds++ {

@@ -28,9 +28,9 @@ type siteClock struct {
 func (c *siteClock) Now() time.Time                  { return testsleep.Reading(c.world.now, c.slept) }
 func (c *siteClock) Since(t time.Time) time.Duration { return c.Now().Sub(t) }
 
-// inWorldTime wraps a reconciler, and converts the requeue time that the reconciler returns from
-// the site's clock to the simulation's clock. The conversion preserves the delay until the requeue,
-// as the controllers' real queue does.
+// inWorldTime wraps a reconciler. The reconciler returns a requeue time on the site's clock, and
+// the wrapper converts that time to the simulation's clock. Like the controllers' real queue, the
+// wrapper preserves the delay until the requeue.
 func inWorldTime[K any](c *siteClock, reconcile func(context.Context, K) (time.Time, error)) func(context.Context, K) (time.Time, error) {
 	return func(ctx context.Context, key K) (time.Time, error) {
 		at, err := reconcile(ctx, key)
@@ -42,8 +42,8 @@ func inWorldTime[K any](c *siteClock, reconcile func(context.Context, K) (time.T
 }
 
 // sleep suspends a site, even in the middle of a reconcile, while everything else continues. The
-// work queues' clock may not advance for the whole sleep. When the site wakes up, its timers are
-// postponed by the time that this clock has missed.
+// work queues have their own clock, which can miss some or all of the sleep. When the site wakes
+// up, its timers are postponed by the missed time.
 func (s *site) sleep(period time.Duration) {
 	if s.server.stopped {
 		return

@@ -153,8 +153,8 @@ func (s *site) keptDisks() []recovery.KeptDisk {
 
 func (s *site) hosts() recovery.Hosts { return &network{world: s.world, places: map[string]place{}} }
 
-// undelete models `kubectl infra undelete`. If the deployment does not exist and its name starts
-// with "private", the deployment is created.
+// undelete models `kubectl infra undelete`. It creates a missing deployment if the deployment's
+// name starts with "private".
 func (s *site) undelete(award, name, contractName string) error {
 	account := s.recoveryAccount()
 	kept, err := account.KeptDisk(direct, s.hosts(), s.contractList(), award, s.now)

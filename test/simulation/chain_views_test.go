@@ -24,9 +24,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/record"
 )
 
-// This file models how package repostore writes deployments. Here, a record and its object change
-// atomically. The real storage achieves that with intents, which have their own schedule tests in
-// that package.
+// This file models how package repostore writes deployments. In the model, a record and its object
+// change atomically. The real storage uses intents for that purpose. Package repostore has its own
+// schedule tests for intents.
 
 // view is a stored deployment. It is never modified.
 type view struct {

@@ -7,8 +7,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// If a guest's replies to the requester are lost, the guest keeps running, even after the ready
-// timeout has passed and the requester has restarted. The requester rents no second guest from
+// A guest's replies to the requester are lost. The guest must keep running, even after the ready
+// timeout expires and the requester restarts. The requester must not rent a second guest from
 // another bidder.
 func TestLostReplyKeepsTheGuest(t *testing.T) {
 	t.Parallel()

@@ -13,9 +13,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The requester garbage-collects records that have no ComputeContract. The garbage collection must
-// not affect a guest that is requested at the same time. The test is repeated for each API call of
-// the garbage collection, and pauses the collection before that call.
+// The requester garbage-collects records that have no ComputeContract. A guest that is requested
+// during a collection must not be affected. The test runs once for each API call that the
+// collection makes. Each run pauses the collection before that call.
 func TestGarbageCollectionKeepsAConcurrentRequest(t *testing.T) {
 	t.Parallel()
 	const calls = 4 // the minimum number of calls in one collection
@@ -52,8 +52,8 @@ func TestGarbageCollectionKeepsAConcurrentRequest(t *testing.T) {
 }
 
 // An open rfp without a ComputeContract may belong to another installation. The requester therefore
-// closes the rfp only after so much time has passed that no installation can still be waiting for
-// bids.
+// waits before it closes the rfp. The wait is long enough that no installation can still be
+// expecting bids.
 func TestAbandonedRequestGetsAGracePeriod(t *testing.T) {
 	t.Parallel()
 	m := newCase(t, 1)

@@ -127,9 +127,9 @@ func TestUnlistedBidderIsAccepted(t *testing.T) {
 	m.contract(secret, v1alpha1.ComputePending)
 }
 
-// A bidder gives notice that it will end a guest, and is then offline for the whole notice period.
-// The bidder cannot know whether the requester was reachable during that period, so the bidder must
-// give notice again.
+// A bidder gives notice that it will end a guest. The bidder is then offline for the whole notice
+// period, so it cannot know whether the requester was reachable. It must therefore give notice
+// again.
 func TestBidderRenewsNoticeAfterDowntime(t *testing.T) {
 	t.Parallel()
 	m := newCase(t, 1)
@@ -179,8 +179,8 @@ func TestRequestPublishedTooLate(t *testing.T) {
 	}
 }
 
-// This test limits the number of calls from a request until its guest is held. Each call is a round
-// trip to the API server, and often to a PDS.
+// This test limits the number of calls that it takes to get from a request to a held guest. Each
+// call is a round trip to the API server, and often to a PDS.
 func TestCallsPerGuest(t *testing.T) {
 	t.Parallel()
 	m := newCase(t, 1)

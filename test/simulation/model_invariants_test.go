@@ -23,22 +23,25 @@ type contract = v1alpha1.ComputeContract
 // canary is put into every field that must never appear in a record.
 const canary = "CANARY"
 
-// invariants checks the following rules in every schedule:
+// The invariants type checks the following rules in every schedule:
 //
-//	M1 A requester writes a record only if a contract's status already specifies that record, or
-//	   to close a request that has no guest. The requester never releases a running orphan or
-//	   overwrites a release. It configures a guest only after it has accepted the guest's receipt.
+//	M1 A requester writes a record in only two cases: a contract's status already specifies that
+//	   record, or the record closes a request that has no guest. The requester never releases a
+//	   running orphan, and never overwrites a release. It configures a guest only after it has
+//	   accepted the guest's receipt.
 //	M2 An installation creates at most one guest per award. The same holds for all installations
 //	   of an account together, unless the account's records were edited by hand or restored. No
 //	   two guests run the same contract. A finished contract has no running guest and gets no new
-//	   one, unless its status reports an unconfirmed release or a divergence from the repository.
-//	M3 A bidder ends a guest only in these cases: the guest was released, has powered off or is
-//	   broken; the requester's repository was unreadable for the offer's keepUnreachable period;
-//	   or the heartbeat has expired and the requester has had a day to renew it.
-//	M4 A guest is configured only by the contract that it was created for, and has no private
-//	   address. No record contains the guest's configuration.
-//	M5 An accepted bid or receipt matches the record with the stated CID, and refers to the rfp
-//	   and the bid of the current attempt.
+//	   one. A contract is exempt from that last rule if its status reports an unconfirmed release
+//	   or a divergence from the repository.
+//	M3 A bidder ends a guest only in these cases:
+//	   - The guest was released, has powered off or is broken.
+//	   - The requester's repository was unreadable for the offer's keepUnreachable period.
+//	   - The heartbeat has expired, and the requester has had a day to renew it.
+//	M4 Each guest is created for one contract, and only that contract configures it. No contract
+//	   accepts a guest at a private address. No record contains a guest's configuration.
+//	M5 An accepted bid or receipt matches the record with the stated CID. It also refers to the
+//	   current attempt's rfp and bid.
 //	M6 All of these rules hold with any clock skew.
 //	M7 After the faults stop, no request is stuck and no guest is leaked. See model.checkRecovery.
 type invariants struct {
@@ -50,14 +53,14 @@ type invariants struct {
 	seen map[string]*atproto.Record
 	// released contains the rfp URIs whose awards were released.
 	released map[string]bool
-	// instructed contains the keys of the awards that may be released. An award may be released if
-	// a user has asked for the release, or if the contract's status has closed the attempt.
+	// This set contains the keys of the awards that may be released. A release is permitted if a
+	// user has asked for it, or if the contract's status marks the attempt as closed.
 	instructed map[string]bool
 	// ended contains the guests that powered off or broke.
 	ended map[*machine]bool
-	// heardAt maps an rfp URI to the last time at which the rfp's live award and the requester's
-	// heartbeat were both readable. The field named "heartbeats" maps a heartbeat's CID to the time
-	// when the heartbeat was written.
+	// heardAt records, by rfp URI, when the requester was last reachable. The requester is
+	// reachable while both its heartbeat and the rfp's unreleased award can be read. The field
+	// named "heartbeats" records, by CID, when each heartbeat was written.
 	heardAt, heartbeats map[string]time.Time
 	// tampered contains the accounts whose records were edited by hand. The field named "restored"
 	// contains the accounts that were restored from a backup.
@@ -232,8 +235,8 @@ func (l *invariants) checkCreation(g *machine) {
 	}
 }
 
-// observeRequesters updates heardAt for each guest whose live award and heartbeat are readable now.
-// The heartbeat's age does not matter.
+// observeRequesters updates heardAt for each guest. An update requires that the guest's unreleased
+// award and the requester's heartbeat can both be read now. The heartbeat's age does not matter.
 func (l *invariants) observeRequesters() {
 	for _, h := range l.hosts {
 		for _, d := range h.deployments {

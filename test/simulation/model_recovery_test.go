@@ -128,8 +128,8 @@ func earliest[K comparable](at time.Time, due map[K]time.Time) time.Time {
 	return at
 }
 
-// checkRecovery ends all faults, restarts the controllers and checks that the system converges.
-// Sometimes one account's installations stay offline permanently.
+// checkRecovery ends all faults, restarts the controllers and checks that the system converges. In
+// some runs, it leaves the installations of one account offline permanently.
 func (m *model) checkRecovery(t *rapid.T) {
 	m.note("the faults stop")
 	m.dropGuestReplies = false
@@ -220,8 +220,8 @@ func (a *requesterSite) held(rkey string) *contract {
 	return nil
 }
 
-// checkNoLeakedGuests checks that every running guest is either a reported orphan, or is held by a
-// contract of an installation that is online.
+// checkNoLeakedGuests checks every running guest. The guest must either be reported as an orphan,
+// or belong to a contract of an online installation.
 func (m *model) checkNoLeakedGuests() {
 	for _, g := range m.guests {
 		if !g.runs || m.gone[g.host.did] {
@@ -244,8 +244,8 @@ func (m *model) requesterOf(did string) *requesterSite {
 }
 
 // checkIdleWrites checks that idle guests cause no writes except heartbeats. It skips the check if
-// the installations' clocks differ by days, because a heartbeat would then appear expired and cause
-// extra writes.
+// the installations' clocks differ by days. With such skew, a heartbeat would appear expired and
+// cause extra writes.
 func (m *model) checkIdleWrites() {
 	for _, a := range m.requesters {
 		for _, h := range m.hosts {

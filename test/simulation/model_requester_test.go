@@ -166,9 +166,9 @@ func (a *requesterSite) force(name string) {
 	}
 }
 
-// runDeploymentController models the deployment controller. If a pending contract has spec.release
-// or is being deleted, it sets the contract's phase to Released. It also removes deleted contracts
-// that have finished.
+// runDeploymentController models the deployment controller. It moves a pending contract to the
+// Released phase if spec.release is set or the contract is being deleted. It also removes deleted
+// contracts that have finished.
 func (a *requesterSite) runDeploymentController() {
 	for _, name := range slices.Sorted(maps.Keys(a.contracts)) {
 		c := a.contracts[name]

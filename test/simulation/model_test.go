@@ -28,8 +28,8 @@ type model struct {
 	tampering bool
 	// gone contains the accounts whose installations are offline.
 	gone map[string]bool
-	// most is the maximum number of unfinished contracts per requester. A low limit concentrates
-	// the random events on a few contracts.
+	// The field named "most" is the maximum number of unfinished contracts per requester. A low
+	// limit concentrates the random events on a few contracts.
 	most int
 }
 
@@ -150,8 +150,9 @@ func (m *model) pds(t *rapid.T) {
 	}
 }
 
-// provider advances a deployment or ends its guest. Like the actions below, it calls t.Skip if it
-// has nothing to act on. rapid then draws another action, so no check is lost.
+// The provider action advances a deployment or ends its guest. Like the actions below, it calls
+// t.Skip if it has nothing to act on. The rapid library then draws another action, so the skip does
+// not reduce the number of checks.
 func (m *model) provider(t *rapid.T) {
 	h := pick(t, "host", m.hosts)
 	names := slices.Sorted(maps.Keys(h.deployments))
@@ -360,8 +361,8 @@ func (m *model) overtaken(t *rapid.T) {
 // beforeWrite is a special number of calls that runs a reconcile up to its next write.
 const beforeWrite = -1
 
-// The invariants hold for any sequence of actions by users, providers, PDSes and controllers, and
-// the system converges after the faults stop.
+// Users, providers, PDSes and controllers perform random actions. The invariants must hold for any
+// sequence of these actions. After the faults stop, the system must converge.
 func TestModel(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

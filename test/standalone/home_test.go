@@ -23,9 +23,9 @@ const (
 	offer      = "computeoffer/standalone"
 )
 
-// survivesOrdinaryLife checks that the guest survives the disruptions that are common for a machine
-// at home. The test does not repair anything on the host, except to free disk space. All other
-// scripts that the test runs on the host only cause disruptions or read state.
+// survivesOrdinaryLife checks that the guest survives the usual disruptions of a machine at home.
+// The test's only repair on the host is to free disk space. Its other scripts on the host only
+// cause disruptions or read state.
 func survivesOrdinaryLife(requester, host *machine) {
 	h := &home{requester, host, requester.run(readBootID)}
 	for _, event := range []struct {

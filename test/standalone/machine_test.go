@@ -65,8 +65,8 @@ func newNamespace(t *testing.T) *machine {
 	return m
 }
 
-// powerOff kills the machine's processes. It disconnects the machine from the network before that,
-// so that no peer sees the connections close.
+// powerOff disconnects the machine from the network, and then kills the machine's processes. In
+// that order, no peer can notice that the connections were closed.
 func (m *machine) powerOff() {
 	m.run("ip link set eth0 down; rm -f service.log")
 	m.signalAll("KILL")

@@ -26,8 +26,8 @@ import (
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
-// login runs a command that asks for OAuth approval, and approves it in the browser. If paste is
-// true, it enters the URL of the browser's last page at the command's prompt.
+// login runs a command that asks for OAuth approval, and grants the approval in the browser. If the
+// paste argument is true, login copies the browser's final URL into the command's prompt.
 func (m *machine) login(command, password string, paste bool) {
 	m.Helper()
 	cmd := m.command(m.Context(), command)

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// packageScript runs as root in a Debian machine. Its guest is a sandbox, because a machine inside an emulated
-// machine would take hours to boot.
+// packageScript runs as root in a Debian virtual machine. The script's guest is a sandbox, because
+// a nested virtual machine would take hours to boot under emulation.
 const packageScript = `set -eux
 echo nameserver ` + servers + ` >/etc/resolv.conf # the test image has no resolver
 cp ca.crt /usr/local/share/ca-certificates/test.crt

@@ -51,9 +51,9 @@ func (r *relay) stop() {
 	})
 }
 
-// testTutorial runs the commands of docs/tutorial.md with accounts that already have many posts,
-// while an unrelated account keeps posting to the PDS. It then checks the recovery from failures of
-// the relay and the host.
+// testTutorial runs the commands in docs/tutorial.md. The accounts already have many posts, and an
+// unrelated account keeps posting to the PDS. The test then checks that the system recovers when
+// the relay or the host fails.
 func testTutorial(t *testing.T, w *world) {
 	data, err := os.ReadFile(filepath.Join(w.root, "docs", "tutorial.md"))
 	require.NoError(t, err)

@@ -47,8 +47,8 @@ const (
 // under that name.
 var jetstreamHost = strings.TrimPrefix(events.PublicJetstream, "wss://")
 
-// shims replace sudo and systemctl, which the tutorial uses and which require a booted system. The
-// systemctl shim runs the ExecStart command of the packaged unit file.
+// The tutorial uses sudo and systemctl, but those programs require a booted system. These shims
+// replace them. The systemctl shim runs the ExecStart command from the package's unit file.
 var shims = map[string]string{
 	"sudo": `exec "$@"`,
 	"systemctl": `case "$*" in

@@ -63,8 +63,8 @@ func cpuOf(pid int) (time.Duration, error) {
 	return time.Duration(ticks) * 10 * time.Millisecond, nil
 }
 
-// The within type splits the latency of requests into the time spent in this server and the time
-// spent in the server's calls to the PDS and etcd.
+// The within type splits request latency into two parts. One part is spent in this server itself.
+// The other is spent in the server's calls to the PDS and etcd.
 type within struct {
 	e            *env
 	verb, method string

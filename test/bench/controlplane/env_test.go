@@ -52,8 +52,9 @@ func newEnv(b *testing.B) *env {
 
 func name(i int) string { return fmt.Sprintf("infra-%05d", i) }
 
-// fill increases the number of objects on each side to n. It writes records, restarts the server so
-// that it builds their objects, and copies those objects to the CRD.
+// fill increases the number of objects on each side to n. It writes records and restarts the
+// server, which then builds an object from each record. Finally, it copies those objects into
+// custom resources.
 func (e *env) fill(b *testing.B, n int) {
 	b.Helper()
 	var names []string

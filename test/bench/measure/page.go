@@ -14,8 +14,8 @@ var (
 	// percentile matches the 95th percentile in the output of Times.String, which the Markdown page
 	// omits.
 	percentile = regexp.MustCompile(` \(p95 [^)]*\)`)
-	// marker matches the HTML comment that assigns a result to a table row of the page. It captures
-	// the section's title and the row's name.
+	// marker matches an HTML comment in a table row of the page. Such a comment selects the result
+	// to show in the row. The expression captures the section's title and the row's name.
 	marker = regexp.MustCompile(`<!-- ([^:]+): (.+) -->`)
 )
 

@@ -62,9 +62,9 @@ func TestUpdatePageRefusesMismatchedSections(t *testing.T) {
 	require.ErrorContains(t, err, "no summary")
 }
 
-// TestPublishedPageHasEverySection checks that docs/benchmarks.md refers to every section title, so
-// that a benchmark run can update the page. It updates the page with an empty section, which
-// returns ErrIncomplete only if the page refers to that section's title.
+// TestPublishedPageHasEverySection checks that docs/benchmarks.md refers to every section title.
+// Otherwise a benchmark run could not update the page. The test passes an empty section to
+// UpdatePage. That call returns ErrIncomplete only if the page refers to the section's title.
 func TestPublishedPageHasEverySection(t *testing.T) {
 	t.Parallel()
 	published, err := os.ReadFile("../../../docs/benchmarks.md")

@@ -94,8 +94,8 @@ func TestCollectionEnumerate(t *testing.T) {
 	}
 }
 
-// ACC29-REMOTE-DELETE: When a record that a collection follows is deleted at the PDS, the record's
-// Infra releases its contracts and is then deleted. The Infra is not recreated.
+// ACC29-REMOTE-DELETE: A collection follows a record, and the record is deleted at the PDS. The
+// record's Infra releases its contracts and is then deleted. The Infra is not recreated.
 func TestRemoteDelete(t *testing.T) {
 	t.Parallel()
 	a, f := plane.Account(t, deletedThere), plane.Fulfiller(t)

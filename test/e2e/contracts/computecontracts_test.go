@@ -59,9 +59,9 @@ func followContracts(t *testing.T) contractHistory {
 	return contractHistory{follow[*v1alpha1.ComputeContract](t, computeContracts().Watch, metav1.ListOptions{ResourceVersion: list.ResourceVersion})}
 }
 
-// upToDate waits until the history of a deployment's ComputeContracts matches the server's current
-// state. The watch can lag behind the test's other requests, and can be served by a different
-// replica.
+// upToDate waits until the recorded history shows the current state of a deployment's
+// ComputeContracts. The history comes from a watch, which can lag behind the test's other requests.
+// A different replica can also serve that watch.
 func (h contractHistory) upToDate(t *testing.T, deployment string) {
 	t.Helper()
 	selector := labels.Set{v1alpha1.LabelName: deployment}.String()
@@ -91,8 +91,8 @@ func (h contractHistory) upToDate(t *testing.T, deployment string) {
 	})
 }
 
-// The "of" method returns the last phase of every ComputeContract that a deployment has had, by
-// UID. It also checks the invariants that must hold after every event.
+// The "of" method covers every ComputeContract that a deployment has ever had. It returns their
+// last phases, keyed by UID. It also checks the invariants that must hold after every event.
 func (h contractHistory) of(t *testing.T, deployment string) map[types.UID]v1alpha1.ComputeContractPhase {
 	t.Helper()
 	h.upToDate(t, deployment)

@@ -17,9 +17,9 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// ACC29-CONFLICT (a): While access to a repository is withdrawn, a patch is rejected with the
-// reason and is not stored. When access is restored, the object adopts the edits that were made to
-// the record in the meantime.
+// ACC29-CONFLICT (a): While access to a repository is withdrawn, a patch is rejected and is not
+// stored. The error states the reason. Meanwhile, the record is edited. When access is restored,
+// the object adopts those edits.
 func TestConflictAccessWithdrawn(t *testing.T) {
 	t.Parallel()
 	bob := plane.Account(t, withdrawn)
@@ -72,9 +72,9 @@ func setAccess(t *testing.T, repo string, access v1alpha1.RepoAccess) {
 	plane.Granted(t, repo, access)
 }
 
-// ACC29-CONFLICT (b): A record is edited while the server's putRecord is in flight. The record
-// wins: the client gets 409, and the object adopts the record's declaration and reports
-// SyncConflict.
+// ACC29-CONFLICT (b): A record is edited while the server's putRecord call is in flight. The edit
+// to the record wins, so the API client gets 409. The object adopts the record's declaration and
+// reports SyncConflict.
 func TestConflictRaced(t *testing.T) {
 	t.Parallel()
 	carol := plane.Account(t, raced)

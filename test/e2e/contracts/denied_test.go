@@ -15,9 +15,9 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// When a cluster policy denies a ComputeContract, the policy's message appears in the Infra's
-// condition and in an Event, but not in the record. The contract is requested automatically once
-// the policy is removed.
+// A cluster policy denies a ComputeContract. The policy's message appears in the Infra's condition
+// and in an Event, but not in the record. Once the policy is removed, the contract is requested
+// automatically.
 func TestPolicyDeniesContract(t *testing.T) {
 	t.Parallel()
 	alice := plane.Account(t, "alice")

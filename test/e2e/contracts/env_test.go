@@ -19,7 +19,7 @@ import (
 
 func infras() typed.InfraInterface { return plane.Admin().Infra.SocialwebV1alpha1().Infras() }
 
-// bound creates an Infra that has one staged contract named "web" and is stored as a record in the
+// bound creates an Infra with one staged contract named "web". The Infra's record is stored in the
 // given AtprotoRepo. If repo is empty, the default AtprotoRepo is used.
 func bound(t *testing.T, repo string, change ...func(*v1alpha1.Infra)) string {
 	t.Helper()
@@ -36,8 +36,8 @@ func awaitInfra(t *testing.T, name string, check func(*v1alpha1.Infra) error) *v
 	return harness.Await(t, infras().Watch, name, check)
 }
 
-// settled waits until the status of an Infra with one staged contract is published. After that,
-// only the test changes the Infra.
+// settled waits until an Infra's status is published. The Infra must have one staged contract.
+// After settled returns, only the test changes the Infra.
 func settled(t *testing.T, a *harness.Account, name string) *v1alpha1.Infra {
 	t.Helper()
 	awaitRecord(t, a, harness.InfraCollection, name, hasPhase("staged", "web=staged"))

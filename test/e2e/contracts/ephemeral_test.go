@@ -17,15 +17,15 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// ttl is the lifetime of the test's EphemeralInfras. leftAtFirst is the time from writing the
-// record until the deadline, in the first attempt.
+// ttl is the lifetime of the test's EphemeralInfras. A test's first attempt writes the record so
+// that leftAtFirst remains until the deadline.
 const (
 	ttl         = 120 * time.Second
 	leftAtFirst = 8 * time.Second
 )
 
-// controllersUp is locked by tests that make the controllers unavailable, and by tests that need
-// the controllers to stay available.
+// A test locks controllersUp if it makes the controllers unavailable, or if it needs them to stay
+// available.
 var controllersUp sync.Mutex
 
 func ephemeralInfras() typed.EphemeralInfraInterface {
@@ -74,8 +74,8 @@ func followEphemeral(t *testing.T, o *v1alpha1.EphemeralInfra) *history[*v1alpha
 	})
 }
 
-// ended waits until an EphemeralInfra and its record are deleted, and checks that it ended exactly
-// once, because of its deadline.
+// ended waits until an EphemeralInfra and its record are deleted. It checks that the EphemeralInfra
+// ended exactly once, and that the deadline was the cause.
 func ended(t *testing.T, a *harness.Account, o *v1alpha1.EphemeralInfra, h *history[*v1alpha1.EphemeralInfra]) {
 	t.Helper()
 	gone(t, func(ctx context.Context) error {

@@ -16,9 +16,9 @@ import (
 // many is a number of contracts that keeps the controller busy long enough to be killed midway.
 const many = 12
 
-// The leading controller is killed after it has recorded its requests in the status, and while it
-// is creating the ComputeContracts. The standby controller continues the work, and every contract
-// is requested exactly once.
+// The leading controller is killed while it is creating ComputeContracts. It has already recorded
+// those requests in the status. The standby controller continues the work, and every contract is
+// requested exactly once.
 func TestStandbyTakesOver(t *testing.T) {
 	t.Parallel()
 	controllersUp.Lock()

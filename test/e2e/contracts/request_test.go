@@ -82,9 +82,9 @@ func TestRequestDeploy(t *testing.T) {
 	checkControllerLogs(t)
 }
 
-// events waits for one Event about the Infra and one about its contract. Both Events must contain
-// the record's URI. It does not require every Event, because a controller that is killed loses its
-// unsent Events.
+// The events helper waits for two Events: one about the Infra and one about its contract. Both must
+// contain the record's URI. The helper does not require any other Events, because a killed
+// controller loses its unsent Events.
 func events(t *testing.T, infra, uri string) {
 	t.Helper()
 	harness.Eventually(t, func(ctx context.Context) error {
@@ -106,7 +106,7 @@ func events(t *testing.T, infra, uri string) {
 }
 
 // checkControllerLogs fails the test if a controller logged a missing permission or a panic. It
-// ignores denials by admission policies, which denied_test.go causes.
+// ignores denials by admission policies, because denied_test.go causes such denials.
 func checkControllerLogs(t *testing.T) {
 	t.Helper()
 	for _, c := range plane.Controllers {
@@ -118,8 +118,8 @@ func checkControllerLogs(t *testing.T) {
 	}
 }
 
-// owned checks that an Infra is the controller owner of a ComputeContract, and checks the labels,
-// finalizer and field managers.
+// owned checks that a ComputeContract's controller reference points to the Infra. It also checks
+// the ComputeContract's labels, finalizer and field managers.
 func owned(t *testing.T, c *v1alpha1.ComputeContract, infra string) {
 	t.Helper()
 	o, err := infras().Get(t.Context(), infra, metav1.GetOptions{ResourceVersion: "0"})

@@ -1,4 +1,4 @@
-// Package deploy installs artifacts/deploy on a real control plane and checks the permissions of its
-// service accounts and users. It has its own control plane because it takes over the APIService from
-// the harness's replicas.
+// Package deploy installs artifacts/deploy on a real control plane. It then checks the permissions
+// of the service accounts and users. The installed server takes over the APIService from the
+// harness's replicas, so the package needs its own control plane.
 package deploy

@@ -274,8 +274,8 @@ func probes(t *testing.T, c corev1.Container, address string) {
 	}
 }
 
-// ownCertificate checks that the server has filled in the Secret and the caBundle, and that both
-// stay unchanged when the manifests are applied again.
+// ownCertificate checks that the server has filled in the Secret and the caBundle. It then applies
+// the manifests again, and checks that the Secret and the caBundle do not change.
 func ownCertificate(t *testing.T, k *testkubectl.Kubectl, dir string) {
 	t.Helper()
 	before := certificateData(t)

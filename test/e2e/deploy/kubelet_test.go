@@ -100,8 +100,8 @@ func (k *kubelet) kubeconfig(t *testing.T) string {
 	return plane.Kubeconfig(t, config)
 }
 
-// overlay writes a kustomization like a user's. It includes artifacts/deploy/default, and moves the
-// Service to a loopback address and port.
+// overlay writes a kustomization, as a user would. The kustomization includes
+// artifacts/deploy/default, and moves the Service to a loopback address and port.
 func overlay(t *testing.T, root, address string, port int) string {
 	t.Helper()
 	dir := t.TempDir()

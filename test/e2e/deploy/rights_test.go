@@ -130,8 +130,8 @@ func sorted(line string) string {
 	return line[:i] + "[" + strings.Join(verbs, " ") + "]"
 }
 
-// TestUsersRights checks what the cluster's view, edit and admin roles allow after
-// kube-controller-manager has aggregated this API's roles into them.
+// TestUsersRights checks what the cluster's view, edit and admin roles allow. It first waits until
+// kube-controller-manager has aggregated this API's roles into those cluster roles.
 func TestUsersRights(t *testing.T) {
 	users := map[string]string{"view": harness.Name(t), "edit": harness.Name(t), "admin": harness.Name(t)}
 	for role, user := range users {

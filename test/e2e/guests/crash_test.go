@@ -15,9 +15,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The requester's and the host's controllers are killed while the first of several guests is being
-// created. At that time, the other contracts are at various earlier steps. After both controllers
-// restart, each contract has exactly one guest.
+// The test requests several guests. While the first guest is being created, the test kills the
+// controllers of both the requester and the host. At that time, the other contracts are at various
+// earlier steps. After both controllers restart, each contract has exactly one guest.
 func TestKilledInstallations(t *testing.T) {
 	t.Parallel()
 	install(t)
@@ -54,8 +54,9 @@ func TestKilledInstallations(t *testing.T) {
 	}
 }
 
-// During an outage of the host's PDS, a guest keeps running and accepts logins. New requests and
-// releases wait, and complete when the PDS is available again.
+// During an outage of the host's PDS, a guest keeps running and accepts logins. If a contract is
+// requested or released during the outage, that operation completes when the PDS is available
+// again.
 func TestProviderPDSOutage(t *testing.T) {
 	t.Parallel()
 	install(t)

@@ -31,8 +31,9 @@ func requested(names ...string) func(*v1alpha1.Infra) {
 	}
 }
 
-// ACC29-REQUEST-DEPLOY: A user who has only the edit role requests a contract with a patch. The
-// contract gets a guest with its Secret, the user can log in, and the record names the host.
+// ACC29-REQUEST-DEPLOY: A user with only the edit role patches an Infra to request a contract. The
+// contract gets a guest, and the guest receives the contract's Secret. The user can log in, and the
+// record names the host.
 func TestRequestDeploy(t *testing.T) {
 	t.Parallel()
 	install(t)

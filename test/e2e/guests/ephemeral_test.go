@@ -17,8 +17,8 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// ttl is the lifetime of the test's EphemeralInfra. leftAtFirst is the time from writing the record
-// until the deadline, in the first attempt.
+// ttl is the lifetime of the test's EphemeralInfra. The test's first attempt writes the record so
+// that leftAtFirst remains until the deadline.
 const (
 	ttl         = 120 * time.Second
 	leftAtFirst = 30 * time.Second

@@ -25,9 +25,9 @@ type Policy struct {
 	Allows, Message string
 }
 
-// Deny creates a policy and its binding. It does not wait for the policy to take effect, which
-// happens separately on each replica. The binding is deleted when the returned function is called
-// or the test finishes.
+// Deny creates a policy and its binding. It does not wait until the policy takes effect. Each
+// replica starts to enforce the policy independently. The binding is deleted when the returned
+// function is called or the test finishes.
 func (p *Plane) Deny(t testing.TB, policy Policy) (end func()) {
 	t.Helper()
 	api, meta := p.Admin().Core.AdmissionregistrationV1(), metav1.ObjectMeta{Name: policy.Name}
@@ -94,9 +94,10 @@ func (p *Plane) DenyContractsOf(t testing.TB, infra, message string) (end func()
 	return end
 }
 
-// QuotaInForce waits until kube-apiserver enforces a ResourceQuota that allows no Secrets in the
-// namespace. The quota's status must already be set. kube-apiserver learns of a quota through a
-// watch, and does not count objects that are created before it has seen the quota.
+// QuotaInForce waits until kube-apiserver enforces the namespace's ResourceQuota. The quota must
+// allow no Secrets, and its status must already be set. The wait is necessary because
+// kube-apiserver receives the quota through a watch. Until then, kube-apiserver does not count new
+// objects against the quota.
 func (p *Plane) QuotaInForce(t testing.TB, namespace string) {
 	t.Helper()
 	try := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "one-too-many"}}

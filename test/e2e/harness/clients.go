@@ -88,8 +88,8 @@ func (p *Plane) config(client Pair) *rest.Config {
 // Admin returns the admin's clients, whose requests go through the aggregator.
 func (p *Plane) Admin() *Clients { return p.clients }
 
-// FrontProxy issues a client certificate from the front proxy CA. The only allowed name is
-// "front-proxy-client", which kube-apiserver uses.
+// FrontProxy issues a client certificate that is signed by the front proxy CA. The servers accept
+// only the name "front-proxy-client", which is the name that kube-apiserver uses.
 func (p *Plane) FrontProxy(t testing.TB, name string) Pair {
 	t.Helper()
 	pair, err := p.pki.frontProxy.Client(name)

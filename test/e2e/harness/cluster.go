@@ -15,8 +15,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testhttp"
 )
 
-// controllers lists the controllers to enable in kube-controller-manager. Each either acts on this
-// API's kinds or is required for RBAC or admission.
+// This constant lists the controllers to enable in kube-controller-manager. Some of them act on
+// this API's kinds. The others are required for RBAC or admission.
 const controllers = "garbage-collector-controller,namespace-controller,resourcequota-controller," +
 	"clusterrole-aggregation-controller,validatingadmissionpolicy-status-controller,serviceaccount-controller"
 
@@ -92,8 +92,8 @@ func (p *Plane) versionedFlags(ctx context.Context) ([]string, error) {
 }
 
 // startControllerManager starts kube-controller-manager. Call it after this API appears in
-// discovery. The controllers refresh discovery only every 30 s, so they would otherwise notice this
-// API late.
+// discovery. If it started earlier, its controllers would notice this API late, because they
+// refresh discovery only every 30 s.
 func (p *Plane) startControllerManager(ctx context.Context) error {
 	kubeconfig := p.file("kcm.kubeconfig")
 	var err error

@@ -44,9 +44,9 @@ func (p *Plane) controllerFlags(kubeconfig string, more []string) []string {
 	}, p.expand(more)...)
 }
 
-// NewController starts an additional controller, which can act as another installation through its
-// kubeconfig and flags. The controller runs until the control plane stops. NewController does not
-// wait for leader election.
+// NewController starts an additional controller. With a suitable kubeconfig and flags, that
+// controller acts as another installation. It runs until the control plane stops. NewController
+// does not wait for leader election.
 func (p *Plane) NewController(name, kubeconfig string, flags ...string) *Controller {
 	c := &Controller{Name: name, plane: p, flags: new(p.controllerFlags(kubeconfig, flags))}
 	p.loops.Go(func() { c.supervise(p.running) })

@@ -1,8 +1,12 @@
-// Package harness runs a real control plane for tests. It starts etcd, kube-apiserver and
-// kube-controller-manager (built into bin/ from test/controlplane), the reference PDS behind a fault
-// proxy, replicas of bin/infra-apiserver behind a Service and an APIService, and optionally
-// bin/infra-controller. The processes listen on loopback and stop when the test binary exits for any
-// reason.
+// Package harness runs a real control plane for tests. It starts these processes:
+//
+//   - etcd, kube-apiserver and kube-controller-manager, which are built into bin/ from
+//     test/controlplane;
+//   - the reference PDS, behind a proxy that injects faults;
+//   - replicas of bin/infra-apiserver, behind a Service and an APIService;
+//   - optionally, bin/infra-controller.
+//
+// The processes listen on loopback. They stop when the test binary exits for any reason.
 //
 // # Writing a test
 //

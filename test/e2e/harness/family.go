@@ -49,8 +49,8 @@ func (p *Plane) Family(t testing.TB) *Family {
 }
 
 // awaitCollector waits until the garbage collector has seen both dependents. The collector has a
-// separate watch for each resource. If the collector sees the owner's deletion before it sees a
-// dependent, it completes the owner's deletion and ignores that dependent.
+// separate watch for each resource, so it could see the owner's deletion before it sees a
+// dependent. It would then finish deleting the owner and ignore that dependent.
 func (f *Family) awaitCollector(t testing.TB) {
 	t.Helper()
 	p := f.plane

@@ -16,9 +16,9 @@ import (
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 )
 
-// Fulfiller simulates the controller that fulfills ComputeContracts. Its user may only read
-// ComputeContracts and update their status. Each phase change waits for the preceding phase and
-// then updates the status once.
+// Fulfiller simulates the controller that fulfills ComputeContracts. It acts as a user who may only
+// read ComputeContracts and update their status. To change a contract's phase, it waits for the
+// preceding phase and then updates the status once.
 type Fulfiller struct {
 	// Contracts is the client with the fulfiller's permissions.
 	Contracts typed.ComputeContractInterface
@@ -137,8 +137,9 @@ func (f *Fulfiller) write(t testing.TB, name string, change func(*v1alpha1.Compu
 	}
 }
 
-// Serve fulfills every contract of a deployment in the background until the test ends. It moves
-// Pending contracts to Held, and moves contracts with spec.release to Released.
+// Serve fulfills every contract of a deployment in the background until the test ends. It moves a
+// Pending contract to Held. If a contract's spec.release is set, Serve moves the contract to
+// Released.
 func (f *Fulfiller) Serve(t testing.TB, deployment string) {
 	t.Helper()
 	ctx, end := context.WithCancel(context.WithoutCancel(t.Context()))

@@ -22,8 +22,8 @@ type Lane struct {
 	conns []net.Conn
 }
 
-// NewLane returns a proxy to the host of a URL. The proxy refuses connections until Open is called,
-// and is cut when the test ends.
+// NewLane returns a proxy that forwards connections to the URL's host. The proxy refuses
+// connections until Open is called. When the test ends, Cut is called automatically.
 func NewLane(t testing.TB, url string) *Lane {
 	t.Helper()
 	addr, err := testport.Free()

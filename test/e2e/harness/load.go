@@ -40,14 +40,14 @@ type LoadOptions struct {
 type LoadFigures struct {
 	// Took is the total duration of the writes.
 	Took time.Duration
-	// Write contains the latencies of the writes. Event contains the times from the start of a
-	// write until a watch received its event. Both are sorted.
+	// Write contains the latencies of the writes. Event contains the latencies of the watch events,
+	// each measured from the start of its write. Both slices are sorted.
 	Write, Event []time.Duration
 	// Slow is the number of events that the stalled watch received before the server closed it.
 	Slow int
-	// Opened, Third and End are the memory growth while the watches are opened, during the first
-	// third of the writes, and during the remaining writes, respectively. Total is the memory use
-	// after the last write, while all watches are still open.
+	// Opened is the memory growth while the watches are being opened. Third is the growth during
+	// the first third of the writes, and End is the growth during the remaining writes. Total is
+	// the memory use after the last write, while all watches are still open.
 	Opened, Third, End, Total PlaneMemory
 }
 
@@ -77,9 +77,9 @@ type load struct {
 	figures LoadFigures
 }
 
-// Load writes to objects while clients watch them through the aggregator. One additional watch
-// covers all objects and is stalled, because its client does not read. The normal watches must
-// receive every write. The stalled watch must receive every write until the server closes it.
+// Load writes to objects while clients watch them through the aggregator. These watches must
+// receive every write. One additional watch covers all objects, but stalls because its client does
+// not read. The server may close the stalled watch, but must not skip any write before that.
 func (p *Plane) Load(t testing.TB, o LoadOptions) *LoadFigures {
 	t.Helper()
 	l := &load{Plane: p, o: o, sent: map[int]time.Time{}}

@@ -9,9 +9,9 @@ import (
 	"strconv"
 )
 
-// network is a /24 loopback range that only this control plane uses. The components can use fixed
-// ports, because no other process listens on these addresses and the kernel does not use these
-// addresses for outgoing connections. The range is also the cluster's Service range.
+// network is a /24 loopback range that only this control plane uses. No other process listens on
+// these addresses, and the kernel does not use them for outgoing connections. The components can
+// therefore use fixed ports. The range is also the cluster's Service range.
 type network struct{ a, b byte }
 
 // These are the components' ports and the last bytes of their IP addresses.

@@ -12,10 +12,12 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// startPeer starts the second PDS, for Options.Peers, in the background. Both PDSes share the first
-// PDS's did:plc directory, so startPeer chooses the directory's port and stores it in the given
-// options of the first PDS. The returned function waits for the second PDS, which cannot finish
-// starting until the first PDS has started.
+// startPeer starts the second PDS in the background. That PDS stores the accounts in Options.Peers.
+// Both PDSes use the first PDS's did:plc directory. startPeer therefore chooses the directory's
+// port, and stores it in the first PDS's options.
+//
+// The returned function waits until the second PDS has started. That can happen only after the
+// first PDS has started.
 func (p *Plane) startPeer(first *testpds.Options) (await func() error, err error) {
 	if len(p.options.Peers) == 0 {
 		return func() error { return nil }, nil

@@ -15,9 +15,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 )
 
-// spawner starts processes that cannot outlive the test binary. The kernel kills such a process
-// when the thread that started it exits. One goroutine therefore starts all processes, and stays
-// locked to its thread until the spawner is closed.
+// spawner starts processes that cannot outlive the test binary. The kernel kills such a process as
+// soon as its parent thread exits. A single goroutine therefore starts all processes. That
+// goroutine stays locked to its thread until the spawner is closed.
 type spawner struct{ work chan func() }
 
 func newSpawner() *spawner {
@@ -101,8 +101,8 @@ func (p *Process) stop() error {
 	return p.awaitEnd()
 }
 
-// awaitEnd waits for a process that has received SIGTERM to exit. It sends no second SIGTERM,
-// because that would abort the graceful shutdown.
+// awaitEnd waits until the process exits. The process must already have received SIGTERM. awaitEnd
+// sends no second SIGTERM, because that would abort the graceful shutdown.
 func (p *Process) awaitEnd() error {
 	select {
 	case <-p.done:

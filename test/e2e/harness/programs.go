@@ -29,8 +29,9 @@ func (p *Plane) start(name, binary string, args ...string) (*Process, error) {
 	return proc, err
 }
 
-// KubernetesDirEnv is the environment variable that names a directory with another version of
-// kube-apiserver and kube-controller-manager. The other programs always come from bin/.
+// KubernetesDirEnv is the name of an environment variable. Set the variable to a directory that
+// contains another version of kube-apiserver and kube-controller-manager. The other programs always
+// come from bin/.
 const KubernetesDirEnv = "TEST_KUBERNETES_DIR"
 
 func (p *Plane) binary(name string) string {

@@ -60,8 +60,8 @@ func (p *Plane) applyWrites(ctx context.Context, rkeys []string, write func(rkey
 	return nil
 }
 
-// Empty deletes all deployments and all AtprotoRepos except the default one. Use it only to clean
-// up after tests that do not run in parallel.
+// Empty deletes all deployments. It also deletes every AtprotoRepo except the default one. Use it
+// only to clean up after tests that do not run in parallel.
 func (p *Plane) Empty(t testing.TB) {
 	t.Helper()
 	// Deletions can fail briefly while writes are in flight or records are not ingested yet.

@@ -40,8 +40,8 @@ const APIServiceName = "v1alpha1.socialweb.computer"
 //go:embed service.yaml
 var serviceManifest string
 
-// accountManifests are the production manifests in deployBase that define the service accounts. The
-// replicas and controllers have only the permissions that these manifests grant.
+// accountManifests lists the production manifests that define the service accounts. The files are
+// in deployBase. The replicas and controllers have only the permissions that these manifests grant.
 var accountManifests = []string{"namespace.yaml", "namespaces.yaml", "serviceaccount.yaml", "rbac.yaml", "roles.yaml", "controller-rbac.yaml"}
 
 const deployBase = "artifacts/deploy/base"
@@ -92,8 +92,9 @@ func (p *Plane) availableIs(ctx context.Context, want bool) error {
 	return p.served(ctx)
 }
 
-// served returns nil if the aggregator forwards requests to the replicas and aggregated discovery
-// is current for this API. Both forwarding and discovery can lag behind the Available condition.
+// served returns nil if two conditions hold. The aggregator must forward requests to the replicas,
+// and aggregated discovery must be up to date for this API. Both forwarding and discovery can lag
+// behind the APIService's Available condition.
 func (p *Plane) served(ctx context.Context) error {
 	client, err := rest.HTTPClientFor(p.Config())
 	if err != nil {

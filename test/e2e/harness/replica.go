@@ -190,8 +190,8 @@ func (r *Replica) leave() {
 }
 
 // These values match the Deployment's readiness probe, which runs every 3 s. A replica becomes
-// unready when unreadyAfter consecutive probes have failed and the failures have lasted at least
-// unreadyOver. A replica therefore stays ready if etcd is briefly slow on a busy machine.
+// unready after unreadyAfter consecutive failed probes. Those failures must also span at least the
+// duration unreadyOver. A replica therefore stays ready if etcd is briefly slow on a busy machine.
 const (
 	unreadyAfter = 3
 	unreadyOver  = (unreadyAfter - 1) * 3 * time.Second

@@ -87,8 +87,9 @@ func (p *Plane) Granted(t testing.TB, name string, access v1alpha1.RepoAccess) {
 	}
 }
 
-// granted checks the access level at each replica directly. The AtprotoRepo's status is not enough,
-// because only one replica writes it, and the other replicas may apply a change later.
+// granted checks the access level by querying each replica directly. Checking the AtprotoRepo's
+// status would not be enough. Only one replica writes that status, and the other replicas may apply
+// a change later.
 func (p *Plane) granted(ctx context.Context, name string, access v1alpha1.RepoAccess) error {
 	for _, r := range p.Replicas {
 		c, err := newClients(r.Direct(p.Config()))

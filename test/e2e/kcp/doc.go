@@ -1,4 +1,5 @@
-// Package kcp tests the provider workspace setup on a real kube-apiserver that serves kcp's kinds with
-// minimal validation. The tests simulate kcp's controllers. The package has its own control plane
-// because it replaces the APIService with CustomResourceDefinitions built from this project's schemas.
+// Package kcp tests the setup of a kcp provider workspace. A real kube-apiserver serves kcp's kinds
+// with minimal validation, and the tests simulate kcp's controllers. The tests replace the
+// APIService with CustomResourceDefinitions that are built from this project's schemas. The package
+// therefore needs its own control plane.
 package kcp

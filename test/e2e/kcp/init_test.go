@@ -13,10 +13,10 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// TestInit checks that `kcp init` sets up an empty workspace so that other workspaces can bind the
-// workspace's APIExport. Before the command writes anything, it reports each missing prerequisite
-// and how to provide it. A second run changes nothing, and preserves the fields of other field
-// managers.
+// TestInit runs `kcp init` in an empty workspace. Afterwards, other workspaces must be able to bind
+// that workspace's APIExport. Before the command writes anything, it reports each missing
+// prerequisite and how to provide it. A second run changes nothing, and preserves the fields of
+// other field managers.
 func TestInit(t *testing.T) {
 	t.Parallel()
 	p := newProvider(t)
@@ -71,8 +71,9 @@ func TestInit(t *testing.T) {
 	p.checkShardCertificates(url)
 }
 
-// checkReruns checks that a second run changes nothing, that a new URL changes only the endpoint
-// slice, and that fields of other managers are overwritten only with --force-conflicts.
+// checkReruns checks repeated runs of the command. A second run must change nothing. A run with a
+// new URL must change only the endpoint slice. A run may overwrite the fields of other field
+// managers only with --force-conflicts.
 func (p *provider) checkReruns(url string) {
 	p.Helper()
 	others := `{"apiVersion": "apis.kcp.io/v1alpha2", "kind": "APIExport", "metadata": {"name": "computecontracts", "labels": {"team": "a"}}, "spec": {

@@ -39,8 +39,8 @@ spec:
 ---
 `
 
-// lists contains the schemas of an APIExport's list fields. As in kcp, the lists are merged by key,
-// and the storage field has a default.
+// This constant contains the schemas of the list-valued fields in an APIExport. As in kcp, the
+// lists are merged by key, and the storage field has a default.
 const lists = `
   resources: {
     type: array, x-kubernetes-list-type: map, x-kubernetes-list-map-keys: [name, group],

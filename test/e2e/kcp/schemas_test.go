@@ -20,7 +20,7 @@ import (
 )
 
 // kcp turns each schema into a CustomResourceDefinition. These definitions must accept every field
-// of the examples, and reject fields and values that the Go types do not allow.
+// of the examples. They must reject any field or value that the Go types do not allow.
 func TestSchemas(t *testing.T) {
 	t.Parallel()
 	k := plane.Kubectl(t)

@@ -29,9 +29,9 @@ spec:
 `
 
 // If CustomResourceDefinitions already serve the group and version, the server does not modify the
-// APIService. The server waits and reports the names of the definitions, even if it has no
-// permission to list them. After the test applies the fix that the server suggests, the server
-// becomes ready without a restart.
+// APIService. Instead, the server waits and reports the names of the definitions. It reports them
+// even without permission to list them. The server also suggests a fix. After the test applies that
+// fix, the server becomes ready without a restart.
 func TestHiddenCRDs(t *testing.T) {
 	t.Parallel()
 	name := harness.Name(t)

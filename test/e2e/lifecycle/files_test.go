@@ -88,8 +88,8 @@ func TestCertificateFiles(t *testing.T) {
 	}
 }
 
-// C39: The server rejects a new front proxy CA until the cluster adds that CA, and then trusts it
-// without a restart. A watch that was opened with the old certificate continues.
+// C39: The server rejects a new front proxy CA until the cluster adds that CA. The server then
+// trusts the CA without a restart. A watch that was opened with the old certificate continues.
 func TestFrontProxyAuthority(t *testing.T) {
 	t.Parallel()
 	g := plane.Guest(t, harness.GuestOptions{})
@@ -174,8 +174,8 @@ func (p proxy) get(ctx context.Context, query string) (*http.Response, error) {
 	return p.client.Do(req)
 }
 
-// proxyStatus returns a function that sends a proxy request on a new connection and returns the
-// status code, or 0 if there is no response.
+// proxyStatus returns a function that sends a request as the front proxy, on a new connection. The
+// function returns the status code, or 0 if there is no response.
 func proxyStatus(t *testing.T, g *harness.Guest, pair harness.Pair) func(context.Context) int {
 	t.Helper()
 	return func(ctx context.Context) int {

@@ -57,9 +57,9 @@ func newLoad(t *testing.T, objects int) *load {
 // requests are skipped.
 const maxInFlight = 20
 
-// run sends the given number of requests per second, and keeps the given number of watches open,
-// until ctx is canceled. The requests are a mix of reads, writes of private fields and writes that
-// change a record. run returns when all requests have finished.
+// The run method generates load until ctx is canceled. It sends the given number of requests per
+// second, and keeps the given number of watches open. Some requests read, some write private
+// fields, and some change a record. The method returns when all requests have finished.
 func (l *load) run(ctx context.Context, rate, watches int) {
 	var wg sync.WaitGroup
 	tick := time.NewTicker(time.Second / time.Duration(rate))

@@ -17,10 +17,10 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// C38: If the server's service account has no permissions, the server waits. Its log and /readyz
-// name each missing object and the command that creates the object. The test runs those commands,
-// and the server becomes ready without a restart. If the server cannot determine whether it has a
-// permission, it only logs one warning.
+// C38: If the server's service account has no permissions, the server waits. Both its log and
+// /readyz name each missing object, with a command to create that object. The test runs those
+// commands, and the server becomes ready without a restart. If the server cannot determine whether
+// it has a permission, it only logs one warning.
 func TestMissingRightsAreNamed(t *testing.T) {
 	t.Parallel()
 	name := harness.Name(t)

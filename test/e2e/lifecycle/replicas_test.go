@@ -30,9 +30,9 @@ func direct(t *testing.T) []versioned.Interface {
 	return out
 }
 
-// A resourceVersion from one replica is valid on the other replica. After a write through one
-// replica, a read from the other replica at the write's resourceVersion returns the written object
-// or a newer version.
+// A resourceVersion from one replica is valid on the other replica. The test writes an object
+// through one replica, and reads it from the other at the resulting resourceVersion. The read must
+// return the written object or a newer version.
 func TestReplicasShareResourceVersions(t *testing.T) {
 	t.Parallel()
 	replicas := direct(t)
@@ -58,8 +58,8 @@ func TestReplicasShareResourceVersions(t *testing.T) {
 	}
 }
 
-// A watch from a resourceVersion that is older than the history gets 410. A new list and a watch
-// from the list's version then succeed.
+// A watch gets 410 if its starting resourceVersion is older than the server's history. The client
+// can then list again, and watch successfully from the list's resourceVersion.
 func TestTooOldOnce(t *testing.T) {
 	t.Parallel()
 	for i, c := range direct(t) {

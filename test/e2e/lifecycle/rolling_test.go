@@ -21,9 +21,9 @@ var soak = os.Getenv("INFRA_SOAK") != ""
 // through the aggregator. No request fails, every watch resumes, and an untouched object keeps its
 // resourceVersion.
 //
-// As an exception, one write per connection may fail. If a write is in flight when the server
-// closes the aggregator's connection, the server never sees the write, and kube-apiserver cannot
-// resend its body. See docs/troubleshooting.md.
+// As an exception, one write per connection may fail. The server can close the aggregator's
+// connection while a write is in flight. The server then never sees that write, and kube-apiserver
+// cannot resend the request body. See docs/troubleshooting.md.
 func TestRollingRestart(t *testing.T) {
 	rounds, watches := 1, 20
 	if soak {

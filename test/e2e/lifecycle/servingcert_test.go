@@ -51,9 +51,10 @@ func (k *certFixture) restore() {
 	k.reached(false)
 }
 
-// reached waits until the aggregator routes requests to the expected servers. These are the two
-// test servers if the argument is true, and the harness's replicas otherwise. It sends requests,
-// because the Available condition can be stale while the aggregator's watches catch up.
+// reached waits until the aggregator routes requests to the expected servers. If the argument is
+// true, it expects the two test servers. Otherwise it expects the harness's replicas. It checks by
+// sending requests, because the Available condition can be stale while the aggregator's watches
+// catch up.
 func (k *certFixture) reached(theirs bool) {
 	k.t.Helper()
 	harness.Eventually(k.t, func(ctx context.Context) error {
@@ -141,9 +142,9 @@ func (k *certFixture) trusted() (string, int) {
 	return string(bundle), len(certs)
 }
 
-// settled waits until the Secret has a leaf certificate other than the given one. It also waits
-// until both servers serve the new certificate and the APIService trusts the Secret's CAs. It
-// returns the new certificate.
+// settled waits until the Secret's leaf certificate differs from the given one, and returns the new
+// certificate. Before it returns, both servers must serve the new certificate, and the APIService
+// must trust the Secret's CAs.
 func (k *certFixture) settled(before string, authorities int) string {
 	k.t.Helper()
 	var leaf string
@@ -170,8 +171,8 @@ func (k *certFixture) settled(before string, authorities int) string {
 	return leaf
 }
 
-// The works method checks that a request succeeds, including on a new connection, and that every
-// open watch still receives events.
+// The method named "works" checks that requests succeed, even on a new connection. It also checks
+// that every open watch still receives events.
 func (k *certFixture) works(when string) {
 	k.t.Helper()
 	name := k.next()
@@ -181,8 +182,9 @@ func (k *certFixture) works(when string) {
 	k.awaitEvent(when, name)
 }
 
-// comesBack is like the works method, but retries. Use it after the CA was replaced: requests fail
-// until the aggregator sees the new caBundle, and the Available condition can be stale.
+// comesBack is like the method named "works", but retries. Use it after the CA was replaced. At
+// that point, requests fail until the aggregator sees the new caBundle, and the Available condition
+// can be stale.
 func (k *certFixture) comesBack(when string) {
 	k.t.Helper()
 	name := k.next()
@@ -245,9 +247,9 @@ func (k *certFixture) watch() {
 	}
 }
 
-// C39: With the Secret and the permissions from the manifests, two servers share one certificate
-// and put its CA into the APIService. They serve each new certificate without a restart, a dropped
-// watch or a failed request.
+// C39: Two servers run with the manifests' Secret and permissions. They share one certificate, and
+// put its CA into the APIService. They switch to each new certificate without restarting, dropping
+// a watch or failing a request.
 func TestOwnServingCertificate(t *testing.T) {
 	k := newCertFixture(t)
 	defer k.restore()

@@ -14,9 +14,9 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// etcd and kube-apiserver may start after the server, in any order. The server passes its liveness
-// probe, reports what it is waiting for, and becomes ready when both are available. The server also
-// survives a later outage of etcd or kube-apiserver.
+// etcd and kube-apiserver may start after the server, in any order. Meanwhile, the server passes
+// its liveness probe and reports what it is waiting for. It becomes ready when both etcd and
+// kube-apiserver are available. It also survives a later outage of either one.
 func TestStartOrder(t *testing.T) {
 	t.Parallel()
 	etcd, kube := harness.NewLane(t, plane.EtcdURL()), harness.NewLane(t, plane.URL())

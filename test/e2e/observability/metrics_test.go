@@ -26,7 +26,7 @@ func get(ctx context.Context, c *rest.Config, path string) (status int, body str
 }
 
 // The RBAC objects in servicemonitor.yaml allow Prometheus to read /metrics and nothing else. The
-// response contains every metric in the catalog, and other accounts cannot read it.
+// response contains every metric in the catalog. Other accounts cannot read /metrics.
 func TestPrometheusReadsMetrics(t *testing.T) {
 	t.Parallel()
 	root, err := testkubectl.ModuleRoot()

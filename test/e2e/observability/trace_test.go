@@ -14,8 +14,9 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// A kubectl patch produces a single trace. It contains the spans of kube-apiserver, its call to the
-// server, the server's handler, the storage steps and the call to the PDS.
+// A kubectl patch produces a single trace. The trace has spans for kube-apiserver and for its call
+// to this server. It also has spans for this server's handler, the storage steps and the call to
+// the PDS.
 func TestOneTraceOfAPatch(t *testing.T) {
 	t.Parallel()
 	name := plane.Infra(t)

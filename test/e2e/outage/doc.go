@@ -1,3 +1,3 @@
-// Package outage tests what keeps working while the replicas or the PDS are unavailable, and that
-// everything recovers without a restart.
+// Package outage tests which features keep working while the replicas or the PDS are unavailable.
+// It also checks that everything recovers without a restart.
 package outage

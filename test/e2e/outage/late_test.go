@@ -21,9 +21,9 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// A client that cached discovery before the APIService existed finds this API without a restart.
-// Deleting the APIService deletes no objects, and namespace deletion does not wait for the group
-// (argoproj/argo-cd#28289, vmware-tanzu/velero#4027).
+// A client caches discovery before the APIService exists. The client must still find this API
+// later, without a restart. Deleting the APIService deletes no objects, and namespace deletion does
+// not wait for this API group (argoproj/argo-cd#28289, vmware-tanzu/velero#4027).
 func TestLateRegistration(t *testing.T) {
 	f := plane.Family(t)
 	services := plane.Admin().Dynamic.Resource(harness.APIServices)

@@ -16,9 +16,9 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// While all replicas are down, kubectl's core commands and quotas keep working, and the content of
-// a deleted namespace is still removed. If the garbage collector cannot look up an owner, it does
-// not delete that owner's dependents. Requests for this API get 503, never a 404 or an empty list.
+// While all replicas are down, quotas and the core kubectl commands keep working. The content of a
+// deleted namespace is still removed. If the garbage collector cannot look up an owner, it does not
+// delete that owner's dependents. Requests for this API get 503, never a 404 or an empty list.
 // Everything recovers when the replicas restart (helm/helm#6361, fluxcd/flux#1991,
 // kyverno/kyverno#3244, kubernetes/kubernetes#127105).
 func TestWithoutReplicas(t *testing.T) {
@@ -47,8 +47,9 @@ func TestWithoutReplicas(t *testing.T) {
 	})
 	t.Run("quota", func(t *testing.T) { quotaWorks(t) })
 
-	// kube-controller-manager keeps a namespace until it can discover every API group. It deletes
-	// the namespace's content, and names the missing group in a condition.
+	// kube-controller-manager does not remove a namespace while any API group is missing from
+	// discovery. It still deletes the namespace's content, and names the missing group in a
+	// condition.
 	deleteNamespace(t, ns)
 	waitNamespace(t, ns, func(n *corev1.Namespace) error {
 		for _, c := range n.Status.Conditions {

@@ -14,8 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// If a client never reads from its watch, the server closes the watch when the client falls too far
-// behind. The watch contains every event up to that point. Other watches are unaffected
+// A client that never reads from its watch eventually falls too far behind. The server then closes
+// the watch, but skips no event before that point. Other watches are unaffected
 // (mckinsey/agents-at-scale-ark#2683). Package soak has a larger version of this test.
 func TestSlowWatcher(t *testing.T) {
 	o := harness.LoadOptions{Objects: 4, Watches: 100, Writes: 400, Payload: 32 << 10}

@@ -18,8 +18,8 @@ import (
 
 const countRuns = "echo ran >> $HOME/runs\n"
 
-// One guest keeps its disk while the PDS is restored, the store is restored and the store is lost.
-// After these three events, deleting the deployment's record still releases the guest.
+// A guest keeps its disk through three events: a restore of the PDS, a restore of the store, and
+// the loss of the store. Afterwards, deleting the deployment's record still releases the guest.
 func TestGuestSurvivesRestoresAndLoss(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -83,10 +83,12 @@ func TestGuestSurvivesRestoresAndLoss(t *testing.T) {
 	require.Equal(t, 1, w.guestsCreated())
 }
 
-// The PDS is restored from a backup while the server is down. Another commit follows, so the server
-// never sees the repository's rev decrease. The server must still detect the rollback, because an
-// award is missing. A second installation of the same account must not rent any guest, either
-// before or after that installation takes over as the executor.
+// The PDS is restored from a backup while the server is down. The repository then gets another
+// commit, so the server never sees the rev decrease. The server must still detect the rollback,
+// because an award is missing.
+//
+// The same account also has a second installation, which later takes over as the executor. That
+// installation must not rent any guest, either before or after the takeover.
 func TestUnobservedRollbackAndSecondInstallation(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

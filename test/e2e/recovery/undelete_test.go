@@ -82,9 +82,9 @@ func TestMistakesCanBeUndone(t *testing.T) {
 	require.Equal(t, "true Stop", k.Run(t, "get", "infra", "web", "-o", "jsonpath={.spec.private} {.spec.contracts[0].onPowerOff}"))
 }
 
-// misuseKeptDisk acts as the attacker. It writes records directly to undelete a kept disk and then
-// release the guest. The attacker's rfp requests a different key, an additional port and no
-// retention of the disk.
+// misuseKeptDisk acts as the attacker. By writing records directly, it undeletes a kept disk and
+// then releases the guest. The attacker's rfp asks for a different key and an additional port. It
+// also asks the host not to keep the disk.
 func (w *world) misuseKeptDisk(award string) {
 	t, account := w.t, w.account()
 	ended, endedRef := w.awaitReceipt(award, market.ReceiptReleased)

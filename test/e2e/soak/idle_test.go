@@ -47,9 +47,9 @@ func goroutines(t *testing.T) int {
 	return int(total(t, "go_goroutines"))
 }
 
-// An idle server's memory does not grow, even though the harness probes it 20 times per second
-// (projectcalico/calico#8383). The first quarter of the run is ignored, because caches fill and
-// periodic tasks create their first metric series during that time.
+// An idle server's memory does not grow, even though the harness probes the server 20 times per
+// second (projectcalico/calico#8383). The test ignores the first quarter of the run. During that
+// time, caches are still filling, and periodic tasks are creating their first metric series.
 func TestIdle(t *testing.T) {
 	plane.Infra(t)
 	tick := time.NewTicker(*interval)

@@ -8,12 +8,12 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// TestLoad sends 100 writes per second to 1,000 watches, while one more watch is never read. The
-// stalled watch must not slow the others (mckinsey/agents-at-scale-ark#2683).
+// TestLoad makes 100 writes per second while 1,000 watches receive the events. One more watch is
+// never read. That stalled watch must not slow the others (mckinsey/agents-at-scale-ark#2683).
 //
-// Memory is bounded by the cost of the watches plus the watch caches' history, which covers 75
-// seconds. The history's capacity is at most twice the number of writes in that time. If a slow
-// machine sends the writes in bursts, the capacity can be four times that number.
+// Memory use must not exceed the cost of the watches plus the history in the watch caches. The
+// history covers 75 seconds, and its capacity is at most twice the number of writes in that time.
+// If a slow machine sends the writes in bursts, the capacity can be four times that number.
 func TestLoad(t *testing.T) {
 	const rate, objects, payload = 100, 100, 4 << 10
 	o := harness.LoadOptions{Objects: objects, Watches: *watches, Writes: int(load.Seconds() * rate), Rate: rate, Payload: payload}

@@ -15,8 +15,8 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// A quota that is created after minutes without any writes still becomes usable. This requires that
-// the quota monitors of kube-controller-manager still have working watches, and that those watches
+// The test creates a quota after several minutes without any writes. The quota must still become
+// usable. For that, the quota monitors in kube-controller-manager need watches that still work and
 // receive bookmarks (projectcalico/calico#11114, kubernetes/kubernetes#135796).
 func TestQuotaAfterSilence(t *testing.T) {
 	plane.Infra(t)

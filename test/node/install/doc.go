@@ -1,3 +1,3 @@
-// Package install follows docs/deploy.md on a real node, and then tests a rolling update and the loss
-// of a replica and of the etcd pod. test/node/run.sh creates the node.
+// Package install follows docs/deploy.md on a real node. It then tests a rolling update, the loss
+// of a replica, and the loss of the etcd pod. The script test/node/run.sh creates the node.
 package install

@@ -17,8 +17,8 @@ import (
 	hosting "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned"
 )
 
-// guests enables the kubernetes provider with the commands of docs/deploy.md, and checks that the
-// installed controller runs a pod guest and a virtual machine.
+// The guests method enables the kubernetes provider, using the commands in docs/deploy.md. It then
+// checks that the installed controller can run a guest as a pod and as a virtual machine.
 func (n *node) guests(image string) {
 	n.Helper()
 	n.shell(n.root, n.docs("kubectl create namespace infra-guests\n"))
