@@ -193,7 +193,7 @@ func TestReferences(t *testing.T) {
 }
 
 // TestPolicy checks the maximal permission policy. Tenants must have full access to the kinds that
-// they create, and read access to ComputeContracts and to status subresources.
+// they create. They must also be able to read ComputeContracts and status subresources.
 func TestPolicy(t *testing.T) {
 	var rules []rbacv1.PolicyRule
 	for _, r := range decoded[*rbacv1.ClusterRole](t) {

@@ -65,8 +65,8 @@ func newKCPWorkspaces() *cobra.Command {
 	return cmd
 }
 
-// serverFlags adds the flags for a direct connection to the API server. path is the non-resource
-// URL that the user must have access to.
+// serverFlags adds the flags for a direct connection to the API server. The argument path is a
+// non-resource URL. The user must have access to that URL.
 func serverFlags(fs *pflag.FlagSet, kubeconfig, context *string, path string) {
 	fs.StringVar(kubeconfig, "kubeconfig", "", "Path to a kubeconfig file that connects directly to infra-apiserver, which "+
 		"must run with --workspaces. The user needs the verb access on "+path+". If empty, kubectl's default is used.")
@@ -105,8 +105,8 @@ func printWorkspaces(out io.Writer, all []release.Workspace, showBindings bool, 
 }
 
 // binds returns the value of the BINDS column, which shows whether a workspace binds the APIExport.
-// If listErr is set, the map of bound workspaces may be incomplete, so a workspace that is missing
-// from the map is shown as "unknown" instead of "no".
+// If listErr is set, the map of bound workspaces may be incomplete. A missing workspace is then
+// shown as "unknown" instead of "no".
 func binds(ws string, bound map[string]bool, listErr error) string {
 	switch {
 	case ws == "default":

@@ -9,8 +9,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/release"
 )
 
-// A workspace that is missing from kcp's list of bound workspaces is shown as unbound only if that
-// list was read without an error.
+// A workspace can be missing from kcp's list of bound workspaces. It must then be shown as unbound
+// only if the list was read without an error.
 func TestPrintWorkspaces(t *testing.T) {
 	all := []release.Workspace{
 		{Name: "default", Reporting: 1, Objects: map[string]int{"infras": 1}},

@@ -87,8 +87,8 @@ func did(t *testing.T, dir string) string {
 }
 
 // shutdownErrors matches two harmless errors that libraries log only during a shutdown. One reports
-// that connections did not close in time. The other reports a canceled check of etcd's compaction,
-// which runs one second after startup.
+// that connections did not close in time. The other reports that a check of etcd's compaction was
+// canceled. That check runs one second after startup.
 var shutdownErrors = regexp.MustCompile(`Failed to shutdown server: context deadline exceeded$|` +
 	`get "compact_rev_key" failed: context canceled$|"retrying of unary invoker failed",.*desc = context canceled"}$`)
 

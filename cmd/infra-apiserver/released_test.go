@@ -17,8 +17,8 @@ import (
 )
 
 // TestReleasedFlags checks that every flag and subcommand of each published version still exists.
-// flags.txt has a section for each command, which lists the flags and subcommands in that command's
-// help.
+// The file flags.txt has a section for each command. The section lists the flags and subcommands
+// from that command's help.
 func TestReleasedFlags(t *testing.T) {
 	files, err := filepath.Glob("../../test/released/*/flags.txt")
 	if err != nil || len(files) == 0 {

@@ -9,9 +9,9 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// virtualWorkspaces is the program name that kcp's operator uses to start a VirtualWorkspace. The
-// operator passes flags but no subcommand. The container image has a symbolic link with this name
-// that points to infra-apiserver.
+// virtualWorkspaces is the name under which kcp's operator starts the program for a
+// VirtualWorkspace. The operator passes flags but no subcommand. In the container image, this name
+// is a symbolic link to infra-apiserver.
 const virtualWorkspaces = "virtual-workspaces"
 
 // newCommand returns the root command. Which command that is depends on the program name in

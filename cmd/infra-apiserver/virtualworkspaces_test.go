@@ -141,9 +141,9 @@ func (p pki) client(name string) *http.Client {
 	return &http.Client{Transport: &http.Transport{ForceAttemptHTTP2: true, TLSClientConfig: c}}
 }
 
-// loopback returns a loopback address for this process. The test picks a free port some time before
-// the server listens on it, and another process could take the port in between. To prevent that on
-// Linux, each process derives its own address from its PID.
+// loopback returns a loopback address for this process. The test picks a free port, but the server
+// listens on it only later. Another process could take the port in between. On Linux, each process
+// avoids that conflict by deriving its own address from its PID.
 func loopback() net.IP {
 	if runtime.GOOS != "linux" {
 		return net.IPv4(127, 0, 0, 1)

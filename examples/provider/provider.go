@@ -12,8 +12,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// sandboxes implements provider.Provider. It keeps all state in files, so that another controller can
-// take over: DIR/WORKSPACE/IDENTITY contains the ledger and one directory for each guest.
+// sandboxes implements provider.Provider. It keeps all state in files, so that another controller
+// can take over. The directory DIR/WORKSPACE/IDENTITY contains the ledger and one subdirectory for
+// each guest.
 type sandboxes struct {
 	dir, agent string
 	// step is called after each durable change. The conformance suite uses this hook to simulate a

@@ -10,8 +10,8 @@ import (
 	"k8s.io/kube-openapi/pkg/validation/spec"
 )
 
-// Verification accepts freshly generated files, and reports a changed, missing or extra file. In
-// each of these cases, verification passes after the files are generated again.
+// Verification must accept freshly generated files. It must fail if a file is changed, missing or
+// extra, and must pass again after the files are regenerated.
 func TestDrift(t *testing.T) {
 	dir := t.TempDir()
 	if err := run(dir, true); err == nil {

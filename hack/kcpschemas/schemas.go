@@ -62,8 +62,8 @@ func file(comment string, obj runtime.Object) ([]byte, error) {
 	return append([]byte(header+comment), text...), err
 }
 
-// completeClaims sets the group to "" in permission claims for the core group. The group is a merge
-// key of the list of claims, and server-side apply requires every key.
+// completeClaims adds an explicit empty group to each permission claim for the core API group. The
+// group is a merge key of the list of claims, and server-side apply requires every merge key.
 func completeClaims(content map[string]any) error {
 	claims, found, err := unstructured.NestedSlice(content, "spec", "permissionClaims")
 	if err != nil || !found {
@@ -108,7 +108,7 @@ func apiResourceSchemas() ([]*apisv1alpha1.APIResourceSchema, error) {
 }
 
 // apiResourceSchema returns the schema of a kind. The spec of an APIResourceSchema is immutable, so
-// the name contains a digest of the spec, and a changed spec becomes a new object.
+// a changed spec needs a new object. The object's name therefore contains a digest of the spec.
 func apiResourceSchema(d definitions, kind, model string) (*apisv1alpha1.APIResourceSchema, error) {
 	short, ok := shortNames[kind]
 	if !ok {

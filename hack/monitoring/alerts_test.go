@@ -14,8 +14,8 @@ import (
 	"github.com/prometheus/prometheus/template"
 )
 
-// alerting evaluates an alert rule as Prometheus does. Each result of the expression starts as a
-// pending alert, which fires after the result has persisted for the rule's duration.
+// alerting evaluates an alert rule as Prometheus does. Each result of the rule's expression creates
+// a pending alert. The alert fires after the result has persisted for the rule's duration.
 type alerting struct {
 	rulefmt.Rule
 	active map[string]*alert // by labels

@@ -179,8 +179,8 @@ func TestExpressions(t *testing.T) {
 	}
 }
 
-// asCounters marks every metric as a counter. It is used for the queries of dashboard variables,
-// which select series rather than values, so that the metric's real type is irrelevant.
+// asCounters marks every metric as a counter. It is used to check the queries of dashboard
+// variables. Those queries select series rather than values, so a metric's real type is irrelevant.
 func asCounters(all map[string]metric) map[string]metric {
 	out := map[string]metric{}
 	for name, m := range all {

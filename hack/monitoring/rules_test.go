@@ -87,8 +87,9 @@ func alertRules(t *testing.T) []rulefmt.Rule {
 	return out
 }
 
-// TestRules runs rules_test.yaml, which checks when each rule fires, and with which labels and
-// annotations. Every rule must have one case in which it fires and one in which it does not.
+// TestRules runs the test cases in rules_test.yaml. The cases check when each rule fires, and which
+// labels and annotations its alert has. Every rule must fire in one case and stay silent in
+// another.
 func TestRules(t *testing.T) {
 	var file testFile
 	unmarshal(t, "rules_test.yaml", &file)

@@ -22,10 +22,12 @@ type Client struct {
 
 	cfg Config
 	rpc *rpc
-	// ProbeSwap sets these flags if the PDS deviates from the reference PDS in ways that the
-	// lexicons allow. nullIgnored means that a null swapRecord is not treated as a condition.
-	// omitsCommit means that putRecord responses contain no commit. swapFailureIs5xx means that a
-	// failed swap is reported as an internal error.
+	// A PDS can deviate from the reference PDS in ways that the lexicons allow. ProbeSwap sets one
+	// of these flags for each deviation that it finds:
+	//
+	//   - nullIgnored: The PDS does not treat a null swapRecord as a condition.
+	//   - omitsCommit: The PDS's putRecord responses contain no commit.
+	//   - swapFailureIs5xx: The PDS reports a failed swap as an internal error.
 	nullIgnored, omitsCommit, swapFailureIs5xx atomic.Bool
 	// latest is the most recent result of getLatestCommit.
 	latest atomic.Pointer[Commit]

@@ -65,9 +65,9 @@ type Config struct {
 	MaxExportBytes int64
 	// UserAgent is sent with each request. It defaults to "infra-apiserver".
 	UserAgent string
-	// Observe, if set, is called after each request with the method's NSID, the HTTP status and the
-	// time until the response headers arrived. The status is 0 if there was no response. Observe
-	// must not block.
+	// Observe, if set, is called after each request. It receives the method's NSID, the HTTP
+	// status, and the time spent waiting for the response headers. The status is 0 if there was no
+	// response. Observe must not block.
 	Observe func(method string, status int, took time.Duration)
 }
 

@@ -16,9 +16,9 @@ const (
 )
 
 // CheckRecord returns ErrInvalidRecord if a value is outside the atproto data model
-// (https://atproto.com/specs/data-model), or if a PDS would not store it unchanged. The value must
-// have a $type, which a PDS would otherwise add. Integers must not exceed 2^53-1, and strings must
-// be UTF-8.
+// (https://atproto.com/specs/data-model), or if a PDS would alter the value when storing it. For
+// example, a PDS adds a missing $type, so the value must have one. Integers must not exceed 2^53-1,
+// and strings must be UTF-8.
 func CheckRecord(value map[string]any) error {
 	if t, ok := value["$type"].(string); !ok || t == "" {
 		return fmt.Errorf("%w: it has no $type", ErrInvalidRecord)

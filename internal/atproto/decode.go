@@ -11,9 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/recordcid"
 )
 
-// DecodeRecord decodes a DAG-CBOR record from a commit. id is the expected CID. DecodeRecord
-// returns ErrBadData if the bytes do not match that CID. If the bytes match but are not valid
-// atproto data, the returned Record has no Value.
+// DecodeRecord decodes a DAG-CBOR record from a commit. The argument id is the expected CID.
+// DecodeRecord returns ErrBadData if the bytes do not match that CID. If the bytes match but are
+// not valid atproto data, the returned Record has no Value.
 func DecodeRecord(id string, data []byte) (*Record, error) {
 	is, err := recordcid.OfBytes(data)
 	if err != nil {
@@ -62,9 +62,9 @@ func decodeJSON(r recordOutput) (*Record, bool) {
 	return &Record{CID: r.CID, Value: value}, true
 }
 
-// maxReadDepth is the maximum nesting depth of a record that is decoded. The decoders' time and
-// memory grow with the square of the depth, so a megabyte of brackets would cost half a minute and
-// gigabytes of memory. The data model's own limit is 32.
+// maxReadDepth limits the nesting depth of the records that are decoded. The cost of decoding grows
+// with the square of the depth. Without a limit, a megabyte of brackets would take half a minute
+// and gigabytes of memory. The data model's own limit is 32.
 const maxReadDepth = 64
 
 // shallowCBOR accepts well-formed CBOR that is nested at most maxReadDepth levels deep.

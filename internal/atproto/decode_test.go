@@ -37,8 +37,8 @@ func TestDecodeRecord(t *testing.T) {
 	}
 }
 
-// TestDeepRecordsAreNotDecoded checks that a deeply nested record is returned without a value, and
-// without the cost of decoding it.
+// TestDeepRecordsAreNotDecoded checks that the client does not spend time on decoding a deeply
+// nested record. The record must be returned without a value.
 func TestDeepRecordsAreNotDecoded(t *testing.T) {
 	deep := slices.Concat([]byte{0xa1, 0x61, 'a'}, bytes.Repeat([]byte{0x81}, 900_000), []byte{0x80})
 	if rec := decodeBlock("cid", deep); rec.Value != nil || rec.CID != "cid" {

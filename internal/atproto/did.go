@@ -59,9 +59,9 @@ func (r *DIDResolver) Resolve(ctx context.Context, did string) (*identity.Identi
 	return &ident, nil
 }
 
-// documentURL returns the URL of a DID document. As the atproto DID specification requires, a
-// did:web can have a port only on localhost, where the URL uses plain HTTP. The HTTP client decides
-// whether loopback addresses are allowed.
+// documentURL returns the URL of a DID document. The atproto DID specification allows a port in a
+// did:web only if the host is localhost. The URL for localhost uses plain HTTP. The HTTP client
+// decides whether loopback addresses are allowed.
 func (r *DIDResolver) documentURL(did syntax.DID) (string, error) {
 	switch did.Method() {
 	case "plc":
@@ -90,8 +90,8 @@ func (r *DIDResolver) documentURL(did syntax.DID) (string, error) {
 	return "", fmt.Errorf("resolve %s: %w: DID method not supported", did, ErrBadData)
 }
 
-// ResolveHandle finds the DID of a handle, by DNS (_atproto TXT) or by HTTPS
-// (/.well-known/atproto-did), and checks that the DID document names the handle.
+// ResolveHandle finds the DID of a handle. It uses DNS (the _atproto TXT record) or HTTPS
+// (/.well-known/atproto-did). It then checks that the DID document lists the handle.
 func (r *DIDResolver) ResolveHandle(ctx context.Context, handle string) (*identity.Identity, error) {
 	h, err := syntax.ParseHandle(handle)
 	if err != nil {

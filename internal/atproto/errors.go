@@ -8,8 +8,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/budget"
 )
 
-// These are the package's sentinel errors. Match them with errors.Is. The errors that wrap them
-// contain the call, the repository and the PDS's response, but never a token or a password.
+// These are the package's sentinel errors. Match them with errors.Is. An error that wraps a
+// sentinel describes the call, the repository and the PDS's response. It never contains a token or
+// a password.
 var (
 	// ErrInvalidSwap means that the record does not match the write's swap condition.
 	ErrInvalidSwap = errors.New("swap precondition failed")
@@ -20,8 +21,8 @@ var (
 	// ErrRepoInactive means that the account is deactivated, suspended or taken down. Its records
 	// still exist.
 	ErrRepoInactive = errors.New("repository inactive")
-	// ErrRateLimited means that the request exceeded a limit of the PDS or the local request
-	// budget. RetryAfter returns how long to wait.
+	// ErrRateLimited means that the request exceeded either the PDS's rate limit or the local
+	// request budget. RetryAfter returns how long to wait.
 	ErrRateLimited = errors.New("rate limited")
 	// ErrUnauthorized means that the credentials are missing, wrong or revoked, or belong to
 	// another account.

@@ -35,7 +35,7 @@ func (c *Client) Export(ctx context.Context, collections []string) (map[Key]Reco
 	}
 	at := t.at
 	// Most repositories are exported only once, at startup. If a repository is exported again, keep
-	// its blocks, so that repeated resyncs download only the changes and stay within the PDS's rate
+	// its blocks. Later resyncs then download only the changes, and stay within the PDS's rate
 	// limit.
 	if c.exported.Swap(true) {
 		t.prune(selection)

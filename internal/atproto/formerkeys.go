@@ -72,8 +72,8 @@ func (r *DIDResolver) FormerKeys(ctx context.Context, did string) ([]atcrypto.Pu
 }
 
 // signedBeforeMigration reports whether a commit was imported when the account moved to this PDS.
-// That is the case if the DID document lists this PDS, and the commit was signed with one of the
-// account's former keys.
+// Two conditions must hold. The DID document must list this PDS, and the commit must be signed with
+// one of the account's former keys.
 func (c *Client) signedBeforeMigration(ctx context.Context, commit *repo.Commit) bool {
 	keys, ok := c.cfg.Keys.(*Keys)
 	if !ok {

@@ -28,8 +28,8 @@ func (c *Client) GetRecord(ctx context.Context, key Key) (*Record, error) {
 	}
 	rec, err := c.getJSON(ctx, key)
 	// Read the record's proof in two cases. If the JSON is inexact, the proof has the exact bytes.
-	// If the error is errNotLocated, which older PDSes return for a missing record, the proof shows
-	// whether the record exists.
+	// If the error is errNotLocated, the proof shows whether the record exists. Older PDSes return
+	// that error for a missing record.
 	if errors.Is(err, errNotLocated) || errors.Is(err, errInexact) {
 		return c.getProven(ctx, key)
 	}
@@ -39,9 +39,9 @@ func (c *Client) GetRecord(ctx context.Context, key Key) (*Record, error) {
 // errInexact means that a record's JSON does not match its CID.
 var errInexact = fmt.Errorf("%w: the record does not match its CID", ErrBadData)
 
-// getJSON calls com.atproto.repo.getRecord. If the PDS cannot locate the record, getJSON checks
-// whether the repository is missing or inactive, and returns that more specific error. It therefore
-// returns errNotLocated only for an active repository.
+// getJSON calls com.atproto.repo.getRecord. If the PDS cannot locate the record, getJSON checks the
+// repository's state. A missing or inactive repository results in a more specific error. The result
+// is therefore errNotLocated only if the repository is active.
 func (c *Client) getJSON(ctx context.Context, key Key) (*Record, error) {
 	var out recordOutput
 	err := c.rpc.call(ctx, &call{

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestGetRecordWithoutAProofTerminates uses a PDS that answers every request for a proof with
-// RecordNotFound. GetRecord must return an error instead of sending requests forever.
+// TestGetRecordWithoutAProofTerminates uses a PDS that returns RecordNotFound whenever a proof is
+// requested. GetRecord must return an error instead of sending requests forever.
 func TestGetRecordWithoutAProofTerminates(t *testing.T) {
 	for name, c := range map[string]struct {
 		status int

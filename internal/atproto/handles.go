@@ -22,8 +22,8 @@ type Identities interface {
 	ResolveHandle(ctx context.Context, handle string) (*identity.Identity, error)
 }
 
-// ParseAccount checks the syntax of a DID or handle that a user has entered, and normalizes it. The error
-// starts with the invalid value.
+// ParseAccount validates and normalizes a DID or handle that a user has entered. It checks only the
+// syntax. An error message starts with the invalid value.
 func ParseAccount(name string) (string, error) {
 	// Handles that are copied from a profile page start with @ and are wrapped in text direction marks.
 	id, err := syntax.ParseAtIdentifier(strings.TrimPrefix(strings.Trim(name, " \u202a\u202c"), "@"))
@@ -33,8 +33,8 @@ func ParseAccount(name string) (string, error) {
 	return id.Normalize().String(), nil
 }
 
-// ResolveAccount returns the DID for a handle or DID that a user has entered. A DID requires no lookup. The
-// error starts with the value.
+// ResolveAccount returns the DID of the account that a user has entered. The input is a handle or a
+// DID, and only a handle requires a lookup. An error message starts with the input.
 func ResolveAccount(ctx context.Context, ids Identities, name string) (string, error) {
 	name, err := ParseAccount(name)
 	if err != nil || strings.HasPrefix(name, "did:") {
@@ -52,9 +52,9 @@ func ResolveAccount(ctx context.Context, ids Identities, name string) (string, e
 	return "", fmt.Errorf("%q: the lookup failed: check the spelling and the network, or use the account's DID (%w)", name, err)
 }
 
-// These constants limit a Handles cache: its size, the number and duration of lookups, and how long
-// results are kept. The limits are necessary because untrusted accounts control which names the
-// cache looks up.
+// These constants limit a Handles cache. They bound its size, the number of lookups, the duration
+// of a lookup and the lifetime of a result. The limits are necessary because untrusted accounts
+// control which names the cache looks up.
 const (
 	maxHandles        = 4096
 	maxHandleLookups  = 32
@@ -98,8 +98,9 @@ func (h *Handles) Close() {
 	h.running.Wait()
 }
 
-// Lookup returns a map from DID to handle. It omits the handles that have not been found when ctx
-// ends. Those lookups continue in the background, so that a later call can return their results.
+// Lookup returns a map from DID to handle. If ctx ends first, the map omits the handles whose
+// lookups are still running. Those lookups continue in the background, so that a later call can
+// return their results.
 func (h *Handles) Lookup(ctx context.Context, dids []string) map[string]string {
 	lookups := map[string]*handleLookup{}
 	for _, did := range dids {

@@ -10,9 +10,9 @@ import (
 // maxIndexBytes limits the memory of an Index. It is enough for about 50,000 records.
 const maxIndexBytes = 8 << 20
 
-// Index detects changes to the records of some collections by comparing commits, without using an
-// event stream. If a commit changes only other collections, an update usually costs one request of
-// a few kilobytes. An Index is not safe for concurrent use.
+// Index detects which records have changed in a set of collections. It compares commits, and uses
+// no event stream. If a commit changes only other collections, updating the Index usually costs one
+// request of a few kilobytes. An Index is not safe for concurrent use.
 type Index struct {
 	tree    *tree
 	records map[string]cid.Cid // by path

@@ -34,12 +34,13 @@ const (
 	keyTTL = 12 * time.Hour
 	// keyRefreshInterval is the minimum time between lookups that are caused by invalid signatures.
 	keyRefreshInterval = 10 * time.Second
-	// A failed lookup is cached for minKeyRetry, and the period doubles with each failure up to
+	// A failed lookup is cached for minKeyRetry. That period doubles with each failure, up to
 	// maxKeyRetry. While a DID document is unavailable, most callers therefore get the error
-	// immediately, and do not hold up the later events of a stream.
+	// immediately. Without the cache, their lookups would delay the later events of a stream.
 	minKeyRetry, maxKeyRetry = time.Second, time.Minute
 	// maxCachedKeys limits the size of the cache, which would otherwise grow as tenants come and
-	// go. The least recently used account is evicted, and costs one lookup if it is needed again.
+	// go. A full cache evicts the key of the least recently used account. If that key is needed
+	// again, it costs one lookup.
 	maxCachedKeys = 32768
 )
 
@@ -109,8 +110,8 @@ func (k *Keys) SigningKey(ctx context.Context, did string, fresh bool) (atcrypto
 	return nil, fmt.Errorf("signing key of %s: %w", did, err)
 }
 
-// fromCache returns the cached result. done is true if that result is still valid. If done is
-// false, a lookup is required, and key is the previous key or nil.
+// fromCache returns the cached result. The boolean is true if that result is still valid. Otherwise
+// the caller must look up the key, and the returned key is the previous one or nil.
 func (k *Keys) fromCache(did string, fresh bool) (key atcrypto.PublicKey, done bool, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

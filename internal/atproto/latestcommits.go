@@ -6,9 +6,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/budget"
 )
 
-// LatestCommits returns a function that reads the latest commit of any account on the PDS in cfg.
-// It ignores cfg.DID and cfg.Auth. Event sources poll with this function, so its requests are
-// marked as budget.Housekeeping.
+// LatestCommits returns a function that reads the latest commit of any account on cfg.PDS. It
+// ignores cfg.DID and cfg.Auth. Event sources use the function for polling, so the requests are
+// marked with budget.Housekeeping.
 func LatestCommits(cfg Config) (func(ctx context.Context, did string) (Commit, error), error) {
 	cfg.DID = anyDID
 	cfg, err := cfg.complete()

@@ -15,9 +15,9 @@ const (
 	maxReposResponse = 2 << 20
 )
 
-// ListReposByCollection queries the relay at cfg.PDS for accounts that have records in a
-// collection, and returns at most limit DIDs. The boolean is true if the list is incomplete. The
-// result is only a hint, because the relay provides no proof.
+// ListReposByCollection finds the accounts that have records in a collection. It queries the relay
+// at cfg.PDS. The argument limit is the maximum number of DIDs to return, and the boolean is true
+// if the list is incomplete. The result is only a hint, because the relay provides no proof.
 func ListReposByCollection(ctx context.Context, cfg Config, collection string, limit int) (dids []string, more bool, err error) {
 	cfg.DID = anyDID
 	if cfg, err = cfg.complete(); err != nil {

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestKindOfErrors checks that each sentinel error has a unique name, even if it is wrapped, and
-// that the name contains no text from the PDS.
+// TestKindOfErrors checks that each sentinel error has a unique name. A wrapped sentinel must get
+// the same name, and no name may contain text from the PDS.
 func TestKindOfErrors(t *testing.T) {
 	seen := map[string]bool{}
 	for _, k := range kinds {

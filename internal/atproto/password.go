@@ -41,8 +41,8 @@ type PasswordAuth struct {
 	generation uint64
 	// access and refresh are the session's tokens. They are empty if there is no session.
 	access, refresh string
-	// refused is the error of the last rejected login, and is cached until refusedUntil. The field
-	// refusals is the number of consecutive rejections.
+	// The field refused caches the error of the last rejected login. The cached error expires at
+	// refusedUntil. The field refusals counts the consecutive rejections.
 	refused      error
 	refusedUntil time.Time
 	refusals     int
@@ -50,8 +50,8 @@ type PasswordAuth struct {
 
 var _ Auth = (*PasswordAuth)(nil)
 
-// NewPasswordAuth returns an Auth that logs in on first use. It uses the fields PDS, DID, HTTP,
-// Budget, Clock, Timeout and UserAgent of cfg. If the session belongs to an account other than
+// NewPasswordAuth returns an Auth that logs in on first use. It uses these fields of cfg: PDS, DID,
+// HTTP, Budget, Clock, Timeout and UserAgent. If the session belongs to an account other than
 // cfg.DID, the Auth returns ErrUnauthorized.
 func NewPasswordAuth(cfg Config, creds Credentials) (*PasswordAuth, error) {
 	cfg, err := cfg.complete()
@@ -84,9 +84,9 @@ func (a *PasswordAuth) Renew(ctx context.Context, generation uint64) error {
 	// The renewal ignores the caller's cancellation, because an interrupted refresh would lose the
 	// new refresh token for all callers.
 	//
-	// Only callers with the same generation share a renewal. The renewal of an older generation
-	// does nothing, so a caller with the current generation would get no new tokens if it joined
-	// such a renewal.
+	// Only callers with the same generation share a renewal. A renewal for an outdated generation
+	// does nothing. If a caller with the current generation joined that renewal, the caller would
+	// get no new tokens.
 	ch := a.flight.DoChan(strconv.FormatUint(generation, 10), func() (any, error) {
 		return nil, a.renew(context.WithoutCancel(ctx), generation)
 	})

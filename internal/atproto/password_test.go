@@ -118,8 +118,8 @@ func TestRefreshIsSingleFlight(t *testing.T) {
 	}
 }
 
-// TestEachGenerationIsRenewed checks that a concurrent Renew of an outdated generation does not
-// prevent the renewal of the current generation.
+// TestEachGenerationIsRenewed calls Renew concurrently for an outdated generation and for the
+// current generation. The current generation must still be renewed.
 func TestEachGenerationIsRenewed(t *testing.T) {
 	s := newSessionPDS(t)
 	c := s.client(t, nil)

@@ -12,13 +12,14 @@ import (
 )
 
 // ProbeSwap reports whether the PDS enforces swapRecord. Every write of the storage layer depends
-// on swapRecord, but some PDSes ignore it. ProbeSwap tries to replace a record that does not exist,
-// which a correct PDS rejects. If the PDS creates the record instead, ProbeSwap deletes the record
-// and returns false.
+// on swapRecord, but some PDSes ignore it. ProbeSwap tries to replace a record that does not exist.
+// A correct PDS rejects that write. If the PDS creates the record instead, ProbeSwap deletes the
+// record and returns false.
 //
-// If the PDS enforces swapRecord, ProbeSwap also uses a temporary record to test whether a null
-// swapRecord prevents overwriting. If the PDS ignores the null, the client uses swapCommit to
-// create records from then on. ProbeSwap deletes the temporary record.
+// If the PDS enforces swapRecord, ProbeSwap runs a second test with a temporary record, which it
+// deletes afterwards. That test checks whether a null swapRecord prevents a record from being
+// overwritten. If the PDS ignores the null, the client uses swapCommit whenever it creates a
+// record.
 func ProbeSwap(ctx context.Context, c *Client, collection string) (honoured bool, err error) {
 	key := Key{Collection: collection, RKey: "swap-probe-" + strings.ToLower(rand.Text())}
 	value := map[string]any{"$type": collection, "description": "Temporary record that tests compare-and-swap support. It can " +
@@ -61,9 +62,9 @@ func (c *Client) probeNull(ctx context.Context, key Key, value map[string]any) e
 	return errors.Join(err, c.remove(ctx, key))
 }
 
-// rejectsPut sends a put whose swap condition is false, and reports whether the PDS rejects it.
-// Some PDSes respond with an internal error, in which case rejectsPut reads the record to find the
-// outcome. If the put was applied, rejectsPut deletes the record.
+// rejectsPut sends a putRecord call whose swap condition is false, and reports whether the PDS
+// rejects the call. Some PDSes respond with an internal error. In that case, rejectsPut reads the
+// record to find the outcome. If the write was applied, rejectsPut deletes the record.
 func (c *Client) rejectsPut(ctx context.Context, key Key, value map[string]any, swap Swap) (bool, error) {
 	_, err := c.put(ctx, key, value, swap, "")
 	if errors.Is(err, ErrInvalidSwap) {

@@ -15,8 +15,8 @@ const (
 	// one record.
 	maxProofBytes = 16 << 20
 	// carAttempts is the maximum number of attempts to fetch a complete proof or export. The
-	// reference PDS does not read from a consistent snapshot, so a concurrent write can cause
-	// missing blocks.
+	// reference PDS does not read from a consistent snapshot, so a response can lack blocks during
+	// a concurrent write.
 	carAttempts = 4
 )
 
@@ -46,9 +46,9 @@ func (c *Client) ProveRecord(ctx context.Context, key Key) (*Record, Commit, err
 }
 
 // proveMissing handles a PDS that returns RecordNotFound instead of a proof of absence. The caller
-// needs a commit at which the record is absent, but the error names no commit. Reading the latest
-// commit after the error is not enough, because the record could have been created in between.
-// proveMissing therefore reads the latest commit, and then reads the record again.
+// needs a commit at which the record is absent, but the error names no commit. This method
+// therefore reads the latest commit. It then reads the record again, because the record may have
+// been created between the error and that commit.
 func (c *Client) proveMissing(ctx context.Context, key Key) (*Record, Commit, error) {
 	at, err := c.LatestCommit(ctx)
 	if err != nil {

@@ -7,12 +7,13 @@ type Record struct {
 	// CID is the string form of the record's content identifier (CIDv1, dag-cbor, sha-256). This
 	// package verifies every Record against its CID before returning it.
 	CID string
-	// Value is the record in the atproto data model, as indigo's package atdata represents it:
+	// Value is the record in the atproto data model. It uses the types of indigo's package atdata:
 	// string, bool, int64, nil, []any, map[string]any, CIDLink, Bytes and Blob. Unknown fields are
 	// preserved.
 	//
-	// Value is nil if the record exists and matches its CID but violates the data model, for
-	// example because it contains a float or an integer of more than 64 bits, or is not a map.
+	// Value is nil if the record exists and matches its CID, but violates the data model. For
+	// example, the record may not be a map, or it may contain a float or an integer of more than 64
+	// bits.
 	Value map[string]any
 }
 
@@ -46,8 +47,8 @@ type Swap struct {
 
 // PutResult is the result of PutRecord.
 type PutResult struct {
-	// CID identifies the stored record. It differs from the CID of the sent value if the PDS
-	// changed the record, for example by adding $type.
+	// CID identifies the stored record. The PDS can change a record before storing it, for example
+	// by adding $type. CID then differs from the CID of the value that was sent.
 	CID string
 	// Commit is nil if the PDS wrote nothing because the record already had this content. In that
 	// case, the PDS did NOT check the swap condition.
@@ -71,15 +72,15 @@ type Repo interface {
 	// GetRecord reads one record (com.atproto.repo.getRecord). It returns ErrRecordNotFound if the
 	// repository exists but the record does not.
 	GetRecord(ctx context.Context, key Key) (*Record, error)
-	// ProveRecord reads one record and the commit at which it was read
-	// (com.atproto.sync.getRecord). It verifies the proof of presence or absence up to the signed
-	// commit. A nil record means that the record is proven absent.
+	// ProveRecord returns one record and the commit at which the record was read
+	// (com.atproto.sync.getRecord). It verifies the PDS's proof against the signed commit. A nil
+	// record means that the record is proven absent.
 	ProveRecord(ctx context.Context, key Key) (*Record, Commit, error)
 	// LatestCommit returns the head of the repository (com.atproto.sync.getLatestCommit).
 	LatestCommit(ctx context.Context) (Commit, error)
-	// ListRecords returns one page of records in descending rkey order, and the cursor of the next
-	// page. The cursor is empty if there are no more pages. The pages are not a snapshot, but a
-	// record that does not change during the listing appears exactly once.
+	// ListRecords returns one page of records in descending rkey order. It also returns the cursor
+	// of the next page, which is empty if there are no more pages. The pages are not a snapshot.
+	// However, a record appears exactly once if it does not change during the listing.
 	ListRecords(ctx context.Context, collection, cursor string, limit int) ([]ListedRecord, string, error)
 	// Export returns every record of one or more collections at one commit. The result is complete
 	// and verified. Export downloads other collections only if they are small. It returns

@@ -101,7 +101,7 @@ func (r *rpc) call(ctx context.Context, c *call) error {
 }
 
 // encode returns the JSON body of a request, or nil if v is nil. It disables Go's HTML escaping of
-// <, > and &. That escaping could triple the size of a script in a record, and make the record
+// <, > and &. That escaping could triple the size of a script, so that the script's record would
 // exceed the PDS's size limit.
 func encode(v any) ([]byte, error) {
 	if v == nil {
@@ -116,16 +116,16 @@ func encode(v any) ([]byte, error) {
 	return bytes.TrimSuffix(buf.Bytes(), []byte("\n")), nil
 }
 
-// maxDPoPRetries limits the retries of a call that uses OAuth (DPoP) credentials. It is high enough
-// for one retry for each of these causes:
+// maxDPoPRetries limits the retries of a call that uses OAuth (DPoP) credentials. The limit allows
+// one retry for each of these causes:
 //
 //   - The PDS requires a new nonce.
-//   - The tokens that another replica stored have expired.
+//   - Another replica stored tokens, but they have expired.
 //   - A refresh races with another replica's refresh.
 const maxDPoPRetries = 4
 
-// authorized sends c. If the PDS refuses the credentials, it renews them and sends c again. A
-// refused call was not applied, so the retry is also safe for writes.
+// authorized sends the call c. If the PDS refuses the credentials, the method renews them and sends
+// c again. The PDS does not apply a refused call, so the retry is safe even for a write.
 func (r *rpc) authorized(ctx context.Context, c *call, body []byte) error {
 	for retries := 0; ; retries++ {
 		gen, err := r.once(ctx, c, body)

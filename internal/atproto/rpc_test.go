@@ -52,7 +52,7 @@ func status(code int) http.HandlerFunc {
 }
 
 // TestOutcomeOfFailedCalls checks the error and the number of attempts for each kind of failure.
-// The storage relies on these errors to decide whether a write can have been applied.
+// The storage layer uses these errors to decide whether a write may have been applied.
 func TestOutcomeOfFailedCalls(t *testing.T) {
 	for name, tc := range map[string]struct {
 		handler     http.HandlerFunc
@@ -120,8 +120,9 @@ func TestTimeouts(t *testing.T) {
 	}
 }
 
-// timeOut makes a call to a server that never responds. It doubles the timeout until the call
-// reaches the server, and returns the number of requests and the call's error.
+// timeOut makes a call to a server that never responds. If the call times out before it reaches the
+// server, timeOut retries with twice the timeout. It returns the number of requests that the server
+// received, and the call's error.
 func timeOut(t *testing.T, method string, do func(*Client) error) (sent int, err error) {
 	t.Helper()
 	for timeout := 50 * time.Millisecond; timeout < time.Minute; timeout *= 2 {
@@ -139,8 +140,8 @@ func timeOut(t *testing.T, method string, do func(*Client) error) (sent int, err
 	return 0, err
 }
 
-// TestUnansweredHandshakeOfTLSIsUnavailable checks that a write is known not to be applied if the
-// TLS handshake never completes.
+// TestUnansweredHandshakeOfTLSIsUnavailable sends a write to a server that never completes the TLS
+// handshake. The error must show that the write was not applied.
 func TestUnansweredHandshakeOfTLSIsUnavailable(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -39,10 +39,10 @@ type savedSession struct {
 	cipher func() (cipher.AEAD, error)
 }
 
-// SaveIn keeps the session in a store, so that it survives a restart of the process. This matters
-// because a PDS allows few logins per day. The session can be resumed only with the same password,
-// and only at the PDS that issued it. The name distinguishes several credentials of one account.
-// Call SaveIn before the first use.
+// SaveIn keeps the session in a store, so that the session survives a restart of the process. This
+// matters because a PDS allows few logins per day. The session can be resumed only with the same
+// password, and only at the PDS that issued it. The argument "name" distinguishes several
+// credentials of one account. Call SaveIn before the first use.
 func (a *PasswordAuth) SaveIn(store SessionStore, name string) {
 	id := sha256.Sum256([]byte(a.rpc.host + " " + a.did + " " + name))
 	a.saved = &savedSession{store: store, key: "password-" + hex.EncodeToString(id[:16]), cipher: sync.OnceValues(func() (cipher.AEAD, error) {

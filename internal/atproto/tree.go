@@ -33,9 +33,10 @@ const (
 	manyRecords, oursPerOther, bytesPerRecord = 1000, 4, 4 << 10
 )
 
-// tree downloads the part of a repository's Merkle search tree that contains some collections. The cost depends on
-// the size of these collections, and only logarithmically on the rest of the repository. Every block is verified up to
-// a signed commit, so the PDS can neither add nor omit a record.
+// tree downloads the part of a repository's Merkle search tree that contains the selected
+// collections. The cost depends on the size of those collections, and only logarithmically on the
+// rest of the repository. Every block is verified against a signed commit, so the PDS can neither
+// add nor omit a record.
 type tree struct {
 	client      *Client
 	collections []string
@@ -134,12 +135,12 @@ func (t *tree) missing() (*carproof.Selection, []cid.Cid, error) {
 	return selection, missing.Keys(), nil
 }
 
-// readHead reads the latest commit. It also reads the tree's nodes on the path from the root to the
-// start of the first selected collection.
+// readHead reads the latest commit. It also reads the nodes on one path through the tree. That path
+// leads from the root to the start of the first selected collection.
 //
-// Bluesky's collections sort before this project's collections, so they share only the nodes on
-// this path with the selected collections. After a Bluesky post or like, t therefore needs no other
-// new nodes.
+// Bluesky's collections sort before this project's collections. The two groups therefore share only
+// the nodes on that path. After a user posts or likes something on Bluesky, no other nodes have to
+// be read again.
 func (t *tree) readHead(ctx context.Context) error {
 	c, first := t.client, "com.example.none" // any proof contains the commit
 	if len(t.collections) > 0 {
@@ -152,8 +153,8 @@ func (t *tree) readHead(ctx context.Context) error {
 		return err
 	}
 	// This PDS does not prove that a record is absent, so it did not return the nodes on the path.
-	// Those nodes would be missing after every Bluesky post, which would trigger a download of all
-	// recent changes each time. Disable such downloads.
+	// Those nodes would be missing after every Bluesky post. Each post would then trigger a
+	// download of all recent changes, so disable such downloads.
 	t.skipChanges = true
 	latest, err := c.LatestCommit(ctx)
 	if err != nil {
@@ -171,7 +172,8 @@ func (t *tree) readHead(ctx context.Context) error {
 }
 
 // readChanges reads the latest commit and the blocks that were written after the given rev. If the
-// rev is empty, it reads all blocks. This is only an optimization, so a failed request is ignored.
+// rev is empty, it reads all blocks. The download is only an optimization, so a failed request is
+// ignored.
 func (t *tree) readChanges(ctx context.Context, since string, limit int64) error {
 	c := t.client
 	params := url.Values{"did": {c.cfg.DID}}
@@ -261,8 +263,8 @@ func (c *Client) getBlocks(ctx context.Context, ids []cid.Cid, limit int64) (b *
 	case err == nil, refused && refusal.Status == http.StatusBadRequest && errors.Is(err, ErrUnavailable):
 		return nil, errBlocksGone
 	case errors.Is(err, ErrUnavailable), errors.Is(err, errNotLocated), errors.Is(err, ErrUnauthorized):
-		// The PDS may be down, or may just not implement getBlocks. ErrIncomplete makes the caller
-		// use another method, which also fails if the PDS is down.
+		// The PDS may be down, or it may just not implement getBlocks. Return ErrIncomplete, so
+		// that the caller tries another method. If the PDS is down, that method fails too.
 		return nil, fmt.Errorf("%w: %s", ErrIncomplete, err.Error())
 	}
 	return nil, err

@@ -10,9 +10,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/carproof"
 )
 
-// VerifySignature checks that commit belongs to did and is signed with that account's key. If the
-// signature does not match, it resolves the key again in case the key was rotated. It returns
-// ErrBadData if the check fails. Any other error means that the key could not be resolved.
+// VerifySignature checks that the commit belongs to the given account and is signed with that
+// account's key. If the signature does not match, the key may have been rotated, so the key is
+// resolved again. The result is ErrBadData if the check fails. Any other error means that the key
+// could not be resolved.
 func VerifySignature(ctx context.Context, keys KeyResolver, did string, commit *repo.Commit) error {
 	if commit.DID != did {
 		return fmt.Errorf("%w: the commit belongs to %q, not to %s", ErrBadData, clip(commit.DID), did)
@@ -46,8 +47,9 @@ func (c *Client) verifiedCommit(ctx context.Context, b *carproof.Blocks) (*repo.
 	return commit, at, nil
 }
 
-// badData wraps a carproof error in a sentinel. A missing block becomes ErrIncomplete, because a
-// concurrent write can cause it and a retry can succeed. Other errors become ErrBadData.
+// badData wraps an error from package carproof in a sentinel error. A missing block becomes
+// ErrIncomplete, because the cause can be a concurrent write, and a retry can then succeed. Other
+// errors become ErrBadData.
 func badData(err error) error {
 	if errors.Is(err, carproof.ErrMissingBlock) {
 		return fmt.Errorf("%w: %w", ErrIncomplete, err)

@@ -11,9 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/recordcid"
 )
 
-// putRecordInput is the body of com.atproto.repo.putRecord. swapRecord has three forms: absent,
-// null or a CID. indigo has two types for this body, but neither can express all three forms. One
-// type omits a null, and the other type never omits the field.
+// putRecordInput is the body of com.atproto.repo.putRecord. The field swapRecord can be absent,
+// null or a CID. The indigo library has two types for this body, but neither can express all three
+// forms. One type never sends a null, and the other type never omits the field.
 type putRecordInput struct {
 	Repo       string          `json:"repo"`
 	Collection string          `json:"collection"`
@@ -125,8 +125,8 @@ func (c *Client) put(ctx context.Context, key Key, value map[string]any, swap Sw
 	return PutResult{CID: out.CID, Commit: commit}, nil
 }
 
-// confirmPut handles a put whose response contained no commit. It reads the record's proof and
-// returns the proof's commit, which includes the put.
+// confirmPut handles a putRecord response that contains no commit. It reads the record's proof and
+// returns the commit from that proof. That commit includes the write.
 func (c *Client) confirmPut(ctx context.Context, key Key, id string) (PutResult, error) {
 	rec, at, err := c.ProveRecord(ctx, key)
 	if err != nil {
@@ -174,10 +174,10 @@ func (c *Client) DeleteRecord(ctx context.Context, key Key, swap Swap) (*Commit,
 	return commit, nil
 }
 
-// detectSwapFailure handles a PDS that reports a failed swap as an internal error. Its last two
-// arguments are the CID that the write expected and the CID that the write would have stored. It
-// reads the record. If the record has neither CID, the swap must have failed, and detectSwapFailure
-// returns ErrInvalidSwap. For other PDSes and other errors, it returns err.
+// detectSwapFailure handles a PDS that reports a failed swap as an internal error. It reads the
+// record and compares the record's CID with the last two arguments. The argument "was" is the CID
+// that the write expected, and "written" is the CID of the new value. If neither matches, the swap
+// must have failed, and the result is ErrInvalidSwap. In all other cases, the result is err.
 func (c *Client) detectSwapFailure(ctx context.Context, key Key, err error, was, written string) error {
 	if !errors.Is(err, ErrUnknownOutcome) || !c.swapFailureIs5xx.Load() {
 		return err
@@ -209,7 +209,7 @@ func (c *Client) checkWriteCommit(m *commitMeta) (*Commit, error) {
 }
 
 // writeError adds context to the error of a write. If the error is errNotLocated, nothing was
-// written, and writeError looks up the actual cause and returns that instead.
+// written. In that case, writeError looks up the actual cause and returns it instead.
 func (c *Client) writeError(ctx context.Context, what string, key Key, err error) error {
 	if errors.Is(err, errNotLocated) {
 		if why := c.checkRepoStatus(ctx); why != nil {

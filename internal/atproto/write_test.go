@@ -83,8 +83,8 @@ func TestBodyIsNotEscapedForHTML(t *testing.T) {
 	}
 }
 
-// TestBadWritesAreNotSent checks that the client rejects records and keys that a PDS would reject
-// or modify, without sending a request.
+// TestBadWritesAreNotSent uses records and keys that a PDS would reject or modify. The client must
+// reject them without sending a request.
 func TestBadWritesAreNotSent(t *testing.T) {
 	f := newFakePDS(t)
 	c := f.client(t, nil)

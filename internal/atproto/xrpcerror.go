@@ -21,8 +21,8 @@ type XRPCError struct {
 	Name, Message string
 
 	kind error
-	// dpop is true if the request had a DPoP proof. needsNonce is true if the PDS refused the
-	// request only because of the proof's nonce.
+	// dpop is true if the request had a DPoP proof. The field needsNonce is true if the PDS refused
+	// the request only because of the proof's nonce.
 	dpop, needsNonce bool
 }
 
@@ -41,13 +41,14 @@ func (e *XRPCError) Error() string {
 // Unwrap returns the sentinel error or the RateLimitError.
 func (e *XRPCError) Unwrap() error { return e.kind }
 
-// errNotLocated represents the reference PDS's responses "Could not locate record" and "Could not
-// find repo", which mean that the repository is either inactive or missing. Client.checkRepoStatus
-// determines which, so callers of this package get a specific error.
+// errNotLocated represents two responses of the reference PDS: "Could not locate record" and "Could
+// not find repo". They mean that the repository is either inactive or missing.
+// Client.checkRepoStatus distinguishes the two cases, so that callers of this package get a
+// specific error.
 var errNotLocated = errors.New("not located")
 
-// namedErrors maps the error names of the lexicons and the reference PDS to sentinel errors. The
-// name takes precedence over a 4xx status code.
+// namedErrors maps XRPC error names to sentinel errors. The names come from the lexicons and from
+// the reference PDS. An error's name takes precedence over a 4xx status code.
 var namedErrors = map[string]error{
 	"InvalidSwap":             ErrInvalidSwap,
 	"RecordNotFound":          ErrRecordNotFound,

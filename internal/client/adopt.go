@@ -31,7 +31,7 @@ type AdoptOptions struct {
 }
 
 // Adopt binds an orphan to a contract, and sets the contract's state to Requested. The argument
-// named contracts is the client for the cluster that serves ComputeContracts.
+// "contracts" is the client for the cluster that serves ComputeContracts.
 func (c *Client) Adopt(ctx context.Context, contracts *Client, t Target, contract string, o AdoptOptions) error {
 	d, err := c.Deployment(ctx, t)
 	if err != nil {
@@ -88,9 +88,9 @@ func awardOf(d *Deployment, contract string, guests []UnmanagedGuest) (string, e
 	return matches[0], nil
 }
 
-// requestedFor reports whether a guest was requested for a contract. An award from an older version
-// of this project does not name its contract. In that case, the guest matches if the deployment's
-// status lists the guest's receipt for the contract.
+// requestedFor reports whether a guest was requested for a contract. Awards from older versions of
+// this project do not name their contract. For such an award, the guest matches if the contract's
+// status refers to the guest's receipt.
 func requestedFor(d *Deployment, contract string, g UnmanagedGuest) bool {
 	if d.requestedPrivately(g.Award, contract) {
 		return true

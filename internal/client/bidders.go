@@ -71,8 +71,9 @@ func (c *Client) offerAccounts(ctx context.Context) ([]string, error) {
 	return out, nil
 }
 
-// DiscoverBidders queries an atproto relay for accounts that publish an offering, and returns at
-// most limit DIDs. The boolean is true if the relay has more such accounts.
+// DiscoverBidders finds the accounts that publish an offering, by querying an atproto relay. The
+// argument "limit" is the maximum number of DIDs to return. The boolean is true if the relay has
+// more such accounts.
 func DiscoverBidders(ctx context.Context, directory string, limit int) (dids []string, more bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, offerTimeout)
 	defer cancel()

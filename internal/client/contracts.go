@@ -57,7 +57,7 @@ type ChangeResult struct {
 var conflicts = wait.Backoff{Steps: 9, Duration: 10 * time.Millisecond, Factor: 2, Jitter: 0.2}
 
 // ChangeContracts edits contracts of a deployment. If another client changes the deployment at the
-// same time, it reads the deployment again and retries.
+// same time, ChangeContracts reads the deployment again and retries.
 func (c *Client) ChangeContracts(ctx context.Context, t Target, change *ContractChange) (*ChangeResult, error) {
 	var d *Deployment
 	var changed []string
@@ -115,9 +115,9 @@ func (change *ContractChange) toChange(d *Deployment, contracts []string) ([]str
 	return changed, nil
 }
 
-// send patches the changed contracts, and fails with a conflict if the deployment has changed since
-// it was read. The patch merges contracts by name, so it preserves fields that this client does not
-// know. It also preserves the order of the contracts, because that order is part of the published
+// send patches the changed contracts. It fails with a conflict if the deployment has changed since
+// it was read. The patch merges contracts by name, so it preserves fields that are unknown to this
+// client. It also preserves the order of the contracts, because that order is part of the published
 // record.
 func (change *ContractChange) send(ctx context.Context, c *Client, d *Deployment, changed []string) error {
 	var order, states []map[string]string

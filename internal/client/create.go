@@ -42,8 +42,8 @@ func (o *GuestOptions) contract() v1alpha1.Contract {
 }
 
 // TemporaryDeployment returns a private EphemeralInfra that has one guest and ends after ttl. The
-// object has a fixed name instead of a name that the server generates. The caller can therefore
-// delete the object even if the response to the create request is lost.
+// client chooses the object's name, instead of letting the server generate one. The caller can
+// therefore delete the object even if the response to the create request is lost.
 func TemporaryDeployment(guest *GuestOptions, ttl time.Duration) *v1alpha1.EphemeralInfra {
 	return &v1alpha1.EphemeralInfra{
 		ObjectMeta: metav1.ObjectMeta{Name: "run-" + rand.String(8)},

@@ -104,8 +104,8 @@ func (d *Deployment) AwaitsGuest(contract string) bool {
 	return superseded || phase == "" || phase == v1alpha1.ContractPhaseStaged || phase == v1alpha1.ContractPhaseRequesting
 }
 
-// EndedError returns an error with a remedy if a contract has failed or been released, so that waiting
-// for its guest is pointless. Otherwise it returns nil.
+// EndedError returns an error if a contract has failed or been released. Waiting for the contract's
+// guest is then pointless. The error message suggests a remedy.
 func (d *Deployment) EndedError(contract string) error {
 	phase := d.PhaseOf(contract)
 	if phase != v1alpha1.ContractPhaseFailed && phase != v1alpha1.ContractPhaseReleased {
@@ -139,9 +139,9 @@ func (d *Deployment) managedElsewhere() error {
 	return nil
 }
 
-// requestedPrivately reports whether an award was published for a contract of this deployment while
-// the deployment was private. Such an award identifies the deployment by its UID. If the deployment
-// was restored from a backup, the UID that it had before the restore also matches.
+// requestedPrivately reports whether an award belongs to the given contract and dates from a time
+// when this deployment was private. Such an award identifies the deployment by its UID. If the
+// deployment was restored from a backup, its UID from before the restore also matches.
 func (d *Deployment) requestedPrivately(award recovery.Award, contract string) bool {
 	return award.For("", recovery.PrivateContract(d.Meta.UID, contract)) ||
 		award.For("", recovery.PrivateContract(restored.In(d.Meta.Annotations, d.Meta.Name), contract))

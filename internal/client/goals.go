@@ -83,8 +83,8 @@ func (g Goal) check(d *Deployment) error {
 	return NoSuchContract(d, fmt.Sprintf("%q", g.contract))
 }
 
-// unreachable returns an error if the goal can only be reached by editing the deployment. That is
-// the case if the goal's phase is Deployed, but a requested contract has already failed or been
+// unreachable returns an error if the goal cannot be reached unless the user edits the deployment.
+// That happens if the goal's phase is Deployed, but a requested contract has already failed or been
 // released.
 func (g Goal) unreachable(d *Deployment) error {
 	if g.phase != string(v1alpha1.ContractPhaseDeployed) || d.Status.ObservedGeneration < d.Meta.Generation {

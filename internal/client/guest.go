@@ -21,15 +21,16 @@ type GuestRef interface {
 	ComputeContractName() (string, error)
 	// endedError returns an error if the contract has ended.
 	endedError() error
-	// waitAdvice and replaceAdvice return instructions for error messages: how to wait for the
-	// guest, and how to get another guest.
+	// waitAdvice and replaceAdvice return instructions for use in error messages. The first
+	// explains how to wait for the guest, and the second explains how to get another guest.
 	waitAdvice() string
 	replaceAdvice() string
 }
 
-// Guest returns a reference to the guest of t, which is a ComputeContract or a deployment. For a
-// deployment, the last argument selects the contract, and can be omitted if there is only one. The
-// argument named contracts is the client for the cluster that serves ComputeContracts.
+// Guest returns a reference to the target's guest. The target is a ComputeContract or a deployment.
+// For a deployment, the last argument selects the contract. It can be omitted if the deployment has
+// only one contract. The argument "contracts" is the client for the cluster that serves
+// ComputeContracts.
 func (c *Client) Guest(ctx context.Context, contracts *Client, t Target, contract ...string) (GuestRef, error) {
 	if t.Kind == ComputeContracts {
 		if len(contract) > 0 {

@@ -17,15 +17,15 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// HostedDisk is a disk that this host keeps after its guest has ended, together with the
-// ComputeOffer whose status lists the disk.
+// HostedDisk is a disk that this host keeps after the disk's guest has ended. The struct also
+// contains the ComputeOffer whose status lists the disk.
 type HostedDisk struct {
 	*v1alpha1.KeptDisk
 	offer *v1alpha1.ComputeOffer
 }
 
-// HostedDisks returns the kept disks in the status of the workspace's ComputeOffers. All offers
-// with the same provider list the same disks, so HostedDisks removes the duplicates.
+// HostedDisks returns the kept disks that the workspace's ComputeOffers list in their status.
+// Offers with the same provider list the same disks, but each disk is returned only once.
 func (c *Client) HostedDisks(ctx context.Context) ([]HostedDisk, error) {
 	offers, err := c.hosting.ComputeOffers().List(ctx, metav1.ListOptions{})
 	if err != nil {
@@ -48,8 +48,8 @@ func isDisk(name string) func(HostedDisk) bool {
 	return func(d HostedDisk) bool { return d.Name == name }
 }
 
-// DeleteKeptDisk annotates an offer so that the hosting controller deletes a disk, and waits until
-// the disk is no longer listed.
+// DeleteKeptDisk makes the hosting controller delete a disk, by annotating an offer. It then waits
+// until the disk is no longer listed.
 func (c *Client) DeleteKeptDisk(ctx context.Context, name string, timeout time.Duration) error {
 	err := retry.RetryOnConflict(retry.DefaultRetry, func() error {
 		disks, err := c.HostedDisks(ctx)

@@ -23,9 +23,8 @@ const testDomain = ".test"
 // handleTimeout is how long a command waits for handles before it falls back to showing DIDs.
 const handleTimeout = 3 * time.Second
 
-// Identities resolves accounts at the cluster's own private PDSes first, and then through
-// the public directory and DNS. The public services do not contain the accounts of the embedded
-// PDS.
+// Identities resolves accounts. It first queries the cluster's own private PDSes, and then the
+// public directory and DNS. The public services do not list the accounts of the embedded PDS.
 type Identities struct {
 	*atproto.DIDResolver
 	connect func() (*Client, error)
@@ -119,8 +118,8 @@ func (c *Identities) ResolveHandle(ctx context.Context, handle string) (*identit
 	return c.DIDResolver.ResolveHandle(ctx, handle)
 }
 
-// OnlyPrivate reports whether a cluster has at least one PDS, and all of its PDSes are at private
-// addresses. The argument maps DIDs to PDS URLs.
+// OnlyPrivate reports whether all of a cluster's PDSes are at private addresses. It returns false
+// if the cluster has no PDS. The argument maps DIDs to PDS URLs.
 func OnlyPrivate(places map[string]string) bool {
 	private := false
 	for _, pds := range places {

@@ -36,8 +36,9 @@ func (c *Client) KeptDisks(ctx context.Context, award string) ([]KeptDisk, error
 	return all, nil
 }
 
-// recordTarget returns the deployment that the disk was rented for, based on the record URI in the
-// disk's award. ok is false for a private deployment, which has no record.
+// recordTarget returns the deployment that the disk was rented for. It derives the deployment from
+// the record URI in the disk's award. The boolean is false for a private deployment, which has no
+// record.
 func (k *KeptDisk) recordTarget() (t Target, ok bool) {
 	if k.Subject == nil || k.Subject.Record == "" {
 		return Target{}, false
@@ -49,13 +50,13 @@ func (k *KeptDisk) recordTarget() (t Target, ok bool) {
 	return Target{Infras, key.RKey}, true
 }
 
-// contractIn returns the name of the contract that last used the disk, if that contract belongs to
-// the deployment t. Otherwise it returns an empty string. d is the deployment's object, or nil if
-// the object no longer exists.
+// contractIn returns the name of the contract that last used the disk. It returns an empty string
+// if that contract does not belong to the deployment t. The argument d is the deployment's object,
+// or nil if the object no longer exists.
 //
 // The award of a private deployment contains only a digest of the contract's name. To recover the
-// name, contractIn looks for a matching digest among the names of d's contracts and the candidate
-// argument.
+// name, contractIn compares that digest with the digests of known names. It tries the name of each
+// contract in d, and then the last argument.
 func (k *KeptDisk) contractIn(t Target, d *Deployment, candidate string) string {
 	named, public := k.recordTarget()
 	switch {
@@ -72,9 +73,9 @@ func (k *KeptDisk) contractIn(t Target, d *Deployment, candidate string) string 
 	return ""
 }
 
-// LastUse returns the deployment and the contract that last used the disk, in the form of
-// command-line arguments. The boolean is false if the disk belonged to a private deployment that is
-// not among the given deployments.
+// LastUse returns the deployment and the contract that last used the disk. Both are formatted as
+// command-line arguments. The boolean is false if the disk's deployment was private and is not in
+// the given list.
 func (k *KeptDisk) LastUse(deployments []*Deployment) (name, contract string, known bool) {
 	for _, d := range deployments {
 		if d != nil && k.contractIn(d.Target, d, "") != "" {

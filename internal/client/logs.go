@@ -14,8 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// storedLogTimeout is how long to wait for a ComputeContract's status to show that the user data
-// has finished running. The wait starts when the guest disconnects.
+// storedLogTimeout limits a wait that starts when the guest disconnects. The client waits until the
+// ComputeContract's status shows that the user data has finished running.
 const storedLogTimeout = 5 * time.Second
 
 // LogInGuest reports whether the log of the user data is available only in the guest. The requester
@@ -25,8 +25,8 @@ func LogInGuest(cc *v1alpha1.ComputeContract) bool {
 	return cc.Status.Phase == v1alpha1.ComputeHeld && (c == nil || c.Reason == v1alpha1.ReasonUserDataRuns)
 }
 
-// NeverHeldError returns the error for a contract that has no log to follow, because this
-// installation never had a guest for it.
+// NeverHeldError returns an error that explains why a contract has no log to follow: this
+// installation never had a guest for the contract.
 func NeverHeldError(g GuestRef) error {
 	var elsewhere error
 	if declared, ok := g.(DeclaredGuest); ok {

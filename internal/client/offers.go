@@ -17,8 +17,9 @@ import (
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
-// These constants limit the concurrency and the duration of reading offerings. Anyone can publish
-// an offering, so there can be many accounts to read, and their PDSes are untrusted.
+// These constants limit how many offerings are read at once, and how long the reading can take.
+// Anyone can publish an offering, so there can be many accounts to read. The PDSes of those
+// accounts are untrusted.
 const (
 	concurrentOffers = 8
 	offerTimeout     = 20 * time.Second
@@ -42,8 +43,8 @@ type Offer struct {
 }
 
 // ReadOffers reads the offerings of several accounts in parallel. It returns an offer and an error
-// for each DID. Both are nil if the account has no offering. The map contains the PDS URLs that are
-// already known, by DID. The other accounts are resolved with ids.
+// for each DID. Both are nil if the account has no offering. The argument "known" maps DIDs to PDS
+// URLs. If an account is not in that map, the resolver finds its PDS.
 func ReadOffers(ctx context.Context, ids *Identities, dids []string, known map[string]string) ([]*Offer, []error) {
 	offers, errs := make([]*Offer, len(dids)), make([]error, len(dids))
 	var readers errgroup.Group

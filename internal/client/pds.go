@@ -13,8 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 )
 
-// PDSError wraps an error from a PDS. It deliberately has no Unwrap method, so that a network error
-// at the PDS is not reported as a failure to reach the API server.
+// PDSError wraps an error from a PDS. It deliberately has no Unwrap method. Otherwise a failure to
+// reach the PDS could be reported as a failure to reach the API server.
 type PDSError struct{ Err error }
 
 // Error implements error.

@@ -26,7 +26,7 @@ func Stop(_ *Deployment, c *v1alpha1.Contract) map[string]string {
 }
 
 // Start is the ContractEdit that starts a stopped guest. If the guest has powered itself off, the
-// contract's powerState is still Running, so Start requests a restart instead.
+// contract's powerState is still Running. In that case, Start requests a restart instead.
 func Start(d *Deployment, c *v1alpha1.Contract) map[string]string {
 	poweredOff := slices.ContainsFunc(d.Status.Guests, func(g v1alpha1.ContractGuest) bool {
 		return g.Contract == c.Name && g.StopReason == v1alpha1.ReasonPoweredOff
@@ -49,8 +49,9 @@ func Restart(_ *Deployment, c *v1alpha1.Contract) map[string]string {
 	return fields
 }
 
-// AwaitPower waits until a ComputeContract reports that a power request is applied. If the host
-// adds a message, for example that it had to cut the power, AwaitPower passes the message to warn.
+// AwaitPower waits until a ComputeContract reports that a power request is applied. The host may
+// add a message, for example to report that it had to cut the power. AwaitPower then calls warn
+// with that message.
 func (c *Client) AwaitPower(ctx context.Context, name string, want v1alpha1.AwardPower, warn func(string)) error {
 	waiting := "no controller has responded; check that infra-controller is running"
 	err := wait.PollUntilContextCancel(ctx, 100*time.Millisecond, true, func(ctx context.Context) (bool, error) {

@@ -54,8 +54,8 @@ func progressOf(d *Deployment) (Progress, error) {
 }
 
 // AwaitReady waits until the guest of a temporary deployment is ready, and returns the deployment.
-// It passes the progress to the given function each time the deployment changes. It fails if the
-// guest cannot become usable.
+// Each time the deployment changes, AwaitReady calls the given function with the progress. It
+// returns an error if the guest cannot become usable.
 func (c *Client) AwaitReady(ctx context.Context, t Target, report func(Progress)) (*Deployment, error) {
 	var current *Deployment
 	err := c.awaitOne(ctx, t, "", Goal{custom: func(d *Deployment) (bool, error) {

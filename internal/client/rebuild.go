@@ -29,7 +29,7 @@ type LedgerRef struct {
 }
 
 // RequestRebuild sets the rebuild annotation on a ManagedDeployment. If the ManagedDeployment does
-// not exist, it creates a placeholder object to rebuild.
+// not exist, RequestRebuild creates a placeholder for the hosting controller to rebuild.
 func (c *Client) RequestRebuild(ctx context.Context, name string, o *LedgerRef) error {
 	api := c.hosting.ManagedDeployments()
 	d, err := api.Get(ctx, name, metav1.GetOptions{})
@@ -57,10 +57,10 @@ func (c *Client) RequestRebuild(ctx context.Context, name string, o *LedgerRef) 
 	return err
 }
 
-// RequestOfferRebuild looks for an offer's receipts that are in the state "held" but have no
-// ManagedDeployment. It creates a placeholder ManagedDeployment for each of them. If one creation
-// fails, it continues with the other receipts. It returns the names of the ManagedDeployments to
-// wait for, together with any errors.
+// RequestOfferRebuild examines the receipts of an offer. If a receipt is in the state "held" but
+// has no ManagedDeployment, the method creates a placeholder ManagedDeployment. After a failure, it
+// continues with the other receipts. It returns the names of the ManagedDeployments to wait for,
+// together with any errors.
 func (c *Client) RequestOfferRebuild(ctx context.Context, name string) (names []string, refused error) {
 	offer, err := c.hosting.ComputeOffers().Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
@@ -100,10 +100,12 @@ func (c *Client) RequestOfferRebuild(ctx context.Context, name string) (names []
 	}
 }
 
-// AwaitRebuild waits until the hosting controller has removed the rebuild annotation, or the
-// ManagedDeployment has been deleted. AwaitRebuild never deletes a placeholder itself. The
-// provider's ledger could become available at the same moment, and deleting the ManagedDeployment
-// would then destroy its guests.
+// AwaitRebuild waits until the hosting controller has removed the rebuild annotation, or until the
+// ManagedDeployment has been deleted.
+//
+// AwaitRebuild never deletes a placeholder, even if the rebuild fails. The provider's ledger could
+// become available just as the placeholder is deleted. The deletion would then destroy the guests
+// in the ledger.
 func (c *Client) AwaitRebuild(ctx context.Context, name string, deadline time.Time) (deleted bool, err error) {
 	err = wait.PollUntilContextCancel(ctx, rebuildPollInterval, true, func(ctx context.Context) (bool, error) {
 		d, err := c.hosting.ManagedDeployments().Get(ctx, name, metav1.GetOptions{})

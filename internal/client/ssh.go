@@ -19,9 +19,9 @@ import (
 // userName matches a valid name for a guest's default user.
 var userName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]*$`)
 
-// SSHAccess contains the address, the pinned host keys and the certificate for a login to a guest.
-// Its values come from the bidder's receipt, so NewSSHAccess checks that none of them has a special
-// meaning in OpenSSH's files.
+// SSHAccess contains what a login to a guest requires: the address, the pinned host keys and the
+// certificate. The values come from the bidder's receipt. NewSSHAccess therefore checks that no
+// value has a special meaning in OpenSSH's files.
 type SSHAccess struct {
 	User, Address string
 	Port          int32
@@ -58,9 +58,9 @@ func (c *Client) SSHAccess(ctx context.Context, g GuestRef, key ssh.PublicKey) (
 	return a, nil
 }
 
-// NewSSHAccess validates the response to a certificate request, which must contain an endpoint. The
-// built-in requester already validates receipts, but a different controller may have written the
-// ComputeContract's status.
+// NewSSHAccess validates the response to a certificate request. The response must contain an
+// endpoint. The built-in requester already validates receipts, but a different controller may have
+// written the ComputeContract's status.
 func NewSSHAccess(s *v1alpha1.SSHCertificateRequestStatus) (*SSHAccess, error) {
 	a := &SSHAccess{User: s.User, Address: s.Endpoint.Address, Port: s.Endpoint.Port, Certificate: s.Certificate + "\n"}
 	ip, err := netip.ParseAddr(a.Address)

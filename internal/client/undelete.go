@@ -114,8 +114,8 @@ func (u *undeletion) holder(ctx context.Context, d *Deployment, disk *KeptDisk) 
 }
 
 // finish sets the contract's state to Requested, and waits for the guest of the named
-// ComputeContract. That ComputeContract must already exist, because requesting the contract without
-// it would rent a new guest.
+// ComputeContract. That ComputeContract must already exist. Otherwise the state change would rent a
+// new guest.
 func (u *undeletion) finish(ctx context.Context, name string) error {
 	if err := u.setContract(ctx, v1alpha1.Contract{Name: u.Contract, State: v1alpha1.ContractRequested}); err != nil {
 		return fmt.Errorf("the guest is being undeleted, but you must still run `kubectl infra request %s %s`: %w", u.Target.Arg(), u.Contract, err)

@@ -43,7 +43,7 @@ func (u *undeletion) settled(ctx context.Context) (d *Deployment, err error) {
 }
 
 // settleOwner is like settled(), but waits for the deployment that owns the selected award. That
-// deployment can differ from the target of the undelete.
+// deployment can differ from the one that receives the undeleted guest.
 func (u *undeletion) settleOwner(ctx context.Context) error {
 	if u.Award == "" {
 		return nil

@@ -132,8 +132,8 @@ func (c *Client) AwaitContract(ctx context.Context, name string, done func(*v1al
 	return cc, err
 }
 
-// RequestEnded reports whether a ComputeContract is no longer waiting for a guest, either because
-// it has received one or because it can no longer get one.
+// RequestEnded reports whether a ComputeContract has stopped waiting for a guest. It has then
+// either received a guest or can no longer get one.
 func RequestEnded(cc *v1alpha1.ComputeContract) bool {
 	return cc.Status.HeldAt != nil || cc.Status.Phase.Finished() || cc.Spec.Release
 }

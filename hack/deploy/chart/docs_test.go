@@ -60,8 +60,8 @@ func TestHelmInAnotherNamespace(t *testing.T) {
 	}
 }
 
-// The Helm values in artifacts/kcp must configure both the server and the controller. Every file
-// that a flag of either program refers to must be mounted.
+// The Helm values in artifacts/kcp must configure both the server and the controller. If a flag of
+// either program refers to a file, that file must be mounted.
 func TestValuesForKCP(t *testing.T) {
 	text, err := os.ReadFile("../../../artifacts/kcp/host/values.yaml")
 	if err != nil {

@@ -124,8 +124,9 @@ func TestPodsAreUnprivileged(t *testing.T) {
 	}
 }
 
-// References between objects resolve: selectors match pods, ports exist on containers, mounts have
-// volumes, variables are set, and every path in a flag is inside a mount.
+// Every reference between objects must be valid. Selectors must match pods, ports must exist on
+// containers, mounts must have volumes, and variables must be set. Every path in a flag must be
+// inside a mount.
 func TestReferencesResolve(t *testing.T) {
 	variable := regexp.MustCompile(`\$\(([A-Z_]+)\)`)
 	for name, p := range pods(t) {

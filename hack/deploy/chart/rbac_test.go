@@ -89,8 +89,8 @@ func TestLeastPrivilege(t *testing.T) {
 	}
 }
 
-// The server and etcd manage their own certificates. Their RBAC rules with resource names must
-// cover exactly the Secrets and APIServices below.
+// The server and etcd manage their own certificates. Some of their RBAC rules list resource names.
+// Those rules must cover exactly the Secrets and APIServices below.
 func TestCertificatePermissions(t *testing.T) {
 	var got []string
 	for _, account := range []string{server, etcd} {
@@ -137,8 +137,8 @@ func exactly(t *testing.T, account string, want []string) {
 	}
 }
 
-// The server has only the permissions that every aggregated API server needs, plus those to read
-// credentials and manage its certificate.
+// The server may read credentials and manage its certificate. Apart from that, it has only the
+// permissions that every aggregated API server needs.
 func TestServerPermissions(t *testing.T) {
 	exactly(t, server, []string{
 		"/ apiservices.apiregistration.k8s.io get,patch v1alpha1.hosting.socialweb.computer,v1alpha1.socialweb.computer",
@@ -159,8 +159,8 @@ func TestServerPermissions(t *testing.T) {
 	})
 }
 
-// The controller has exactly these permissions. It cannot read Secrets, write AtprotoRepos or
-// collections, or delete Infras, and it can update only its own Lease.
+// The controller has exactly these permissions. It cannot read Secrets, cannot write AtprotoRepos
+// or collections, and cannot delete Infras. It can update only its own Lease.
 func TestControllerPermissions(t *testing.T) {
 	exactly(t, controller, []string{
 		"/ atprotorepos.socialweb.computer get,list,watch",
@@ -187,7 +187,7 @@ func TestControllerPermissions(t *testing.T) {
 var reading = []string{"get", "list", "watch"}
 
 // By default, the requester and bidder roles have no role binding. Neither role allows access to
-// Secrets, or writes to AtprotoRepos, Infras or ComputeContracts.
+// Secrets. Neither role can write AtprotoRepos, Infras or ComputeContracts.
 func TestMarketRoles(t *testing.T) {
 	roles := []string{"infra-requester", "infra-bidder"}
 	for name, b := range find[*rbacv1.ClusterRoleBinding](t) {

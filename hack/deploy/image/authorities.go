@@ -10,9 +10,11 @@ import (
 	"golang.org/x/crypto/x509roots/fallback/bundle"
 )
 
-// authorities returns the CA certificates that browsers trust (Mozilla's list, at the version that
-// go.mod pins) in PEM format, each preceded by its name. It omits CAs that are trusted only for
-// certificates issued before a certain date, because a PEM file cannot express that constraint.
+// authorities returns Mozilla's list of trusted CA certificates in PEM format, at the version that
+// go.mod pins. Each certificate is preceded by its name.
+//
+// Some CAs are trusted only for certificates that were issued before a certain date. A PEM file
+// cannot express that constraint, so those CAs are omitted.
 func authorities() ([]byte, error) {
 	var entries [][]byte
 	for root := range bundle.Roots() {

@@ -11,8 +11,9 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 )
 
-// Push copies the image of a layout to a registry, using the credentials that are configured for
-// docker or podman. It returns the pushed image's reference by digest.
+// Push copies the image from an OCI layout to a registry. It uses the credentials that are
+// configured for docker or podman. It returns a reference that identifies the pushed image by its
+// digest.
 func Push(ctx context.Context, dir, to string) (string, error) {
 	ref, err := name.ParseReference(to)
 	if err != nil {

@@ -32,13 +32,12 @@ type Options struct {
 }
 
 // Budget limits the requests from this process to one PDS host. All clients and event sources of
-// the host share the Budget, so that many workspaces on a hosted PDS do not exhaust the limit for
-// the server's IP address. After a 429, all requests fail immediately, without being sent, until
-// the PDS's limit resets.
+// the host share the Budget. Otherwise many workspaces could together exceed the PDS's limit for
+// this server's IP address. After a 429 response, no request is sent until the PDS's limit resets.
+// During that pause, requests fail immediately.
 //
 // Waiting requests are served round-robin by tenant. A tenant with a long queue delays other
-// tenants by at most one round. If requests must be rejected, they are therefore the requests of
-// that busy tenant.
+// tenants by at most one round. An overload therefore rejects the requests of the busy tenant.
 type Budget struct {
 	host    string
 	clock   clock.WithTicker
@@ -51,16 +50,15 @@ type Budget struct {
 
 	mu sync.Mutex // guards the fields below
 	// queue contains the waiting requests. While the queue is not empty, b.turn holds the rate
-	// limiter's reservation for the next request, and b.turnAt is the time at which that request
-	// can be sent.
+	// limiter's reservation for the next request. That request can be sent at b.turnAt.
 	queue  fairQueue
 	turn   *rate.Reservation
 	turnAt time.Time
 	// paused is the time until which requests to the host are paused after a 429.
 	paused time.Time
-	// accounts maps the DIDs of accounts that wrote recently to their *WritePoints. If an account
-	// is evicted from this cache, its next write is allowed, and the response to that write adds
-	// the account to the cache again.
+	// accounts maps the DID of each account that wrote recently to its *WritePoints. If an account
+	// is evicted from this cache, its next write is allowed. The response to that write adds the
+	// account again.
 	accounts *lru.Cache
 }
 
@@ -69,9 +67,9 @@ const maxAccounts = 16384
 
 // WritePoints is the state of an account's write limit, as last reported by the PDS.
 type WritePoints struct {
-	// Limit and Left are the total and remaining points of the most restrictive window. The
-	// reference PDS charges 3 points for a create, 2 for a put and 1 for a delete, even if the swap
-	// fails.
+	// Limit and Left are the total and remaining points of the most restrictive time window. The
+	// reference PDS charges 3 points to create a record, 2 to update it and 1 to delete it. It
+	// charges the points even if the write's swap condition fails.
 	Limit, Left int
 	// Reset is the time at which the window ends.
 	Reset time.Time
@@ -127,8 +125,8 @@ func (b *Budget) WritePoints(did string) (WritePoints, bool) {
 	return *p, true
 }
 
-// WritesUnlimited reports whether the account seems to have no write limit. That is the case if the
-// PDS has answered a write of the account and has never reported a limit.
+// WritesUnlimited reports whether the account seems to have no write limit. It returns true if the
+// PDS has responded to at least one of the account's writes and has never reported a limit.
 func (b *Budget) WritesUnlimited(did string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

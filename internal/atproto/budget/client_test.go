@@ -17,9 +17,9 @@ import (
 
 const testDID = "did:plc:test"
 
-// TestEachCallIsQueuedInItsTenantsFlow checks in which flow of the fair queue each kind of call
-// waits. Even calls that the client makes automatically, such as logins, must wait in the tenant's
-// flow. Housekeeping calls must wait in a separate flow.
+// TestEachCallIsQueuedInItsTenantsFlow checks that each kind of call joins the correct flow of the
+// fair queue. Even the client's automatic calls, such as logins, must join the tenant's flow.
+// Housekeeping calls must join a separate flow.
 func TestEachCallIsQueuedInItsTenantsFlow(t *testing.T) {
 	t.Parallel()
 	b, clk := budget.Emptied(budget.Options{Rate: 0.001, MaxWait: 24 * time.Hour})

@@ -6,13 +6,14 @@ import (
 )
 
 // fairQueue orders the requests that wait for one host. It implements start-time fair queueing
-// (Goyal, Vin, Chen 1996) over flows, which are tenants or accounts. A turn is the permission to
-// send one request.
+// (Goyal, Vin, Chen 1996). A flow holds the requests of one tenant or account. A turn is the
+// permission to send one request.
 //
-// Each flow has a virtual start time that advances by one turn with each request, and the flow with
-// the earliest time is served first. Busy flows are therefore served round-robin, and a new flow
-// waits at most for the rest of the current round, however long the other queues are. Budget.mu
-// guards the queue.
+// Each flow has a virtual start time, which advances by one turn with each request. The flow with
+// the earliest start time is served first, so busy flows are served round-robin. A new flow waits
+// only until the current round ends, even if the other flows have long queues.
+//
+// Budget.mu guards the queue.
 type fairQueue struct {
 	// now is the queue's virtual time. It advances by one turn in each round.
 	now int64
@@ -34,9 +35,9 @@ type flow struct {
 	name string
 	// due is the virtual time at which the flow's next turn starts.
 	due int64
-	// served is the value of fairQueue.events when the flow was last served, or 0 if the flow has
-	// never been served. joined is the value of fairQueue.events when the flow joined the queue.
-	// Both fields break ties between flows with the same due time.
+	// served and joined break ties between flows with the same due time. Each is a past value of
+	// the counter fairQueue.events. The field served is set whenever the flow is served, and is 0
+	// before that. The field joined is set when the flow joins the queue.
 	served, joined uint64
 	// lines has one queue for each queueClass. The flow alternates between these queues, so that
 	// neither class can starve the other.
@@ -77,8 +78,8 @@ func (f *flow) position(l queueClass, i int) int {
 	return i + min(other, i+1)
 }
 
-// flow returns the flow that a new request with this flow name would join. If no such flow exists,
-// it returns a new flow without adding it to the queue.
+// flow returns the flow with the given name. If no such flow exists, it returns a new flow without
+// adding it to the queue.
 func (t *fairQueue) flow(name string) *flow {
 	f := t.flows[name]
 	if f == nil {

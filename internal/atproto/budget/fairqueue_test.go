@@ -101,7 +101,7 @@ func TestFlowsAreServedRoundRobin(t *testing.T) {
 
 // TestTurnsAreFair checks these invariants under random arrivals and removals:
 //
-//   - The numbers of turns of two busy flows differ by at most one.
+//   - Two busy flows get the same number of turns, give or take one.
 //   - Each request is served at the position that aheadOf predicts.
 //   - An idle flow is kept for at most one round.
 func TestTurnsAreFair(t *testing.T) {

@@ -6,9 +6,12 @@ import (
 	"time"
 )
 
-// RetryAfter returns the delay that a PDS requests, clamped to between one second and one day. It
-// reads two headers. Retry-After contains seconds or a date. RateLimit-Reset contains a Unix time
-// in the reference PDS, and a number of seconds in the IETF draft.
+// RetryAfter returns the delay that a PDS requests. The result is at least one second and at most
+// one day. The delay comes from one of two headers:
+//
+//   - Retry-After contains a number of seconds or a date.
+//   - RateLimit-Reset contains a Unix time if the reference PDS sends it. The IETF draft specifies
+//     a number of seconds instead.
 func RetryAfter(h http.Header, now time.Time) time.Duration {
 	var d time.Duration
 	if t, ok := resetOf(h, now); ok {

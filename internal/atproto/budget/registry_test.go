@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// TestUnusedBudgetsAreCollected checks that the registry drops budgets that are no longer
-// referenced, and keeps returning the same budget for a host while that budget is referenced.
+// TestUnusedBudgetsAreCollected checks that the registry drops a host's budget when nothing
+// references it. Until then, the registry must return the same budget for that host.
 func TestUnusedBudgetsAreCollected(t *testing.T) {
 	t.Parallel()
 	r := NewRegistry(Options{})

@@ -17,18 +17,18 @@ type Request struct {
 
 type housekeepingKey struct{}
 
-// Housekeeping returns a context that marks requests as background work, such as polls and checks
-// of idle repositories. All housekeeping requests to a host share one flow in the fair queue, so
-// they cannot starve other requests, however many accounts are polled.
+// Housekeeping returns a context that marks requests as background work, such as polling or
+// checking idle repositories. All housekeeping requests to a host share one flow in the fair queue.
+// They therefore cannot starve other requests, even if many accounts are polled.
 func Housekeeping(ctx context.Context) context.Context {
 	return context.WithValue(ctx, housekeepingKey{}, true)
 }
 
 // flow returns the name of the request's flow. The name is "" for housekeeping. Any other request
-// belongs to the flow of its tenant, or of its account if it has no tenant.
+// belongs to its tenant's flow. A request without a tenant belongs to its account's flow.
 //
 // A tenant can add any account, because reading an account requires no credentials. All accounts of
-// a tenant therefore share one flow, so that adding accounts does not increase the tenant's share.
+// a tenant therefore share one flow. Otherwise a tenant could get more turns by adding accounts.
 func (r Request) flow(ctx context.Context) string {
 	if ctx.Value(housekeepingKey{}) != nil {
 		return ""

@@ -48,8 +48,8 @@ func (b *Budget) untilTurn(now time.Time, before int) time.Duration {
 }
 
 // dispatch unblocks the requests that can be sent now, and then rejects the requests that have
-// timed out. A request can wait longer than predicted, and time out, because it can be overtaken by
-// flows that have had fewer turns. The caller must hold b.mu.
+// timed out. A request can wait longer than predicted, because flows with fewer past turns can
+// overtake it. The caller must hold b.mu.
 func (b *Budget) dispatch(now time.Time) {
 	for b.queue.waiting > 0 && !now.Before(b.turnAt) {
 		w := b.queue.pop()

@@ -38,8 +38,8 @@ func (b *Budget) state(w *waiter) string {
 	}
 }
 
-// TestBusyAccountDelaysOnlyItself checks that another account's request is served next, even if one
-// account has filled the queue with 100 requests.
+// TestBusyAccountDelaysOnlyItself fills the queue with 100 requests of one account. A request of
+// another account must still be served next.
 func TestBusyAccountDelaysOnlyItself(t *testing.T) {
 	t.Parallel()
 	b, clk := emptied(Options{Rate: 10, MaxWait: 10 * time.Second})
@@ -87,7 +87,7 @@ func TestBusyAccountDelaysOnlyItself(t *testing.T) {
 }
 
 // TestHousekeepingSharesOneFlow checks that the housekeeping requests of all accounts share one
-// flow, which alternates with a tenant's requests.
+// flow. That flow must take turns with a tenant's flow.
 func TestHousekeepingSharesOneFlow(t *testing.T) {
 	t.Parallel()
 	b, clk := emptied(Options{Rate: 10, MaxWait: time.Second})

@@ -1,7 +1,9 @@
-// Package carproof reads repositories and proofs in CAR format: a signed commit, the nodes of a Merkle
-// search tree (MST) and records (https://atproto.com/specs/repository). The input is untrusted. Every
-// block is verified against its CID, and the tree is validated during the walk, so the cost of a
-// malformed tree is bounded by its size.
+// Package carproof reads repositories and proofs in CAR format
+// (https://atproto.com/specs/repository). A CAR file contains a signed commit, records, and the
+// nodes of a Merkle search tree (MST).
+//
+// The input is untrusted, so every block is verified against its CID. The tree is validated while
+// it is walked. The cost of reading a malformed tree is therefore bounded by the tree's size.
 package carproof
 
 import (

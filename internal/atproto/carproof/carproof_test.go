@@ -71,8 +71,8 @@ func TestLookupFindsAndProvesAbsence(t *testing.T) {
 	}
 }
 
-// TestLookupWithMissingNodes checks that if any node is missing, Lookup returns the correct record
-// or ErrMissingBlock. It must never report an existing record as absent.
+// TestLookupWithMissingNodes checks lookups in a tree that lacks a node. Lookup must return the
+// correct record or ErrMissingBlock. It must never report an existing record as absent.
 func TestLookupWithMissingNodes(t *testing.T) {
 	built := cartest.Repo{Records: records(60)}.Build(t)
 	isNode := map[cid.Cid]bool{}

@@ -78,9 +78,9 @@ type Selection struct {
 	// Missing lists the nodes that are not among the blocks but may contain records of the selected
 	// collections.
 	Missing []cid.Cid
-	// Inside estimates how many records belong to the selected collections, and Outside estimates
-	// how many do not. A missing subtree that can contain records of both kinds is counted in
-	// Outside.
+	// Inside is the estimated number of records in the selected collections, and Outside is the
+	// estimated number in all other collections. If a missing subtree could contain records of both
+	// groups, its records are counted in Outside.
 	Inside, Outside int64
 }
 

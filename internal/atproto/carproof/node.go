@@ -89,8 +89,8 @@ func (n *node) check(c cid.Cid, root bool) error {
 	return nil
 }
 
-// child returns the subtree that would contain key, or nil if there is none. If this node contains
-// the key, found is the CID of its record.
+// child returns the subtree that would contain key, or nil if there is none. If this node itself
+// contains the key, the second result is the CID of the key's record.
 func (n *node) child(key []byte) (child, found *cid.Cid) {
 	child = n.left
 	for i := range n.entries {

@@ -9,9 +9,9 @@ import (
 	"github.com/ipfs/go-cid"
 )
 
-// Lookup returns the CID of the record at path in the tree with this root. It returns nil if the
-// tree proves that the record is absent, and ErrMissingBlock if the CAR file proves neither
-// presence nor absence.
+// Lookup searches the tree with the given root, and returns the CID of the record at path. It
+// returns nil if the tree proves that the record is absent. It returns ErrMissingBlock if the CAR
+// file proves neither presence nor absence.
 func (b *Blocks) Lookup(root cid.Cid, path string) (*cid.Cid, error) {
 	key := []byte(path)
 	if !validKey(key) {
@@ -34,8 +34,10 @@ func (b *Blocks) Lookup(root cid.Cid, path string) (*cid.Cid, error) {
 }
 
 // Walk calls f for every record of the tree, ordered by path. It returns ErrMissingBlock at the
-// first node that is not in the CAR file. A malformed tree cannot cause a long walk, because a node
-// without keys has at most one child, heights must decrease, and keys must increase.
+// first node that is not in the CAR file.
+//
+// Three rules prevent a malformed tree from causing a long walk. Heights must decrease, keys must
+// increase, and a node without keys has at most one child.
 func (b *Blocks) Walk(root cid.Cid, f func(path string, record cid.Cid) error) error {
 	w := walker{blocks: b, visit: f}
 	return w.walk(root, anyHeight)

@@ -32,8 +32,8 @@ var accountCases = []testCase{
 		mustPut(t, c, k, "B", atproto.Swap{CID: cidOf(t, "A")})
 	}},
 	// After an admin takes a record down, getRecord no longer returns it. However, the record
-	// remains in the repository, so a proof still contains the record and the record key cannot be
-	// reused.
+	// remains in the repository. A proof therefore still contains the record, and its record key
+	// cannot be reused.
 	{"TakenDownRecordIsHiddenNotDeleted", func(t *testing.T, e *env) {
 		c, k := e.login(t, bob), key(t)
 		put := mustPut(t, c, k, "A", absent)

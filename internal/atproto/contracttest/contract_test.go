@@ -25,8 +25,8 @@ func TestEmbeddedPDS(t *testing.T) { Run(t, testpds.StartDev) }
 // lexicons allow it.
 func TestOtherPDS(t *testing.T) { Run(t, testpds.StartOther) }
 
-// The reference PDS has no adjustable clock, so this test reads its JWT secret from the data
-// directory and signs a token that has already expired.
+// The reference PDS has no adjustable clock. This test therefore reads the PDS's JWT secret from
+// the data directory, and signs a token that has already expired.
 func TestReferencePDSExpiredToken(t *testing.T) {
 	dir := t.TempDir()
 	s := testpds.StartReference(t, testpds.Options{DataDir: dir})

@@ -59,8 +59,8 @@ var slowConsumerCases = []testCase{
 		writeUntilReceived(t, c, rec)
 		slow.Store(true)
 		// The handler blocks when it receives the next commit, so unread events pile up. Write
-		// enough data to fill the kernel's socket buffers, which hold a few megabytes, and then the
-		// PDS's buffer.
+		// enough data to fill both the kernel's socket buffers and the PDS's buffer. The socket
+		// buffers hold a few megabytes.
 		big := strings.Repeat("x", 500_000)
 		var last atproto.PutResult
 		for i := range 60 {

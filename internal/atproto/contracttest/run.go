@@ -1,8 +1,8 @@
 // Package contracttest is a conformance suite for the PDS behavior that this project relies on. It
 // runs against any PDS. The reference PDS defines the behavior, and the embedded PDS must match it.
 //
-// Each case is named for the property that it checks. A failure means that the storage is unsafe on
-// that PDS, or that the client misinterprets its responses.
+// Each case is named for the property that it checks. A failure means either that this project's
+// storage layer is unsafe on that PDS, or that the client misinterprets the PDS's responses.
 package contracttest
 
 import (

@@ -130,9 +130,9 @@ var streamCases = []testCase{
 	}},
 }
 
-// wantCommits checks that the commits after the given rev match the wanted events. Each commit must
-// appear once, in order, and refer to the previous commit. There must be no Gap between the
-// commits.
+// wantCommits checks that the commits after the given rev match the wanted events. The commits must
+// arrive in order, each exactly once. Each must refer to the previous commit, and there must be no
+// Gap event between them.
 func wantCommits(t *testing.T, rec *recorder, since string, want []events.Event) {
 	t.Helper()
 	got := slices.DeleteFunc(rec.commits(), func(e events.Event) bool { return e.Rev <= since })

@@ -12,8 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 )
 
-// ExpiredToken checks the PDS's response to an expired token, and that the client renews the token.
-// The expire function receives a valid access token and returns an expired one.
+// ExpiredToken checks how the PDS responds to an expired token. It also checks that the client
+// renews the token. The function expire receives a valid access token and returns an expired one.
 func ExpiredToken(t *testing.T, s *testpds.Server, expire func(token string) string) {
 	t.Helper()
 	e := newEnv(t, s, nil)

@@ -70,8 +70,8 @@ var writeCases = []testCase{
 		mustPut(t, c, k, "B", atproto.Swap{Any: true})
 		wantRecord(t, c, k, "B")
 	}},
-	// If a put would not change the record, the PDS writes nothing, does not check the swap
-	// condition, and responds without a commit.
+	// If a putRecord call would not change the record, the PDS writes nothing and does not check
+	// the swap condition. Its response contains no commit.
 	{"NoOpPutHasNoCommitAndNoSwapCheck", func(t *testing.T, e *env) {
 		c, k := e.login(t, alice), key(t)
 		mustPut(t, c, k, "A", absent)

@@ -61,8 +61,8 @@ func (s *Server) createAccount(ctx context.Context, handle, email, password stri
 }
 
 // nextCreatedAt returns the creation time for a new account. The result is at least a millisecond
-// after the creation time of the newest account, so that listRepos returns accounts in creation
-// order. The caller must hold accountMu.
+// later than the newest account's creation time. This ensures that listRepos returns accounts in
+// creation order. The caller must hold accountMu.
 func (s *Server) nextCreatedAt() time.Time {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -100,8 +100,8 @@ func (s *Server) publishInitial(ctx context.Context, r *repository.Repository, a
 	})
 }
 
-// updateAccount passes a copy of an account to the given function, stores the modified copy, and
-// publishes the events that the function returns.
+// updateAccount calls edit with a copy of an account, and then stores the modified copy. It
+// publishes the events that edit returns.
 func (s *Server) updateAccount(ctx context.Context, did string, edit func(*account) ([]firehose.Message, error)) (*account, error) {
 	return s.updateAccountAndRevoke(ctx, did, false, edit)
 }

@@ -15,8 +15,8 @@ const (
 	subjectRecord = "com.atproto.repo.strongRef"
 )
 
-// updateSubjectStatus serves com.atproto.admin.updateSubjectStatus, which takes down an account or
-// a record, or deactivates an account.
+// updateSubjectStatus serves com.atproto.admin.updateSubjectStatus. That method can take down a
+// record, take down an account, or deactivate an account.
 func (s *Server) updateSubjectStatus(r *request) (any, error) {
 	subject, ok := r.body["subject"].(object)
 	if !ok {

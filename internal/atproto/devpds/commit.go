@@ -78,8 +78,10 @@ func checkSwaps(cur *repository.Snapshot, writes []write) error {
 }
 
 // netOps returns the net effect of applying the writes in order. The result has at most one
-// operation per path, and omits operations that change nothing. As in the reference PDS, creating
-// an existing record, or updating or deleting a missing one, is an internal error.
+// operation per path, and omits operations that change nothing.
+//
+// As in the reference PDS, a write causes an internal error if it creates a record that already
+// exists. So does a write that updates or deletes a missing record.
 func netOps(cur *repository.Snapshot, writes []write) ([]repository.Op, error) {
 	var ops []repository.Op
 	at := map[string]int{} // path → index in ops

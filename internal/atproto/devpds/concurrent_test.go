@@ -12,8 +12,8 @@ import (
 	"github.com/ipfs/go-cid"
 )
 
-// TestCounters checks that no update is lost if concurrent writers increment a record with
-// compare-and-swap, and that a writer that loses a race gets InvalidSwap.
+// TestCounters has concurrent writers increment a counter in a record with compare-and-swap. No
+// update may be lost, and the loser of a race must get InvalidSwap.
 func TestCounters(t *testing.T) {
 	s, c := memory(t, Config{})
 	c.put("n", object{"n": 0}).want(t, 200, "")

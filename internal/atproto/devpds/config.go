@@ -14,9 +14,9 @@ type Config struct {
 	Dir string
 	// Memory keeps everything in memory and nothing on disk.
 	Memory bool
-	// ListenAddr is the TCP address to listen on. If it is empty, the server listens on loopback
-	// and reuses its previous port if that port is free. If it is "-", the server does not listen,
-	// and the caller must use Handler and set PublicURL.
+	// ListenAddr is the TCP address to listen on. If it is empty, the server listens on loopback,
+	// and reuses its previous port if that port is free. If it is "-", the server does not listen.
+	// The caller must then use Handler and set PublicURL.
 	ListenAddr string
 	// PublicURL is the server's URL for clients and in DID documents. It defaults to
 	// http://localhost:PORT, with the listener's port.
@@ -29,8 +29,8 @@ type Config struct {
 	AdminPassword string
 	// Limits configures rate limits, which are disabled by default.
 	Limits Limits
-	// MaxBuffer is the number of events by which a live subscriber can lag before it gets
-	// ConsumerTooSlow. It defaults to 500, as in the reference PDS.
+	// MaxBuffer limits how many events a live subscriber can fall behind. Beyond that limit, the
+	// subscriber gets ConsumerTooSlow. MaxBuffer defaults to 500, as in the reference PDS.
 	MaxBuffer int
 	// Backfill is how long events can be replayed. An older cursor gets OutdatedCursor. It defaults
 	// to 24 hours.
@@ -64,8 +64,9 @@ type Account struct {
 type Limits struct {
 	// Enabled enables the rate limits.
 	Enabled bool
-	// WriteHour and WriteDay limit the write points per account, and default to 5,000 and 35,000. A
-	// create costs 3 points, a put costs 2 and a delete costs 1, even if the swap fails.
+	// WriteHour and WriteDay limit the write points per account, and default to 5,000 and 35,000.
+	// It costs 3 points to create a record, 2 to update it and 1 to delete it. The points are
+	// charged even if the write's swap condition fails.
 	WriteHour, WriteDay int
 	// PerIP limits the number of requests from one client address in 5 minutes. Calls of getRepo
 	// are not counted. PerIP defaults to 3,000.

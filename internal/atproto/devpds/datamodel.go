@@ -30,8 +30,8 @@ func parseJSON(body []byte) (any, error) {
 	return v, nil
 }
 
-// decoder turns decoded JSON into the atproto data model
-// (https://atproto.com/specs/data-model) as leniently as the reference PDS.
+// decoder converts decoded JSON to the atproto data model (https://atproto.com/specs/data-model).
+// It is as lenient as the reference PDS.
 type decoder struct {
 	// unencodable is set if the input has an integer that a float64 cannot represent exactly. The
 	// reference PDS accepts such input, and fails later when it encodes the record.
@@ -41,8 +41,8 @@ type decoder struct {
 	blobs, legacyBlobs []string
 }
 
-// fromJSON converts a value. An object that is not a well-formed $link or $bytes remains an object.
-// path is used in error messages.
+// fromJSON converts a value to the data model. An object remains an object unless it is a
+// well-formed $link or $bytes. The argument path is used in error messages.
 func (d *decoder) fromJSON(v any, path string) (any, error) {
 	switch v := v.(type) {
 	case json.Number:

@@ -1,9 +1,12 @@
 // Package devpds is an embedded Personal Data Server for `dev` mode and fast tests.
 //
-// For every call that this project makes, it matches the status codes, error names and quirks of the
-// reference PDS (npm @atproto/pds). A comparison test sends the same requests to both. Three
-// differences are intentional: events are sent immediately instead of after a poll, exports are always
-// consistent, and events omit operations that changed nothing.
+// For every call that this project makes, the server matches the reference PDS (npm @atproto/pds)
+// in status codes, error names and quirks. A comparison test sends the same requests to both
+// servers. Three differences are intentional:
+//
+//   - Events are sent immediately instead of after a poll.
+//   - Exports are always consistent.
+//   - Events omit operations that changed nothing.
 //
 // Layers, from the bottom:
 //
@@ -13,6 +16,6 @@
 //   - commit.go, publish.go: a change is persisted, then made visible, then published.
 //   - xrpc.go and the files named after lexicons: the HTTP handlers.
 //
-// Frequently read state is kept in memory. The store is read at startup and to replay events for an
-// old cursor.
+// Frequently used state is kept in memory. The server reads the store at startup, and when it
+// replays events for an old cursor.
 package devpds

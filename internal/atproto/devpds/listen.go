@@ -10,8 +10,8 @@ import (
 )
 
 // listenReusingPort listens on the configured address. If no address is configured, it tries the
-// address of the previous run, so that the URLs in cached DID documents and in an AtprotoRepo's
-// spec.pds remain valid.
+// address of the previous run. Reusing that address keeps existing URLs valid, both in cached DID
+// documents and in an AtprotoRepo's spec.pds.
 func listenReusingPort(ctx context.Context, c Config) (net.Listener, error) {
 	if c.ListenAddr != "" || c.Memory {
 		return listenOn(ctx, or(c.ListenAddr, "127.0.0.1:0"))

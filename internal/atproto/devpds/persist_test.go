@@ -17,8 +17,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testport"
 )
 
-// TestReopen checks that accounts and their status, keys, sessions, records, events, takedowns and
-// the listen address survive a restart.
+// TestReopen checks that the server's state survives a restart. The state includes accounts, their
+// status, keys, sessions, records, events, takedowns and the listen address.
 func TestReopen(t *testing.T) {
 	dir := t.TempDir()
 	free, err := testport.Free() // another process could take an ordinary ephemeral port during the restart
@@ -186,8 +186,8 @@ func TestFailedWrite(t *testing.T) {
 	verifyEvents(t, s, c.did)
 }
 
-// TestForgetsOldEvents checks that events older than the backfill window are deleted from disk, and
-// that an older cursor gets an #info message.
+// TestForgetsOldEvents checks that events are deleted from disk once they are older than the
+// backfill window. A subscriber whose cursor precedes that window must get an #info message.
 func TestForgetsOldEvents(t *testing.T) {
 	dir, now := t.TempDir(), newFakeClock()
 	config := Config{Dir: dir, Backfill: time.Hour, Clock: now}

@@ -8,8 +8,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/devpds/firehose"
 )
 
-// publish performs three steps in order. It persists a change and its events, calls the given
-// function to apply the change in memory, and notifies the subscribers.
+// publish performs three steps in order. First it persists a change and its events. Then it calls
+// the given function, which applies the change in memory. Finally it notifies the subscribers.
 func (s *Server) publish(ctx context.Context, c change, messages []firehose.Message, visible func()) error {
 	s.publishMu.Lock()
 	defer s.publishMu.Unlock()

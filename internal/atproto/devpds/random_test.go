@@ -14,9 +14,10 @@ import (
 	"github.com/ipld/go-car"
 )
 
-// TestRandomWrites makes thousands of random commits. It uses indigo to verify each event's
-// signature and records, and to check that undoing the operations yields the tree in prevData. It
-// also checks the chain of revs, and compares the repository with a model.
+// TestRandomWrites makes thousands of random commits, and verifies each commit's event with indigo.
+// The signature and the records must be valid. If the event's operations are undone, the resulting
+// tree must match prevData. The test also checks the chain of revs, and compares the repository
+// with a model.
 func TestRandomWrites(t *testing.T) {
 	commits := 5000
 	if testing.Short() {

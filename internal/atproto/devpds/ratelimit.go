@@ -10,9 +10,9 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// limiter counts points per key in fixed windows that start with the first request. Rejected
-// requests also cost points. This matches rate-limiter-flexible, the npm package that the reference
-// PDS uses.
+// limiter counts points per key in fixed time windows. A key's window starts with its first
+// request. Rejected requests also cost points. This behavior matches rate-limiter-flexible, the npm
+// package that the reference PDS uses.
 type limiter struct {
 	points int
 	window time.Duration

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// TestLimitWindows checks that writes fail when the points are exhausted, that rejected calls also
-// cost points, and that the limit resets after its window.
+// TestLimitWindows checks that writes fail when the points are exhausted. Rejected calls must also
+// cost points, and the limit must reset after its window.
 func TestLimitWindows(t *testing.T) {
 	now := newFakeClock()
 	_, c := memory(t, Config{Clock: now, AccessTTL: 48 * time.Hour, Limits: Limits{Enabled: true, WriteHour: 10, WriteDay: 25}})

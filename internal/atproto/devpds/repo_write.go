@@ -74,8 +74,8 @@ type singleWrite struct {
 	repo    *repository.Repository
 }
 
-// begin prepares the write of a request that changes one record, and locks the repository. If begin
-// succeeds, the caller must unlock the repository.
+// begin handles the first steps of a request that changes one record. It prepares the write and
+// locks the repository. If begin succeeds, the caller must unlock the repository.
 func (s *Server) begin(r *request) (*singleWrite, error) {
 	a, err := s.writable(r)
 	if err != nil {
@@ -90,8 +90,8 @@ func (s *Server) begin(r *request) (*singleWrite, error) {
 	return &singleWrite{w, a, repo}, nil
 }
 
-// putRecord serves com.atproto.repo.putRecord. If the record already has this content, it succeeds
-// without a commit and without checking the swap.
+// putRecord serves com.atproto.repo.putRecord. If the record already has the requested content, the
+// call succeeds without a commit. The swap condition is then not checked.
 func (s *Server) putRecord(r *request) (any, error) {
 	w, err := s.begin(r)
 	if err != nil {
@@ -130,8 +130,8 @@ func (s *Server) finish(r *request, w *singleWrite) (any, error) {
 	return r.writes.response(w.account, w.write, snap), nil
 }
 
-// deleteRecord serves com.atproto.repo.deleteRecord. If the record does not exist, it succeeds
-// without a commit and without checking the swap.
+// deleteRecord serves com.atproto.repo.deleteRecord. If the record does not exist, the call
+// succeeds without a commit. The swap condition is then not checked.
 func (s *Server) deleteRecord(r *request) (any, error) {
 	w, err := s.begin(r)
 	if err != nil {

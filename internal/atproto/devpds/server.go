@@ -41,9 +41,9 @@ type Server struct {
 	repos    map[string]*repository.Repository
 	tokens   map[string]refreshToken
 
-	// publishMu is held from the assignment of sequence numbers until the events are published, so
-	// that changes become visible in sequence order. Acquire it after a repository's lock or
-	// accountMu.
+	// publishMu ensures that changes become visible in sequence order. A writer acquires it before
+	// assigning sequence numbers, and holds it until the events are published. A writer that also
+	// needs a repository's lock or accountMu must acquire that lock first.
 	publishMu sync.Mutex
 	// accountMu serializes changes to accounts and tokens.
 	accountMu sync.Mutex

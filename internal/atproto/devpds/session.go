@@ -111,8 +111,9 @@ func (s *Server) token(id string) (refreshToken, bool) {
 	return t, ok
 }
 
-// refreshSession serves com.atproto.server.refreshSession. A used refresh token remains valid for a
-// grace period, during which each use returns a new token with the same ID.
+// refreshSession serves com.atproto.server.refreshSession. After its first use, a refresh token
+// remains valid for a grace period. If it is used again in that period, the new refresh token has
+// the same ID as the one that the first use returned.
 func (s *Server) refreshSession(r *request) (any, error) {
 	a := s.findAccount(r.auth.did)
 	if a == nil {

@@ -45,8 +45,8 @@ const closeTimeout = time.Minute
 // subscribeRepos serves com.atproto.sync.subscribeRepos. It returns an error only if an HTTP
 // response can still be written.
 //
-// It chooses the starting position before it completes the handshake, so a client receives every
-// event that occurs after the client has connected. The reference PDS does not guarantee this.
+// It chooses the stream's starting position before it completes the handshake. A client therefore
+// misses no event after it has connected. The reference PDS does not guarantee this.
 func (s *Server) subscribeRepos(w http.ResponseWriter, r *http.Request) error {
 	last, forgotten, _ := s.log.State()
 	upgrader := websocket.Upgrader{CheckOrigin: func(*http.Request) bool { return true }}

@@ -72,8 +72,9 @@ func (s *Server) syncGetRecord(r *request) (any, error) {
 	return handled{}, nil
 }
 
-// getRepo serves com.atproto.sync.getRepo. It returns the blocks of the current snapshot that were
-// written after the rev in the "since" parameter, newest first.
+// getRepo serves com.atproto.sync.getRepo. It returns the blocks of the current snapshot, newest
+// first. If the parameter "since" contains a rev, only the blocks written after that rev are
+// returned.
 func (s *Server) getRepo(r *request) (any, error) {
 	snap, err := s.syncTarget(r)
 	if err != nil {

@@ -23,10 +23,10 @@ const (
 
 	// namespace is the prefix of this project's collections.
 	namespace = "computer.socialweb."
-	// namespaceDiscount is a divisor for the cost of some events. It applies if an account has no
-	// subscriber but commits to this project's collections. Such commits come from other
-	// installations on the same PDS. They occur in short bursts, which do not justify a switch to
-	// polling.
+	// namespaceDiscount reduces the cost of commits to this project's collections. If the
+	// committing account has no subscriber, the event's cost is divided by this number. Such
+	// commits come from other installations on the same PDS. They occur in short bursts, which do
+	// not justify a switch to polling.
 	namespaceDiscount = 128
 )
 
@@ -48,8 +48,8 @@ func (a *Auto) spend(bytes int) int {
 	return int(b.bytes)
 }
 
-// cost returns how many bytes of a frame count against the allowance. m is the frame's decoded
-// message, or nil if there is none.
+// cost returns how many bytes of a frame count against the allowance. The argument m is the frame's
+// decoded message, or nil if there is none.
 func (a *Auto) cost(size int, m *message) int {
 	if m == nil || m.commit == nil {
 		return size

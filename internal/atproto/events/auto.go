@@ -43,12 +43,12 @@ type AutoOptions struct {
 	DisablePublicJetstream bool
 }
 
-// Auto is a Source that switches between the firehose and polling to limit network traffic. It
-// reads the firehose until the events that no subscriber wants exceed an allowance of bytes. It
-// then polls the subscribed repositories until the firehose is quiet again.
+// Auto is a Source that switches between the firehose and polling to limit network traffic. While
+// it reads the firehose, it counts the bytes of events that have no subscriber. If those bytes
+// exceed an allowance, Auto polls the subscribed repositories until the firehose is quiet again.
 //
 // While Auto polls, it uses a Jetstream event only as a signal to poll early. Subscribers therefore
-// get the same verified and complete events even if the Jetstream is down, lags or does not carry
+// always get verified and complete events. That holds even if the Jetstream is down, lags or omits
 // an account.
 type Auto struct {
 	o         AutoOptions
@@ -223,8 +223,8 @@ func (a *Auto) jetstream() string {
 	return a.o.Jetstream
 }
 
-// pdsStream returns the options for connecting to the PDS. On each connection, the dialer in these
-// options sets a.public to whether the PDS's address is public.
+// pdsStream returns the options for connecting to the PDS. Their dialer checks on each connection
+// whether the PDS's address is public, and stores the result in a.public.
 func (a *Auto) pdsStream() Stream {
 	s := a.o.Stream
 	s.Dialer = addressRecorder{Dialer: s.Dialer, public: &a.public}

@@ -21,12 +21,13 @@ const (
 	// idleInterval is the time between two polls of a repository in which nothing happens. It is shorter than the
 	// idle timeout of an HTTP connection, so a poll does not require a TLS handshake.
 	idleInterval = 25 * time.Second
-	// activeInterval is the time between two polls right after a change. As the change gets older,
-	// the interval grows to the age of the change divided by the slowdown constant.
+	// activeInterval is the time between two polls right after a change. The interval then grows:
+	// it is the time since the change, divided by the constant slowdown.
 	activeInterval, slowdown = 500 * time.Millisecond, 16
-	// idleSpacing and activeSpacing limit the total rate of polls on one PDS, because Bluesky
-	// allows only ten requests per second from one address. They are the minimum average times
-	// between polls of idle repositories and of recently changed repositories, respectively.
+	// idleSpacing and activeSpacing limit the total rate of polls on one PDS. Bluesky allows only
+	// ten requests per second from one address. Polls of idle repositories are on average at least
+	// idleSpacing apart. Polls of recently changed repositories are on average at least
+	// activeSpacing apart.
 	idleSpacing, activeSpacing = 500 * time.Millisecond, 200 * time.Millisecond
 	// triggerBurst is the number of polls that a Jetstream can trigger at once. After such a burst,
 	// the Jetstream can trigger at most one poll per activeInterval.
@@ -63,13 +64,13 @@ type polledRepo struct {
 	progress chan struct{}
 
 	index *atproto.Index
-	// indexed is true if the index reflects the repository at the revision in the rev field. After
-	// a failed update, the index is not used until the time in retryIndex.
+	// indexed is true if the index is up to date with the revision in the field rev. If an update
+	// of the index fails, the index is not used again before retryIndex.
 	indexed      bool
 	retryIndex   time.Time
 	indexBackoff time.Duration
-	// inactive is true if the PDS last reported that the account is inactive. missing is true if
-	// the PDS last reported that it does not host the account.
+	// These fields store the PDS's last report about the account. The field inactive means that the
+	// account is inactive, and missing means that the account is not on this PDS.
 	inactive, missing bool
 }
 
@@ -208,9 +209,9 @@ func (p *poller) pollOnce(ctx context.Context, client *atproto.Client, r *polled
 	return at.Rev, nil
 }
 
-// reportAccount delivers an event if the result of a call to the PDS shows that the account's state
-// has changed. err is that result. reportAccount returns true if the PDS responded that the
-// repository is inactive or missing.
+// reportAccount infers the account's state from err, which is the result of a call to the PDS. It
+// delivers an event if the state has changed. It returns true if the repository is inactive or
+// missing.
 func (p *poller) reportAccount(r *polledRepo, err error) bool {
 	inactive, missing := errors.Is(err, atproto.ErrRepoInactive), errors.Is(err, atproto.ErrRepoNotFound)
 	switch {

@@ -11,12 +11,13 @@ import (
 // ErrNoCursor means that CatchUp has no position in the stream from which to start.
 var ErrNoCursor = errors.New("no cursor yet")
 
-// CatchUp delivers the events of did up to rev without waiting for the main connection. An idle
-// reference PDS sends new events up to a second late, but serves a new connection from its database
-// immediately.
+// CatchUp delivers an account's events up to the given rev, without waiting for the main
+// connection. An idle reference PDS sends new events on an existing connection up to a second late.
+// A new connection gets them from the PDS's database immediately.
 //
-// CatchUp therefore opens a second connection at the current cursor, and reads it until either
-// connection has processed rev or ctx is done. Handlers still receive each event once and in order.
+// CatchUp therefore opens a second connection at the current cursor. It stops when one of the two
+// connections has processed the rev, or when ctx is done. Handlers still receive each event once
+// and in order.
 func (f *Firehose) CatchUp(ctx context.Context, did, rev string) error {
 	if f.reached(did, rev) {
 		return nil

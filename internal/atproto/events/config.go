@@ -22,8 +22,8 @@ type Stream struct {
 	Clock clock.WithTicker
 	// PingEvery is the interval between WebSocket pings. It defaults to 15 seconds.
 	PingEvery time.Duration
-	// ReadTimeout is how long a connection can receive nothing, not even a pong, before it is
-	// closed. It defaults to three times PingEvery.
+	// ReadTimeout is how long a connection can be silent before it is closed. A pong counts as
+	// activity. ReadTimeout defaults to three times PingEvery.
 	ReadTimeout time.Duration
 	// MinBackoff and MaxBackoff bound the delay between connection attempts, and default to 200 ms
 	// and 4 seconds. After a PDS outage, Kubernetes watches receive no changes from the stream
@@ -58,8 +58,8 @@ func (s Stream) complete() (Stream, error) {
 	return s, nil
 }
 
-// backoff doubles a delay from min to max. It adds jitter, so that the server's replicas do not
-// reconnect to a restarted PDS at the same time.
+// backoff is a delay that starts at min and doubles up to max. It includes jitter, so that the
+// server's replicas do not all reconnect at once after a PDS restart.
 type backoff struct {
 	min, max, next time.Duration
 }

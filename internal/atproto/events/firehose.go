@@ -31,8 +31,8 @@ type Firehose struct {
 	hub      *hub
 	errorLog throttledLogger
 	// meter is called with the size of each frame on the main connection. After a refused
-	// handshake, it is called with handshakeBytes. m is the decoded message, or nil if there is
-	// none.
+	// handshake, it is called with handshakeBytes. The argument m is the decoded message, or nil if
+	// there is none.
 	meter func(bytes int, m *message)
 	// lastFrameAt is when the main connection last received a frame. Only Run uses it.
 	lastFrameAt time.Time
@@ -135,9 +135,9 @@ func (f *Firehose) session(ctx context.Context) (received bool, err error) {
 	return received, ctx.Err()
 }
 
-// maxReplay is the longest disconnection after which the firehose resumes from its cursor. After a
-// longer outage or system sleep, resyncing the subscribed repositories costs less than replaying
-// the events of all accounts.
+// maxReplay limits how long the firehose can be disconnected and still resume from its cursor.
+// After a longer outage or system sleep, the subscribed repositories are resynced instead. That
+// costs less than replaying the events of all accounts.
 const maxReplay = 10 * time.Minute
 
 // forgetCursor clears the cursor. The next connection then starts at the newest event, and
@@ -165,9 +165,9 @@ const reasonNoCursor = "connected without a cursor"
 const secondGapDelay = 2 * time.Second
 
 // scheduleSecondGap sends another Gap shortly after the firehose has connected without a cursor. A
-// PDS can complete the handshake before it subscribes to its own events, and it never sends the
-// events that occur between those two steps. The second Gap makes subscribers resync, so that they
-// see those changes. The returned function cancels the Gap.
+// PDS can complete the handshake before it subscribes to its own events. If an event occurs between
+// those two steps, the PDS never sends it. The second Gap triggers a resync, which finds the missed
+// changes. The returned function cancels the Gap.
 func (f *Firehose) scheduleSecondGap(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})

@@ -218,8 +218,8 @@ func (c *conn) answerPings() <-chan struct{} {
 }
 
 // TestSecondGapFollowsAConnectionWithoutCursor checks that the firehose sends a second Gap shortly
-// after it connects without a cursor. That Gap covers writes that occur after the handshake but
-// before the PDS subscribes to its own events.
+// after it connects without a cursor. The PDS may subscribe to its own events only some time after
+// the handshake. The second Gap covers the writes in that interval.
 func TestSecondGapFollowsAConnectionWithoutCursor(t *testing.T) {
 	clk := testclock.NewFakeClock(time.Unix(1_800_000_000, 0))
 	h := newFirehose(t, 0, func(o *FirehoseOptions) { o.Clock = clk })

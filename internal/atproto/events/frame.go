@@ -32,8 +32,8 @@ func (e *streamError) Error() string { return fmt.Sprintf("stream error %s: %s",
 
 var errBadFrame = errors.New("frame cannot be decoded")
 
-// message is a decoded frame of subscribeRepos. Apart from seq, at most one field is set. For an
-// unknown message type, none of those fields is set.
+// message is a decoded frame of subscribeRepos. Besides seq, only the field for the message's type
+// is set. If the type is unknown, only seq can be set.
 type message struct {
 	seq     int64
 	commit  *comatproto.SyncSubscribeRepos_Commit

@@ -117,8 +117,8 @@ func (u *hub) gapAll(reason string) {
 	}
 }
 
-// setConnected sets the connection state. If the argument is true, it sends the initial Gap to the
-// subscribers that have not received one.
+// setConnected sets the connection state. If the argument is true, it sends the initial Gap to each
+// subscriber that is still waiting for that Gap.
 func (u *hub) setConnected(connected bool) {
 	u.mu.Lock()
 	u.connected = connected

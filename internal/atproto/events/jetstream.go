@@ -19,9 +19,10 @@ import (
 // JetstreamOptions configures NewJetstream.
 type JetstreamOptions struct {
 	Stream
-	// Overlap is how much earlier than the last received event a new connection starts. The overlap
-	// is necessary because the new connection may reach another Jetstream server, and each server
-	// has its own clock. Events in the overlap are delivered twice. Overlap defaults to 5 seconds.
+	// Overlap moves the start of a new connection back in time, relative to the last received
+	// event. This is necessary because the new connection may reach another Jetstream server, and
+	// each server has its own clock. Events in the overlap are delivered twice. Overlap defaults to
+	// 5 seconds.
 	Overlap time.Duration
 	// MaxDowntime is the longest disconnection that does not cause a Gap. It defaults to 10
 	// minutes. A Jetstream keeps events for at least a day.
@@ -32,8 +33,8 @@ type JetstreamOptions struct {
 
 // Jetstream is a Source that reads JSON events from a Jetstream server
 // (https://github.com/bluesky-social/jetstream). The server filters the events by DID and
-// collection. The events contain no proofs and no previous rev, so they cannot be verified and a
-// missing event cannot be detected.
+// collection. The events contain no proofs, so they cannot be verified. They also lack the previous
+// rev, so a missing event cannot be detected.
 type Jetstream struct {
 	o        JetstreamOptions
 	hub      *hub
@@ -98,8 +99,8 @@ func (j *Jetstream) Run(ctx context.Context) error {
 	return nil
 }
 
-// session opens one connection and reads its events. It returns a nil error if the set of DIDs
-// changes, which requires a new connection.
+// session opens one connection and reads its events. If the set of DIDs changes, a new connection
+// is required. The method then returns without an error.
 func (j *Jetstream) session(ctx context.Context, dids []string) (received bool, err error) {
 	if slices.Contains(dids, Everybody) || len(dids) > maxDIDs {
 		dids = nil // request all events, and filter them locally
@@ -163,8 +164,8 @@ func (j *Jetstream) filter(dids []string) any {
 	}}
 }
 
-// resume returns the path and query for the next connection. missed is true if events may have been
-// lost since the previous connection.
+// resume returns the path and query for the next connection. The boolean is true if events may have
+// been lost since the previous connection.
 func (j *Jetstream) resume(dids []string) (path string, missed bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -186,9 +187,9 @@ func (j *Jetstream) resume(dids []string) (path string, missed bool) {
 	return "/subscribe?" + q.Encode(), missed
 }
 
-// recordDisconnect stores the time at which a connection ended. If the machine was suspended during
-// the connection, the loss of the connection is detected only after the machine resumes. The stored
-// time is therefore moved back by the duration of the suspension.
+// recordDisconnect stores the time at which a connection ended. If the machine was suspended, it
+// notices the lost connection only after it resumes. The duration of the suspension is therefore
+// subtracted from the stored time.
 func (j *Jetstream) recordDisconnect(connected time.Time) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -20,9 +20,8 @@ type PollOptions struct {
 	// Interval is the time between two polls of a repository, with 10% jitter. It defaults to 5
 	// seconds.
 	Interval time.Duration
-	// Leading reports whether this replica is the leader. Only the leader polls, and the other
-	// replicas see the changes that the leader ingests. If Leading is nil, this replica always
-	// polls.
+	// Leading reports whether this replica is the leader. Only the leader polls. The other replicas
+	// see a change after the leader has ingested it. If Leading is nil, this replica always polls.
 	Leading func() bool
 	// Clock defaults to the real clock.
 	Clock clock.WithTicker
@@ -51,8 +50,8 @@ type Poll struct {
 }
 
 const (
-	// maxPolls limits the number of concurrent polls. Repositories whose last poll was slow can use
-	// only maxSlowPolls of these slots, so that they cannot starve the other repositories.
+	// maxPolls limits the number of concurrent polls. At most maxSlowPolls of them can be polls of
+	// slow repositories, so that slow repositories cannot starve the others.
 	maxPolls, maxSlowPolls = 16, 12
 	// A repository is slow if its last poll took at least slowPollThreshold.
 	slowPollThreshold = time.Second
@@ -130,8 +129,8 @@ func (p *Poll) syncSubscriptions() {
 	p.updateConnected()
 }
 
-// startDuePolls starts as many of the due polls as the concurrency limits allow. It returns the
-// time until the next poll is due.
+// startDuePolls starts the polls that are due, up to the concurrency limits. It returns the time
+// until the next poll is due.
 func (p *Poll) startDuePolls(ctx context.Context) time.Duration {
 	now := p.o.Clock.Now()
 	for p.inFlight < maxPolls {

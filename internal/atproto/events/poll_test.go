@@ -56,8 +56,8 @@ func round(t *testing.T, p *Poll, clk *testclock.FakeClock) {
 	p.pass(t.Context())
 }
 
-// until waits for the Gap with this rev. It skips the Gaps that a new connection causes, which have
-// no rev, and fails the test on any other event.
+// until waits for the Gap with this rev. It skips Gaps without a rev, which a new connection
+// causes. Any other event fails the test.
 func (r *recorder) until(t *testing.T, rev string) {
 	t.Helper()
 	for {

@@ -12,8 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// hanging is a fake PDS. A poll of a DID that contains "hangs" blocks until the test releases it,
-// and other polls return immediately.
+// hanging is a fake PDS. If the polled DID contains "hangs", the poll blocks until the test
+// releases it. Other polls return immediately.
 type hanging struct {
 	began chan chan struct{} // receives a channel for each blocked poll; closing that channel releases the poll
 
@@ -99,8 +99,9 @@ func hangingPoll(t *testing.T) (h *hanging, p *Poll, stop func()) {
 	return h, p, start(t, p)
 }
 
-// TestHangingAccountsDoNotDelayOthers checks that neither one blocked poll nor many slow accounts
-// delay a healthy account, and that the number of concurrent polls is limited.
+// TestHangingAccountsDoNotDelayOthers checks that a healthy account is polled on time, even if one
+// poll is blocked or many accounts are slow. It also checks that the number of concurrent polls is
+// limited.
 func TestHangingAccountsDoNotDelayOthers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -29,8 +29,8 @@ type polled struct {
 	// dropped is true if the repository no longer has a subscription.
 	dropped bool
 
-	// pollOnce sets these fields: found is the poll's result, wait is the delay before the next
-	// poll, and took is the poll's duration.
+	// These fields are set by pollOnce. They hold the poll's result (found), the delay before the
+	// next poll (wait) and the poll's duration (took).
 	found      pollState
 	wait, took time.Duration
 }

@@ -10,15 +10,15 @@ const (
 	// Commit means that records were written. Event.Ops lists them.
 	Commit Kind = "Commit"
 	// Gap means that events may have been missed, so the receiver must run a full resync of the
-	// repository. Event.Rev can be empty. A source sends a Gap after:
+	// repository. Event.Rev can be empty. A source sends a Gap in these cases:
 	//
-	//   - a connection without a usable cursor;
-	//   - the stream errors OutdatedCursor, FutureCursor and ConsumerTooSlow;
-	//   - a commit that does not follow the previous rev, fails verification or is too big to list
-	//     its operations.
+	//   - It has connected without a usable cursor.
+	//   - The stream has reported OutdatedCursor, FutureCursor or ConsumerTooSlow.
+	//   - A commit does not follow the previous rev, or fails verification.
+	//   - A commit is too big to list its operations.
 	Gap Kind = "Gap"
 	// Account means that the account's state changed. Event.Active and Event.Status contain the new
-	// state. It never means that records were deleted.
+	// state. This kind of event never means that records were deleted.
 	Account Kind = "Account"
 	// Identity means that the account's DID document may have changed, for example because the
 	// account moved to another PDS.
@@ -46,7 +46,7 @@ type Event struct {
 	Rev string
 	// Since is the revision before the commit. It is empty if the source does not provide it.
 	Since string
-	// Ops contains the operations of a Commit in the subscribed collections. It is empty if the
+	// Ops contains a Commit event's operations on the subscribed collections. It is empty if the
 	// commit changed only other collections.
 	Ops []Op
 	// Reason briefly describes the cause of a Gap.
@@ -66,8 +66,8 @@ const Everybody = "*"
 
 // Source delivers events of the repositories of one PDS host.
 type Source interface {
-	// Subscribe delivers did's events to h until cancel is called. After cancel returns, h is not
-	// called again. The first event is a Gap, which is delivered as soon as the source is
+	// Subscribe delivers the account's events to h until cancel is called. After cancel returns, h
+	// is not called again. The first event is a Gap, which is delivered as soon as the source is
 	// connected.
 	Subscribe(did string, h Handler) (cancel func())
 	// Run connects, delivers events and reconnects with backoff. It returns nil when ctx is done.

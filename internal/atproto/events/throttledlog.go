@@ -12,8 +12,8 @@ import (
 // logInterval is the minimum time between two messages of a throttledLogger.
 const logInterval = 10 * time.Second
 
-// throttledLogger limits the rate of log messages about invalid data from a service. A tenant can
-// operate the service, and could otherwise flood the log.
+// throttledLogger limits the rate of log messages about invalid data from a service. A tenant may
+// operate the service. Without a limit, that tenant could flood the log.
 type throttledLogger struct {
 	mu      sync.Mutex // guards the fields below
 	next    time.Time

@@ -12,8 +12,9 @@ import (
 // locate returns the path of a record's invalid field. If several fields are invalid, it returns
 // the first in alphabetical order. It returns a nil error if it finds no invalid field.
 //
-// indigo's validator decides whether a record is valid, but does not report the path of the invalid
-// field. locate therefore validates each value separately against its part of the lexicon.
+// The validator in indigo decides whether a record is valid, but does not report the path of the
+// invalid field. This function therefore validates each value separately against the matching part
+// of the lexicon.
 func locate(cat lexicon.Catalog, nsid string, record map[string]any) (string, error) {
 	def, err := cat.Resolve(nsid)
 	if err != nil {

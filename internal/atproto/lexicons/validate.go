@@ -52,9 +52,9 @@ func Known(nsid string) bool {
 	return slices.Contains(schemas.Records(), nsid)
 }
 
-// Validate checks a record against the lexicon in its $type field. The record must use the types of
-// indigo's package atdata, in which integers are int64. The error is an [*InvalidError] for the
-// first invalid field in a fixed order.
+// Validate checks a record against the lexicon that its $type field names. The record must use the
+// types of indigo's package atdata, in which integers are int64. The fields are checked in a fixed
+// order, and the first invalid field is reported as an [*InvalidError].
 func Validate(record map[string]any) error {
 	nsid, ok := record["$type"].(string)
 	if !ok {

@@ -106,8 +106,8 @@ func (a *Auth) session(t tokens) *indigo.ClientSession {
 	}
 }
 
-// Renew implements atproto.Auth. The renewal continues even if ctx ends. A refresh token works only
-// once, so abandoning a refresh would lose the new tokens and with them the session.
+// Renew implements atproto.Auth. The renewal continues even if ctx ends. An abandoned refresh would
+// lose the new tokens. The session would then be lost too, because a refresh token works only once.
 func (a *Auth) Renew(ctx context.Context, generation uint64) error {
 	result := a.flight.DoChan(strconv.FormatUint(generation, 10), func() (any, error) {
 		return nil, a.renew(context.WithoutCancel(ctx), generation)
@@ -180,8 +180,8 @@ func (a *Auth) lockIfCurrent(ctx context.Context, refused tokens) (stored tokens
 // it unlocks the old tokens.
 func (a *Auth) refresh(ctx context.Context, sent tokens) error {
 	transport, session := newTransport(a.http), a.session(sent)
-	// Most PDSes are their own authorization server, so try the PDS's nonce. If that nonce is
-	// wrong, indigo retries with the right one.
+	// On most PDSes, the authorization server is the PDS itself, so try the PDS's nonce. If that
+	// nonce is wrong, indigo retries with the right one.
 	_, nonce, _ := a.state()
 	session.Client, session.Data.DPoPAuthServerNonce = transport.client(), nonce
 	_, err := session.RefreshTokens(ctx)

@@ -1,15 +1,18 @@
-// Package oauth authorizes writes to a PDS with atproto OAuth, limited to this project's collections. It uses
-// indigo for the protocol's messages.
+// Package oauth authorizes writes to a PDS with atproto OAuth. The authorization covers only this
+// project's collections. The package uses indigo for the protocol's messages.
 //
-// [Login] runs once, in a terminal, and returns a [Session]. The user gives its JSON form to the server as a
-// credential. [Auth] then signs requests and refreshes the tokens.
+// [Login] runs once, in a terminal, and returns a [Session]. The user gives the Session's JSON form
+// to the server as a credential. [Auth] then signs requests and refreshes the tokens.
 //
-// A refresh token works only once. If it is sent again, the PDS revokes the whole session, and each refresh also
-// invalidates the previous access token. The replicas therefore share the current tokens through a [Store]:
+// A refresh token works only once. If it is sent again, the PDS revokes the whole session. Each
+// refresh also invalidates the previous access token. The replicas therefore share the current
+// tokens through a [Store]:
 //
-//   - After a 401, a replica reads the store and adopts any tokens that differ from its own.
+//   - After a 401 response, a replica reads the store. If the stored tokens differ from its own, it
+//     adopts them.
 //   - Otherwise it locks the stored tokens with a compare-and-swap, and then refreshes them.
 //   - It saves the new tokens before it uses them.
 //
-// The tokens are encrypted with a key that is derived from the credential, so the store alone reveals nothing.
+// The stored tokens are encrypted, so the store alone reveals nothing. The encryption key is
+// derived from the credential.
 package oauth

@@ -25,8 +25,8 @@ const (
 	// addressLifetime is how long the reference PDS accepts an authorization URL that has not been
 	// opened.
 	addressLifetime = 5 * time.Minute
-	// approvalTimeout is how long the user has to approve a login. The authorization URL expires
-	// and is replaced once during that time.
+	// approvalTimeout is how long the user has to approve a login. During that time, the first
+	// authorization URL expires and a second URL replaces it.
 	approvalTimeout = 2 * addressLifetime
 )
 
@@ -161,9 +161,8 @@ func readCallbacks(ctx context.Context, in io.Reader, callbacks chan<- callback)
 }
 
 // awaitCode starts an authorization request. When the URL of that request expires, awaitCode starts
-// a second request. It returns the request that the user approves, with the authorization code. The
-// user can still approve the first request after its URL has expired, because a page that is
-// already open remains valid.
+// a second request. It returns the approved request and the authorization code. The user can still
+// approve the first request after its URL has expired, because an open browser page remains valid.
 func awaitCode(ctx context.Context, start func(instruction string) (*indigo.AuthRequestData, error), expired <-chan time.Time,
 	callbacks <-chan callback, out io.Writer,
 ) (*indigo.AuthRequestData, string, error) {

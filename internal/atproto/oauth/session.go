@@ -13,8 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 )
 
-// These are the maximum lifetimes of a session in the reference PDS, regardless of refreshes. The
-// protocol does not report them.
+// These are the maximum lifetimes of a session in the reference PDS. A refresh does not extend
+// them. The protocol does not report these lifetimes.
 const (
 	publicLifetime       = 14 * 24 * time.Hour
 	confidentialLifetime = 730 * 24 * time.Hour

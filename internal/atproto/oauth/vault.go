@@ -88,9 +88,8 @@ func (v *vault) replace(ctx context.Context, sent, received tokens) error {
 	}
 }
 
-// storeError converts an error of the store to ErrUnavailable. It hides the original error type,
-// because a caller could otherwise mistake the store's error for the result of the caller's own
-// request.
+// storeError converts an error from the store to ErrUnavailable. It hides the original error type.
+// Otherwise a caller could mistake the store's error for the result of its own request.
 func storeError(err error) error {
 	if err == nil {
 		return nil

@@ -23,9 +23,9 @@ type Dialer interface {
 }
 
 // NewDialer returns a dialer. Unless allowPrivate is true, the dialer connects only to public
-// unicast addresses. Tenants choose the PDS hosts, and could otherwise reach the server's private
-// network with a name that resolves to a private address. The check applies to the resolved address
-// that is actually dialed, which prevents DNS rebinding.
+// unicast addresses. Without this check, a tenant could reach the server's private network by
+// choosing a PDS host name that resolves to a private address. The dialer checks the address that
+// it actually dials, so DNS rebinding cannot bypass the check.
 func NewDialer(allowPrivate bool) Dialer {
 	d := &net.Dialer{Timeout: 5 * time.Second, KeepAlive: 30 * time.Second}
 	if !allowPrivate {

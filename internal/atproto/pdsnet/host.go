@@ -7,7 +7,7 @@ import (
 )
 
 // NormalizeHost validates a PDS URL and returns its scheme and host in lowercase, without a path.
-// Budgets, event sources and messages identify a PDS by this form.
+// This normalized URL identifies the PDS in budgets, event sources and messages.
 func NormalizeHost(raw string) (string, error) {
 	u, err := url.Parse(raw)
 	if err != nil {

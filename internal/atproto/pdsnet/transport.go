@@ -5,15 +5,14 @@ import (
 	"time"
 )
 
-// idleTimeout is shorter than the idle timeouts of common proxies (60 seconds or more) and the
-// reference PDS (90 seconds). Otherwise the server could close a connection just as a write is
-// sent, which would make the write's outcome unknown.
+// idleTimeout is shorter than the idle timeouts of common proxies (60 seconds or more) and of the
+// reference PDS (90 seconds). Otherwise the remote side could close a connection just as a write is
+// sent. The write's outcome would then be unknown.
 const idleTimeout = 45 * time.Second
 
-// maxConns limits the concurrent connections to one PDS host for all accounts. A limit is necessary
-// because thousands of repositories are read at the same time after startup or after an event
-// stream is lost. The value is higher than the number of concurrent requests that one workspace can
-// make.
+// maxConns limits the concurrent connections to one PDS host. All accounts share this limit. It is
+// necessary because the server reads thousands of repositories at once after it starts or loses an
+// event stream. The value is high enough that one workspace cannot use all connections.
 const maxConns = 256
 
 // NewTransport returns the HTTP transport for PDSes. It reuses connections and sets timeouts for

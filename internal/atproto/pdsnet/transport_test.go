@@ -50,9 +50,9 @@ func TestConnectionsAreBounded(t *testing.T) {
 	})
 }
 
-// TestConnectionsAreReused checks that sequential calls share one connection. net/http discards a
-// connection that is not idle within 50 ms of its response. The test therefore runs in a synctest
-// bubble, whose fake clock is not affected by a slow machine.
+// TestConnectionsAreReused checks that sequential calls share one connection. Package net/http
+// discards a connection unless it becomes idle within 50 ms after the response. A slow machine
+// could miss that deadline, so the test uses the fake clock of a synctest bubble.
 func TestConnectionsAreReused(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -71,7 +71,7 @@ func TestConnectionsAreReused(t *testing.T) {
 }
 
 // piped returns a client that uses the production transport, but connects to handler through
-// in-memory pipes. dialed is the number of connections.
+// in-memory pipes. The second result counts the connections.
 func piped(t *testing.T, handler http.HandlerFunc) (client *http.Client, dialed *atomic.Int64) {
 	t.Helper()
 	l, dialed := pipes{make(chan net.Conn), make(chan struct{})}, &atomic.Int64{}

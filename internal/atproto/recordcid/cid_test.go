@@ -6,8 +6,8 @@ import (
 	"github.com/bluesky-social/indigo/atproto/atdata"
 )
 
-// TestOf checks the known CID of the empty map. It also checks that the order of map keys does not
-// affect a CID, and that adding a null field changes the CID.
+// TestOf checks that the empty map has its known CID. The order of map keys must not affect a CID,
+// but an added null field must change it.
 func TestOf(t *testing.T) {
 	empty, err := Of(map[string]any{})
 	if err != nil || empty != "bafyreigbtj4x7ip5legnfznufuopl4sg4knzc2cof6duas4b3q2fy6swua" {

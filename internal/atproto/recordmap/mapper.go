@@ -15,16 +15,16 @@ type Mapper interface {
 	// New returns an empty object.
 	New() runtime.Object
 
-	// Declaration returns the part of obj's record that both API clients and PDS clients may
-	// change, in the atproto data model. An update that does not change the declaration does not
-	// require a write to the PDS.
+	// Declaration returns obj's declaration in the atproto data model. The declaration is the part
+	// of the record that both API clients and PDS clients may change. If an update leaves the
+	// declaration unchanged, no write to the PDS is required.
 	Declaration(obj runtime.Object) (map[string]any, error)
 	// Encode returns the complete record of obj: its declaration, its observed status and the
 	// remainder that Decode returned.
 	Encode(obj runtime.Object, remainder map[string]any) (map[string]any, error)
 	// Decode copies the record's declaration to obj and applies the kind's defaults. It does not
-	// change the rest of obj. It returns the remainder, which is the record's other content that
-	// later writes must preserve, such as unknown fields and createdAt.
+	// change the rest of obj. The result, called the remainder, is the record's other content, such
+	// as unknown fields and createdAt. Later writes must preserve the remainder.
 	//
 	// If Decode fails, obj is unchanged. The error is an *InvalidRecordError if the record is not
 	// valid for this kind.
@@ -66,9 +66,9 @@ type Binding struct {
 type Sight struct {
 	// Record is the source of the object. It is nil if the object is created through the API.
 	Record map[string]any
-	// Ours is true if this server has served the record before, but has since lost its views (the
-	// copies of the objects in etcd). In that case, this server wrote the status in the record, so
-	// that status is copied back to the object.
+	// Ours is true if this server has served the record before, but has since lost its views. A
+	// view is the copy of an object in etcd. If Ours is true, the record contains a status that
+	// this server wrote. That status is therefore copied back to the object.
 	Ours bool
 	// Now is the time of the observation.
 	Now time.Time
@@ -78,9 +78,9 @@ type Sight struct {
 	// Late is true if the object already exists and its record was invalid until now. Values that
 	// were computed from an earlier valid record are kept.
 	Late bool
-	// AbsentAt is set if the record was created outside this server. It is a repository revision
-	// that separates this object from earlier objects with the same record key. All stored
-	// information about those earlier objects is older than this revision.
+	// AbsentAt is set if the record was created outside this server. Earlier objects may have used
+	// the same record key. AbsentAt is a repository revision that is newer than all stored
+	// information about those objects. It therefore separates them from this object.
 	AbsentAt *string
 }
 
@@ -99,7 +99,8 @@ const (
 )
 
 // RecordStatus represents status.record. The storage layer sets it whenever the stored object's
-// stamp (the URI, CID and rev of its record) changes, and ignores values that clients send.
+// stamp changes. A stamp is the URI, CID and rev of the object's record. If a client sends a value
+// for status.record, that value is ignored.
 type RecordStatus struct {
 	// URI and CID identify the record that the object reflects. Rev is the repository's revision.
 	URI, CID, Rev string

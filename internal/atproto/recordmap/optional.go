@@ -2,8 +2,8 @@ package recordmap
 
 import "k8s.io/apimachinery/pkg/runtime"
 
-// Indexed is a Mapper whose collection can contain an index record, which other software maintains.
-// The storage layer does not serve, overwrite or delete an index record.
+// Indexed is a Mapper whose collection can contain an index record. Other software maintains that
+// record. The storage layer does not serve, overwrite or delete it.
 type Indexed interface {
 	// IsIndexKey reports whether the record with this key can be an index.
 	IsIndexKey(rkey string) bool
@@ -26,20 +26,20 @@ type Transitioner interface {
 	InTransition(obj runtime.Object) bool
 }
 
-// Concluder is a Mapper that updates an object's status before its record is detached, so that the
-// record does not keep listing guests that have ended.
+// Concluder is a Mapper that updates an object's status before the object's record is detached.
+// Without that update, the record would keep listing guests that have ended.
 type Concluder interface {
-	// Conclude sets obj's status to the final status that the record keeps after it is detached. It
-	// returns true if that status may report the end of a guest, and must therefore be published
-	// before the record is detached.
+	// Conclude sets obj's final status, which stays in the record after the record is detached. It
+	// returns true if that status may report the end of a guest. The caller must then publish the
+	// status before it detaches the record.
 	Conclude(obj runtime.Object) bool
 }
 
 // StatusFollower is a Mapper whose objects can show a status that another writer published.
 type StatusFollower interface {
 	// FollowStatus copies the relevant part of a record's status to obj, and reports whether it
-	// copied anything. The observer argument is true if another installation is the executor. The
-	// unseen argument is true if the status was written while this store was not watching the
+	// copied anything. The argument "observer" is true if another installation is the executor. The
+	// argument "unseen" is true if the status was written while this store was not watching the
 	// record.
 	FollowStatus(record map[string]any, obj runtime.Object, observer, unseen bool) bool
 }

@@ -8,8 +8,8 @@ import (
 )
 
 // RefusedError is the error for a write that would spend reserved points. It matches
-// atproto.ErrRateLimited. Its message does not change within a rate limit window, so it is suitable
-// for a condition.
+// atproto.ErrRateLimited. Its message stays the same throughout a rate limit window, so the message
+// is suitable for a status condition.
 type RefusedError struct {
 	atproto.RateLimitError
 	// Reset is when the PDS grants new points.

@@ -21,9 +21,9 @@ type Guard struct {
 	repo   atproto.Repo
 	budget *budget.Budget
 	clock  clock.PassiveClock
-	// turn is a lock that serializes all writes except those with Essential priority. When the
-	// Guard decides whether to admit a write, the response to the previous write has therefore
-	// already reported the remaining points.
+	// turn is a lock that serializes all writes except those with Essential priority. The Guard
+	// therefore has the response to the previous write before it admits the next write. That
+	// response reports the remaining points.
 	turn chan struct{}
 
 	mu sync.Mutex // guards the scans and their contents
@@ -103,8 +103,8 @@ func (g *Guard) refuse(points budget.WritePoints, w Write) error {
 	return &RefusedError{atproto.RateLimitError{Host: g.repo.Host(), RetryAfter: wait, Local: true}, points.Reset}
 }
 
-// sent updates the ledgers after a write. If the write of an rfp or a bid has an unknown outcome,
-// the record is assumed to exist.
+// sent updates the ledgers after a write. If it is unknown whether an rfp or a bid was written, the
+// ledgers assume that the record exists.
 func (g *Guard) sent(w Write, err error) {
 	if err != nil && (w.Priority != Request || !errors.Is(err, atproto.ErrUnknownOutcome)) {
 		return

@@ -89,9 +89,8 @@ func bidderWrites(n int) []Write {
 	return []Write{put(lexicons.MarketBid, n, value{}), receipt("claimed"), receipt("held"), receipt("released")}
 }
 
-// TestStartedDealsFinish checks that once an rfp or a bid is published, enough write points remain
-// for all records that must follow it. This must hold despite two replicas, restarts and competing
-// writes.
+// TestStartedDealsFinish checks that a published rfp or bid leaves enough write points for all
+// later records of its deal. This must hold even with two replicas, restarts and competing writes.
 func TestStartedDealsFinish(t *testing.T) {
 	for side, writes := range map[string]func(int) []Write{"requester": requesterWrites, "bidder": bidderWrites} {
 		for _, windows := range [][]Window{{{5000, 400}, {35000, 9000}}, {{5000, 5000}, {35000, 400}}, {{3000, 380}, {5000, 400}}} {
@@ -128,9 +127,9 @@ func TestStartedDealsFinish(t *testing.T) {
 	}
 }
 
-// TestLargeFleet uses an account with many guests, and therefore with too many records to scan
-// before a single write. The scan must continue during the next writes. After the rate limit
-// resets, the account must be able to write again.
+// TestLargeFleet uses an account with many guests. The account has so many records that one write
+// cannot scan them all. The following writes must continue the scan. After the rate limit resets,
+// the account must be able to write again.
 func TestLargeFleet(t *testing.T) {
 	a := newAccount(t, Window{5000, 3000})
 	for n := range 2000 {

@@ -102,8 +102,8 @@ func (l *Ledger) owedAfter(w Write) reservedPoints {
 	return reservedPoints{l.total.guests - before.guests + after.guests, l.total.requests - before.requests + after.requests}
 }
 
-// closesUnpublished reports whether w closes an rfp that was never published. A write closes an rfp
-// if it stores an award that has no bid.
+// closesUnpublished reports whether w closes an rfp that was never published. An rfp is closed by
+// writing an award without a bid.
 func (l *Ledger) closesUnpublished(w Write) bool {
 	return w.Key.Collection == lexicons.MarketAward && w.Value["bid"] == nil && !l.deals[dealKey{rkey: w.Key.RKey}].published
 }

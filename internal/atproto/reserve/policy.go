@@ -35,11 +35,12 @@ const (
 	putCost, deleteCost = 2, 1
 	// margin is the number of extra points in a reserve. They pay for heartbeats, for failed swaps,
 	// and for the first write after a start or a pause. That first write cannot be checked against
-	// the reserve, because the remaining points are unknown until the PDS responds. The reserve for
-	// guests and the reserve for open requests each include one margin.
+	// the reserve, because the remaining points are unknown until the PDS responds. There are two
+	// reserves, one for guests and one for open requests, and each includes a margin.
 	margin = 20
-	// requestHeadroom and backgroundHeadroom are the points that writes with Request and Background
-	// priority must leave for higher priorities.
+	// These constants are the points that a write must leave for writes of higher priority. A write
+	// with Request priority leaves requestHeadroom, and a write with Background priority leaves
+	// backgroundHeadroom.
 	requestHeadroom, backgroundHeadroom = 100, 500
 )
 
@@ -76,9 +77,9 @@ func MarketWrite(key atproto.Key, value map[string]any) Write {
 	return w
 }
 
-// Window is the rate limit that the PDS last reported. A PDS reports whichever of its hourly, daily
-// and per-address limits has the fewest remaining points. The field Left is therefore a lower bound
-// for the remaining points of all three limits.
+// Window is the rate limit that the PDS last reported. A PDS has an hourly limit, a daily limit and
+// a limit per address. It reports the one with the fewest remaining points. Each of the three
+// limits therefore has at least Window.Left points remaining.
 type Window struct{ Limit, Left int }
 
 // Allow reports whether a write leaves the points that higher priorities need.
@@ -89,9 +90,11 @@ func Allow(window Window, l *Ledger, w Write) bool {
 	return window.leaves(l.owedAfter(w), w)
 }
 
-// leaves() reports whether the points that remain after w cover the given reserve. The reserve is
-// capped at less than the window's limit. Releasing all guests of a large account can cost more
-// points than one window provides, and without the cap such an account could never write again.
+// leaves() reports whether enough points would remain for the given reserve after w is written.
+//
+// The reserve is capped below the window's limit. For a large account, releasing all guests can
+// cost more points than one window provides. Without the cap, such an account could never write
+// again.
 func (window Window) leaves(o reservedPoints, w Write) bool {
 	percent := func(n int) int { return window.Limit * n / 100 }
 	guests := min(o.guests+min(margin, percent(5)), percent(80))

@@ -14,15 +14,16 @@ const (
 	// scanLifetime is how long the result of a scan is used if there is no sign of another writer.
 	scanLifetime = time.Minute
 	pageSize     = 100
-	// pagesPerWrite is the maximum number of pages of records that are read before one write. If a
-	// scan requires more pages, later writes continue it.
+	// pagesPerWrite limits how many pages of records are read before one write. If a scan requires
+	// more pages, later writes continue the scan.
 	pagesPerWrite = 16
-	// pausePerPage is how much the next scan is delayed for each page that the last scan read
-	// beyond pagesPerWrite. With this delay, scanning an account with many records uses about 5% of
-	// the reference PDS's request limit.
+	// pausePerPage spaces out large scans. If a scan reads more than pagesPerWrite pages, each
+	// extra page delays the next scan by pausePerPage. With this delay, the scans of a large
+	// account use about 5% of the reference PDS's request limit.
 	pausePerPage = 2 * time.Second
-	// owedPerPoint is the maximum number of points by which the reserve grows for each point that
-	// is spent. For example, an rfp costs one put and requires three more puts later.
+	// owedPerPoint limits how fast the reserve can grow. Each point that is spent adds at most this
+	// many points to the reserve. For example, an rfp costs one putRecord call and requires three
+	// more calls later.
 	owedPerPoint = 3
 )
 
@@ -40,8 +41,8 @@ type scan struct {
 	finished  time.Time
 }
 
-// outdated reports whether the scan must be repeated before deciding on w. That is the case if
-// other clients may have written records that change the decision.
+// outdated reports whether the scan must be repeated before the Guard admits or refuses w. A new
+// scan is needed if other clients may have written records that affect that decision.
 func (s *scan) outdated(points budget.WritePoints, w Write, now time.Time) bool {
 	age := awake.Elapsed(s.finished, now)
 	if age < time.Duration(s.pages-pagesPerWrite)*pausePerPage {

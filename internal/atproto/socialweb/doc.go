@@ -1,7 +1,7 @@
-// Package socialweb contains the Go types of the computer.socialweb record lexicons.
+// Package socialweb contains the Go types of the computer.socialweb record lexicons. The script
 // hack/update-lexicons.sh generates them from the lexicons directory.
 //
-// A typed record drops fields that its lexicon does not define. To modify a record and write it back,
-// use a map in the atproto data model instead. Use these types for reading, for writing complete
-// records and in tools.
+// Use these types to read records, to write complete records, and in tools. Do not use them to
+// modify an existing record, because they drop the fields that the lexicon does not define. For
+// that purpose, use a map in the atproto data model.
 package socialweb

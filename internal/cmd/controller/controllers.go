@@ -168,8 +168,8 @@ func (o *Options) validateControllers() []error {
 
 func (o *Options) runs(controller string) bool { return slices.Contains(o.Controllers, controller) }
 
-// secrets returns the source of the Secrets that guests receive. The Secrets come from the host
-// cluster or, with kcp, from each workspace.
+// secrets returns the source of the Secrets that guests receive. With kcp, the Secrets come from
+// each workspace. Otherwise they come from the host cluster.
 func (o *Options) secrets(c *manager.Config, cluster kubernetes.Interface) requester.Secrets {
 	s := requester.ClusterSecrets{Cluster: cluster.CoreV1(), Namespace: o.Market.SecretsNamespace}
 	if c.KCP != nil {
@@ -178,8 +178,8 @@ func (o *Options) secrets(c *manager.Config, cluster kubernetes.Interface) reque
 	return s
 }
 
-// workspaceSecrets reads Secrets from kcp workspaces. It returns requester.ErrNoSecret for a Secret
-// that is missing or that the workspace does not share.
+// workspaceSecrets reads Secrets from kcp workspaces. It returns requester.ErrNoSecret if a Secret
+// is missing, or if the workspace does not share the Secret.
 type workspaceSecrets struct{ *credentials.Workspaces }
 
 // Secret returns the data of a Secret.

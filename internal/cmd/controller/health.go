@@ -28,9 +28,9 @@ type health struct {
 	ready    <-chan struct{}
 }
 
-// newHealth returns the health checks. The ready channel must be closed when the caches have
-// synced. The liveness check fails once the leader's lease has been expired for longer than the
-// given grace period.
+// newHealth returns the health checks. The caller must close the channel "ready" when the caches
+// have synced. If the leader's lease expires, the liveness check starts to fail after the given
+// grace period.
 func newHealth(ready <-chan struct{}, grace time.Duration) *health {
 	return &health{watchdog: leaderelection.NewLeaderHealthzAdaptor(grace), ready: ready}
 }

@@ -20,9 +20,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/scheme"
 )
 
-// Run waits to be elected, runs the controllers until ctx is canceled, and then returns nil. It
-// returns an error if it loses the lease, because the process must not continue with state that may
-// be stale.
+// Run waits until this replica is elected, and then runs the controllers. It returns nil after ctx
+// is canceled. It returns an error if the replica loses the lease, because the process must not
+// continue with possibly stale state.
 func Run(ctx context.Context, o *Options) (err error) {
 	if err := o.Validate(); err != nil {
 		return err

@@ -15,8 +15,8 @@ import (
 )
 
 // A guest in a kcp workspace receives only the Secrets that the workspace shares. For any other
-// Secret, the error explains why it is unavailable. An account's password is never delivered to a
-// guest, because users who can edit deployments must not be able to read the password.
+// Secret, the error explains why the Secret is unavailable. An account's password is never
+// delivered to a guest. Otherwise any user who can edit deployments could read the password.
 func TestSecretsOfWorkspaces(t *testing.T) {
 	k := testkcp.Start(t, 1)
 	k.Shard(0).Bind("shop", true)

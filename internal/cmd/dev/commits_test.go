@@ -62,9 +62,9 @@ func watchCommits(t *testing.T, d *testdev.Dev) *commits {
 	return c
 }
 
-// since() returns the number of commits that the repository has received since the previous call. A
-// commit is readable before its event arrives, so since() first waits until the firehose has
-// delivered the latest commit.
+// since() returns how many commits the repository has received after the previous call. The PDS
+// serves a commit before the commit's event arrives. The method therefore first waits until the
+// firehose has delivered the latest commit.
 func (c *commits) since(t *testing.T, d *testdev.Dev) (n int) {
 	t.Helper()
 	eventually(t, "the head commit on the firehose", func(ctx context.Context) (bool, error) {
@@ -104,8 +104,8 @@ func inRecord(ctx context.Context, d *testdev.Dev) (string, error) {
 }
 
 // This test counts the commits to the repository during a deployment's lifecycle. Each write of the
-// declaration causes one commit, and so does each final phase. A brief transitional phase causes no
-// commit.
+// declaration causes one commit. Reaching a final phase also causes one commit, but a brief
+// transitional phase causes none.
 func TestCommitsOfALifecycle(t *testing.T) {
 	d := testdev.Start(t, testdev.Options{Controller: true})
 	l, c := lifecycle{t, d.Client.SocialwebV1alpha1()}, watchCommits(t, d)

@@ -32,8 +32,8 @@ func eventually(t *testing.T, what string, is func(ctx context.Context) (bool, e
 	})
 }
 
-// soon() is like eventually(), but it advances the controller's clock slightly at each poll,
-// because the controller's retries use that clock. The steps are too small to reach a deployment's
+// soon() is like eventually(), but it advances the controller's clock slightly at each poll. The
+// controller's retries depend on that clock. The steps are too small to reach a deployment's
 // deadline.
 func soon(t *testing.T, clk *testclock.FakeClock, what string, is func(ctx context.Context) (bool, error)) {
 	t.Helper()
@@ -183,7 +183,7 @@ func TestExecutionWaits(t *testing.T) {
 }
 
 // An EphemeralInfra is deleted when the controller's clock reaches the deadline. In this test, no
-// controller has claimed its ComputeContract, so the contract is released immediately.
+// controller has claimed the deployment's ComputeContract, so the contract is released immediately.
 func TestEphemeralDeadline(t *testing.T) {
 	clk := testclock.NewFakeClock(time.Now())
 	d := testdev.Start(t, testdev.Options{Controller: true, Deadlines: clk})

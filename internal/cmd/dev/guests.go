@@ -25,11 +25,11 @@ import (
 const (
 	// bidderName is the name of the AtprotoRepo whose account hosts guests.
 	bidderName = "bidder"
-	// offerName is the name of the ComputeOffer of the account that hosts guests. localImage is the
-	// name of the local provider's only image.
+	// offerName is the name of the ComputeOffer that offers the dev server's guests. The constant
+	// localImage is the name of the local provider's only image.
 	offerName, localImage = "local", "this-machine"
-	// annotationSeeded is the annotation that stores the image source that the dev server last
-	// wrote to the offer. It is empty or absent for local guests.
+	// annotationSeeded is an annotation on the offer. It records which image source the dev server
+	// last wrote to the offer. It is empty or absent for local guests.
 	annotationSeeded = "socialweb.computer/dev-image"
 )
 
@@ -90,8 +90,8 @@ func seedOffer(ctx context.Context, server *rest.Config, p *pds, providerName st
 }
 
 // addProviders creates the providers. It returns a description of how new guests run, and the image
-// for new guests. The local provider is always enabled, so that existing local guests survive if
-// the user restarts the dev server with --guests=qemu.
+// for those guests. The local provider is always enabled. Existing local guests therefore survive
+// if the user restarts the dev server with --guests=qemu.
 func (o *Options) addProviders(ctx context.Context, providers manager.Providers, agent, tenant string) (how string, image hostingv1alpha1.OfferedImage, err error) {
 	here, err := local.New(supervisor.Config{Dir: filepath.Join(o.DataDir, "guests"), Agent: agent, StopGuestsOnExit: true}, tenant)
 	if err != nil {

@@ -14,8 +14,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The record of an EphemeralInfra is created invalid and corrected later. The object must get its
-// deadline when the record becomes valid, so that it cannot run forever.
+// This test creates an invalid record for an EphemeralInfra, and corrects the record later. The
+// object must get its deadline when the record becomes valid. Otherwise the deployment could run
+// forever.
 func TestDeadlineOfARecordThatWasInvalid(t *testing.T) {
 	d := testdev.Start(t, testdev.Options{})
 	created := time.Now().UTC().Add(-time.Minute).Truncate(time.Second)

@@ -42,7 +42,7 @@ type Options struct {
 	ComputeContracts bool
 
 	// Database, if set, is the address of a PostgreSQL database that replaces the embedded etcd. It
-	// has the same format as the --database flag of serve.
+	// has the same format as the --database flag of the serve command.
 	Database string
 
 	// Guests selects how the guests of requested contracts are hosted: GuestsLocal or GuestsQEMU.
@@ -62,12 +62,12 @@ type Options struct {
 	Identifier string
 	// PasswordFile holds the account's password, or an app password.
 	PasswordFile string
-	// PLC is the URL of the did:plc directory for the account on the external PDS. If it is empty
-	// and the PDS has a loopback address, the PDS is trusted to resolve its own accounts. If it is
-	// empty for any other PDS, the public directory is used.
+	// PLC is the URL of the did:plc directory for the account on the external PDS. If it is empty,
+	// the public directory is used. The exception is a PDS on a loopback address, which is then
+	// trusted to resolve its own accounts.
 	PLC string
-	// DisablePublicJetstream disables the fallback to Bluesky's Jetstream, which is otherwise used
-	// if the external PDS is busy and has a public address.
+	// DisablePublicJetstream disables the fallback to Bluesky's Jetstream. By default, the server
+	// uses that Jetstream if the external PDS is busy and has a public address.
 	DisablePublicJetstream bool
 
 	// Out receives the progress output of the startup steps.

@@ -62,9 +62,9 @@ type account struct {
 	url, did, password string
 }
 
-// write saves the credentials that the server uses for an AtprotoRepo. The credentials include the
-// DID and the PDS's URL, so that logging in requires no lookup in the did:plc directory. That
-// directory may be unavailable, or may not list the account.
+// write saves the credentials that the server uses for an AtprotoRepo. They include the DID and the
+// PDS's URL, so that the server can log in without the did:plc directory. That directory may be
+// unavailable, or may not list the account.
 func (a account) write(dataDir, repo string) error {
 	dir := filepath.Join(installation.CredentialsDir(dataDir), workspaces.Default, repo)
 	return errors.Join(
@@ -109,8 +109,8 @@ func openPDS(ctx context.Context, o *Options) (*pds, error) {
 	return p, nil
 }
 
-// loginPDS logs in to an external PDS. If an earlier start has saved the account's DID, loginPDS
-// succeeds even if the PDS is unreachable.
+// loginPDS logs in to an external PDS. If an earlier run has saved the account's DID, loginPDS
+// succeeds even when the PDS is unreachable.
 func loginPDS(ctx context.Context, o *Options) (*pds, error) {
 	password, err := readPassword(o.PasswordFile)
 	if err != nil {

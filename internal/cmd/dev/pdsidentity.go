@@ -51,8 +51,8 @@ func (p *pds) embedBidder(o *Options) error {
 	return nil
 }
 
-// splitIdentitySource resolves one particular DID with a separate resolver. It passes all other
-// accounts to the resolver that the struct embeds.
+// splitIdentitySource resolves one particular DID with a separate resolver. It resolves all other
+// accounts with the Identities field.
 type splitIdentitySource struct {
 	repomanager.Identities
 	did string

@@ -4,6 +4,6 @@ package dev_test
 
 import "testing"
 
-// For each published version of this project, the data that the version stored must still be
-// complete after a migration to PostgreSQL.
+// This test migrates the stored data of each published version to PostgreSQL. The data must be
+// complete after the migration.
 func TestReleasedDataOnPostgres(t *testing.T) { testReleases(t, true) }

@@ -21,12 +21,12 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 )
 
-// releases is a directory with one subdirectory for each published version. Each contains the data,
-// the objects and the OpenAPI documents of a dev server of that version.
+// releases is a directory with one subdirectory for each published version. A subdirectory contains
+// the data, objects and OpenAPI documents from that version's dev server.
 const releases = "../../../test/released"
 
-// For each published version of this project, the current server must be able to read all data that
-// the version stored. The API routes and fields of that version must still exist.
+// The current server must be able to read all data that any published version stored. The API
+// routes and fields of every published version must still exist.
 func TestReleasedDataAndAPI(t *testing.T) { testReleases(t, false) }
 
 func testReleases(t *testing.T, postgres bool) {

@@ -49,8 +49,9 @@ func Run(ctx context.Context, o *Options) (err error) {
 	return in.Serve(ctx, c)
 }
 
-// checkPDSPort returns an error if the embedded PDS's port is already in use, so that startup fails
-// before etcd starts. The embedded PDS opens the port itself later.
+// checkPDSPort returns an error if the embedded PDS's port is already in use. This early check
+// makes startup fail before etcd starts. It does not keep the port open, because the embedded PDS
+// opens the port later.
 func (o *Options) checkPDSPort(ctx context.Context) error {
 	if o.PDS != "" {
 		return nil

@@ -69,8 +69,8 @@ func TestRestartKeepsData(t *testing.T) {
 	}
 }
 
-// The dev server writes the files that scripts need to reach the API server and the PDS. Only the
-// Unix user who owns the files can read them.
+// The dev server writes files that let scripts reach the API server and the PDS. Only the Unix user
+// who owns the files can read them.
 func TestFilesForScripts(t *testing.T) {
 	dir := t.TempDir()
 	d := testdev.Start(t, testdev.Options{DataDir: dir})

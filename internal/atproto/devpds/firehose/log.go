@@ -18,8 +18,9 @@ type Event struct {
 // Log is the sequence of events. It keeps the newest events in memory and reads older events from
 // an optional store. An event that is neither in memory nor in the store is called forgotten.
 type Log struct {
-	// stored is a function that reads from the store. It returns, in order, up to limit events that
-	// follow the given sequence number. It is nil if there is no store.
+	// The function stored reads the events after the given sequence number from the store. It
+	// returns them in order, and the argument limit caps their number. The field is nil if there is
+	// no store.
 	stored func(after uint64, limit int) ([]Event, error)
 
 	mu sync.Mutex // guards the fields below
@@ -35,12 +36,12 @@ type Log struct {
 	changed chan struct{}
 }
 
-// NewLog returns a log. Call Keep to set the number of events in memory. The arguments are:
+// NewLog returns a log. Call Keep to set how many events stay in memory. The arguments are:
 //
-//   - last: the sequence number of the newest event.
-//   - forgotten: the sequence number of the newest event that is no longer available.
-//   - stored: a function that reads from the store up to limit events that follow a sequence
-//     number. It is nil if there is no store.
+//   - last: The sequence number of the newest event.
+//   - forgotten: The sequence number of the newest event that is no longer available.
+//   - stored: A function that reads events from the store, or nil if there is no store. See
+//     Log.stored.
 func NewLog(last, forgotten uint64, stored func(after uint64, limit int) ([]Event, error)) *Log {
 	return &Log{stored: stored, last: last, forgotten: forgotten, changed: make(chan struct{})}
 }
@@ -72,8 +73,8 @@ func (l *Log) Append(events []Event) {
 	l.changed = make(chan struct{})
 }
 
-// State returns the sequence numbers of the newest event and the newest forgotten event, and a
-// channel that the next Append closes.
+// State returns the sequence numbers of the newest event and the newest forgotten event. It also
+// returns a channel that is closed by the next call of Append.
 func (l *Log) State() (last, forgotten uint64, changed <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

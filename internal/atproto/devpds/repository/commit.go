@@ -122,8 +122,8 @@ func (r *Repository) apply(ops []Op) error {
 		if _, err := repo.ApplyOp(r.tree, o.Path, value); err != nil {
 			return fmt.Errorf("change MST: %w", err)
 		}
-		// When the last key is deleted, indigo's tree keeps the height of that key. A later insert
-		// could therefore create a root without keys, and such a tree is not canonical.
+		// When the last key is deleted, indigo's empty tree keeps the height of that key. Inserting
+		// another key could then create a root without keys, and such a tree is not canonical.
 		if r.tree.IsEmpty() {
 			*r.tree = mst.NewEmptyTree()
 		}
@@ -145,8 +145,9 @@ func (r *Repository) sign(root cid.Cid, rev string) (cid.Cid, []byte, error) {
 	return id, buf.Bytes(), err
 }
 
-// Takedown prepares a change that hides a record from readers or makes it visible again. It creates
-// no signed commit. It returns nil if the record does not exist or is already in that state.
+// Takedown prepares a change that hides a record from readers or makes the record visible again.
+// The change has no signed commit. Takedown returns nil if the record does not exist or is already
+// in the requested state.
 func (r *Repository) Takedown(path string, down bool) *Commit {
 	cur := r.cur.Load()
 	rec, ok := cur.Record(path)

@@ -1,7 +1,8 @@
-// Package repository is one account's repository, in memory: records in a Merkle search tree,
-// under signed commits (https://atproto.com/specs/repository).
+// Package repository holds one account's repository in memory
+// (https://atproto.com/specs/repository). The records are stored in a Merkle search tree, and each
+// commit signs the tree's root.
 //
-// Readers use an immutable [Snapshot]. One writer at a time prepares the next snapshot with
-// [Repository.Commit], persists the [Change], and calls [Repository.Accept] to make it current.
-// Package devpds handles authorization and responses.
+// Readers use an immutable [Snapshot]. There is only one writer at a time. It prepares the next
+// snapshot with [Repository.Commit] and persists the [Change]. It then calls [Repository.Accept] to
+// make that snapshot current. Package devpds handles authorization and responses.
 package repository

@@ -33,9 +33,9 @@ func (d *draft) drop(c cid.Cid) {
 	d.change.Drop = append(d.change.Drop, c)
 }
 
-// records() applies ops to the record index and the record blocks. If no path refers to a block
-// anymore, the block is deleted. refs maps each record CID to the number of paths that refer to it.
-// The result contains the changes to those reference counts.
+// records() applies ops to the record index and the record blocks. It deletes a block if no path
+// refers to the block anymore. The argument refs contains the reference count of each record CID,
+// which is the number of paths with that CID. The result contains the changes to those counts.
 func (d *draft) records(ops []Op, refs map[string]int) map[string]int {
 	delta := make(map[string]int, 2*len(ops))
 	for _, o := range ops {

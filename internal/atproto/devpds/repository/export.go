@@ -46,8 +46,8 @@ func (s *Snapshot) Proof(path string) ([]byte, error) {
 	}
 }
 
-// Export writes a CAR v1 file with the blocks that were added after the given rev, newest first. If
-// the rev is empty, it writes all blocks.
+// Export writes the snapshot's blocks as a CAR v1 file, newest first. If a rev is given, the file
+// contains only the blocks that were added after that rev.
 func (s *Snapshot) Export(w io.Writer, since string) error {
 	var list []Block
 	s.blocks.Ascend(func(b Block) bool {

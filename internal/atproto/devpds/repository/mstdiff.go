@@ -40,9 +40,9 @@ func children(data []byte) ([]cid.Cid, error) {
 	return out, nil
 }
 
-// treeDiff compares two trees. It returns the nodes that exist only in the new tree (added), and
-// the nodes that exist only in the old tree (removed). root is the new tree's root. The map
-// argument contains the new tree's nodes that may have been added.
+// treeDiff compares two trees. The result "added" lists the nodes that exist only in the new tree,
+// and "removed" lists those that exist only in the old tree. The argument root is the new tree's
+// root. The map argument contains the candidates for added nodes.
 //
 // treeDiff walks down the new tree and stops at each node that the old tree also has. Such a node
 // is the root of a shared subtree. It then walks down the old tree and stops at the same nodes.

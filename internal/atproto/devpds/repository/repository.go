@@ -13,8 +13,9 @@ import (
 	"github.com/ipfs/go-cid"
 )
 
-// Repository is one account's repository. Readers call Current and require no lock. A writer must
-// hold the lock from Commit or Takedown until Accept or Discard.
+// Repository is one account's repository. Readers call Current and need no lock. A writer must
+// acquire the lock before it calls Commit or Takedown, and hold the lock until it has called Accept
+// or Discard.
 type Repository struct {
 	did     string
 	key     *atcrypto.PrivateKeyK256

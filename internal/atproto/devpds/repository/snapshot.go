@@ -47,8 +47,9 @@ type Snapshot struct {
 	Rev string
 	// records is ordered by path.
 	records *btree.BTree[Record]
-	// blocks is ordered by CID. It contains exactly the current commit, MST nodes and records.
-	// Every MST node in this field therefore belongs to the current tree.
+	// blocks is ordered by CID. It contains the current commit, the current MST nodes and the
+	// current records, and nothing else. Every MST node in this field therefore belongs to the
+	// current tree.
 	blocks *btree.BTree[Block]
 }
 

@@ -6,8 +6,8 @@ import (
 	"github.com/bluesky-social/indigo/atproto/syntax"
 )
 
-// NextTID returns a TID for the current time. It is greater than prev even if the clock has stopped
-// or moved backward, because a repository's revs must strictly increase.
+// NextTID returns a TID for the current time. A repository's revs must strictly increase. The
+// result is therefore greater than prev, even if the clock has stopped or moved backward.
 func NextTID(now time.Time, clockID uint, prev string) string {
 	micros := now.UTC().UnixMicro()
 	if prev != "" {
