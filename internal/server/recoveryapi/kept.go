@@ -14,8 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// hostsTimeout limits how long one request reads from the hosts' repositories, so that there is
-// still time to respond and report which hosts were too slow.
+// hostsTimeout limits how long one request reads from the hosts' repositories. The limit leaves
+// time for a response that reports which hosts were too slow.
 const hostsTimeout = 20 * time.Second
 
 // guestsQuery contains the parameters of the "guests" subresource.

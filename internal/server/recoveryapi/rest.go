@@ -24,9 +24,9 @@ import (
 // maxBody limits the size of a request in bytes.
 const maxBody = 64 << 10
 
-// endpoint is a subresource that takes and returns plain JSON. The bodies can contain secret keys.
-// endpoint is therefore a rest.Connecter, because the bodies of a Connecter reach neither the audit
-// log nor admission webhooks.
+// endpoint is a subresource that takes and returns plain JSON. It is a rest.Connecter, because the
+// request and response bodies can contain secret keys. The bodies of a Connecter reach neither the
+// audit log nor admission webhooks.
 type endpoint[In any] struct {
 	parent runtime.Object
 	method string

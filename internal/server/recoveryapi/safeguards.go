@@ -58,8 +58,8 @@ func (*Server) HasUnmanagedGuests(obj runtime.Object) bool {
 	})
 }
 
-// ObserveOnly implements repostore.Safeguards. It reads the execution policy from the store, so
-// that a change to the policy applies on every replica as soon as the change is acknowledged.
+// ObserveOnly implements repostore.Safeguards. It reads the execution policy from the store. A
+// policy change therefore applies on every replica as soon as the change is acknowledged.
 func (s *Server) ObserveOnly(ctx context.Context, mount repostore.MountedRepo, obj runtime.Object) (bool, error) {
 	client, err := s.Client(mount.Workspace)
 	if err != nil {
@@ -141,9 +141,9 @@ func (s *Server) CheckAwards(ctx context.Context, mount repostore.MountedRepo, o
 	return repostore.AwardsIntact, nil
 }
 
-// checkReceipts checks the awards without reading ComputeContracts. It matches the awards with the
-// receipts that the deployment's status names. That is possible because a receipt's record key is a
-// digest of the rfp's URI.
+// checkReceipts checks the awards without reading ComputeContracts. The deployment's status lists
+// receipts, and checkReceipts looks for the award of each receipt. An award has the same record key
+// as its rfp, and a receipt's record key is a digest of the rfp's URI.
 func checkReceipts(ctx context.Context, account recovery.Account, status *socialweb.InfraStatus) (repostore.AwardEvidence, error) {
 	receipts := sets.New[string]()
 	for _, c := range status.Contracts {

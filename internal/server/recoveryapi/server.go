@@ -104,8 +104,8 @@ func (s *Server) takeOver(ctx context.Context, name string, _ none) (any, error)
 	if err != nil {
 		return nil, err
 	}
-	// Before this installation becomes the executor, ingest the last statuses that the previous
-	// executor published. An executor does not copy statuses from the records.
+	// Ingest the statuses that the previous executor published last. This must happen before the
+	// takeover, because an executor does not copy statuses from the records.
 	if err := s.Hub.Sync(ctx, workspaceOf(ctx), name); err != nil {
 		return nil, err
 	}

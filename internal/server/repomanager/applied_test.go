@@ -14,9 +14,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// If the event source in an AtprotoRepo's spec cannot be created, the conditions for that
-// generation report the error. If the repository was already mounted with an earlier spec, it stays
-// mounted.
+// An AtprotoRepo's spec may name an event source that cannot be created. The conditions for that
+// generation then report the error. If the repository was already mounted with an earlier spec, it
+// stays mounted.
 func TestSpecThatCantBeApplied(t *testing.T) {
 	const did, pds = "did:plc:alicealicealicealicealic", "https://pds.example"
 	boom := errors.New("no Jetstream anywhere")

@@ -35,8 +35,8 @@ func (r *rotatingAuth) Authorize(ctx context.Context, req *http.Request) (uint64
 		return 0, err
 	}
 	gen, err := inner.Authorize(ctx, req)
-	// The PDS rate-limits logins after failures. The credentials are reloaded in that case too,
-	// because the password may have been corrected in the meantime.
+	// The PDS rate-limits logins after several have failed. Reload the credentials after a rate
+	// limit error too, because the password may have been corrected in the meantime.
 	if errors.Is(err, atproto.ErrUnauthorized) || errors.Is(err, atproto.ErrRateLimited) {
 		changed, rerr := r.reload(ctx, epoch)
 		if rerr != nil || !changed {

@@ -37,8 +37,8 @@ func (m *Manager) terminateCollection(ctx context.Context, client versioned.Inte
 		return 0, err
 	}
 	// Save the orphan policy in the status before orphaning any child. A garbage collector removes
-	// the orphan finalizer when it finishes. Without the status, the deletion would look like a
-	// cascading deletion from that point on.
+	// the orphan finalizer when it finishes. If the policy were not saved, the deletion would then
+	// look like a cascading deletion.
 	orphan := slices.Contains(c.Finalizers, metav1.FinalizerOrphanDependents) || c.orphaning()
 	if orphan && !c.orphaning() {
 		return 0, m.writeDeletionStatus(ctx, client, c, v1alpha1.ReasonOrphaning, "the children are being orphaned and will outlive the collection")
@@ -51,9 +51,9 @@ func (m *Manager) terminateCollection(ctx context.Context, client versioned.Inte
 	if err != nil {
 		return 0, err
 	}
-	// An object that has the collection's label but no owner reference has already been orphaned,
-	// either here or by a garbage collector. It still counts as a child, because the label must be
-	// removed.
+	// An object may have the collection's label but no owner reference. This function or a garbage
+	// collector has already orphaned such an object. The object still counts as a child, because
+	// its label must be removed.
 	children := slices.DeleteFunc(all, func(o metav1.Object) bool { return !c.owns(o) && !c.labels(o) })
 	if len(children) == 0 {
 		return 0, m.release(ctx, client, c)
@@ -89,9 +89,9 @@ func (c *collection) labels(o metav1.Object) bool {
 	return o.GetLabels()[v1alpha1.LabelCollection] == v1alpha1.LabelValue(c.Name)
 }
 
-// reappears reports whether the collection's children would be recreated from their records after
-// being deleted. That happens in a read-only default repository, whose records appear as objects
-// even without a collection. Such children are orphaned instead of deleted.
+// reappears reports whether a deleted child of the collection would be recreated from its record.
+// That happens in a read-only default repository, whose records appear as objects even without a
+// collection. Such children are orphaned instead of deleted.
 func (m *Manager) reappears(c *collection) bool {
 	repo := m.mirror.get(c.slot().repo)
 	return repo != nil && repo.Spec.Default && (repo.Spec.Access == v1alpha1.AccessRead || repo.Spec.CredentialsRef == nil)

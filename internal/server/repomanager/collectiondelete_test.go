@@ -123,9 +123,9 @@ func deleted(finalizers ...string) func(*v1alpha1.InfraCollection) {
 	}
 }
 
-// When a collection is deleted with the orphan policy, the manager records the policy in the status
-// before it changes any child. It must still orphan the children after a garbage collector has
-// removed the orphan finalizer.
+// When a collection is deleted with the orphan policy, the manager first saves the policy in the
+// status. Only then does it change the children. The manager must still orphan the children after a
+// garbage collector has removed the orphan finalizer.
 func TestOrphaningIsRemembered(t *testing.T) {
 	hub := &collectionHub{}
 	c, child := aCollection("col")
@@ -172,8 +172,8 @@ func TestOrphanedBeforeItWasSeen(t *testing.T) {
 	}
 }
 
-// A deletion waits for the children and lists them in the status. It then removes the collection's
-// finalizers, including foregroundDeletion.
+// When a collection is deleted, the manager lists the remaining children in the status and waits
+// until they are gone. It then removes the collection's finalizers, including foregroundDeletion.
 func TestChildrenAreWaitedFor(t *testing.T) {
 	hub := &collectionHub{}
 	c, child := aCollection("col")

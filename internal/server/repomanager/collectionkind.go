@@ -127,8 +127,9 @@ func (k *collectionKind) of(o any) *collection {
 	}
 }
 
-// asOfNow returns options for a list that is at least as recent as etcd's current revision. Unlike
-// a consistent list, such a list does not contact the PDS, so a PDS outage cannot block a deletion.
+// asOfNow returns options for a list request whose result is at least as recent as etcd's current
+// revision. Unlike a consistent read, this request does not contact the PDS. A PDS outage therefore
+// cannot block a deletion.
 func asOfNow(ctx context.Context, client versioned.Interface) (metav1.ListOptions, error) {
 	now, err := client.SocialwebV1alpha1().AtprotoRepos().List(ctx, metav1.ListOptions{Limit: 1})
 	if err != nil {

@@ -111,8 +111,8 @@ func (m *collectionMirror) setLocked(k collectionKey, c *collection) (was *colle
 	return was
 }
 
-// holder returns the collection that serves a slot. That is the oldest of the collections that
-// refer to the slot. A terminating collection keeps the slot until the collection is gone.
+// holder returns the collection that serves a slot. If several collections refer to the slot, the
+// oldest one serves it. A terminating collection keeps the slot until the collection is gone.
 // Otherwise another collection could recreate the children from read-only records, and the deletion
 // would never finish.
 func (m *collectionMirror) holder(s collectionSlot) *collection {

@@ -18,8 +18,8 @@ import (
 // collectionWorkers is the base number of workers that reconcile collections.
 const collectionWorkers = 4
 
-// stalledDeletionAge is how long after its last reconcile a terminating collection is requeued.
-// This lets a new leader continue the deletion.
+// stalledDeletionAge is the time since the last reconcile after which a terminating collection is
+// requeued. The requeue lets a new leader continue the deletion.
 const stalledDeletionAge = 2 * retryMax
 
 // defaultMaxItems is the API's default of spec.maxItems.
@@ -56,8 +56,9 @@ func (m *Manager) repoChanged(k key) {
 	}
 }
 
-// syncSlot registers the collection that serves a slot with the hub. A collection is registered
-// only after it has its finalizer, because otherwise nothing would clean up its children.
+// syncSlot finds the collection that serves a slot, and registers that collection with the hub. A
+// collection is registered only after it has its finalizer, because otherwise nothing would clean
+// up its children.
 func (m *Manager) syncSlot(s collectionSlot) {
 	c := m.collections.holder(s)
 	if c == nil || !c.serves() {

@@ -237,8 +237,8 @@ func TestCollectionOfAWrittenRepo(t *testing.T) {
 	}
 }
 
-// Deleting a collection of a read-only default repository orphans its children, because their
-// records appear as objects without the collection too.
+// If a collection belongs to a read-only default repository, deleting the collection orphans its
+// children. The reason is that their records appear as objects even without the collection.
 func TestCollectionOfAReadDefaultRepo(t *testing.T) {
 	w := start(t)
 	eventually(t, func() string {

@@ -136,9 +136,9 @@ func setChildren(st *v1alpha1.InfraCollectionStatus, members repostore.Members) 
 	return len(st.Children)
 }
 
-// writeCollectionStatus writes a collection's status with throttling. Changes to the set of
-// children are written promptly. Changes to only CIDs or messages are written at most once per
-// revEvery.
+// writeCollectionStatus writes a collection's status with throttling. A change to the set of
+// children is written promptly. If only CIDs or messages have changed, the status is written at
+// most once per revEvery.
 func (m *Manager) writeCollectionStatus(ctx context.Context, client versioned.Interface, c *collection) (requeueAfter time.Duration, err error) {
 	status, found, err := m.observeCollection(ctx, c)
 	if err != nil {

@@ -54,9 +54,9 @@ type sourceError struct{ error }
 // Unwrap returns the cause.
 func (e *sourceError) Unwrap() error { return e.error }
 
-// tenantOf returns the name under which a workspace's requests are queued for a PDS's request
-// budget. Accounts with the same name share one queue. The name is empty for the default workspace,
-// which means that each of its accounts is queued separately.
+// tenantOf returns the queue name for a workspace. Requests wait in that queue for their share of a
+// PDS's request budget. Accounts with the same queue name share one queue. The default workspace
+// has an empty name, which gives each of its accounts a separate queue.
 func tenantOf(workspace string) string {
 	if workspace == workspaces.Default {
 		return ""
@@ -133,8 +133,8 @@ func (m *Manager) ensureConnection(k key, r *repo, obj *v1alpha1.AtprotoRepo, a 
 	return nil
 }
 
-// savedSwapResult returns the result of the swapRecord probe that is saved in the status, if the
-// status is for the same account and PDS.
+// savedSwapResult returns the last result of the swapRecord probe, which it reads from the status.
+// The result is unknown if the status describes another account or another PDS.
 func savedSwapResult(obj *v1alpha1.AtprotoRepo, rt route) checkResult {
 	if obj.Status.DID != rt.did || obj.Status.PDS != rt.pds {
 		return unknown
@@ -177,8 +177,8 @@ func (m *Manager) unmount(k key, r *repo) {
 	m.Hub.RemoveRepo(k.workspace, k.name)
 }
 
-// expect registers a placeholder in the hub for a repository that is not mounted. reason explains
-// why it is not mounted, and is nil if no attempt has failed.
+// expect registers a placeholder in the hub for a repository that is not mounted. The argument
+// reason explains why the repository is not mounted. It is nil if no mount attempt has failed.
 func (m *Manager) expect(k key, r *repo, obj *v1alpha1.AtprotoRepo, reason error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -52,9 +52,9 @@ func resign(ctx context.Context, r *repo, obj *v1alpha1.AtprotoRepo) {
 	}
 }
 
-// orphanUsers returns an item for the InUse condition if the AtprotoRepo has orphaned guests,
-// because those guests depend on the AtprotoRepo's heartbeat. The item blocks the deletion of the
-// AtprotoRepo, unless a user has chosen to leave the orphans running.
+// orphanUsers returns an item for the InUse condition if the AtprotoRepo has orphaned guests. The
+// item blocks the deletion of the AtprotoRepo, because those guests depend on its heartbeat. There
+// is no item if a user has chosen to leave the orphans running.
 func orphanUsers(obj *v1alpha1.AtprotoRepo) []string {
 	leave := obj.Annotations[recovery.AnnotationLeaveOrphans] == "true"
 	orphans := meta.FindStatusCondition(obj.Status.Conditions, v1alpha1.ConditionOrphans)

@@ -28,9 +28,9 @@ func (s *recordingHub) ExpectRepo(r repostore.ExpectedRepo) {
 	s.notes = append(s.notes, strings.Join([]string{"expect", r.Name, r.DID, map[bool]string{true: "served ", false: ""}[r.Served] + r.Reason}, " "))
 }
 
-// If a repository cannot be mounted, the manager registers a placeholder with the reason in the
-// hub. It must do so before it reports that all mounts are loaded. The placeholder is removed when
-// the repository is mounted or deleted.
+// If a repository cannot be mounted, the manager registers a placeholder in the hub. The
+// placeholder contains the reason. The manager must register it before reporting that all mounts
+// are loaded. The placeholder is removed when the repository is mounted or deleted.
 func TestPlaceholdersForUnmountableRepos(t *testing.T) {
 	const did = "did:plc:alicealicealicealicealic"
 	boom := errors.New("no such source")

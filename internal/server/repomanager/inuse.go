@@ -37,10 +37,10 @@ func (m *Manager) terminate(ctx context.Context, k key, r *repo, obj *v1alpha1.A
 	if err != nil {
 		return 0, err
 	}
-	// The order matters. Closing the repository stops every replica from binding another object to
-	// it, even a replica that has not seen the deletion. The objects that use the repository are
-	// listed only when no write is in flight, so the list includes every object that earlier writes
-	// created.
+	// The order of these three steps matters. First, close the repository. No replica can then bind
+	// another object to it, even if that replica has not seen the deletion. Second, check that no
+	// write is in flight. Third, list the objects that use the repository. The list then includes
+	// every object that earlier writes created.
 	if err := m.Hub.CloseRepo(ctx, k.workspace, k.name, obj.UID); err != nil {
 		return 0, err
 	}

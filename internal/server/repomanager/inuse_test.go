@@ -35,9 +35,9 @@ func (c *closer) Writing(context.Context, string, string) (bool, error) {
 	return c.writing, nil
 }
 
-// When an AtprotoRepo is deleted, the manager closes it in the hub before it lists the objects that
-// use it. The finalizer is removed only when no object uses the AtprotoRepo and no write is in
-// flight.
+// When an AtprotoRepo is deleted, the manager first closes the repository in the hub. It then lists
+// the objects that use the AtprotoRepo. The finalizer is removed only when there are no such
+// objects and no write is in flight.
 func TestTermination(t *testing.T) {
 	boom := errors.New("etcd is unavailable")
 	order := []string{"close ws/a u", "writing", "list infras"}

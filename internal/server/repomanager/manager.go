@@ -220,8 +220,10 @@ func (m *Manager) pollStatuses(ctx context.Context) {
 	}
 }
 
-// staleRepos returns the AtprotoRepos that need a reconcile, because the status is out of date, the
-// DID document must be read again, or the executor claim must be repaired.
+// staleRepos returns the AtprotoRepos that need a reconcile for one of these reasons:
+//   - The status is out of date.
+//   - The DID document must be read again.
+//   - The executor claim must be repaired.
 func (m *Manager) staleRepos() []key {
 	type pair struct {
 		key  key

@@ -50,9 +50,9 @@ func (m *mirror) follow(ctx context.Context, client versioned.Interface) {
 	cache.NewReflectorWithOptions(pagedListWatch{lw}, &v1alpha1.AtprotoRepo{}, m, cache.ReflectorOptions{Name: "atprotorepos"}).RunWithContext(ctx)
 }
 
-// pagedListWatch makes a reflector use a consistent list instead of a streaming list. The reflector
-// indexes the objects of a streaming list by namespace and name, so it would lose objects that have
-// the same name in different workspaces.
+// pagedListWatch makes a reflector use a consistent list instead of a streaming list. In a
+// streaming list, the reflector indexes objects by namespace and name. If two workspaces had
+// objects with the same name, the reflector would lose one of the objects.
 type pagedListWatch struct{ *cache.ListWatch }
 
 // IsWatchListSemanticsUnSupported disables streaming lists in client-go's watchlist package.

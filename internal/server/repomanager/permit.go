@@ -17,11 +17,13 @@ import (
 // permitTimeout limits the lookups that precede a login.
 const permitTimeout = 10 * time.Second
 
-// permit checks before each login whether the password in c may be sent to the PDS in rt. An
-// AtprotoRepo names both the credentials and the PDS, but the AtprotoRepo's author may not own the
-// credentials. The PDS must therefore match a source that the owner of the credentials controls:
-// the account's DID document, or the "pds" key of the credentials. permit returns ErrUnauthorized
-// if the login is not allowed, and ErrUnavailable if a lookup fails.
+// permit runs before each login, and checks whether the password in c may be sent to the PDS in rt.
+//
+// An AtprotoRepo names both the credentials and the PDS, but the AtprotoRepo's author may not own
+// the credentials. The owner of the credentials must therefore have named the same PDS. The owner
+// can name it in the account's DID document, or in the "pds" key of the credentials.
+//
+// permit returns ErrUnauthorized if the login is not allowed, and ErrUnavailable if a lookup fails.
 func (m *Manager) permit(ctx context.Context, k key, rt route, c credentials.Credentials) error {
 	ctx, cancel := context.WithTimeout(ctx, permitTimeout)
 	defer cancel()

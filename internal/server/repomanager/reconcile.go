@@ -22,9 +22,9 @@ const (
 	authEvery = 10 * time.Minute
 	// resolveEvery is how often an account's DID document is read while its PDS is failing.
 	resolveEvery = time.Minute
-	// resolveAnyway is how often the DID document is read while the PDS works. A working PDS does
-	// not prove that the account has not moved, because the old PDS may keep a copy of the
-	// repository and still accept writes.
+	// resolveAnyway is how often the DID document is read while the PDS works. The account may have
+	// moved even though its old PDS still works. That PDS may keep a copy of the repository and
+	// still accept writes.
 	resolveAnyway = 10 * time.Minute
 	// unsettledEvery is how often an AtprotoRepo is reconciled while its Ready condition is
 	// Unknown.

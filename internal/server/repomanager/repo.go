@@ -42,8 +42,8 @@ type repo struct {
 	// shown is the observed state from which the current status was computed. It is zero if that
 	// state is unknown.
 	shown observedState
-	// claimRepaired is one more than the value that ExecutorState.Epoch had at the last repair of
-	// the executor claim. Zero means that the claim has never been repaired.
+	// claimRepaired is set to ExecutorState.Epoch plus one when the executor claim is repaired.
+	// Zero means that the claim has never been repaired.
 	claimRepaired int64
 }
 
@@ -68,9 +68,9 @@ func (r *repo) granted(spec *v1alpha1.AtprotoRepoSpec) repostore.Access {
 	}
 }
 
-// observedState contains the inputs from which the status of a healthy, caught-up repository is
-// computed. The manager compares these inputs every second, which is cheaper than computing each
-// status. They do not include errors or lag, which appear in the status as messages and durations.
+// observedState contains the inputs that determine the status of a healthy, caught-up repository.
+// The manager compares these inputs every second, which is cheaper than computing each status. The
+// inputs do not include errors or lag, which appear in the status as messages and durations.
 type observedState struct {
 	obj              *v1alpha1.AtprotoRepo // the cached object, which is immutable
 	reconciles       int

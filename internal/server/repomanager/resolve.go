@@ -24,8 +24,8 @@ type account struct {
 	did, handle, pds string
 }
 
-// known returns the account from the spec and the status, without network calls. ok is true if both
-// the DID and the PDS are known.
+// known returns the account that the spec and the status describe. It makes no network calls. The
+// result ok is true if both the DID and the PDS are known.
 func known(obj *v1alpha1.AtprotoRepo) (a account, ok bool) {
 	a = account{did: obj.Spec.DID, handle: obj.Status.Handle, pds: obj.Spec.PDS}
 	if a.did == "" {

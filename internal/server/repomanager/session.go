@@ -15,8 +15,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// sessionWarning is how long before the end of an OAuth session the SessionExpiring condition
-// becomes True. The alert InfraAPIServerSessionExpiring uses the same duration.
+// The SessionExpiring condition becomes True when an OAuth session has less than sessionWarning
+// left. The alert InfraAPIServerSessionExpiring uses the same duration.
 const sessionWarning = 5 * 24 * time.Hour
 
 // sessionAuth is the Auth of an OAuth session.
@@ -61,8 +61,8 @@ func (r *rotatingAuth) SetNonce(nonce string) {
 	}
 }
 
-// reloadSession switches to a newer OAuth session from the credentials, without waiting for the PDS
-// to refuse the current session.
+// reloadSession reloads the credentials, which may contain a newer OAuth session. It does not wait
+// until the PDS refuses the current session.
 func (r *rotatingAuth) reloadSession(ctx context.Context) {
 	if _, ok := r.session(); !ok {
 		return

@@ -48,8 +48,8 @@ func (s *sources) start(ctx context.Context) {
 	s.base = ctx
 }
 
-// hold returns the source for a key, which keeps running until release is called. The source is nil
-// if event sources are disabled.
+// hold returns the event source for a key. The source keeps running until release is called. It is
+// nil if event sources are disabled.
 func (s *sources) hold(k SourceKey) (src events.Source, release func(), err error) {
 	if s.newSource == nil {
 		return nil, func() {}, nil

@@ -125,8 +125,8 @@ func (c conditions) streaming(r *repo, state repostore.RepoState) {
 // quotaRemedy is the advice for a workspace that has reached its quota.
 const quotaRemedy = "the workspace has reached its quota: delete unneeded objects, or ask the server's operator to raise the quota"
 
-// truncated sets the Truncated condition, which reports records that have no object because of the
-// workspace's quota. The condition is omitted if the repository has never been truncated.
+// truncated sets the Truncated condition. The condition reports records that have no object because
+// the workspace has reached its quota. It is omitted if the repository has never been truncated.
 func (c conditions) truncated(state repostore.RepoState, mounted bool) {
 	switch {
 	case !mounted:
@@ -176,8 +176,9 @@ func (c conditions) swap(r *repo) checkResult {
 	return r.swap
 }
 
-// worthWriting throttles status writes. Changes that users and controllers act on are written
-// immediately. Changes to only revisions, lag or messages are written at most once per revEvery.
+// worthWriting throttles status writes. A change is written immediately if users or controllers act
+// on it. If only revisions, lag or messages have changed, the status is written at most once per
+// revEvery.
 func (m *Manager) worthWriting(r *repo, old, now *v1alpha1.AtprotoRepoStatus) bool {
 	if apiequality.Semantic.DeepEqual(old, now) {
 		return false

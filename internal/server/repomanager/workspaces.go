@@ -10,9 +10,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Workspaces returns the workspaces that have AtprotoRepos or collections in the cache, except for
-// the default workspace. A workspace without such objects is omitted, because it has nothing on
-// which to set a condition.
+// Workspaces returns the workspaces that have AtprotoRepos or collections in the cache. The default
+// workspace is never included. A workspace without such objects is omitted, because it has no
+// object that could show a condition.
 func (m *Manager) Workspaces() []string {
 	var out []string
 	for _, o := range m.mirror.store.List() {
@@ -52,8 +52,8 @@ func (m *Manager) presenceOf(workspace string) presence {
 // messageGone is the condition message for an object whose workspace is gone.
 const messageGone = "the workspace no longer binds the APIExport or does not exist: the object is kept until the workspace is released"
 
-// workspaceBound sets the WorkspaceBound condition when the workspace is gone, or is back after it
-// was gone. The condition is omitted if the workspace has never been gone.
+// workspaceBound sets the WorkspaceBound condition if the workspace is gone or has come back. The
+// condition is omitted if the workspace has never been gone.
 func (c conditions) workspaceBound(is presence) {
 	const kind = v1alpha1.ConditionWorkspaceBound
 	switch is {

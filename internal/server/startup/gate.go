@@ -15,7 +15,8 @@ import (
 
 const (
 	// firstPause is the delay between the first two rounds of checks. The delay doubles up to
-	// longestPause, which is short so that a dependency is noticed soon after it starts.
+	// longestPause. That limit is short, so that the gate notices a dependency soon after the
+	// dependency starts.
 	firstPause   = 250 * time.Millisecond
 	longestPause = 5 * time.Second
 	// checkTimeout is the timeout of one check.
@@ -30,8 +31,8 @@ const (
 type Dependency struct {
 	// Name identifies the dependency in the log and at /readyz.
 	Name string
-	// Check returns nil once the dependency is available. Any error is logged. An error is also
-	// shown at /readyz, but only if it is a PublicError.
+	// Check returns nil once the dependency is available. Every error is logged, but only a
+	// PublicError is also shown at /readyz.
 	Check func(context.Context) error
 }
 

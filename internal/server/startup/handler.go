@@ -32,8 +32,9 @@ func (g *Gate) Handler(codecs runtime.NegotiatedSerializer) http.Handler {
 		w.Header().Set("Retry-After", "1")
 		responsewriters.ErrorNegotiated(err, codecs, schema.GroupVersion{Version: "v1"}, w, r)
 	})
-	// Close the connection after each response, even in HTTP/2. Otherwise a client that connects
-	// while the port is handed over to the real server would keep reaching this handler forever.
+	// Close the connection after each response, even in HTTP/2. A client may connect during the
+	// handover of the port to the real server. If its connection stayed open, the client would keep
+	// reaching this handler forever.
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Connection", "close")
 		mux.ServeHTTP(w, r)

@@ -160,9 +160,9 @@ func TestGateEndsWithItsContext(t *testing.T) {
 	}
 }
 
-// closedByShutdown reports whether err is from net/http closing a connection during shutdown. That
-// happens to requests that arrive during shutdown, and to connections that have sent nothing for
-// five seconds.
+// closedByShutdown reports whether err means that net/http closed the connection during shutdown.
+// net/http closes a connection if a request arrives on it during shutdown, or if the client has
+// sent nothing for five seconds.
 func closedByShutdown(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) ||
 		err != nil && strings.Contains(err.Error(), "server closed idle connection")

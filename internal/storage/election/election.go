@@ -46,9 +46,9 @@ func (v Elector) RunAsLeader(ctx context.Context, task string, f func(context.Co
 // releaseTimeout limits how long a stopping process tries to resign from an election.
 const releaseTimeout = 2 * time.Second
 
-// campaigner returns an etcd client that has its own context. That context is canceled after ctx,
-// with a delay of releaseTimeout. An interrupted campaign uses the client's context to resign, so
-// without this limit an etcd outage would block shutdown forever.
+// campaigner returns an etcd client that has its own context. When ctx is canceled, the client's
+// context is canceled releaseTimeout later. An interrupted campaign uses the client's context to
+// resign. If that context were never canceled, an etcd outage would block shutdown forever.
 func campaigner(ctx context.Context, etcd *clientv3.Client) (client *clientv3.Client, release func()) {
 	last, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() { time.AfterFunc(releaseTimeout, cancel) })

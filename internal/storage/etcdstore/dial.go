@@ -11,8 +11,9 @@ import (
 )
 
 const (
-	// connectTimeout limits each connection attempt. If an etcd pod was deleted, its IP address
-	// never responds, but the next attempt may resolve the host name to a new pod.
+	// connectTimeout limits each connection attempt. The IP address of a deleted etcd pod never
+	// responds. After the timeout, the next attempt resolves the host name again and may reach a
+	// new pod.
 	connectTimeout = 2 * time.Second
 	// dialPause is the delay between attempts. gRPC's own backoff grows to two minutes, which would
 	// keep the API unavailable long after etcd has recovered.

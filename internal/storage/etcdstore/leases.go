@@ -111,8 +111,8 @@ func (l Leases) Release(ctx context.Context, object string, token int64) error {
 	return leaseError(l.Etcd.Revoke(ctx, id))
 }
 
-// find returns the ID of the etcd lease that belongs to the token. Each token has its own etcd
-// lease, so a later renewal or revocation of this ID cannot affect another token's lease.
+// find returns the ID of the token's etcd lease. Each token has its own etcd lease. The caller can
+// therefore renew or revoke this ID later without affecting another token.
 func (l Leases) find(ctx context.Context, object string, token int64) (clientv3.LeaseID, error) {
 	r, err := l.Etcd.Get(ctx, l.key(object))
 	if err != nil {

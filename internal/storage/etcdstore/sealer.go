@@ -10,7 +10,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// Sealer encrypts the values that belong to ComputeContracts, such as logs and secrets, with the
+// Sealer encrypts the values that belong to ComputeContracts, such as logs and secrets. It uses the
 // same encryption configuration as the ComputeContracts.
 type Sealer struct{ as value.Transformer } // If it is nil, nothing is encrypted.
 

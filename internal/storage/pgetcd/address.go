@@ -29,8 +29,8 @@ var errMalformed = errors.New("it is not well-formed: " + example + ", with each
 var (
 	urlScheme   = regexp.MustCompile(`^((?:jdbc:)?[A-Za-z][A-Za-z0-9+]*)://`)
 	commentLine = regexp.MustCompile(`(?m)^[ \t]*#.*$`)
-	// credentials matches an option's value that includes a password by mistake. For example, in
-	// "user= password=secret", the value of user is "password=secret".
+	// credentials detects a password that has become part of another option's value by mistake. For
+	// example, in "user= password=secret", the option user has the value "password=secret".
 	credentials = regexp.MustCompile(`(?i)(password|pwd)\s*=|://`)
 	optionName  = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_.]*$`)
 	// atSignOption matches the query parameters whose values can legitimately contain an @.
@@ -39,9 +39,13 @@ var (
 	namedOption = regexp.MustCompile(`\b(port|service|connect_timeout|ssl(mode|certmode|cert|key|password)|target_session_attrs|channel_binding|require_auth|m(in|ax)_protocol_version)\b`)
 )
 
-// Parse reads the address of a database: a URL (postgres://…), a list of key=value pairs as psql
-// accepts it, or the absolute path of a file that contains either. Each call reads that file and the
-// files that the address names (passfile, sslcert, sslkey, sslrootcert). No error contains a password.
+// Parse reads the address of a database. The address has one of these forms:
+//   - a URL (postgres://…)
+//   - a list of key=value pairs in psql's syntax
+//   - the absolute path of a file that contains such a URL or list
+//
+// Each call reads the address file again, and also the files that the address names (passfile,
+// sslcert, sslkey, sslrootcert). A returned error never contains a password.
 func Parse(address string) (*pgx.ConnConfig, error) {
 	text, where := address, ""
 	if filepath.IsAbs(address) && !credentials.MatchString(address) {
@@ -189,8 +193,9 @@ func withoutValues(err error) error {
 	return errMalformed
 }
 
-// hidePasswordTail keeps the end of a password out of PostgreSQL's error about an unknown option.
-// In "password=a b=c", the unknown option b is probably the rest of the password.
+// hidePasswordTail prevents an error message from revealing the end of a password. In "password=a
+// b=c", the text "b=c" is probably the rest of the password. PostgreSQL would report b as an
+// unknown option.
 func hidePasswordTail(config *pgx.ConnConfig, text string) {
 	_, tail, _ := strings.Cut(text, "password")
 	next := config.OnPgError

@@ -12,9 +12,10 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 )
 
-// changes is a batch of transactions that run in sequence on a private view, and are then committed
-// together. It implements mvcc.KV for etcd's txn package, which handles compares, nested
-// transactions, filters, sorting and previous values.
+// changes is a batch of transactions. They run in sequence on a private view, and are then
+// committed together. The type implements mvcc.KV, so that etcd's txn package can run the
+// transactions. That package handles comparisons, nested transactions, filters, sorting and
+// previous values.
 type changes struct {
 	mvcc.KV // nil, because package txn never calls the remaining methods
 	view

@@ -20,9 +20,10 @@ func (s *Server) Client() *clientv3.Client {
 	return c
 }
 
-// watcher hides a context's values from the etcd client. The client formats the context as a string
-// to identify its watch streams. That reads the values, which would be a data race if they change.
-// etcd's own in-process client also hides the values.
+// watcher hides a context's values from the etcd client. The client formats the context as a
+// string, and uses that string to identify a watch stream. Formatting reads the context's values,
+// so a concurrent change to a value would be a data race. etcd's own in-process client also hides
+// the values.
 type watcher struct{ clientv3.Watcher }
 
 type valuelessContext struct{ context.Context }

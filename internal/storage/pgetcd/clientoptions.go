@@ -21,8 +21,8 @@ import (
 // requests have their own timeouts, and neither GSSAPI nor TLS compression is used.
 var ignoredOptions = []string{"load_balance_hosts", "tcp_user_timeout", "gsslib", "gssdelegation", "sslcompression", "sslkeylogfile"}
 
-// unsupportedOptions lists the libpq options that require security features that pgx lacks.
-// Ignoring these options would be unsafe.
+// unsupportedOptions lists the libpq options that ask for a security feature. pgx lacks these
+// features, so ignoring the options would be unsafe.
 var unsupportedOptions = []struct {
 	name     string
 	harmless []string // values that request no protection

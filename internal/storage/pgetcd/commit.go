@@ -26,8 +26,10 @@ const (
 // lockSQL locks the log until the end of the transaction, and notifies the other servers on commit.
 const lockSQL = "SELECT pg_advisory_xact_lock($1), pg_notify($2, $3)"
 
-// appendSQL appends rows to the log. It inserts nothing if the log does not end at revision $10, if
-// the store's format is not $11, or if the store is marked as having lost data.
+// appendSQL appends rows to the log. It inserts the rows only if all of these conditions hold:
+//   - The log ends at revision $10.
+//   - The store's format is $11.
+//   - The store is not marked as having lost data.
 const appendSQL = `INSERT INTO log (revision, part, key, value, created, version, lease, replaced, batch)
 SELECT *, $9::bigint FROM unnest($1::bigint[], $2::int[], $3::bytea[], $4::bytea[], $5::bigint[], $6::bigint[], $7::bigint[], $8::bigint[])
 WHERE (SELECT coalesce(max(revision), 1) FROM log) = $10 AND (SELECT format = $11 AND missing IS NULL FROM store)`
@@ -108,8 +110,8 @@ func (s *Server) writer(ctx context.Context) {
 	}
 }
 
-// commit retries a batch until each of its writes has a result. If the outcome of an attempt is
-// unknown, the next attempt first checks whether it was committed.
+// commit retries a batch until every write in the batch has a result. If the outcome of an attempt
+// is unknown, the next attempt first checks whether the batch was committed.
 func (s *Server) commit(ctx context.Context, batch []*write) {
 	exclusive := s.contended || slices.ContainsFunc(batch, func(w *write) bool { return w.revokes != 0 || len(w.leases) > 0 })
 	var sent *changes
@@ -153,8 +155,8 @@ func finish(batch []*write, err error) {
 	}
 }
 
-// retryable fails the writes that have timed out, and returns the others. As with a timeout in
-// etcd, a write that fails this way may or may not have been committed.
+// retryable returns the writes that have not timed out, and reports an error to the other writes. A
+// write that has timed out may or may not have been committed. The same is true in etcd.
 func retryable(batch []*write, err error) (left []*write) {
 	if isPermanent(err) {
 		finish(batch, err)
@@ -181,9 +183,9 @@ func (s *Server) try(ctx context.Context, batch []*write, exclusive bool, sent *
 	if err != nil {
 		return false, sent, err
 	}
-	// If this commit is abandoned, let it keep waiting for the standbys. Such commits do not
-	// accumulate in PostgreSQL: one of them holds the log's lock, and the others fail after
-	// lock_timeout.
+	// If the server abandons this commit, let PostgreSQL keep waiting for the standbys. Abandoned
+	// commits do not accumulate in PostgreSQL. One of them holds the log's lock, so the others fail
+	// after lock_timeout.
 	state := commitStateOf(conn.Conn())
 	state.keepWaiting.Store(true)
 	defer func() {
@@ -258,8 +260,9 @@ func (s *Server) tryExclusive(ctx context.Context, conn *pgx.Conn, batch []*writ
 	return true, nil, nil
 }
 
-// queueLeases queues statements that look up the batch's leases, and statements that delete revoked
-// and expired leases. The ID of each lease that is found is added to the given map.
+// queueLeases queues statements that look up the batch's leases. It also queues statements that
+// delete revoked and expired leases. Each lookup that finds a lease adds the lease's ID to the
+// given map.
 func queueLeases(b *pgx.Batch, batch []*write, existing map[int64]bool) {
 	var named, revoked, expired []int64
 	for _, w := range batch {

@@ -32,9 +32,9 @@ func TestPooler(t *testing.T) {
 	}
 }
 
-// TestLeastRights connects over verified TLS, and checks that a role needs only read and write
-// access to the tables. The role's password file can change while the server runs. Until the tables
-// exist, Check and Start return ErrRights.
+// TestLeastRights connects over verified TLS, and checks that a database role needs only permission
+// to read and write the tables. The role's password file can change while the server runs. Until
+// the tables exist, Check and Start return ErrRights.
 func TestLeastRights(t *testing.T) {
 	db := testpostgres.New(t)
 	cert, key, err := certutil.GenerateSelfSignedCertKey("localhost", []net.IP{net.IPv4(127, 0, 0, 1)}, nil)

@@ -22,8 +22,9 @@ var (
 // copyPageSize is the number of keys that are copied per request.
 const copyPageSize = 500
 
-// Copy atomically copies all keys below a prefix from etcd to an empty store. It preserves versions
-// and revisions. Writes after the copy get higher revisions than any that etcd has issued.
+// Copy atomically copies keys from etcd to an empty store. It copies all keys that have the prefix,
+// and preserves their versions and revisions. Later writes get revisions that are higher than every
+// revision that etcd has issued.
 func Copy(ctx context.Context, etcd *clientv3.Client, prefix string, c Config) (keys int, err error) {
 	c.complete()
 	if err := Migrate(ctx, c); err != nil {

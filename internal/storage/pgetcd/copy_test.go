@@ -13,8 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testetcd"
 )
 
-// TestCopy checks that a copy from etcd preserves values, versions and revisions, and that writes
-// after the copy get higher revisions than etcd has issued. A failed copy leaves the store empty.
+// TestCopy checks that Copy preserves values, versions and revisions. Later writes must get
+// revisions that are higher than etcd's last revision. If Copy fails, the store must stay empty.
 func TestCopy(t *testing.T) {
 	etcd, store := connect(t, testetcd.Embedded(t)), newStore(t)
 	const keys = 1200 // more than a page

@@ -119,8 +119,8 @@ func TestCrashes(t *testing.T) {
 	}
 }
 
-// addressFile is a file that contains a database's address. Rewriting it simulates the DNS change
-// of a managed database's failover.
+// addressFile is a file that contains a database's address. A test rewrites the file to simulate
+// the DNS change that happens when a managed database fails over.
 type addressFile string
 
 func newAddress(t *testing.T, db *testpostgres.Server) addressFile {
@@ -141,8 +141,8 @@ func (f addressFile) pointToAs(t *testing.T, to *testpostgres.Server, user strin
 	}
 }
 
-// TestFailover replaces the primary with a synchronous standby at the same address. It checks that
-// all acknowledged writes survive and that watches continue.
+// TestFailover replaces the primary with a synchronous standby at the same address. All
+// acknowledged writes must survive, and existing watches must continue.
 func TestFailover(t *testing.T) {
 	primary := testpostgres.New(t)
 	address := newAddress(t, primary)

@@ -22,9 +22,10 @@ const (
 // sessionSQL configures each connection:
 //   - It forces generic query plans. Every statement finds its rows by key, so the best plan does
 //     not depend on the arguments.
-//   - It overrides role and database defaults that would make commits less durable, or that would
-//     hide the warning about an unreplicated commit.
-//   - It sets timeouts, so that an abandoned session cannot hold or wait for a lock forever.
+//   - It overrides defaults that are set for the role or the database. Such defaults could make
+//     commits less durable, or hide the warning about an unreplicated commit.
+//   - It sets timeouts, so that an abandoned session can neither hold a lock forever nor wait for
+//     one forever.
 const sessionSQL = `SET search_path = %s;
 SET default_transaction_isolation = 'read committed';
 SET plan_cache_mode = force_generic_plan; SET enable_seqscan = off; SET enable_bitmapscan = off; SET jit = off;

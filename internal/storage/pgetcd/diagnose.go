@@ -13,8 +13,8 @@ import (
 const diagnoseTimeout = time.Second
 
 // diagnoseSQL reports whether commits are waiting for a standby. It also terminates this program's
-// stuck sessions. A session is stuck if it holds one of the store's locks, and its client has
-// stopped responding in the middle of a request. PostgreSQL considers such sessions active, so
+// stuck sessions. A stuck session holds one of the store's locks, but its client has stopped
+// responding in the middle of a request. PostgreSQL considers such sessions active, so
 // idle_in_transaction_session_timeout does not end them.
 const diagnoseSQL = `SELECT
   current_setting('synchronous_standby_names') <> '' AND NOT EXISTS (SELECT FROM pg_stat_replication)
@@ -30,8 +30,9 @@ func isTimeout(err error) bool {
 	return errors.Is(err, context.DeadlineExceeded) || sqlState(err) == lockNotAvailable
 }
 
-// diagnose adds the cause to a timeout error. It also frees the locks of unresponsive connections,
-// so that the next attempt can succeed. It returns other errors unchanged.
+// diagnose adds the cause to err if err is a timeout, and returns other errors unchanged. After a
+// timeout, it also frees the locks of unresponsive connections, so that the next attempt can
+// succeed.
 func (c *Config) diagnose(ctx context.Context, q rowQuerier, err error) error {
 	if !isTimeout(err) || errors.Is(err, ErrUnreplicated) {
 		return err

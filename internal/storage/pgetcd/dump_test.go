@@ -16,8 +16,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// TestDumpUnderLoad checks that a pg_dump during heavy writes is a consistent snapshot at one
-// revision, which includes every write that was acknowledged earlier.
+// TestDumpUnderLoad runs pg_dump during heavy writes. The dump must be a consistent snapshot at one
+// revision. It must include every write that was acknowledged before the dump started.
 func TestDumpUnderLoad(t *testing.T) {
 	db := testpostgres.New(t)
 	c := client(t, start(t, pgetcd.Config{Database: db.DSN()}))
@@ -45,8 +45,8 @@ func TestDumpUnderLoad(t *testing.T) {
 	}
 }
 
-// TestRestoreUnderRunningServer checks that a running server reports data loss when an older backup
-// is restored, and does not accept a partially restored store.
+// TestRestoreUnderRunningServer restores an older backup while a server is running. The server must
+// report data loss, and must not accept a partially restored store.
 func TestRestoreUnderRunningServer(t *testing.T) {
 	db := testpostgres.New(t)
 	s := start(t, pgetcd.Config{Database: db.DSN()})

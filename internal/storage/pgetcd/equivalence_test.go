@@ -72,9 +72,9 @@ func (r *requests) put() *pb.PutRequest {
 	return q
 }
 
-// delete returns a random deletion. Within a transaction, the range is always bounded, because the
-// two servers differ if an unbounded range overlaps a put: etcd fails to detect the overlap, and
-// pgetcd rejects it.
+// delete returns a random delete request. Within a transaction, the request's range is always
+// bounded. If an unbounded range overlapped the key of a put request, the two servers would respond
+// differently. etcd fails to detect that overlap, whereas pgetcd rejects the transaction.
 func (r *requests) delete(nested bool) *pb.DeleteRangeRequest {
 	q := &pb.DeleteRangeRequest{PrevKv: true}
 	if q.Key, q.RangeEnd = r.keys(); nested && len(q.RangeEnd) == 1 {

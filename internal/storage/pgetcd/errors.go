@@ -66,8 +66,8 @@ func sqlState(err error) string {
 	return ""
 }
 
-// Cause explains why a reachable database failed, with a message that is safe to show to any
-// client. It returns nil if the database is unreachable or restarting, or if err is not a database
+// Cause explains why a reachable database failed. The explanation is safe to show to any client.
+// Cause returns nil if the database is unreachable or restarting, or if err is not a database
 // error.
 func Cause(err error) error {
 	if e, ok := errors.AsType[outageError](err); ok {
@@ -115,9 +115,9 @@ func (e outageError) Is(target error) bool {
 	return target == context.DeadlineExceeded && errors.Is(e.cause, ErrUnreplicated)
 }
 
-// GRPCStatus returns the code Internal rather than Unavailable. With Unavailable, etcd's client
-// would retry a read until the deadline, and would report the expired deadline instead of the
-// cause.
+// GRPCStatus returns the code Internal rather than Unavailable. If the code were Unavailable,
+// etcd's client would retry a read request until the deadline. The client would then report the
+// expired deadline instead of the cause.
 func (e outageError) GRPCStatus() *status.Status { return status.New(codes.Internal, e.Error()) }
 
 // errUnavailable is returned to clients while PostgreSQL is not responding. The etcd client retries

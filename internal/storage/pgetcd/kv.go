@@ -16,8 +16,8 @@ const streamChunkSize = 1000
 
 var nop = zap.NewNop()
 
-// keysOf converts a request's key range to a span. An empty end selects a single key, and an end of
-// one zero byte means that the range has no upper bound.
+// keysOf converts a request's key range to a span. If the argument end is empty, the span is a
+// single key. If it is a single zero byte, the span has no upper bound.
 func keysOf(key, end []byte) span {
 	switch {
 	case len(end) == 0:

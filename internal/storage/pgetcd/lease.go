@@ -14,9 +14,9 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// Leases use only PostgreSQL's clock, so the clocks of the servers do not matter. A server expires
-// a lease only after the server has been continuously connected to the database for the lease's
-// TTL. This gives holders time to renew their leases after a database outage.
+// Leases use only PostgreSQL's clock, so the clocks of the servers do not matter. Before a server
+// may expire a lease, its database connection must have lasted for the lease's whole TTL. This
+// gives holders time to renew their leases after a database outage.
 
 const (
 	// maxTTL is etcd's maximum TTL, in seconds.

@@ -17,9 +17,10 @@ import (
 // hour is a lease TTL, in seconds, that outlasts every test.
 const hour = 3600
 
-// TestLeasesUseDatabaseClock checks that a lease expires by PostgreSQL's clock, but only after the
-// server has been connected to PostgreSQL for the lease's TTL. While the server was disconnected,
-// the holder may have been unable to renew the lease.
+// TestLeasesUseDatabaseClock checks that a lease expires according to PostgreSQL's clock. The lease
+// must not expire until the server's connection to PostgreSQL has lasted for a whole TTL. The
+// reason is that the holder may have been unable to renew the lease while the server was
+// disconnected.
 func TestLeasesUseDatabaseClock(t *testing.T) {
 	store := newStore(t)
 	s := start(t, store)

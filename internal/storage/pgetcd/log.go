@@ -97,7 +97,7 @@ func (s *Server) readAll(ctx context.Context, q querier, known int64) error {
 }
 
 // applyLog checks the rows that logUpdateSQL returned, and applies them to the in-memory state. The
-// argument named known is the view on which the query was based.
+// query was based on the view in the argument "known".
 func (s *Server) applyLog(ctx context.Context, known view, rows pgx.Rows) error {
 	n, err := readLogUpdate(rows)
 	if err != nil {
@@ -133,8 +133,8 @@ func (s *Server) check(known view, n logUpdate) error {
 	return lostError(known.revision)
 }
 
-// applyLog adds new log entries to the current view, or replaces the view if n contains the whole
-// log. It skips entries that another goroutine has already applied.
+// applyLog adds new log entries to the current view. If n contains the whole log, applyLog replaces
+// the view instead. It skips entries that another goroutine has already applied.
 func (m *memory) applyLog(known view, n logUpdate) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -10,8 +10,8 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
-// maxHistory is the approximate number of bytes of history that a server keeps in memory. A watch
-// or read at a revision before that history fails with etcd's compaction error.
+// maxHistory is the approximate size in bytes of the history that a server keeps in memory. If a
+// watch or read request asks for an older revision, it fails with etcd's compaction error.
 const maxHistory = 64 << 20
 
 // item is one immutable version of a key, created by a put or a deletion.

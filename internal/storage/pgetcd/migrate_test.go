@@ -14,8 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// Eight migrations wait for another migration, which is killed halfway. The tables must be created
-// exactly once, and no lock may remain.
+// One migration is killed halfway while eight other migrations are waiting for it. The tables must
+// be created exactly once, and no lock may remain.
 func TestConcurrentMigrationsRunOnce(t *testing.T) {
 	store := newStore(t)
 	killed := must[*pgx.Conn](t)(pgx.Connect(t.Context(), store.Database))

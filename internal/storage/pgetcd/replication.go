@@ -11,14 +11,17 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// PostgreSQL commits locally and then waits for its synchronous standbys. If a cancellation, a
-// terminated backend or a restart interrupts that wait, the rows become visible although a failover
-// would lose them. A row therefore enters a server's memory, the source of all reads and watches,
-// in only two ways:
+// PostgreSQL commits locally and then waits for its synchronous standbys. A cancellation, a
+// terminated backend or a restart can interrupt that wait. The rows then become visible, although a
+// failover would lose them.
 //
-//   - The server committed the row, and the wait was not interrupted (replicated).
-//   - The server read the row, and then a later commit was replicated (confirm). Standbys receive
-//     commits in order, so they have the row too.
+// A server answers all reads and watches from its memory. A row may therefore enter that memory in
+// only two cases:
+//
+//   - The server committed the row, and the wait was not interrupted. The function replicated
+//     checks this.
+//   - The server read the row, and then a later commit was replicated. Standbys receive commits in
+//     order, so they have the row too. The method confirm makes that later commit.
 
 // confirmSQL locks a row in the weakest mode. The lock changes no data, but it is written to the
 // WAL, so the commit waits for the standbys. The statement finds nothing if a failover has lost the
@@ -46,8 +49,9 @@ type commitState struct {
 	// interrupted is set when PostgreSQL warns that it stopped waiting for the standbys. PostgreSQL
 	// still reports such a commit as successful.
 	interrupted atomic.Bool
-	// keepWaiting suppresses the cancel request that pgx sends when it abandons the connection. The
-	// commit then stays invisible until it is replicated, and reads continue in the meantime.
+	// keepWaiting prevents pgx from sending a cancel request when pgx abandons the connection. The
+	// commit then stays invisible until it is replicated. Other connections can still read in the
+	// meantime.
 	keepWaiting atomic.Bool
 }
 

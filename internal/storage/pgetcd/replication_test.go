@@ -39,9 +39,9 @@ func awaitSQL(t *testing.T, db *testpostgres.Server, condition string) {
 
 const waitingForStandby = " FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
 
-// A write that has not reached the standby must not be acknowledged, and no server may expose it or
-// depend on it. This holds no matter how PostgreSQL's wait for the standby ends. The key represents
-// a fencing token, which would be issued twice if the write were lost.
+// A write must not be acknowledged before it has reached the standby. Until then, no server may
+// expose the write or depend on it. The test ends PostgreSQL's wait for the standby in several
+// ways. The key represents a fencing token, which would be issued twice if the write were lost.
 func TestUnreplicatedWrite(t *testing.T) {
 	t.Parallel()
 	type scenario struct {

@@ -97,9 +97,9 @@ type writeSet struct {
 	deletes []span
 }
 
-// put adds a key to the set. It rejects a key that is put twice, or both put and deleted. The
-// branch argument lists the keys that are put in the other branch (Then or Else) of the
-// transaction. Those keys may be put again, because only one branch runs.
+// put adds a written key to the set. It returns an error if the transaction also writes or deletes
+// that key elsewhere. The argument branch lists the keys that the transaction's other branch (Then
+// or Else) writes. Those keys may be written again, because only one branch runs.
 func (t *writeSet) put(key string, branch map[string]bool) error {
 	if t.puts[key] && !branch[key] {
 		return rpctypes.ErrGRPCDuplicateKey

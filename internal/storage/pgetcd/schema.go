@@ -13,11 +13,13 @@ import (
 const Schema = "infra"
 
 // steps are the schema migrations, in order. A store's format is the number of steps that have been
-// applied to it. A server rejects a store with a higher format than it supports.
+// applied to it. A server rejects a store if the format is higher than the server supports.
 //
-// The table log contains every version of every key since the last compaction, and each key's last
-// version before it. In that table, version 0 marks a deletion, replaced is the revision of the
-// key's previous version, and batch is the ID of the commit.
+// The table "log" contains every version of every key since the last compaction. It also contains
+// each key's last version from before that compaction. Three of its columns need an explanation:
+//   - "version" is 0 if the row marks a deletion.
+//   - "replaced" is the revision of the key's previous version.
+//   - "batch" is the ID of the commit.
 var steps = []string{`
 CREATE TABLE store (
   one bool PRIMARY KEY DEFAULT true CHECK (one),
@@ -42,8 +44,8 @@ const makeTables = "run infra-apiserver migrate-store --database=… with a role
 const migrateTimeout = 30 * time.Second
 
 // Migrate creates or upgrades the tables. Several servers may call it concurrently, and an
-// interrupted migration is rolled back. If the tables are up to date, it requires no privilege to
-// change them.
+// interrupted migration is rolled back. If the tables are already up to date, the database role
+// does not need the privilege to alter them.
 func Migrate(ctx context.Context, c Config) error {
 	c.complete()
 	attempts, cancel := context.WithTimeout(ctx, migrateTimeout)

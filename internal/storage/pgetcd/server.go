@@ -19,8 +19,8 @@ import (
 	"google.golang.org/grpc/keepalive"
 )
 
-// revisionGap is the number of revisions that a server skips when it starts. It is larger than the
-// number of revisions that are lost if the database loses its last few seconds of commits.
+// revisionGap is the number of revisions that a server skips when it starts. If the database loses
+// its last few seconds of commits, the lost revisions fit within this gap.
 const revisionGap = 1_000_000
 
 // Config configures a Server.
@@ -114,8 +114,8 @@ func Start(ctx context.Context, c Config) (_ *Server, err error) {
 	return s, nil
 }
 
-// skipRevisions advances the revision past any revisions that were issued and then lost. It stores
-// the new revision by writing the empty key, which clients cannot use.
+// skipRevisions advances the revision past any revisions that were issued and then lost. To store
+// the new revision, it writes a value under the empty key. Clients cannot use that key.
 func (s *Server) skipRevisions(ctx context.Context) error {
 	return s.do(ctx, &write{apply: func(c *changes) error {
 		if c.revision > 1 {

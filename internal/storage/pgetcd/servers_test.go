@@ -15,9 +15,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
 )
 
-// TestTwoServers writes the same keys through two servers concurrently. It checks that each key is
-// created once, that each server reads the other's acknowledged writes, and that both report the
-// same history.
+// TestTwoServers writes the same keys through two servers concurrently. Each key must be created
+// only once. Each server must see the writes that the other server has acknowledged. Both servers
+// must report the same history.
 func TestTwoServers(t *testing.T) {
 	const keys, writers = 100, 8
 	store := newStore(t)

@@ -28,9 +28,9 @@ type watches struct {
 	nextID int64
 }
 
-// inbox is an unbounded queue of a stream's requests. An in-process client may wait until the
-// server receives a request before it reads any responses, so a bounded queue could cause a
-// deadlock.
+// inbox is an unbounded queue of a stream's requests. An in-process client may stop reading
+// responses until the server has received the client's request. A bounded queue could therefore
+// cause a deadlock.
 type inbox struct {
 	mu       sync.Mutex
 	requests []*pb.WatchRequest

@@ -10,18 +10,20 @@ type account struct {
 	// sizes holds the size in bytes of each object's value in etcd.
 	sizes map[id]int
 	bytes int64
-	// intents holds the size in bytes of each open intent, by object. If the outcome of a create is
-	// unknown, only its intent exists until the PDS responds. An empty map is stored as nil.
+	// intents holds the size in bytes of each object's open intent. If the outcome of a create
+	// request is unknown, only the intent exists until the PDS responds. An empty map is stored as
+	// nil.
 	intents map[id]int
-	// remains holds the size of each tombstone that was left behind by a dropped intent.
-	// remainsBytes is the sum of those sizes. An empty map is stored as nil.
+	// remains holds the sizes of the tombstones that dropped intents have left behind. An empty map
+	// is stored as nil. The field remainsBytes is the sum of those sizes.
 	remains      map[id]int
 	remainsBytes int64
 	// pending holds this process's writes that the tracker may not have observed yet. Most
 	// workspaces have none, so an empty map is stored as nil.
 	pending map[*Reservation]bool
-	// freed holds the revision of this process's last deletion under each prefix. A later create
-	// must not be rejected just because the tracker has not observed that deletion yet.
+	// freed holds, for each prefix, the revision at which this process last deleted a key. The
+	// tracker may not have observed that deletion yet. This delay must not cause a later create
+	// request to be rejected.
 	freed map[*trackedPrefix]int64
 }
 
@@ -119,8 +121,8 @@ func (a *account) idle() bool {
 }
 
 // used returns the workspace's usage, including pending writes and intents. If one object has
-// several pending writes or intents, only the largest counts, and only by the amount that it adds
-// to the object's current size.
+// several pending writes or intents, only the largest one counts. It adds only the amount by which
+// it exceeds the object's current size.
 func (a *account) used(now time.Time) (objects int, bytes int64) {
 	objects, bytes = len(a.sizes), a.bytes+a.remainsBytes
 	coming := maps.Clone(a.intents)

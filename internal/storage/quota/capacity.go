@@ -6,9 +6,9 @@ import (
 	"math"
 )
 
-// Free returns the workspace's remaining quota of objects and bytes. An unlimited quota is returned
-// as math.MaxInt or math.MaxInt64, and ok is false if both are unlimited. Free waits for the
-// initial count, and fails if ctx is canceled first.
+// Free returns how many more objects and bytes the workspace may use. An unlimited quota is
+// returned as math.MaxInt or math.MaxInt64. The result ok is false if both quotas are unlimited.
+// Free waits for the initial count, and fails if ctx is canceled first.
 func (t *Tracker) Free(ctx context.Context, workspace string) (objects int, bytes int64, ok bool, err error) {
 	if !t.Limits(workspace) {
 		return math.MaxInt, math.MaxInt64, false, nil
@@ -33,9 +33,10 @@ func (t *Tracker) Free(ctx context.Context, workspace string) (objects int, byte
 	return objects, bytes, true, nil
 }
 
-// Take reserves quota for the object that an ingest creates from a record. key is the object's
-// storage key. ok is false if the quota is exhausted. Call done with the revision at which the
-// object was created, or with 0 if it was not created.
+// Take reserves quota for an object that is about to be created from an ingested record. The
+// argument key is the object's storage key. The result ok is false if the quota is exhausted.
+// Afterwards, call done with the revision at which the object was created. Pass 0 if the object was
+// not created.
 func (t *Tracker) Take(ctx context.Context, key string, size int) (done func(revision int64), ok bool, err error) {
 	workspace, i, limited := t.parse(key)
 	if !limited || !t.Limits(workspace) {

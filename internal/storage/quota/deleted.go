@@ -2,10 +2,11 @@ package quota
 
 import "time"
 
-// The tracker follows views and intents with separate watches. If the intent watch lags, an old
-// intent of a deleted object looks like a create in progress, and would still count against the
-// quota. However, a view is always deleted together with its intent. When the tracker sees a view's
-// deletion, it can therefore stop counting all earlier intents of that object.
+// The tracker follows views and intents with separate watches. If the watch on intents lags, the
+// tracker may still see an old intent of a deleted object. That intent looks like an unfinished
+// create request, and would count against the quota. However, a view is always deleted together
+// with its intent. When the tracker sees a view's deletion, it can therefore stop counting all
+// earlier intents of that object.
 
 // objectKey identifies an object among all workspaces.
 type objectKey struct {

@@ -1,22 +1,25 @@
 // Package quota tracks and limits the number and total size of each workspace's objects in etcd.
 //
-// A Tracker watches the object keys in etcd. A write by this process that the tracker has not observed yet
-// is held as a Reservation under the object's key. The reservation counts until the tracker catches up, and
-// never in addition to the resulting object. Limits are therefore exact within one process at any
-// concurrency. Multiple processes can exceed a limit only through simultaneous writes.
+// A Tracker watches the object keys in etcd, so it observes each write with a delay. To cover that
+// delay, this process holds a Reservation for each of its writes, under the object's key. The
+// reservation counts against the quota until the tracker observes the write. A reservation and its
+// resulting object never count twice. Limits are therefore exact within one process, even with
+// concurrent writes. Multiple processes can exceed a limit only if they write simultaneously.
 //
-// An open repostore intent counts as the object that it may become, and data left by a dropped intent
-// counts as bytes. Otherwise a tenant whose PDS accepts puts but never responds could fill etcd with
-// unfinished creates.
+// An open repostore intent counts as the object that it may become. If a dropped intent leaves data
+// behind, that data counts against the byte quota. Without these rules, a tenant could fill etcd
+// with unfinished create requests. The tenant would only need a PDS that accepts putRecord calls
+// but never responds.
 //
 // Writes are checked as follows:
 //
-//   - A storage.Interface wrapper for each resource (pkg/apiserver) reserves quota for every create,
-//     including by server-side apply, and for every update that grows an object. With generateName, it does
-//     so once per attempted name. Dry runs reserve nothing.
-//   - Deletes, including those that wait for finalizers, and status writes are never rejected; a status
-//     write creates no object. An update that terminates something is not rejected either, because the data
-//     it adds does not count as growth.
-//   - An ingest (internal/storage/repostore) reserves quota for a record that has never had an object. Restoring,
-//     publishing and settling need no quota.
+//   - Package pkg/apiserver wraps the storage.Interface of each resource. The wrapper reserves
+//     quota whenever an object is created, including by server-side apply. It also reserves quota
+//     whenever an update makes an object larger. If a request uses generateName, the wrapper
+//     reserves quota once per attempted name. Dry runs reserve nothing.
+//   - A delete request is never rejected, even if the deletion waits for finalizers. A status
+//     update is never rejected, and it creates no object. An update that terminates something is
+//     not rejected either, because the added data does not count as growth.
+//   - When package repostore ingests a record, it reserves quota only if the record has never had
+//     an object. It needs no quota to restore an object, publish a status or settle an intent.
 package quota

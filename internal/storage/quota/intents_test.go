@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// An open intent counts against the quota as one object. It is not counted twice if the object or
+// An open intent counts against the quota as one object. The count stays at one if the object or
 // the write's reservation also exists. The tombstone of a dropped intent counts against the byte
 // quota until the tombstone is deleted.
 func TestIntents(t *testing.T) {

@@ -41,8 +41,8 @@ func TestGrowthOfUnobservedObject(t *testing.T) {
 	}
 }
 
-// TestShrunkMeanwhile shrinks an object while the tracker lags. Before the tracker rejects a later
-// write that needs more bytes, it must catch up and see the freed space.
+// TestShrunkMeanwhile shrinks an object while the tracker lags. A later write needs the freed
+// bytes. The tracker must catch up and see the freed bytes instead of rejecting that write.
 func TestShrunkMeanwhile(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Limits{Bytes: 1500}, nil)
@@ -59,7 +59,7 @@ func TestShrunkMeanwhile(t *testing.T) {
 }
 
 // TestExpiredReservationsReleaseAccount checks that the tracker discards a workspace's usage entry
-// once the reservations of writes with unknown outcomes have expired.
+// once its reservations have expired. These reservations belong to writes whose outcome is unknown.
 func TestExpiredReservationsReleaseAccount(t *testing.T) {
 	t.Parallel()
 	clock := testclock.NewFakeClock(time.Now())

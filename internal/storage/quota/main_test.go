@@ -42,9 +42,8 @@ type longTimerClock struct{ clock.RealClock }
 // NewTimer implements clock.Clock.
 func (c longTimerClock) NewTimer(time.Duration) clock.Timer { return c.RealClock.NewTimer(testTimeout) }
 
-// newWorld creates a tracker for two resources: infras, which are stored as views, and
-// atprotorepos, which are not. It does not start the tracker. The clock defaults to a
-// longTimerClock.
+// newWorld creates a tracker for the resources infras and atprotorepos. Only infras are stored as
+// views. newWorld does not start the tracker. The clock defaults to a longTimerClock.
 func newWorld(t testing.TB, l Limits, c clock.WithTicker) *world {
 	t.Helper()
 	w := &world{TB: t, prefix: fmt.Sprintf("/test-%d", worlds.Add(1))}

@@ -45,10 +45,12 @@ func (t *Tracker) LimitsBytes(workspace string) bool {
 	return t.limits.Bytes > 0 && t.Limits(workspace)
 }
 
-// Create reserves quota for a new object of size bytes. key is its storage key,
-// /<resource>/<workspace>/<name>. Create fails with an *ExceededError, ErrNotReady or the context's
-// error. An object that already exists needs no quota, because the create will fail. If the
-// workspace has no quota, the Reservation is nil, and its methods do nothing.
+// Create reserves quota for a new object of the given size in bytes. The argument key is the
+// object's storage key, /<resource>/<workspace>/<name>. Create fails with an *ExceededError,
+// ErrNotReady or the context's error.
+//
+// If the object already exists, no quota is needed, because the create request will fail. If the
+// workspace has no limits, the Reservation is nil, and its methods do nothing.
 func (t *Tracker) Create(ctx context.Context, key string, size int) (*Reservation, error) {
 	return t.write(ctx, key, creation(size))
 }
@@ -227,8 +229,8 @@ func (t *Tracker) awaitSeen(ctx context.Context, workspace string) error {
 	return err
 }
 
-// latest returns, for each prefix, the revision of this process's last change in the workspace. It
-// omits a prefix if the tracker has already observed that change.
+// latest returns the revision of this process's last change in the workspace, separately for each
+// prefix. It omits a prefix if the tracker has already observed that change.
 func (t *Tracker) latest(workspace string) map[*trackedPrefix]int64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()

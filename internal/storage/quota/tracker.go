@@ -62,8 +62,8 @@ const (
 	holdsRemains             // tombstones of dropped intents, possibly several for each object
 )
 
-// trackedPrefix is an etcd prefix that the tracker watches. Each key under the prefix starts with
-// the value of the field named "cut", and continues with <resource>/<workspace>/<name>….
+// trackedPrefix is an etcd prefix that the tracker watches. Each key under the prefix has the form
+// <cut><resource>/<workspace>/<name>…, where <cut> is the field below.
 type trackedPrefix struct {
 	prefix, cut string
 	holds       contentKind
@@ -301,8 +301,8 @@ func (t *Tracker) dropIdleLocked(workspace string) {
 	}
 }
 
-// parse splits an etcd key. It copies the parts so that they do not keep the whole key in memory,
-// and uses the given map to intern the resource name.
+// parse splits an etcd key into its parts. It copies the parts, because substrings would keep the
+// whole key in memory. It interns the resource name in the given map.
 func (p *trackedPrefix) parse(key string, names map[string]string) (workspace string, i id, ok bool) {
 	parts := strings.SplitN(strings.TrimPrefix(key, p.cut), "/", 3)
 	if len(parts) != 3 || p.holds != holdsRemains && strings.Contains(parts[2], "/") {

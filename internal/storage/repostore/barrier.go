@@ -19,10 +19,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// barrier waits until the views in the request's workspace are up to date. That means that they
-// include every commit that the workspace's repositories had at the time of the call (invariant I7
-// in doc.go). It does nothing for the wildcard workspace, or for internal callers, which have no
-// workspace.
+// barrier waits until the views in the request's workspace are up to date. The views must include
+// every commit that was made before the call (invariant I7 in doc.go). barrier does nothing for the
+// wildcard workspace. It also does nothing for internal callers, which have no workspace.
 func (h *Hub) barrier(ctx context.Context) (err error) {
 	ws, ok := workspaces.From(ctx)
 	if !ok || ws == workspaces.All {
@@ -69,8 +68,8 @@ func (h *Hub) staleOr(ctx context.Context, m *mount, err error) error {
 	return fmt.Errorf("AtprotoRepo %q (%s at %s): %w; to read without it, set its spec.staleReads to Allow or spec.access to None", m.Name, m.Repo.DID(), m.Repo.Host(), err)
 }
 
-// unused reports whether no object in the workspace is bound to this repository, and none of the
-// repository's records would get an object automatically.
+// unused reports whether the workspace has no use for this repository. That is the case if no
+// object is bound to the repository and no record would get an object automatically.
 func (m *mount) unused(ctx context.Context) (bool, error) {
 	if m.Default || m.collects() {
 		return false, nil
@@ -112,8 +111,8 @@ type catchUpSource interface {
 	CatchUp(ctx context.Context, did, rev string) error
 }
 
-// polling reports whether the event source currently polls. Waiting for the next poll is slow, but
-// such a source can find the changed records on demand with a few requests.
+// polling reports whether the event source is currently polling the PDS. Waiting for the next poll
+// is slow. However, a polling source can find the changed records on demand with a few requests.
 func (m *mount) polling() bool {
 	p, ok := m.Source.(interface{ Polling() bool })
 	return ok && p.Polling()
@@ -147,10 +146,10 @@ func (m *mount) reach(ctx context.Context, rev string, eventWait time.Duration) 
 	return m.resync(ctx, rev)
 }
 
-// These timeouts limit how long a read waits for the event source before it falls back to a resync.
-// They match the cost of a resync: listing a small repository takes tens of milliseconds, and
-// exporting a large one takes about a second. A stalled source adds this delay to every consistent
-// read.
+// These timeouts limit how long a read request waits for the event source before falling back to a
+// resync. They match the cost of a resync. Listing a small repository takes tens of milliseconds,
+// and exporting a large one takes about a second. If the source stalls, every consistent read is
+// delayed by the whole timeout.
 const (
 	catchUpSmall = 100 * time.Millisecond
 	catchUpBig   = time.Second
@@ -171,9 +170,9 @@ func (m *mount) catchUpFrom(ctx context.Context, c catchUpSource, rev string) bo
 	return c.CatchUp(ctx, m.Repo.DID(), rev) == nil && m.progress.Wait(ctx, m.hub.clock, rev, timeout)
 }
 
-// cacheStorage is the storage that the Cacher reads from. It is the upstream store, except that
-// GetCurrentResourceVersion runs the barrier. The reflector's lists and watches do not contact a
-// PDS, so the cache's readiness does not depend on any repository.
+// cacheStorage is the storage that the Cacher reads from. It behaves like the upstream store,
+// except that GetCurrentResourceVersion runs the barrier. The reflector's list and watch requests
+// do not contact a PDS. The cache's readiness therefore does not depend on any repository.
 type cacheStorage struct {
 	storage.Interface
 	hub *Hub
@@ -199,8 +198,9 @@ func readError(err error) error {
 	return nil
 }
 
-// latestHead reads the repository's head. The response is not signed, so a malformed or future rev
-// is rejected. If such a rev were stored, no commit would ever reach it.
+// latestHead reads the repository's head. The response is not signed, so latestHead rejects a rev
+// that is malformed or in the future. If such a rev were stored, every real commit would appear to
+// be older.
 func (m *mount) latestHead(ctx context.Context) (atproto.Commit, error) {
 	head, err := m.Repo.LatestCommit(ctx)
 	if err == nil && !backlog.PlausibleRev(head.Rev, m.hub.clock.Now()) {
@@ -210,8 +210,8 @@ func (m *mount) latestHead(ctx context.Context) (atproto.Commit, error) {
 	return head, err
 }
 
-// flight lets concurrent callers share one run of a function. Unlike singleflight, it never adds a
-// caller to a run that started before the call. Such a run may have missed a change that the caller
+// flight lets concurrent callers share one run of a function. Unlike singleflight, it never lets a
+// caller join a run that is already in progress. That run may have missed a change that the caller
 // has already seen (invariant I7 in doc.go). The caller joins the next run instead, so it waits for
 // at most two runs.
 type flight struct {
@@ -230,8 +230,8 @@ type run struct {
 }
 
 // do runs fn, or joins a run that has not started yet. Because fn serves all callers, its context
-// comes from the hub. A caller that cancels therefore does not stop the run, and one request's
-// values, such as its user and warning recorder, do not leak to the other callers.
+// comes from the hub. If one caller cancels, the run therefore continues. The values of one
+// request, such as its user and warning recorder, also cannot leak to the other callers.
 func (f *flight) do(ctx context.Context, fn func(context.Context) error) error {
 	f.mu.Lock()
 	var r *run

@@ -15,7 +15,8 @@ import (
 )
 
 // warnings collects a request's warnings. Like the API server's recorder, it drops duplicates. A
-// duplicate occurs when a list falls back from the cache to the storage and runs the barrier again.
+// duplicate occurs when a list request falls back from the cache to the storage, because the
+// barrier then runs twice.
 type warnings struct {
 	mu  sync.Mutex
 	all []string
@@ -29,8 +30,8 @@ func (w *warnings) AddWarning(_, text string) {
 	}
 }
 
-// If an AtprotoRepo allows stale reads, reads succeed during a PDS outage. They return a warning
-// that contains the repository and the rev.
+// If an AtprotoRepo allows stale reads, a read request succeeds during a PDS outage. The response
+// has a warning that names the repository and the rev.
 func TestStaleReads(t *testing.T) {
 	w := newWorld(t)
 	r := w.prepareLive("A")

@@ -169,8 +169,8 @@ var outages = map[string]struct {
 	"rate limited":  {&atproto.RateLimitError{Host: "memory.test", RetryAfter: 7 * time.Second}, apierrors.IsTooManyRequests},
 }
 
-// A PDS failure never appears as NotFound. Operations that need no PDS keep working, other
-// workspaces are unaffected, and reads recover after the outage.
+// A PDS failure never appears as NotFound. An operation keeps working if it does not need the PDS.
+// Other workspaces are unaffected, and reads recover after the outage.
 func TestUnavailableRepository(t *testing.T) {
 	for name, o := range outages {
 		t.Run(name, func(t *testing.T) {
@@ -207,9 +207,11 @@ func TestUnavailableRepository(t *testing.T) {
 	}
 }
 
-// checkUnaffectedByOutage checks the operations that must keep working during a PDS outage: writes
-// of an object's private part, reads with a resourceVersion, watches, and requests to other
-// workspaces.
+// checkUnaffectedByOutage checks the operations that must keep working during a PDS outage:
+//   - writing an object's private part
+//   - reading with a resourceVersion
+//   - watching
+//   - sending requests to other workspaces
 func checkUnaffectedByOutage(t *testing.T, r *replica, since int64) {
 	t.Helper()
 	opts := storage.ListOptions{ResourceVersion: fmt.Sprint(since), Recursive: true, Predicate: storage.Everything}

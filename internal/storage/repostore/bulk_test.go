@@ -13,8 +13,8 @@ import (
 // of concurrent ingests.
 const bulk = 8 * parallel
 
-// manyRecords creates many records (see the constant bulk) and their views. It then makes the PDS
-// take 2 ms to return the proof of a record.
+// manyRecords creates many records (see the constant bulk) and their views. Afterwards, the PDS
+// answers each request for a record's proof with a delay of 2 ms.
 func manyRecords(t *testing.T) *replica {
 	t.Helper()
 	r := newWorld(t).replica("A")
@@ -35,8 +35,8 @@ func manyRecords(t *testing.T) *replica {
 	return r
 }
 
-// When many records are deleted externally, one deletion must not restart the ingest of another
-// record. Otherwise, with hundreds of records, some ingest would always be restarted, and every
+// Many records are deleted externally. The deletion of one record must not restart the ingest of
+// another record. If it did, hundreds of deletions would cause constant restarts, and every
 // consistent read would fail.
 func TestManyDeletedElsewhere(t *testing.T) {
 	r := manyRecords(t)
@@ -51,8 +51,8 @@ func TestManyDeletedElsewhere(t *testing.T) {
 	}
 }
 
-// Many records are changed and then reverted. The ingest of one record raises the watermark, and
-// that must be enough for the other records too.
+// Many records are changed and then reverted. Ingesting one record raises the watermark. The other
+// records must benefit from that watermark, so that they do not need two proofs each.
 func TestManyChangedBack(t *testing.T) {
 	r := manyRecords(t)
 	for _, text := range []string{"y", "x"} {

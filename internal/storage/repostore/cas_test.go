@@ -32,10 +32,10 @@ type casOut struct {
 	seen    string // the value that a read returned
 }
 
-// casModel models each record as a register. A write succeeds only if the register has the value
-// that the write was based on, and a refused write changes nothing. A write with an unknown outcome
-// may apply at any later time, or never. Every written value is unique, so such a write can no
-// longer apply once another write has changed the register.
+// casModel models each record as a register. Each write is based on an earlier value, and succeeds
+// only if the register still has that value. A refused write changes nothing. A write with an
+// unknown outcome may apply at any later time, or never. It can no longer apply once another write
+// has changed the register, because every written value is unique.
 var casModel = porcupine.Model{
 	Partition: func(history []porcupine.Operation) [][]porcupine.Operation {
 		by := map[string][]porcupine.Operation{}
@@ -78,8 +78,8 @@ type casRun struct {
 	unknown int
 }
 
-// API writers on two replicas race with writers that call the PDS directly. No edit may be lost,
-// stale writes must be refused, and each record's history must be linearizable.
+// Some writers use the API on two replicas, while other writers call the PDS directly. No edit may
+// be lost, stale writes must be refused, and each record's history must be linearizable.
 func TestCompareAndSwap(t *testing.T) {
 	t.Parallel()
 	t.Run("memory, with the Cacher and events", func(t *testing.T) {

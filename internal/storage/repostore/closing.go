@@ -13,15 +13,16 @@ import (
 
 // No replica binds a new object to an AtprotoRepo that is being deleted. See objectdb/db.go.
 
-// CloseRepo stops all replicas from binding objects to an AtprotoRepo. If a replica began to bind
-// an object before the call, that operation is either complete or reported by Hub.Writing.
+// CloseRepo stops all replicas from binding objects to an AtprotoRepo. A replica may already have
+// begun to bind an object. In that case, Hub.Writing reports the operation until it is complete.
 // CloseRepo is idempotent.
 func (h *Hub) CloseRepo(ctx context.Context, workspace, name string, uid types.UID) error {
 	return h.db.MarkClosing(ctx, workspace, name, uid)
 }
 
-// binding runs a transaction that binds an object to m, on condition that m's AtprotoRepo is not
-// being deleted. ok reports whether the transaction's comparisons succeeded.
+// binding runs a transaction that binds an object to the mount m. The transaction succeeds only if
+// the mount's AtprotoRepo is not being deleted. The result ok reports whether the transaction's
+// comparisons succeeded.
 func (h *Hub) binding(ctx context.Context, m *mount, txn func(notClosing clientv3.Cmp) (ok bool, err error)) (ok bool, err error) {
 	if err := h.accepts(m); err != nil {
 		return false, err
@@ -45,8 +46,9 @@ func (h *Hub) accepts(m *mount) error {
 	return nil
 }
 
-// unlessClosing returns nil for errClosing, and returns other errors unchanged. While an
-// AtprotoRepo is being deleted, its records are expected to get no new objects.
+// unlessClosing returns nil for errClosing, and returns other errors unchanged. The error
+// errClosing is normal while an AtprotoRepo is being deleted, because its records must not get new
+// objects.
 func unlessClosing(err error) error {
 	if errors.Is(err, errClosing) {
 		return nil
@@ -60,8 +62,8 @@ func beingDeleted(name string) error {
 	return fmt.Errorf("%w: AtprotoRepo %q %w", ErrBinding, name, errClosing)
 }
 
-// Writing reports whether any replica has an open intent for one of the account's records in the
-// workspace. The object of such a write may not have a view yet.
+// Writing reports whether any replica is writing one of the account's records in the workspace. It
+// looks for open intents, because the object of such a write may not have a view yet.
 func (h *Hub) Writing(ctx context.Context, workspace, did string) (bool, error) {
 	for _, s := range h.allStores() {
 		below := s.db.Keys.Intent(objectdb.RefOf(s.db.ResourcePrefix, workspace, ""))

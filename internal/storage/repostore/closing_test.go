@@ -49,8 +49,8 @@ func TestClosingRepo(t *testing.T) {
 	}
 }
 
-// A create starts before its AtprotoRepo is deleted. Either the create is refused, or Hub.Writing
-// reports it until the new object exists.
+// A create request starts before the object's AtprotoRepo is deleted. Either the request is
+// refused, or Hub.Writing reports the request until the new object exists.
 func TestCreationWhileTheRepoCloses(t *testing.T) {
 	r := newReplicaWithObject(t)
 	writing := func() bool {

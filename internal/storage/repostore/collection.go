@@ -11,17 +11,17 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// Collection serves a repository's records of one kind as objects, in the same way as the records
-// of a workspace's default repository. These objects are the collection's children. Each child has
-// a label and a controller reference that identify the collection.
+// Collection serves a repository's records of one kind as objects. A workspace serves the records
+// of its default repository in the same way. The objects are the collection's children. Each child
+// has a label and a controller reference that identify the collection.
 type Collection struct {
 	// Owner is the controller reference that is set on each child.
 	Owner metav1.OwnerReference
 	// Label and Value are the key and value of the label that is set on each child.
 	Label, Value string
-	// MaxItems limits how many of the repository's records of this kind can have an object. Objects
-	// that users bound explicitly also count. At the limit, no more children are created. The limit
-	// does not apply to the default repository.
+	// MaxItems limits the number of objects for the repository's records of this kind. An object
+	// also counts if a user bound it explicitly. At the limit, no more children are created. The
+	// limit does not apply to the default repository.
 	MaxItems int
 }
 
@@ -37,9 +37,10 @@ func (c *Collection) adopt(obj metav1.Object) {
 	}
 }
 
-// adopts reports whether a record's new object becomes a child of the collection. That is the case
-// if the record has never been seen. It is also the case if the object is being rebuilt after a
-// loss of the views, and was a child before that loss.
+// adopts reports whether a record's new object becomes a child of the collection. That happens in
+// two cases:
+//   - The record has never been seen.
+//   - The object was a child before the views were lost, and is now being rebuilt.
 func (c *Collection) adopts(id *objectdb.Identity) bool {
 	return c != nil && (id == nil || id.Owner == c.Owner.UID)
 }
@@ -55,9 +56,9 @@ type mountedCollection struct {
 	compared bool
 }
 
-// SetCollection sets the collection that serves an AtprotoRepo's records of the type nsid. The
-// repository need not be mounted yet. If c is nil, the collection is removed and its objects
-// remain. Setting a different collection triggers a resync.
+// SetCollection sets the collection for one record type (nsid) of an AtprotoRepo. The repository
+// need not be mounted yet. If c is nil, the collection is removed, but its objects remain. Setting
+// a different collection triggers a resync.
 func (h *Hub) SetCollection(workspace, repo, nsid string, c *Collection) {
 	h.collecting.Lock()
 	defer h.collecting.Unlock()
@@ -147,9 +148,9 @@ func (m *mount) collects() bool {
 	return len(m.collected) > 0 && !m.Closing
 }
 
-// A collection that is being deleted gets no new children. The deletion lists the children, and
-// would miss a child that is created later. Such a child would reference an owner that no longer
-// exists. The mechanism is the same as for an AtprotoRepo; see closing.go.
+// A collection that is being deleted gets no new children. The code that deletes the collection
+// lists the children, and would miss any child that was created later. Such a child would reference
+// an owner that no longer exists. The mechanism is the same as for an AtprotoRepo; see closing.go.
 
 // CloseCollection stops all replicas from creating children of the collection. The caller repeats
 // the call until the collection is deleted.
@@ -157,8 +158,8 @@ func (h *Hub) CloseCollection(ctx context.Context, workspace, name string, uid t
 	return h.db.MarkClosing(ctx, workspace, name, uid)
 }
 
-// closedCollection removes a collection from this replica if any replica has marked the collection
-// as closing. It reports whether the collection is closing.
+// closedCollection reports whether any replica has marked the collection as closing. If so, it also
+// removes the collection from this replica.
 func (h *Hub) closedCollection(ctx context.Context, m *mount, nsid string, c *Collection) (bool, error) {
 	closing, err := h.db.Closing(ctx, m.Workspace, c.Owner.Name, c.Owner.UID)
 	if err != nil || !closing {
@@ -183,9 +184,9 @@ func (h *Hub) closedCollection(ctx context.Context, m *mount, nsid string, c *Co
 type child struct {
 	of *Collection
 	in *mount
-	// countedAt is the etcd revision at which the collection was found to be below its limit. If
-	// countedAt is not zero, the transaction fails if another record of the kind has received an
-	// object since that revision.
+	// countedAt is the etcd revision at which a count showed that the collection was below its
+	// limit. The transaction fails if another record of the same kind has received an object since
+	// that revision. Zero disables this check.
 	countedAt int64
 }
 

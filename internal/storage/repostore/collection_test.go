@@ -116,8 +116,8 @@ func (c *collector) isChild(name string, of *Collection) {
 func uri(rkey string) string { return objectdb.URIOf(sideDID, recordKey(rkey)).String() }
 
 // A collection creates children for existing and new records. It skips a record that is already
-// bound or was detached, or whose name belongs to another object. Deleting a record deletes the
-// corresponding child. If the record is recreated, it gets a new child.
+// bound or was detached. It also skips a record whose name belongs to another object. Deleting a
+// record deletes the corresponding child. If the record is recreated, it gets a new child.
 func TestCollection(t *testing.T) {
 	c := collecting(newWorld(t), "A", newMemRepo(sideDID), AccessReadWrite)
 	for _, name := range []string{"one", "bound", "taken", "Not_A_Name", "detached"} {
@@ -316,7 +316,7 @@ func TestCollectionOfABigRepository(t *testing.T) {
 	}
 }
 
-// After the views are lost, each former child is rebuilt with its old UID and belongs to the
+// After the views are lost, each former child is rebuilt with its old UID. It belongs to the
 // collection again, even if the limit was lowered. An explicitly bound object does not become a
 // child.
 func TestWipedChildrenAreRebuilt(t *testing.T) {

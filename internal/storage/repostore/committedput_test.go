@@ -9,9 +9,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// The PDS commits an update's put, but so many writes follow that the update cannot find its nonce
-// in the view. The update tries to write its private part again, and every attempt conflicts with
-// another write. Because the put was committed, the update must return 504, never 409.
+// The PDS commits the putRecord call of an update request. Many other writes follow, so the view no
+// longer contains the request's nonce. The request tries again to write the object's private part,
+// but every attempt conflicts with another write. Because the record was committed, the request
+// must return 504, never 409.
 func TestContendedUpdateWithACommittedPutGets504(t *testing.T) {
 	t.Parallel()
 	a, b, _ := newReplicaPair(t)

@@ -15,10 +15,12 @@ import (
 
 // This file handles public writes (publicwrite.go) that race with another writer.
 
-// giveUp drops an intent whose put wrote nothing. held is false if another caller had already
-// settled the intent. In that case, the write may have taken effect anyway: if another writer put
-// identical bytes, the settlement has persisted this write's private part. done and err report the
-// write's result.
+// giveUp drops the intent after a putRecord call that wrote nothing. The results done and err
+// report the outcome of the write.
+//
+// The result held is false if another caller had already settled the intent. In that case, the
+// write may have taken effect anyway. If another writer stored an identical record, settling the
+// intent has persisted this write's private part.
 func (s *Store) giveUp(ctx context.Context, w publicWrite, it *objectdb.Intent, out runtime.Object) (done outcome, held bool, err error) {
 	held, err = s.db.DropIntent(ctx, w.ref, it)
 	if err != nil || held {
@@ -32,8 +34,8 @@ func (s *Store) giveUp(ctx context.Context, w publicWrite, it *objectdb.Intent, 
 	return done, false, err
 }
 
-// lostSwap handles a put that failed because the record no longer matches the view. It ingests the
-// record. It may find that another caller has already completed this write from its intent, which
+// lostSwap handles a putRecord call that failed because the record no longer matches the view. It
+// ingests the record. Another caller may already have used the intent to complete this write. That
 // is called rolling the write forward.
 func (s *Store) lostSwap(ctx context.Context, w publicWrite, it *objectdb.Intent, out runtime.Object) (outcome, error) {
 	s.hub.step(string(w.op) + ".lost-swap")
@@ -48,8 +50,8 @@ func (s *Store) lostSwap(ctx context.Context, w publicWrite, it *objectdb.Intent
 	return done, err
 }
 
-// afterLostSwap continues a write after its intent was removed. held is true if this write removed
-// the intent, and false if another caller did.
+// afterLostSwap continues a write after the write's intent was removed. The argument held is true
+// if this write removed the intent, and false if another caller removed it.
 func (s *Store) afterLostSwap(ctx context.Context, w publicWrite, it *objectdb.Intent, held bool, out runtime.Object) (outcome, error) {
 	o := ingestOptions{wait: true}
 	if w.op == objectdb.OpUpdate && held {
@@ -64,9 +66,9 @@ func (s *Store) afterLostSwap(ctx context.Context, w publicWrite, it *objectdb.I
 			return finished, err
 		}
 	}
-	// The compare-and-swap failed, so the record comes from another writer. If another caller
-	// nevertheless rolled this create forward, the new object has adopted that writer's record.
-	// Such a create must not be reported as successful.
+	// The compare-and-swap failed, so the record comes from another writer. Another caller may
+	// nevertheless have rolled a create request forward. The new object has then adopted the other
+	// writer's record, so the request must not be reported as successful.
 	if held || w.op != objectdb.OpCreate {
 		if ok, err := s.ownsView(ctx, w.ref, it, out); ok || err != nil {
 			return finished, err
@@ -76,8 +78,8 @@ func (s *Store) afterLostSwap(ctx context.Context, w publicWrite, it *objectdb.I
 		// Another caller removed the intent, and the view does not have this write's nonce. There
 		// are two explanations:
 		//   - The intent was dropped.
-		//   - The intent was rolled forward because another writer put identical bytes, and a later
-		//     write replaced the view.
+		//   - Another writer stored an identical record, so the intent was rolled forward. A later
+		//     write then replaced the view.
 		//
 		// Do not report a conflict, because in the second case this write's private part was
 		// persisted.
@@ -86,8 +88,9 @@ func (s *Store) afterLostSwap(ctx context.Context, w publicWrite, it *objectdb.I
 	return again, nil
 }
 
-// ownsView uses the write's nonce to report whether this write produced the current view or an
-// earlier version of it (invariant I3 in doc.go). If so, it decodes the view into out.
+// ownsView reports whether this write produced the current view or an earlier version of the view.
+// If so, it decodes the view into the argument out. It recognizes the write by its nonce (invariant
+// I3 in doc.go).
 func (s *Store) ownsView(ctx context.Context, ref objectdb.Ref, it *objectdb.Intent, out runtime.Object) (bool, error) {
 	sn, err := s.db.Read(ctx, ref)
 	if err != nil || !sn.Exists() || !sn.Stamp.HasNonce(it.Nonce) {
@@ -96,8 +99,8 @@ func (s *Store) ownsView(ctx context.Context, ref objectdb.Ref, it *objectdb.Int
 	return true, s.db.DecodeInto(sn.Data, sn.Revision, out)
 }
 
-// overtaken handles a committed put whose intent no longer exists. Another caller has either rolled
-// the intent forward, or dropped it as expired.
+// overtaken handles a write whose record was committed but whose intent no longer exists. Another
+// caller has either rolled the intent forward, or dropped it as expired.
 func (s *Store) overtaken(ctx context.Context, w publicWrite, it *objectdb.Intent, out runtime.Object) (outcome, error) {
 	sn, err := s.db.Read(ctx, w.ref)
 	switch {
@@ -112,16 +115,18 @@ func (s *Store) overtaken(ctx context.Context, w publicWrite, it *objectdb.Inten
 	}
 }
 
-// A committed put is written to the view at the rev of its commit. Before the view is written,
-// someone may revert the record, so that it matches the old view again. A resync ignores intents,
-// so another replica's full resync may declare that old view up to date. In that case the watermark
-// is newer than the put, and the put's state must no longer be exposed (invariant I7 in doc.go).
-// Every transaction that finishes a put therefore compares the watermark. If the watermark is newer
-// than the put, the record is read again, and the write succeeds only if the record still matches
-// the put.
+// After a putRecord call commits, the new state is written to the view with the rev of that commit.
+// Before the view is written, someone may revert the record, so that the record matches the old
+// view again. A resync ignores intents, so a full resync on another replica may then declare the
+// old view up to date. The watermark is then newer than the commit, and the committed state must no
+// longer be exposed (invariant I7 in doc.go).
 //
-// The fence need not be compared: while the intent is open, no other writer creates or deletes this
-// view, and no other object can bind the record (invariant I2).
+// Every transaction that finishes such a write therefore checks the watermark. If the watermark is
+// newer than the commit, the record is read again. The write then succeeds only if the record still
+// has the written content.
+//
+// The transaction need not check the fence. While the intent is open, no other writer creates or
+// deletes this view, and no other object can bind the record (invariant I2).
 
 // putState is the state of a record after a put that is known to be committed.
 type putState struct {
@@ -130,8 +135,9 @@ type putState struct {
 	watermarkRevision int64
 }
 
-// putStateOf returns the current state of a record, after the intent's put was committed at rev. It
-// returns nil if another caller removed the intent or the view was lost.
+// putStateOf returns the current state of a record. The intent's putRecord call must have been
+// committed at the given rev. The result is nil if another caller removed the intent, or if the
+// view was lost.
 func (s *Store) putStateOf(ctx context.Context, m *mount, ref objectdb.Ref, uri objectdb.URI, it *objectdb.Intent, rev string) (*putState, error) {
 	_, sn, err := s.db.ReadByRecord(ctx, ref.Workspace, uri, &ref)
 	if err != nil {
@@ -152,19 +158,20 @@ func (s *Store) putStateOf(ctx context.Context, m *mount, ref objectdb.Ref, uri 
 	return &putState{cid: cidIn(rec), rev: commit.Rev, watermarkRevision: sn.WatermarkRevision}, nil
 }
 
-// lostWrite is a write that was rejected because an external edit changed the record first. The
-// ingest of that edit reports the write in the SyncConflict condition.
+// lostWrite is a write that was rejected because an external edit changed the record first. When
+// that edit is ingested, the rejected write is reported in the SyncConflict condition.
 type lostWrite struct {
 	// base is the resourceVersion that the write was based on.
 	base string
 }
 
-// reportConflict sets the SyncConflict condition for a write that lost to an external edit.
-// Normally the write's own ingest sets the condition. But once the intent is dropped, another
-// ingest can apply the edit first, and that ingest has no information about the write.
+// reportConflict sets the SyncConflict condition for a write that was rejected because of an
+// external edit. Normally the writer ingests the edit itself, and that ingest sets the condition.
+// However, once the intent is dropped, another caller can ingest the edit first. That caller has no
+// information about the rejected write.
 //
-// reportConflict does nothing if the edit did not change the declaration. It also does nothing if
-// an API write has changed the record since, because that write would have cleared the condition.
+// reportConflict does nothing if the edit did not change the declaration. It also does nothing if a
+// later API write has changed the record, because that write would have cleared the condition.
 func (s *Store) reportConflict(ctx context.Context, w publicWrite, lost *lostWrite) error {
 	before, err := s.translate.Declaration(w.base.Obj)
 	if err != nil {

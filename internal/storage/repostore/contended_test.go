@@ -10,8 +10,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// contend makes a private write of the object "o" conflict with another write. It then pauses the
-// private write's second attempt, just before that attempt writes the view.
+// contend starts a private write to the object "o", and causes a conflict with another write. It
+// then pauses the private write's second attempt, just before that attempt writes the view.
 func contend(r *replica) (write <-chan result, second *gate) {
 	r.t.Helper()
 	first := r.gates.stop("update.private.before-view")

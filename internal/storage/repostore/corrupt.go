@@ -13,10 +13,10 @@ import (
 
 // deleteCorrupt deletes a view that cannot be decoded. It also deletes the record, because the next
 // ingest would otherwise recreate the view. Like any deletion, it uses an intent and a
-// compare-and-swap. Without those, an ingest that has already read the record could recreate the
-// view.
+// compare-and-swap. Otherwise a concurrent ingest could recreate the view from a record that it had
+// already read.
 //
-// As in the upstream store, the preconditions and the validation receive a nil object, and the call
+// As in the upstream store, the preconditions and the validation receive a nil object. The call
 // fails if the view can be decoded.
 func (s *Store) deleteCorrupt(ctx context.Context, ref objectdb.Ref, pre *storage.Preconditions, validate storage.ValidateObjectFunc) error {
 	for i := range attempts {
@@ -89,9 +89,9 @@ func (s *Store) finishCorrupt(ctx context.Context, ref objectdb.Ref, sn objectdb
 	return retryOr(err)
 }
 
-// resyncAll resyncs every repository of a workspace. It is called after a view without a stamp was
-// deleted. Without the stamp, it is unknown which record needs a new view. The ingest loop retries
-// a failed resync.
+// resyncAll resyncs every repository of a workspace. It is called after the deletion of a view that
+// had no stamp. Only the stamp could have identified the record that needs a new view. If a resync
+// fails, the ingest loop retries it.
 func (s *Store) resyncAll(ctx context.Context, ws string) {
 	for _, m := range s.hub.mountsIn(ws) {
 		if m.Access == AccessNone {

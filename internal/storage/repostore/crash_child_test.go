@@ -104,8 +104,8 @@ func (c crashCase) open(ctx context.Context, clk clock.WithTicker, name string) 
 
 // crashScenario is an operation during which a process is killed.
 type crashScenario struct {
-	// The parent process calls the first function to prepare the state. The child process runs the
-	// second function, which is the operation under test.
+	// The parent process calls the function "before" to prepare the state. The child process calls
+	// the function "act", which is the operation under test.
 	before, act func(ctx context.Context, r *replica, name string) error
 	// late is true if the child process must run its operation only after the intents from the
 	// preparation step have expired.
@@ -135,8 +135,8 @@ func foreignDelete(ctx context.Context, r *replica, name string) error {
 	return err
 }
 
-// interruptedAt returns a step that runs the given operation and aborts it at a failpoint without
-// any cleanup, as a crash would.
+// interruptedAt returns a step that runs the given operation and aborts it at a failpoint. Like a
+// crash, the abort skips all cleanup.
 func interruptedAt(point string, act func(ctx context.Context, r *replica, name string) error) func(ctx context.Context, r *replica, name string) error {
 	return func(ctx context.Context, r *replica, name string) error {
 		defer func(was func(string) bool) {

@@ -2,8 +2,8 @@ package repostore
 
 import "context"
 
-// is returns a function that checks that the object and the record both have the given text, and
-// that the object has the given labels.
+// The function "is" returns a check for an object and its record. Both must have the given text,
+// and the object must have the given labels.
 func is(text string, labels ...string) func(*widget, map[string]any) bool {
 	return func(obj *widget, record map[string]any) bool {
 		return obj != nil && record != nil && obj.Spec.Text == text && record["text"] == text && hasLabels(obj, labels...)
@@ -124,7 +124,7 @@ var crashScenarios = map[string]crashScenario{
 		before: inOrder(crashCreate, interruptedAt("delete.before-delete", erase)), act: sweepOnce, late: true, applied: is("created", "created"),
 	},
 	// A crashed process has left an intent open. A private write must proceed anyway, whether or
-	// not the put of the crashed process was committed.
+	// not the crashed process had committed its record.
 	"private update under an update that landed": {
 		before: inOrder(crashCreate, interruptedAt("update.before-view", change(public("updated", "updated")))), late: true,
 		act:     change(func(w *widget) error { setLabel(w, "private"); return nil }),

@@ -142,8 +142,8 @@ func (s *Store) createRecord(ctx context.Context, ref objectdb.Ref, m *mount, ur
 	return retryOr(s.occupied(ctx, m, ref, uri))
 }
 
-// occupied returns an error if the record already exists and no ingest will bind the record to this
-// object. A nil result means that the create should be retried.
+// occupied returns an error if the record already exists and will not be bound to this object by an
+// ingest. If it returns nil, the caller should retry the create request.
 func (s *Store) occupied(ctx context.Context, m *mount, ref objectdb.Ref, uri objectdb.URI) error {
 	_, sn, err := s.db.ReadByRecord(ctx, ref.Workspace, uri, &ref)
 	switch {
@@ -165,8 +165,8 @@ func servedAlready(uri objectdb.URI, id *objectdb.Identity) error {
 	return fmt.Errorf("%w: %s is already served as %q", ErrBinding, uri, id.Name)
 }
 
-// bind selects the repository for obj's record and sets the binding on obj. The mount is nil for an object
-// without a record. follow is true if obj references an existing record.
+// bind selects the repository for obj's record, and sets the binding on obj. The mount is nil if
+// the object has no record. The result follow is true if obj references an existing record.
 func (s *Store) bind(ctx context.Context, ref objectdb.Ref, obj runtime.Object) (m *mount, uri objectdb.URI, follow bool, err error) {
 	b := s.mapper.Binding(obj)
 	if b.Private {
@@ -221,8 +221,8 @@ func notMounted(uri objectdb.URI) error {
 	return fmt.Errorf("%w: no AtprotoRepo in this workspace currently serves %s", ErrNotMounted, uri.DID)
 }
 
-// follow binds obj to an existing record, and replaces obj's declaration with the record's. v is
-// the view to overwrite. It is either absent or holds a private object.
+// follow binds obj to an existing record, and copies the record's declaration into obj. The
+// argument v is the view to overwrite. That view either does not exist or holds a private object.
 func (s *Store) follow(ctx context.Context, ref objectdb.Ref, v objectdb.View, m *mount, uri objectdb.URI, obj, out runtime.Object) (outcome, error) {
 	sn, rec, rev, err := s.followable(ctx, ref, m, uri)
 	if err != nil {
@@ -249,8 +249,8 @@ func (s *Store) follow(ctx context.Context, ref objectdb.Ref, v objectdb.View, m
 	return finished, unanswered(err)
 }
 
-// bindView calls PutView for an object that is being bound to a record in m's repository. It fails
-// if another object is bound to that record.
+// bindView calls PutView to bind an object to a record in the repository of the mount m. It fails
+// if another object is already bound to that record.
 func (s *Store) bindView(ctx context.Context, m *mount, ref objectdb.Ref, v objectdb.View, uri objectdb.URI, obj runtime.Object, st objectdb.Stamp, g objectdb.Guard, out runtime.Object) error {
 	ok, err := s.hub.binding(ctx, m, func(notClosing clientv3.Cmp) (bool, error) {
 		g.Also = append(append(g.Also, notClosing), s.db.Unbound(ref.Workspace, uri)...)
@@ -268,7 +268,7 @@ func (s *Store) bindView(ctx context.Context, m *mount, ref objectdb.Ref, v obje
 
 // takeOver creates an object that adopts the detached record with the same name. The client did not
 // ask to follow that record, so the new object's declaration overwrites the declaration in the
-// record. Keeping the old declaration could start guests that the user no longer wants.
+// record. If the old declaration were kept, it could start guests that the user no longer wants.
 func (s *Store) takeOver(ctx context.Context, ref objectdb.Ref, m *mount, uri objectdb.URI, obj, out runtime.Object) (outcome, error) {
 	_, rec, rev, err := s.followable(ctx, ref, m, uri)
 	if err != nil {

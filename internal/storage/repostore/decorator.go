@@ -34,8 +34,9 @@ var noResource = schema.GroupResource{}
 //	genericregistry.Store → resuming → CacheDelegator ─┬→ Cacher → upstream store with the barrier as its "current revision"
 //	                                                   └→ Store → upstream store
 //
-// The Cacher needs its own wrapper. Directly over the upstream store, it would return stale results
-// for consistent lists. Over Store, it would not become ready during a PDS outage.
+// The Cacher needs its own wrapper around the upstream store. If the Cacher used the upstream store
+// directly, it would return stale results for consistent list requests. If it used Store, it would
+// not become ready during a PDS outage.
 func (h *Hub) Decorator(m mapping.Mapper) generic.StorageDecorator {
 	return h.decorate(func(c storeConfig) (storage.Interface, DryRunner) {
 		c.mapper, c.annotated = m, true
@@ -136,8 +137,8 @@ func workspaceKeyFunc(resourcePrefix string) func(runtime.Object) (string, error
 	}
 }
 
-// etcdReadTimeout limits a read of one key. Without it, a request would wait for an unavailable
-// etcd until the request timed out, and the client would not learn the cause.
+// etcdReadTimeout limits the time to read one key. Without this limit, a request would wait for an
+// unavailable etcd until the request timed out. The client would then not learn the cause.
 const etcdReadTimeout = 10 * time.Second
 
 var errNoEtcd = errors.New("etcd is not responding")

@@ -91,7 +91,7 @@ func retryOr(err error) (outcome, error) {
 }
 
 // deletePrivate removes only the view. If the object's record was deleted earlier, removing the
-// view frees the record's URI. A record that has been recreated at that URI is immediately served
+// view frees the record's URI. If a new record already exists at that URI, it is immediately served
 // as a new object.
 func (s *Store) deletePrivate(ctx context.Context, ref objectdb.Ref, sn objectdb.Snapshot, out runtime.Object, extra ...clientv3.Op) (outcome, error) {
 	s.hub.step("delete.private.before-view")
@@ -115,8 +115,8 @@ func (s *Store) deletePrivate(ctx context.Context, ref objectdb.Ref, sn objectdb
 	return finished, nil
 }
 
-// deleteRecord deletes the record with a compare-and-swap, and then deletes the view. out is nil if
-// the view cannot be decoded. An ingest cannot update such a view.
+// deleteRecord deletes the record with a compare-and-swap, and then deletes the view. The argument
+// out is nil if the view cannot be decoded. An ingest cannot update such a view.
 func (s *Store) deleteRecord(ctx context.Context, ref objectdb.Ref, sn objectdb.Snapshot, pre *storage.Preconditions, out runtime.Object) (outcome, error) {
 	m, uri, err := s.mountFor(ref.Workspace, sn.Stamp.URI)
 	if err == nil {
@@ -207,9 +207,9 @@ func (s *Store) finishDeletion(ctx context.Context, ref objectdb.Ref, m *mount, 
 	}
 }
 
-// deletedByOthers completes a deletion in which the record was deleted, but another caller then
-// finished or dropped the intent. The returned object has a resourceVersion from after the intent
-// was removed.
+// deletedByOthers completes a deletion whose intent was finished or dropped by another caller. The
+// record has already been deleted. The returned object's resourceVersion is read after the removal
+// of the intent.
 func (s *Store) deletedByOthers(ctx context.Context, ref objectdb.Ref, m *mount, uri objectdb.URI, sn objectdb.Snapshot, pre *storage.Preconditions, out runtime.Object) (outcome, error) {
 	if err := s.ingest(ctx, m, uri.Key, ingestOptions{wait: true}); err != nil {
 		return finished, err
@@ -226,15 +226,15 @@ func (s *Store) deletedByOthers(ctx context.Context, ref objectdb.Ref, m *mount,
 	return finished, s.db.DecodeInto(sn.Data, now.Head, out)
 }
 
-// A record in a read-only repository cannot be deleted. If the record is served through a default
-// repository or a collection, its object cannot be deleted either, because the object would
-// reappear. In any other read-only repository, the object is deleted and the record remains. The
-// record needs no detached marker, because a record in such a repository gets an object only when a
-// user asks for one.
+// A record in a read-only repository cannot be deleted. If a default repository or a collection
+// serves the record, the object cannot be deleted either, because it would reappear. In any other
+// read-only repository, the object is deleted and the record remains. The record need not be marked
+// as detached, because such a repository creates objects only at a user's request.
 //
-// An ingest may have read the record before the view was deleted. That ingest recreates the view
-// only if the record's identity still exists, or if the record is served by a collection that is
-// not closing (see newobject.go and rebuild.go).
+// An ingest may have read the record before the view was deleted. That ingest recreates the view in
+// only two cases (see newobject.go and rebuild.go):
+//   - The record's identity still exists.
+//   - A collection serves the record, and that collection is not closing.
 
 // deletesOnlyView reports whether the object is deleted without its record. It returns an error if
 // the object cannot be deleted at all.
@@ -274,8 +274,8 @@ func (s *Store) deletesOnlyView(ctx context.Context, ref objectdb.Ref, recordAt 
 }
 
 // mayTerminate rejects a deletion that would be unable to complete. The check runs before the
-// object starts terminating, so that finalizers do not free the resources of an object that cannot
-// be deleted.
+// object starts terminating. Otherwise finalizers could free the object's resources even though the
+// object cannot be deleted.
 func (u *update) mayTerminate(ctx context.Context, sn objectdb.Snapshot, obj runtime.Object) error {
 	was, err := meta.Accessor(sn.Obj)
 	if err != nil {

@@ -116,8 +116,9 @@ func TestRetainedRecord(t *testing.T) {
 	converged(t, "nothing", r)
 }
 
-// A new object with the Retain policy takes over the detached record with its name. Its declaration
-// replaces the record's, and unknown fields in the record are preserved.
+// A new object with the Retain policy takes over the detached record that has the same name. The
+// object's declaration replaces the declaration in the record. Unknown fields in the record are
+// preserved.
 func TestRetainedRecordIsTakenOver(t *testing.T) {
 	for _, text := range []string{"edited", "other"} {
 		r := newReplicaWithObject(t)

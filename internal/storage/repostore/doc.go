@@ -1,20 +1,23 @@
 // Package repostore implements the Kubernetes storage.Interface on top of atproto repositories.
 //
-// For each object, etcd stores a view: the whole object, stamped with the CID and rev of the record that it
-// reflects. A rev is a repository revision, and increases with each commit. Reads and watches are served
-// from the views. Ingest updates the views to match the records.
+// For each object, etcd stores a view. A view contains the whole object, and a stamp with the CID
+// and rev of the object's record. A rev is a repository revision, and increases with each commit.
+// Reads and watches are served from the views. Updating a view to match its record is called an
+// ingest.
 //
 // A PATCH takes these steps (update.go, publicwrite.go):
 //
-//  1. GuaranteedUpdate reads the view and calls the caller's update function on it.
-//  2. A private write, such as a change to labels or status, ends here with one etcd transaction. A public
-//     write, which changes the record's declaration, continues.
-//  3. The write waits for its turn, and TakeIntent locks the record with an etcd key. The key contains
-//     everything needed to finish the write, so any replica can finish it if its owner crashes.
-//  4. put sends putRecord, which fails unless the record still matches the view.
-//  5. writeView writes the view and deletes the intent in one transaction. The watch cache sees an ordinary
-//     etcd change and notifies watchers.
-//  6. The event for the commit arrives and finds the view up to date.
+//  1. GuaranteedUpdate reads the view and passes it to the caller's update function.
+//  2. A private write, such as a change to labels or status, ends here with one etcd transaction. A
+//     public write changes the record's declaration, and continues with step 3.
+//  3. The write waits for its turn. TakeIntent then locks the record with an etcd key, called an
+//     intent. The intent contains everything that is needed to finish the write. If the replica
+//     that owns the intent crashes, any other replica can finish the write.
+//  4. The method put calls putRecord on the PDS. That call fails unless the record still matches
+//     the view.
+//  5. writeView writes the view and deletes the intent in one transaction. The watch cache sees an
+//     ordinary etcd change and notifies watchers.
+//  6. The event for the commit arrives. The view is already up to date.
 //
 // If step 4 conflicts, the record is ingested and the write restarts at step 1.
 //
@@ -36,19 +39,20 @@
 //
 // The code refers to these invariants where it enforces them:
 //
-//   - I1: A public write changes the view only after its put passes the compare-and-swap.
-//   - I2: Every transaction on a view compares the record's intent key. While an intent is open, only its
-//     settlement may change the view. A private write may also do so once the owner can no longer
-//     acknowledge its write.
-//   - I3: A writer recognizes its success by the nonce of its intent, never by a CID, because a CID recurs
-//     when content is reverted.
-//   - I4: Settlement reads the intent first and the record second.
-//   - I5: An ingest creates an object only if no view of the record was deleted since the ingest read the
-//     record. The fence, a per-repository key, enforces this.
+//   - I1: A public write changes the view only after its putRecord call has passed the
+//     compare-and-swap.
+//   - I2: Every transaction on a view checks the record's intent key. While an intent is open, the
+//     view may be changed only by settling that intent. There is one exception: once the intent's
+//     owner can no longer acknowledge its write, a private write may change the view.
+//   - I3: A writer uses its intent's nonce to recognize that the write succeeded. It never uses a
+//     CID, because the same CID returns when the content is reverted.
+//   - I4: Code that settles an intent reads the intent first and the record second.
+//   - I5: An ingest must not create an object if a view of the record was deleted after the ingest
+//     read the record. Each repository has an etcd key, called the fence, that enforces this.
 //   - I6: A view's rev never decreases.
-//   - I7: A consistent read either fails or returns data at least as new as the repository was when the
-//     read began.
+//   - I7: A consistent read either fails, or reflects every commit that was made before the read
+//     began.
 //
-// TestSchedules interleaves two replicas, clients, an external editor and crashes in a seeded order, and
-// checks the histories of etcd and the repository against these invariants.
+// TestSchedules interleaves two replicas, clients, an external editor and crashes in a seeded
+// order. It then checks that the histories of etcd and the repository satisfy these invariants.
 package repostore

@@ -32,9 +32,10 @@ func (noopDryRunner) Rehearse(context.Context, string, runtime.Object, runtime.O
 // Foresee sets no fields.
 func (noopDryRunner) Foresee(context.Context, string, runtime.Object) error { return nil }
 
-// Foresee binds a new object to the workspace's default repository, as a create would. An update
-// may start following a record, or may end a hold by accepting the record. In both cases, Foresee
-// copies the record's state to the object.
+// Foresee changes obj as a real write would. It binds a new object to the workspace's default
+// repository. For an existing object, it copies the record's state into obj in two cases:
+//   - The update starts following a record.
+//   - The update ends a hold by accepting the record.
 func (s *Store) Foresee(ctx context.Context, key string, obj runtime.Object) error {
 	ref, err := s.ref(key)
 	if err != nil {

@@ -25,17 +25,18 @@ import (
 // Sentinel errors. This package also returns errors from package atproto and storage errors from
 // k8s.io/apiserver.
 var (
-	// ErrContended means that a write lost too many races for the record or its lock, or timed out
-	// while it was queued behind other writes. Nothing was written.
+	// ErrContended means that a write failed because of concurrent writes. It either lost too many
+	// races for the record or the record's lock, or timed out in the queue. Nothing was written.
 	ErrContended = errors.New("too many concurrent writes")
-	// ErrOvertaken means that the put was or may have been committed, but the write could not finish: another
-	// caller settled or changed the object first, or etcd failed. The caller must reread the object.
+	// ErrOvertaken means that a write could not finish, although its record may have been
+	// committed. Either etcd failed, or another caller settled the intent or changed the object
+	// first. The caller must read the object again.
 	ErrOvertaken = errors.New("written, but not confirmed")
 	// ErrBusy means that another write to this record is in flight.
 	ErrBusy = errors.New("a write of this record is in flight")
 	// ErrNotMounted means that this process does not currently serve the object's repository.
 	ErrNotMounted = errors.New("repository not mounted")
-	// ErrRolledBack means that the PDS returned a state that is older than one it returned earlier.
+	// ErrRolledBack means that the PDS returned an older state after it had returned a newer one.
 	// The PDS was restored from a backup, or is serving a stale copy. The repository's next commit
 	// has a higher rev and clears the error.
 	ErrRolledBack = errors.New("the repository was rolled back to an earlier revision; reading resumes with its next commit")
@@ -62,9 +63,9 @@ var (
 	ErrTTL = errors.New("a time to live is not supported for objects that are records")
 )
 
-// afterPut wraps an error that occurred after a record write was or may have been committed, so that the
-// client does not assume that nothing was written. ErrOverLimit is returned unchanged, because the client
-// must shrink the object first.
+// afterPut wraps an error that occurred when the record may already have been committed. The client
+// must not conclude from such an error that nothing was written. ErrOverLimit is returned
+// unchanged, because the client must shrink the object first.
 func afterPut(verb string, uri objectdb.URI, err error) error {
 	if err == nil || errors.Is(err, ErrOvertaken) || errors.Is(err, objectdb.ErrOverLimit) {
 		return err
@@ -168,8 +169,8 @@ func stripRetryAfter(ctx context.Context, obj runtime.Object, err error) error {
 	return out
 }
 
-// isNonIdempotent reports whether a write is not idempotent, such as a create with generateName.
-// obj is nil unless the write is a create.
+// isNonIdempotent reports whether repeating a write could apply it twice. An example is a create
+// request with generateName. The argument obj is nil unless the write creates an object.
 func isNonIdempotent(ctx context.Context, obj runtime.Object) bool {
 	if ctx.Value(nonIdempotentKey{}) != nil {
 		return true
@@ -182,8 +183,8 @@ func isNonIdempotent(ctx context.Context, obj runtime.Object) bool {
 }
 
 // unanswered marks err as an unknown outcome if etcd may have committed the transaction. Use it for
-// a transaction that performs a complete write. It is not needed for the transaction that creates
-// an intent, because an intent has no effect until its put is sent.
+// a transaction that performs a complete write. A transaction that creates an intent does not need
+// it, because an intent has no effect until putRecord is called.
 func unanswered(err error) error {
 	if !maybeCommitted(err) {
 		return err
@@ -217,10 +218,10 @@ func maybeCommitted(err error) bool {
 	}
 }
 
-// overLimitError is the API error for ErrOverLimit, with status 413. The patch and update handlers
-// also recognize it as etcd's size error (isTooLargeError in
-// k8s.io/apiserver/pkg/endpoints/handlers). As for any other kind, the handlers respond by retrying
-// without managedFields, so that field ownership data cannot block an update.
+// overLimitError is the API error for ErrOverLimit, with status 413. The upstream patch and update
+// handlers mistake it for etcd's size error, which is intended (see isTooLargeError in
+// k8s.io/apiserver/pkg/endpoints/handlers). They then retry without managedFields, as they do for
+// any other kind. Large managedFields therefore cannot block an update.
 type overLimitError struct{ *apierrors.StatusError }
 
 // GRPCStatus returns the status that the etcd client uses for an oversized message.

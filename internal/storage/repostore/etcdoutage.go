@@ -9,8 +9,9 @@ import (
 	"k8s.io/apiserver/pkg/storage"
 )
 
-// The upstream store returns the etcd client's errors unchanged, which the API would report as 500.
-// These methods return 503 for a read, and 504 for a write whose outcome is unknown.
+// The upstream store returns the etcd client's errors unchanged, and the API would report those
+// errors as 500. The methods below return 503 instead if a read fails. They return 504 if the
+// outcome of a write is unknown.
 
 // GetList implements storage.Interface.
 func (a timeoutStorage) GetList(ctx context.Context, key string, opts storage.ListOptions, out runtime.Object) error {

@@ -77,8 +77,8 @@ func TestIntentsAreEncrypted(t *testing.T) {
 	}
 }
 
-// An event with an implausible rev, from a source that does not verify events, triggers a resync
-// instead of causing stale reads.
+// A source that does not verify events may deliver an event with an implausible rev. That event
+// must trigger a resync, and must not cause stale reads.
 func TestImplausibleEventRevs(t *testing.T) {
 	for _, rev := range []string{"7zzzzzzzzzzzz", "zzz", ""} {
 		r := newReplicaWithObject(t)

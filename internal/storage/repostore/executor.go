@@ -20,8 +20,8 @@ import (
 )
 
 // An account has one executor. Every other installation is an observer. An observer shows the
-// status that it finds in a record, and publishes no status of its own. When it edits the
-// declaration, it preserves the record's status.
+// status that it finds in a record, and publishes no status of its own. When an observer edits the
+// declaration, the record's status stays unchanged.
 
 // Claim names the executor of an account. Its fields are those of v1alpha1.ExecutorClaim.
 type Claim struct {
@@ -82,9 +82,9 @@ func (m *mount) prepareSafeguards(ctx context.Context, gap backlog.Gap) error {
 }
 
 // absentAt returns the rev of the last deletion. That rev separates a new object from earlier
-// objects with the same record key. absentAt ignores the deletions that the first resync finds. The
-// store may have been restored from a backup, and in that case it has no information about what
-// happened around those deletions.
+// objects with the same record key. Deletions are ignored if the first resync finds them. The
+// reason is that the store may have been restored from a backup. A restored store has no
+// information about what happened around those deletions.
 func (m *mount) absentAt(lastDeletion string) string {
 	if m.progress.KnownRev() == "" {
 		return ptr.Deref(m.fenceAtStart.Load(), "")
@@ -149,8 +149,8 @@ func (s *Store) mayHide(ctx context.Context, m *mount, obj runtime.Object) error
 	return nil
 }
 
-// Holders returns the UID of an AtprotoRepo, and the UIDs of all the workspace's AtprotoRepos for
-// the same account. Together they count as one installation.
+// Holders returns the UID of the named AtprotoRepo. It also returns the UIDs of all AtprotoRepos in
+// the workspace that use the same account. Those AtprotoRepos count as one installation.
 func (h *Hub) Holders(workspace, name string) (holder string, all []string) {
 	m := h.mountNamed(workspace, name)
 	if m == nil {
@@ -164,9 +164,9 @@ func (h *Hub) Holders(workspace, name string) (holder string, all []string) {
 	return string(m.UID), all
 }
 
-// followStatus copies the status from a record to the record's object, if another writer published
-// that status. It keeps the status's original JSON in the stamp. The parameter "previous" is the
-// stamp from before the record was applied to the object.
+// followStatus copies a record's status to the record's object, if another writer published that
+// status. It also saves the status's original JSON in the stamp st. The caller has already applied
+// the record to the object. The argument "previous" is the object's old stamp.
 func (s *Store) followStatus(m *mount, obj runtime.Object, previous objectdb.Stamp, st *objectdb.Stamp, rec *atproto.Record) (err error) {
 	follower, ok := s.mapper.(mapping.StatusFollower)
 	if !ok || m == nil || !m.tracksClaim() || st.Invalid != "" || st.Status == previous.Status {
@@ -185,9 +185,9 @@ func (s *Store) followStatus(m *mount, obj runtime.Object, previous objectdb.Sta
 	return err
 }
 
-// preserveStatus copies another writer's status into a record that is about to be written, so that
-// the write does not overwrite that status. An observer always does this. The executor does it only
-// while the executor's own object still shows that status.
+// preserveStatus keeps a write from overwriting a status that another writer published. It copies
+// that status into the record that is about to be written. An observer always preserves the status.
+// The executor preserves it only while the executor's own object still shows that status.
 func preserveStatus(w publicWrite, record map[string]any, st *objectdb.Stamp) error {
 	base, observer := w.base.Stamp, w.mount.executor().Observer
 	if base.Foreign == nil {

@@ -57,8 +57,8 @@ func TestBindOverARecordThatIsNotServed(t *testing.T) {
 	}
 }
 
-// If another object has a record's name, the record gets no object until the name is free. While
-// the record waits, it must cause no PDS requests.
+// If a record's name already belongs to another object, the record gets no object until the name is
+// free. While the record waits, it must cause no PDS requests.
 func TestWaitingRecordsCostNoRequests(t *testing.T) {
 	r := newReplicaWithObject(t)
 	r.hub.RemoveRepo(r.ws, testRepo)

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// If an intent expires before its put is sent, the intent must be dropped without effect. This
-// holds even if the record had the intent's content at some earlier time, either for the same
-// object or for an earlier object.
+// If an intent expires before putRecord is called, the intent must be dropped without effect. That
+// is true even if the record once had the same content as the intent. That old content may have
+// belonged to the same object or to an earlier object.
 func TestExpiredPutThatWasNeverSent(t *testing.T) {
 	t.Run("an earlier state", func(t *testing.T) {
 		w := newWorld(t)

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// gates pause goroutines at failpoints, so that a test controls the order of their steps. They also
-// shorten the backoff of retry loops to a millisecond.
+// The type gates pauses goroutines at failpoints, so that a test controls the order of their steps.
+// It also shortens the backoff of retry loops to a millisecond.
 type gates struct {
 	mu     sync.Mutex
 	closed map[string]*gate
@@ -70,8 +70,8 @@ func (g *gate) reached(t testing.TB) {
 
 func (g *gate) release() { close(g.open) }
 
-// passed waits until goroutines have passed a failpoint n more times. For the failpoint "pause",
-// this shows that a retry loop has run without making progress.
+// passed waits until goroutines have passed a failpoint n more times. A test can wait for the
+// failpoint "pause" to confirm that a retry loop has run without making progress.
 func (g *gates) passed(t testing.TB, point string, n int) {
 	t.Helper()
 	g.mu.Lock()

@@ -26,8 +26,8 @@ func TestFenceNeverGoesBack(t *testing.T) {
 	}
 }
 
-// If a view is deleted after an ingest has read etcd, that ingest must not create an object. The
-// ingest may proceed only if the rev of the deletion shows that the ingested record still exists.
+// A view may be deleted after an ingest has read etcd. That ingest must then normally not create an
+// object. It may proceed only if the deletion's rev proves that the ingested record still exists.
 func TestCreationComparesTheFence(t *testing.T) {
 	const first, early, proved, late = "3k22222222222", "3k33333333333", "3k44444444444", "3k55555555555"
 	detach := func(r *replica, uri objectdb.URI) clientv3.Op { return r.store.db.DetachOp(r.ws, uri) }

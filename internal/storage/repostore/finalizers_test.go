@@ -37,8 +37,8 @@ func finalize(t *testing.T, r *replica) {
 	}
 }
 
-// If a record is deleted externally, an object with finalizers starts terminating and its
-// declaration is frozen. Finishing the deletion needs no PDS.
+// If a record is deleted externally and its object has finalizers, the object starts terminating.
+// The object's declaration is then frozen. The deletion can finish without the PDS.
 func TestDeletedElsewhereWithFinalizers(t *testing.T) {
 	r := newReplicaWithFinalizer(t)
 	r.repo.editExternally(recordKey("o"), nil)
@@ -111,8 +111,9 @@ func TestRecreatedWhileTerminating(t *testing.T) {
 	}
 }
 
-// An external edit is ingested while the object is terminating. The final deletion deletes the
-// record, even after an edit that was not ingested.
+// An external edit is ingested while the object is terminating. When the object is finally removed,
+// its record is deleted too. That happens even if the record has a newer edit that was not
+// ingested.
 func TestEditedWhileTerminating(t *testing.T) {
 	r := newReplicaWithFinalizer(t)
 	if _, err := r.update(r.ctx(), "o", "", func(w *widget) error {

@@ -10,9 +10,11 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// publishFinal writes an object's last status to a record that is about to be detached. The
-// background publisher would run too late, and the record would keep showing a guest that has
-// ended. If changed is true, the caller must read the object again. An error means that the
+// publishFinal writes an object's last status to a record that is about to be detached. If this
+// were left to the background publisher, the write would come too late. The record would then keep
+// showing a guest that has ended.
+//
+// If the result "changed" is true, the caller must read the object again. An error means that the
 // record's status is outdated and that a retry can succeed.
 func (s *Store) publishFinal(ctx context.Context, ref objectdb.Ref, sn objectdb.Snapshot) (changed bool, err error) {
 	obj, st := sn.Obj.DeepCopyObject(), sn.Stamp

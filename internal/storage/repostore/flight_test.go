@@ -15,9 +15,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 )
 
-// A run that several requests share uses the hub's context. The run inherits only the workspace
-// from the request that started it, and continues if that request is canceled. When the hub stops,
-// it cancels the run and waits for the run to end. TestMain detects leaked goroutines.
+// When several requests share a run, the run uses the hub's context. From the first request, the
+// run inherits only the workspace. The run continues if that request is canceled. When the hub
+// stops, it cancels the run and waits for the run to end. TestMain detects leaked goroutines.
 func TestFlightBelongsToTheHub(t *testing.T) {
 	w := newWorld(t)
 	r := w.replica("A")

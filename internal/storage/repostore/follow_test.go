@@ -7,8 +7,9 @@ import (
 	"k8s.io/apiserver/pkg/warning"
 )
 
-// If an object follows a record with a different declaration, the client gets a warning that the
-// record's declaration was used. This applies to a create and to binding a private object.
+// An object may start following a record that has a different declaration. The client then gets a
+// warning that the record's declaration was used. This applies when the client creates an object,
+// and when it binds a private object.
 func TestFollowingWarns(t *testing.T) {
 	for text, warned := range map[string]bool{"theirs": true, "ignored": false} {
 		r := newReplicaWithObject(t)

@@ -2,9 +2,9 @@ package repostore
 
 import "testing"
 
-// A record must never have two objects. In this test, a create has put its record but has not
-// written the view yet, and another object tries to follow that record. The record must be bound to
-// the created object.
+// A record must never have two objects. In this test, a create request has written its record but
+// not yet its view. Meanwhile, a second object tries to follow that record. The record must be
+// bound to the first object.
 func TestFollowOfARecordThatIsBeingCreated(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.replica("A"), w.replica("B")

@@ -11,9 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// A GET fetches a record in advance, based on the binding that the object had at its last read. If
-// the view shows that the object is no longer bound to a record, the GET must cancel the fetch. An
-// unresponsive PDS therefore does not block the GET.
+// A GET starts to fetch the record before it has read the view. It uses the binding from the
+// previous read of the object. If the view shows that the object is no longer bound, the GET must
+// cancel the fetch. An unresponsive PDS therefore does not block the GET.
 func TestGetCancelsAnUnneededFetch(t *testing.T) {
 	r := newReplicaWithFinalizer(t)
 	if _, err := r.get(r.ctx(), "o"); err != nil { // This caches the record's URI.
@@ -42,9 +42,9 @@ func TestGetCancelsAnUnneededFetch(t *testing.T) {
 	}
 }
 
-// A GET compares the record with a view that was read in the same request. The GET therefore
-// returns another replica's changes, and never returns a view that is older than the record
-// (invariant I7 in doc.go).
+// A GET reads the view anew and compares it with the record. The GET therefore returns another
+// replica's changes. It never returns a view that is older than the record (invariant I7 in
+// doc.go).
 func TestGetOfAViewThatOthersChange(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.replica("A"), w.replica("B")

@@ -34,8 +34,8 @@ func ingestCounting(t *testing.T, r *replica) int {
 	return r.repo.count("prove")
 }
 
-// When a replica receives the event for its own create or update, it sends no PDS request. The
-// events for a replica's own writes never change the watermark.
+// When a replica receives the event for a record that it created or updated itself, it sends no PDS
+// request. The events for a replica's own writes never change the watermark.
 func TestEventsForOwnWritesAreCheap(t *testing.T) {
 	r := newReplicaWithObject(t)
 	watermark := r.watermarkRevision(t)
@@ -60,8 +60,8 @@ func TestEventsForOwnWritesAreCheap(t *testing.T) {
 	}
 }
 
-// If a record is created and deleted, every replica sees the events, but only the first replica to
-// ingest them raises the watermark.
+// If a record is created and deleted, every replica sees the events. Only the first replica that
+// ingests the events raises the watermark.
 func TestShortLivedRecordRaisesTheWatermarkOnce(t *testing.T) {
 	a, b, _ := newReplicaPair(t)
 	a.repo.editExternally(recordKey("p"), widgetRecord("p"))
@@ -176,7 +176,7 @@ func TestNewRecordIsBoundDuringItsIngest(t *testing.T) {
 }
 
 // Once a replica has seen that its AtprotoRepo is being deleted, it creates no objects for new
-// records, even if etcd has no closing key.
+// records. That is true even if the AtprotoRepo is not marked as closing in etcd.
 func TestNothingAppearsWhileClosing(t *testing.T) {
 	r := newReplicaWithObject(t)
 	r.mount(AccessReadWrite, func(m *MountedRepo) { m.Closing = true })
@@ -188,8 +188,8 @@ func TestNothingAppearsWhileClosing(t *testing.T) {
 	}
 }
 
-// A private write fails and retries if, since its read, the view has changed or an intent was
-// created. The transaction's conditions enforce this (invariant I2 in doc.go).
+// A private write first reads the view. If the view then changes or an intent is created, the write
+// fails and retries. The transaction's conditions enforce this (invariant I2 in doc.go).
 func TestPrivateWriteComparesViewAndIntent(t *testing.T) {
 	t.Run("another private write", func(t *testing.T) {
 		a, b, _ := newReplicaPair(t)
@@ -249,8 +249,8 @@ func TestEventUnderALiveIntentStaysQueued(t *testing.T) {
 	}
 }
 
-// If the views are lost while a put is in flight, an ingest does not treat the missing view as up
-// to date, and the writer returns 504.
+// The views are lost while a putRecord call is in flight. An ingest must not treat the missing view
+// as up to date, and the writer must return 504.
 func TestViewLostUnderALiveIntent(t *testing.T) {
 	a, b, _ := newReplicaPair(t)
 	put := a.gates.stop("update.before-put")
@@ -307,8 +307,8 @@ func TestDisowningADeletedIntent(t *testing.T) {
 	}
 }
 
-// A record's identity is deleted only if the record has neither a view nor an intent, and the
-// identity is not newer than the resync.
+// A record's identity is deleted only if the record has neither a view nor an intent. An identity
+// that is newer than the resync is always kept.
 func TestForgetIdentities(t *testing.T) {
 	r := newReplicaWithObject(t)
 	forget := func(before int64) int {

@@ -16,11 +16,13 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// When a PDS is restored from a backup, its newest records appear to have been deleted or edited by
-// a client. Ingesting those changes would release guests, so the object is put on hold instead. The
-// object's stamp follows the record, but the object keeps its declaration until a user resumes it.
-// An object is also put on hold if its record changes while its execution is ObserveOnly, because
-// the record's writer is not trusted.
+// When a PDS is restored from a backup, it looks as if a client had deleted or edited the newest
+// records. Ingesting those changes would release guests, so the affected objects are put on hold
+// instead. The stamp of such an object follows the record, but the object keeps its declaration
+// until a user resumes the object.
+//
+// An object whose execution is ObserveOnly is also put on hold when its record changes. The reason
+// is that the record's writer is not trusted.
 
 // Safeguards provides the information about guests that the storage needs in order to protect them.
 type Safeguards interface {
@@ -73,9 +75,9 @@ func (m *mount) noteRollback(ctx context.Context, rev string) {
 }
 
 // endRollback is called when a resync has brought the views up to the given head. It ends the
-// rollback if that head has reached the rev from which the repository was rolled back. The first
-// argument is the value that m.rolledBackFrom had when the resync began, so the call has no effect
-// on a later rollback.
+// rollback if the head has reached the rev that the repository had before the rollback. The first
+// argument is the value of m.rolledBackFrom at the start of the resync. If another rollback has
+// been noted since then, the call has no effect.
 func (m *mount) endRollback(from *string, head string) {
 	if from != nil && head >= *from && m.rolledBackFrom.CompareAndSwap(from, nil) {
 		m.heldAt = ""
@@ -83,9 +85,9 @@ func (m *mount) endRollback(from *string, head string) {
 	}
 }
 
-// holdAll resyncs a repository that was rolled back, once for each head revision. The resync puts
-// the affected objects on hold in etcd. That must happen before the next commit, whose higher rev
-// hides the rollback. The caller must have locked m.syncing.
+// holdAll resyncs a repository that was rolled back. It does so once for each head revision. The
+// resync puts the affected objects on hold in etcd. That must happen before the next commit,
+// because that commit's higher rev hides the rollback. The caller must have locked m.syncing.
 func (m *mount) holdAll(ctx context.Context, head string) error {
 	if m.hub.safeguards == nil || m.heldAt == head {
 		return nil
@@ -132,9 +134,9 @@ func (h *Hub) Sync(ctx context.Context, workspace, name string) error {
 	return nil
 }
 
-// handleOlderRecord handles a record that is older than its view. An object with guests is put on
-// hold and stays readable, so that logins keep working. Any other object is unavailable until the
-// next commit.
+// handleOlderRecord handles a record that is older than its view. If the object has guests, it is
+// put on hold and stays readable, so that users can still log in to the guests. Any other object is
+// unavailable until the next commit.
 func (s *Store) handleOlderRecord(ctx context.Context, m *mount, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, p *proof) error {
 	rolledBack := fmt.Errorf("%s at rev %s, previously seen at rev %s: %w", uri, p.rev, sn.Stamp.Rev, ErrRolledBack)
 	m.noteResponse("", rolledBack)
@@ -153,7 +155,8 @@ func (s *Store) handleOlderRecord(ctx context.Context, m *mount, ref objectdb.Re
 }
 
 // holdReason is called for a record that differs from its view. It returns the reason to put the
-// object on hold, or "" if the record can be ingested. rec is nil if the record is gone.
+// object on hold, or "" if the record can be ingested. The argument rec is nil if the record is
+// gone.
 func (s *Store) holdReason(ctx context.Context, m *mount, sn objectdb.Snapshot, rec *atproto.Record, rev string, o ingestOptions) (string, error) {
 	guards := s.hub.safeguards
 	if guards == nil || !sn.Exists() || sn.Stamp.Orphaned() || sn.Stamp.CID == cidIn(rec) {

@@ -32,7 +32,8 @@ func (g *allGuests) CheckAwards(context.Context, MountedRepo, runtime.Object) (A
 }
 
 // rolledBack returns a replica whose repository was restored from a backup. The backup lacks three
-// changes: one edit, one deletion and one create. undo restores the newer state of the repository.
+// changes: one edit, one deletion and one new record. The returned function restores the newer
+// state of the repository.
 func rolledBack(t *testing.T, guards *allGuests) (r *replica, undo func()) {
 	t.Helper()
 	r = newWorld(t).replica("A", func(c *HubConfig) { c.Safeguards = guards })
@@ -108,8 +109,8 @@ func TestLostAwardRevealsUnobservedRollback(t *testing.T) {
 }
 
 // An ingest can find a changed record before the event for the change arrives. If the awards are
-// inconclusive, only that event distinguishes an edit from a rollback, so the ingest must fail with
-// errUnannounced. Once the event has arrived, the edit is applied.
+// inconclusive, only that event distinguishes an edit from a rollback. The ingest must therefore
+// fail with errUnannounced. Once the event has arrived, the edit is applied.
 func TestInconclusiveAwardsWaitForTheEvent(t *testing.T) {
 	r := newWorld(t).replica("A", func(c *HubConfig) { c.Safeguards = &allGuests{awards: AwardsInconclusive} })
 	r.repo.editExternally(recordKey("edited"), widgetRecord("old"))

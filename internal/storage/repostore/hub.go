@@ -39,12 +39,13 @@ type HubConfig struct {
 	// EventWait is how long the barrier waits for missing events before it fetches the changes
 	// itself. The default is 30 ms.
 	EventWait time.Duration
-	// LookRate is how many requests per second one replica sends to each PDS host to poll the heads
-	// of idle repositories. Zero disables polling. Use it only with your own PDS, because a hosted
-	// PDS counts every request against its rate limit.
+	// LookRate is the rate at which the heads of idle repositories are polled, in requests per
+	// second. It applies separately to each replica and each PDS host. Zero disables polling.
+	// Enable polling only with your own PDS, because a hosted PDS counts every request against its
+	// rate limit.
 	LookRate float64
-	// PublishDelay is how long an object's status changes are batched before they are written to
-	// its record. The default is 500 ms.
+	// PublishDelay is how long the publisher collects an object's status changes before it writes
+	// them to the record. The default is 500 ms.
 	PublishDelay time.Duration
 	// Tracer traces background work that belongs to no request. If it is nil, that work is not
 	// traced.
@@ -87,8 +88,9 @@ type Hub struct {
 	// wasReady is true once Ready has succeeded.
 	wasReady atomic.Bool
 
-	// failpoint, if set, is called with the name of each step, so that tests can pause, reorder or
-	// kill a write. If it returns true, the caller skips the wait that normally follows the step.
+	// If failpoint is set, it is called with the name of each step. Tests use it to pause, reorder
+	// or kill a write. If it returns true, the caller skips the wait that normally follows the
+	// step.
 	failpoint func(point string) bool
 	// keepContext, if set, replaces runContext. Tests use it to preserve the context values by
 	// which they identify each caller.

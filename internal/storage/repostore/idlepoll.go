@@ -11,10 +11,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/budget"
 )
 
-// An idle PDS announces a commit late, because the reference PDS's sequencer sleeps for up to a
-// second between its checks. One replica therefore polls the heads of idle repositories and updates
-// their views immediately, so watchers see an external edit before its event arrives. A repository
-// is not polled while it produces events, or if LookRate is zero.
+// An idle PDS announces a commit late, because the sequencer of the reference implementation sleeps
+// for up to a second between checks. One replica therefore polls the heads of idle repositories,
+// and updates their views immediately. Watchers then see an external edit before its event arrives.
+// A repository is not polled while it produces events. Nothing is polled if LookRate is zero.
 
 // idleAfter is how long a repository must produce no events before it is polled. A busy sequencer
 // announces commits within milliseconds.
@@ -74,8 +74,8 @@ func (h *Hub) connectedByHost() map[string][]*mount {
 	return hosts
 }
 
-// pollHead reads a repository's head and updates its views. It does not return errors, because the
-// barrier and the ingest loop report them when they need the PDS.
+// pollHead reads a repository's head and updates the repository's views. It does not return errors.
+// The barrier and the ingest loop report PDS errors when they call the PDS themselves.
 func (h *Hub) pollHead(ctx context.Context, m *mount) {
 	head, err := m.latestHead(budget.Housekeeping(ctx))
 	m.noteResponse(head.Rev, err)

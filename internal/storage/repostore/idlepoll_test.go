@@ -2,8 +2,8 @@ package repostore
 
 import "testing"
 
-// With idle polling, an edit reaches the cache without an event or a consistent read. This also
-// works after the repository is remounted.
+// With idle polling, an edit reaches the cache even if no event arrives and no client performs a
+// consistent read. This also works after the repository is remounted.
 func TestIdlePolling(t *testing.T) {
 	w := newWorld(t)
 	r := w.live("A", func(c *HubConfig) { c.LookRate = 50 })

@@ -12,11 +12,12 @@ import (
 )
 
 // An index record (see mapping.Indexed) normally has no object. However, an index can overwrite a
-// record that already has an object. If that object has finalizers, it may have guests, so it is
-// kept like the object of any invalid record. Deleting the object does not delete the index.
+// record that already has an object. If that object has finalizers, it may have guests. The object
+// is then kept, in the same way as when its record becomes invalid. Deleting the object does not
+// delete the index.
 
-// holdsIndex reports whether the record at uri is an index. It calls the PDS only if uri has the
-// record key that an index uses.
+// holdsIndex reports whether the record at uri is an index. It calls the PDS only if the record key
+// in uri is the key of an index.
 func (s *Store) holdsIndex(ctx context.Context, m *mount, uri objectdb.URI) (bool, error) {
 	if !s.translate.IsIndexKey(uri.RKey) {
 		return false, nil
@@ -29,7 +30,7 @@ func (s *Store) holdsIndex(ctx context.Context, m *mount, uri objectdb.URI) (boo
 }
 
 // refuseIndex fails if a write to uri would replace an index. If an index is created after this
-// check, the write's compare-and-swap protects it.
+// check, the write's compare-and-swap protects that index.
 func (s *Store) refuseIndex(ctx context.Context, m *mount, uri objectdb.URI) error {
 	index, err := s.holdsIndex(ctx, m, uri)
 	if index {

@@ -17,8 +17,9 @@ import (
 
 // ingestOptions configures one ingest.
 type ingestOptions struct {
-	// reach is the rev that the view must reach. If the view is already at that rev, the PDS is not
-	// called. That happens when the event for one of this server's own writes is ingested.
+	// reach is the rev that the view must reach. If the view is already at that rev, the ingest
+	// does not call the PDS. That is the case when this server receives the event for one of its
+	// own writes.
 	reach string
 	// If wait is true, the ingest waits for a write in flight instead of failing with ErrBusy.
 	wait bool
@@ -26,8 +27,9 @@ type ingestOptions struct {
 	object *objectdb.Ref
 	// lost, if set, is a write that was rejected because an external edit changed the record first.
 	lost *lostWrite
-	// caughtUp is true if no event is still expected for the change, as in a resync. Such an ingest
-	// never runs the barrier, because the barrier may be waiting for this ingest.
+	// caughtUp is true if the ingest need not expect an event for the change, for example during a
+	// resync. Such an ingest never runs the barrier, because the barrier may be waiting for this
+	// ingest.
 	caughtUp bool
 }
 
@@ -39,7 +41,7 @@ var errUnannounced = errors.New("no event has announced the change yet")
 var errInFlight = errors.New("nothing to ingest yet")
 
 // ingest updates the view of one record to match the record. It is idempotent and may run on any
-// replica at any time. Correctness depends on reading the fence, view and intent before the record
+// replica at any time. It must read the fence, the view and the intent before it reads the record
 // (invariants I4 and I5 in doc.go).
 func (s *Store) ingest(ctx context.Context, m *mount, key atproto.Key, o ingestOptions) (err error) {
 	ctx, span := m.recordSpan(ctx, "ingest", key)
@@ -184,8 +186,8 @@ func (s *Store) sameAgain(ctx context.Context, ref objectdb.Ref, uri objectdb.UR
 }
 
 // stillAbsent handles a record that was created and deleted without ever getting an object. A slow
-// ingest may have read the record while it existed, and must not create an object for it.
-// stillAbsent raises the watermark to stop such an ingest, unless the fence already stops it.
+// ingest may have read the record before the deletion. That ingest must not create an object.
+// stillAbsent raises the watermark to stop the ingest, unless the fence already stops it.
 func (s *Store) stillAbsent(ctx context.Context, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, rev string, o ingestOptions) error {
 	if o.reach <= max(sn.Deleted, sn.Watermark) {
 		return nil
@@ -275,8 +277,8 @@ func (s *Store) forgetDetached(ctx context.Context, ws string, uri objectdb.URI)
 	return s.db.Attach(ctx, ws, uri)
 }
 
-// proof holds the verified state of a record, which an ingest has read from the PDS. It also holds
-// the etcd snapshot that was read before the PDS was called.
+// proof holds the verified state of a record, as an ingest has read it from the PDS. It also holds
+// the etcd snapshot that the ingest took before calling the PDS.
 type proof struct {
 	before objectdb.Snapshot
 	rec    *atproto.Record
@@ -284,12 +286,14 @@ type proof struct {
 }
 
 // holds reports whether the proof is still usable for the later snapshot sn. If so, an ingest can
-// retry without calling the PDS again. Otherwise, an object whose status changes faster than the
-// PDS responds would never catch up with its record.
+// retry without calling the PDS again. An object's status may change faster than the PDS responds.
+// If every retry called the PDS, such an object would never catch up with its record.
 //
-// The proof is usable if it is newer than the view and only the private part has changed. That
-// means that the view exists and reflects the same record state, no intent is open, and the
-// watermark is unchanged.
+// The proof is usable if it is newer than the view and only the private part has changed.
+// Specifically:
+//   - The view exists and reflects the same record state as before.
+//   - No intent is open.
+//   - The watermark is unchanged.
 func (p *proof) holds(sn objectdb.Snapshot) bool {
 	return p != nil && p.before.Exists() && sn.Exists() && p.before.Intent == nil && sn.Intent == nil &&
 		p.before.Stamp.URI == sn.Stamp.URI && p.before.Stamp.CID == sn.Stamp.CID && p.before.Stamp.Rev == sn.Stamp.Rev &&

@@ -46,9 +46,9 @@ func (r *replica) noPause(f func()) {
 	}
 }
 
-// While a put has an unknown outcome and the PDS is unavailable, private writes succeed. Their
-// changes are kept whether or not the put was committed. The changes that the unacknowledged write
-// made to the private part are discarded.
+// A putRecord call has an unknown outcome, and the PDS is unavailable. Private writes must still
+// succeed, and their changes are kept whether or not the record was committed. If the
+// unacknowledged write also changed the private part, those changes are discarded.
 func TestPrivateWritesUnderAnUnknownOutcome(t *testing.T) {
 	for name, f := range map[string]memFault{"the put was committed": {lost: true}, "the put never arrived": {late: true}} {
 		t.Run(name, func(t *testing.T) {
@@ -176,8 +176,8 @@ func TestOwnerResumesAfterPrivateWriteBypassedIt(t *testing.T) {
 	}
 }
 
-// While a deletion has an unknown outcome, a status and a finalizer can be written. If the deletion
-// was committed, the finalizer keeps the object.
+// While the outcome of a deletion is unknown, a client can update the status and add a finalizer.
+// If the deletion was committed, the finalizer keeps the object in existence.
 func TestPrivateWritesUnderADeletion(t *testing.T) {
 	for name, f := range map[string]memFault{"the deletion was committed": {lost: true}, "the deletion never arrived": {late: true}} {
 		t.Run(name, func(t *testing.T) {

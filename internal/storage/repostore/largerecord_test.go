@@ -10,8 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/mapping"
 )
 
-// A record that is too large for etcd is marked as invalid, and the repository's other objects are
-// still listed. Condition messages truncate content that they quote from a record.
+// If a record is too large for etcd, it is marked as invalid. The repository's other objects are
+// still listed. When a condition's message quotes a record, the quoted text is truncated.
 func TestHugeRecords(t *testing.T) {
 	r := newReplicaWithObject(t)
 	r.repo.editExternally(recordKey("fine"), widgetRecord("fine"))

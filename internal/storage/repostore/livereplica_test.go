@@ -15,7 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testetcd"
 )
 
-// live returns a replica that is set up as in a real server: the hub's goroutines are running, and
+// live returns a replica that is set up as in a real server. The hub's goroutines are running, and
 // the server's decorator has put a Cacher in front of the storage.
 func (w *world) live(name string, change ...func(*HubConfig)) *replica {
 	w.t.Helper()

@@ -83,7 +83,7 @@ func TestWipedViewsAreRebuilt(t *testing.T) {
 }
 
 // Some of an object's timestamps are derived from the time at which its record was first seen.
-// Rebuilding the view does not change them.
+// Rebuilding the view does not change those timestamps.
 func TestRebuildKeepsTheTimeOfFirstSight(t *testing.T) {
 	w := newWorld(t)
 	a := w.replica("A")
@@ -143,9 +143,9 @@ func TestWipeForgetsDeletedRecords(t *testing.T) {
 	}
 }
 
-// After the views are lost, the status is not restored from a record in a read-only repository,
-// because this installation did not write that status. However, the status is restored if the
-// AtprotoRepo requests write access and has not been granted it yet.
+// A lost view is rebuilt without the record's status if the repository is read-only, because this
+// installation did not write that status. However, the status is restored if the AtprotoRepo is
+// only waiting for write access.
 func TestWipeTakesNoForeignStatus(t *testing.T) {
 	for withheld, want := range map[bool]string{false: "", true: "Held"} {
 		w, side := newWorld(t), newMemRepo(sideDID)
@@ -166,8 +166,8 @@ func TestWipeTakesNoForeignStatus(t *testing.T) {
 	}
 }
 
-// While a repository is not being read, a GET of an object whose view was lost returns 503. A name
-// that never existed still returns NotFound.
+// A GET returns 503 if the object's view was lost and the repository is not being read. A name that
+// never existed still returns NotFound.
 func TestLostViewsAreNotGone(t *testing.T) {
 	for name, unread := range map[string]func(*replica){
 		"access None": func(r *replica) { r.mount(AccessNone) },

@@ -26,8 +26,8 @@ func TestMain(m *testing.M) {
 		os.Exit(0)
 	}
 	wait.ForeverTestTimeout = testTimeout // The upstream suite's default is 30 seconds.
-	// Many tests mostly wait, so run more of them at once than there are cores. A -parallel flag
-	// overrides this, because m.Run parses the command line later.
+	// Many tests spend most of their time waiting, so run more tests in parallel than there are
+	// cores. A -parallel flag overrides this value, because m.Run parses the command line later.
 	if err := flag.Set("test.parallel", strconv.Itoa(max(6, runtime.GOMAXPROCS(0)))); err != nil {
 		panic(err)
 	}
@@ -42,8 +42,8 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// ignoredLeaks lists goroutines of dependencies. They either run for the whole life of the process,
-// or exit within seconds, like the Cacher's timer after a consistent read.
+// ignoredLeaks lists goroutines that dependencies start. Some of them run for the whole life of the
+// process. Others exit within seconds, such as the Cacher's timer after a consistent read.
 func ignoredLeaks() []goleak.Option {
 	return []goleak.Option{
 		goleak.IgnoreAnyFunction("github.com/ipfs/go-log/writer.(*MirrorWriter).logRoutine"),

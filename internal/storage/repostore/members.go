@@ -51,8 +51,8 @@ type Member struct {
 // or removed. The What field also changes when a member's content may have changed.
 type MembersMark struct{ Who, What string }
 
-// MembersMark returns a collection's fingerprint without calling etcd or the PDS. ok is false if
-// the repository is not mounted or has no such collection.
+// MembersMark returns a collection's fingerprint without calling etcd or the PDS. The result ok is
+// false if the repository is not mounted or has no such collection.
 func (h *Hub) MembersMark(workspace, repo, nsid string) (mark MembersMark, ok bool) {
 	m := h.mountNamed(workspace, repo)
 	if m == nil {
@@ -144,8 +144,8 @@ func (s *Store) served(ctx context.Context, m *mount, ids map[string]*objectdb.I
 	return out, nil
 }
 
-// followIdentities watches the identity keys, so that each mount notices when any replica creates
-// or deletes the object of one of its records.
+// followIdentities watches the identity keys. A mount therefore notices when one of its records
+// gains or loses an object, even if another replica made the change.
 func (h *Hub) followIdentities(ctx context.Context) {
 	prefix := h.db.Keys.Prefix + "/uids/"
 	for ctx.Err() == nil {

@@ -15,8 +15,8 @@ import (
 
 // memRepo is an in-memory repository. It keeps its whole history, and can simulate the failures of
 // a remote PDS. It behaves like the reference PDS:
-//   - A put of identical bytes makes no commit and skips the swap check.
-//   - A delete of a missing record makes no commit.
+//   - Writing an identical record makes no commit and skips the swap check.
+//   - Deleting a missing record makes no commit.
 //   - A missing $type is filled in.
 type memRepo struct {
 	did string

@@ -7,9 +7,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/events"
 )
 
-// memSource is one replica's event source for memRepos. It normally delivers events immediately.
-// When it is stalled, it queues them, so that a test can deliver them in order, out of order, twice
-// or never.
+// memSource is one replica's event source for memRepos. It normally delivers events immediately,
+// but queues them while it is stalled. A test can then deliver the queued events in order, out of
+// order, twice or never.
 type memSource struct {
 	repos []*memRepo
 

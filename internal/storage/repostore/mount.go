@@ -27,16 +27,18 @@ type mount struct {
 	loop     loop
 	heads    flight
 	reserve  *reserve.Guard // nil if the repository has no budget
-	// Both semaphores serve as locks. The syncing semaphore allows one resync at a time. The
-	// admitting semaphore allows one child object to be created at a time while a collection is
-	// near its limit.
+	// Both semaphores serve as locks. The lock "syncing" allows only one resync at a time. While a
+	// collection is near its limit, the lock "admitting" ensures that children are created one at a
+	// time.
 	syncing, admitting *semaphore.Weighted
 	big                atomic.Bool  // true if a resync needs an export
 	identityChanges    atomic.Int64 // counts created and deleted identities; see members.go
 
 	claim claimCache
-	// rolledBackFrom is set while a rollback is being handled. holdsPersisted is set once holdAll
-	// has finished. heldAt is guarded by m.syncing. See hold.go.
+	// These three fields belong to the handling of a rollback; see hold.go.
+	//   - rolledBackFrom is set while a rollback is being handled.
+	//   - holdsPersisted is set once holdAll has finished.
+	//   - heldAt is guarded by m.syncing.
 	rolledBackFrom atomic.Pointer[string]
 	holdsPersisted atomic.Bool
 	heldAt         string
@@ -91,8 +93,8 @@ func (m *mount) receive(e events.Event) {
 const parallel = 8
 
 // catchUp processes the pending work. It runs a resync if events were missed, and then ingests
-// every record for which an event has arrived. If one record fails, catchUp still ingests the
-// others and returns the first error.
+// every record for which an event has arrived. If a record cannot be ingested, catchUp continues
+// with the other records and returns the first error.
 func (m *mount) catchUp(ctx context.Context) error {
 	todo, g := m.progress.Tasks()
 	if g.Open() {
@@ -206,9 +208,9 @@ func (m *mount) deferredKeys() map[atproto.Key]bool {
 	return maps.Clone(m.deferred)
 }
 
-// blocked reports whether another object still uses the name that a deferred record needs. It reads
-// only etcd, so deferred records cause no PDS requests. It need not check the record, because an
-// event reports the deletion of a deferred record as usual.
+// blocked reports whether the name of a deferred record still belongs to another object. It reads
+// only etcd, so deferred records cause no PDS requests. It need not check that the record still
+// exists, because an event would report the record's deletion.
 func (m *mount) blocked(ctx context.Context, key atproto.Key) (bool, error) {
 	s := m.hub.storeFor(key.Collection)
 	if s == nil {

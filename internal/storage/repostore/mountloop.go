@@ -58,9 +58,9 @@ func (m *mount) stop() {
 	}
 }
 
-// beginLocked runs f as the mount's goroutine. The caller holds a lock that the hub also needs to
-// stop the mount. The hub waits for goroutines only after it has stopped every mount, so f is
-// always in the hub's WaitGroup before that wait begins.
+// beginLocked runs f as the mount's goroutine. The caller holds the mount's lock, so the hub cannot
+// stop the mount during the call. The hub waits for its WaitGroup only after it has stopped every
+// mount. The goroutine is therefore always added to the WaitGroup before that wait begins.
 func (m *mount) beginLocked(f func()) {
 	m.loop.running = true
 	m.hub.wg.Go(f)
@@ -96,8 +96,8 @@ func (l *loop) goIdle() bool {
 	return true
 }
 
-// run ingests the records for which the event source has sent events, and returns when no work is
-// left. Work that failed because a write was in flight is retried quickly. During a PDS outage, the
+// run ingests the records that the event source has reported, and returns when no work is left. If
+// an ingest fails because a write is in flight, run retries it quickly. During a PDS outage, the
 // delay between retries grows.
 func (m *mount) run() {
 	l := &m.loop

@@ -198,8 +198,8 @@ type RepoState struct {
 	Beyond int
 	// Executor is the state of the account's executor claim.
 	Executor ExecutorState
-	// RolledBack becomes true once a rollback of the repository was detected and the affected
-	// objects were put on hold. It stays true until the repository's next commit.
+	// RolledBack becomes true when a rollback of the repository has been detected and the affected
+	// objects are on hold. It stays true until the repository's next commit.
 	RolledBack bool
 }
 
@@ -224,12 +224,12 @@ func (h *Hub) Healthz() error {
 	return nil
 }
 
-// Ready returns an error after startup until every repository has been read once or is known to be
-// unreachable. A failed PDS in one workspace therefore does not make the server unready.
+// Ready returns an error until every repository has been read once or is known to be unreachable. A
+// failed PDS in one workspace therefore does not make the server unready.
 //
-// A repository that is mounted after startup does not affect readiness. Every replica mounts it at
-// the same time, so all replicas would otherwise become unready together. Only that repository's
-// workspace waits until the repository has been read.
+// A repository that is mounted after startup does not affect readiness. If it did, all replicas
+// would become unready together, because they all mount the repository at the same time. Instead,
+// only the requests in that repository's workspace wait until the repository has been read.
 func (h *Hub) Ready() error {
 	if err := h.mountsLoaded(); err != nil || h.wasReady.Load() {
 		return err

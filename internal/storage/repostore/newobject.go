@@ -85,10 +85,11 @@ func (s *Store) createFromRecord(ctx context.Context, m *mount, ref objectdb.Ref
 }
 
 // waitForCapacity marks a record as waiting, because a limit prevents the creation of its object.
-// size is the object's size in bytes.
+// The argument size is the object's size in bytes.
 //
-// The record may have been deleted since it was read, and a deleted record would stay marked
-// forever. The function therefore checks the conditions in g before it marks the record.
+// The record may have been deleted since it was read. If a deleted record were marked, it would
+// stay marked forever. The function therefore checks the conditions in g before it marks the
+// record.
 func (s *Store) waitForCapacity(ctx context.Context, m *mount, uri objectdb.URI, g objectdb.Guard, size int) error {
 	if err := s.db.Holds(ctx, g.Also); err != nil {
 		return err
@@ -98,8 +99,8 @@ func (s *Store) waitForCapacity(ctx context.Context, m *mount, uri objectdb.URI,
 	return nil
 }
 
-// objectFromRecord builds the object for a record that is seen for the first time, or for the first
-// time since the views were lost. If c is not nil, the object becomes a child of that collection.
+// objectFromRecord builds the object for a record that has no view. Either the record is new, or
+// its view was lost. If c is not nil, the object becomes a child of that collection.
 func (s *Store) objectFromRecord(m *mount, ref objectdb.Ref, uri objectdb.URI, id *objectdb.Identity, c *child, rec *atproto.Record, rev, lastDeletion string) (runtime.Object, objectdb.Stamp, error) {
 	now := s.hub.clock.Now()
 	obj := s.mapper.New()
@@ -158,7 +159,7 @@ func (s *Store) sight(record map[string]any, id *objectdb.Identity) mapping.Sigh
 	return mapping.Sight{Record: record, Ours: id != nil, Now: now, First: id.FirstSeen(now)}
 }
 
-// published reports whether the status in the repository's records was published by this
-// installation. Without write access, the status comes from the account's owner. A repository
-// counts as writable if write access was requested but is not verified yet.
+// published reports whether this installation published the statuses in the repository's records.
+// If the installation has no write access, the statuses come from the account's owner. A repository
+// also counts as writable if write access has been requested but not verified yet.
 func (m *mount) published() bool { return m.Access == AccessReadWrite || m.Withheld }

@@ -75,9 +75,9 @@ func (t downTxn) Then(...clientv3.Op) clientv3.Txn     { return t }
 func (t downTxn) Else(...clientv3.Op) clientv3.Txn     { return t }
 func (downTxn) Commit() (*clientv3.TxnResponse, error) { return nil, rpctypes.ErrNoLeader }
 
-// In this test, etcd fails after the record was written. The write is finished later, so the client
-// must be told that the outcome is unknown, and not that the write failed. A create with
-// generateName must not be retried.
+// In this test, etcd fails after the record was written. The write is finished later, so the
+// response must report an unknown outcome instead of a failure. A create request with generateName
+// must not be retried.
 func TestEtcdFailureAfterAPutIsAnUnknownOutcome(t *testing.T) {
 	r := newReplicaWithObject(t)
 	for _, name := range []string{"updated", "deleted"} {

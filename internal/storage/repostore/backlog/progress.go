@@ -1,6 +1,7 @@
-// Package backlog tracks the pending work for one repository: announced commits that the views do not
-// reflect yet (progress.go), and records that have no object because a limit was reached (waiting.go). It
-// performs no I/O.
+// Package backlog tracks the pending work for one repository. It performs no I/O. There are two
+// kinds of work:
+//   - commits that have been announced but are not yet reflected in the views (progress.go)
+//   - records that have no object because a limit was reached (waiting.go)
 package backlog
 
 import (
@@ -44,8 +45,8 @@ func (p *Progress) openGapLocked(reason string) {
 	p.gap = Gap{Reason: reason, number: p.gap.number + 1, Lost: p.gap.Lost && p.gap.Open()}
 }
 
-// RequestResync opens a gap that can be closed only by a full resync, even if the repository has no
-// new commit. Use it when views may be missing.
+// RequestResync opens a gap that only a full resync can close. The resync is required even if the
+// repository has no new commit. Call RequestResync when views may be missing.
 func (p *Progress) RequestResync(reason string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -95,9 +96,9 @@ func (p *Progress) Add(e events.Event, now time.Time, wanted func(collection str
 		p.last = ""
 		return
 	}
-	// Every change up to this rev is either queued or already in the views. A resync can advance
-	// p.known past p.last, so use the higher of the two. That also detects an event that is missed
-	// directly after a resync.
+	// Every change up to the rev "before" is either queued or already in the views. A resync can
+	// advance p.known past p.last, so use the higher of the two. The check below then also detects
+	// a missed event directly after a resync.
 	before := max(p.last, p.known)
 	if before != "" && e.Since != "" && e.Since != before && e.Rev > before {
 		p.openGapLocked("an event was missed before rev " + e.Rev)
@@ -123,9 +124,9 @@ func (p *Progress) Add(e events.Event, now time.Time, wanted func(collection str
 // commits that cannot be read.
 const MaxQueuedCommits = 8192
 
-// PlausibleRev reports whether rev is a TID that is at most slightly in the future. Not every
-// source verifies its events, and a rev far in the future would make the views appear newer than
-// any real commit.
+// PlausibleRev reports whether rev is a valid TID that is not far in the future. Some event sources
+// do not verify their events. A rev from the far future would make the views appear newer than any
+// real commit.
 func PlausibleRev(rev string, now time.Time) bool {
 	tid, err := syntax.ParseTID(rev)
 	return err == nil && tid.Time().Before(now.Add(revAhead))

@@ -41,8 +41,9 @@ func (u *Unpublished[K]) Add(i K, now time.Time) {
 	}
 }
 
-// Take removes an object that the publisher is about to read, and returns the time at which it was
-// added. A later change adds the object again, because the read may miss that change.
+// Take removes an object from the set, and returns the time at which the object was added. The
+// publisher calls Take just before it reads the object. If the object changes later, it is added
+// again, because the publisher may have missed that change.
 func (u *Unpublished[K]) Take(i K) (since time.Time) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -87,8 +88,8 @@ func NewRemounted() Remounted {
 	return Remounted{Token: make(chan struct{}, 1), workspaces: map[string]bool{}}
 }
 
-// Begin registers a consumer, until the returned function is called. The set starts empty, so the
-// consumer must process all workspaces once before it relies on the set.
+// Begin registers a consumer, and returns a function that unregisters it. The set starts empty, so
+// the consumer must process all workspaces once before it relies on the set.
 func (r *Remounted) Begin() (end func()) {
 	set := func(wanted bool) {
 		r.mu.Lock()

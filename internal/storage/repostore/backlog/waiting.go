@@ -51,8 +51,8 @@ func (b *Waiting) Remove(key atproto.Key) {
 	delete(b.keys, key)
 }
 
-// Replace replaces the set with the records that a resync found, which must be sorted. Changes that
-// Add and Remove have made since the call to Begin take precedence.
+// Replace sets the contents to the records that a resync found. Those records must be sorted. If
+// Add or Remove has been called for a record since Begin, that call takes precedence.
 func (b *Waiting) Replace(found []atproto.Key) {
 	touched, known := b.touched, b.keys
 	*b = Waiting{}
@@ -145,8 +145,8 @@ const leastBytes = 256
 // Records returns the maximum number of records of unknown size that could fit.
 func (s Capacity) Records() int { return int(min(int64(s.Objects), s.Bytes/leastBytes)) }
 
-// take subtracts one object from the capacity, and reports whether the object fits. size is the
-// object's size in bytes, or 0 if that is unknown.
+// take subtracts one object from the capacity, and reports whether the object fits. The argument
+// size is in bytes, and is 0 if the object's size is unknown.
 func (s *Capacity) take(size int) bool {
 	need := max(int64(size), leastBytes)
 	if s.Objects <= 0 || need > s.Bytes {

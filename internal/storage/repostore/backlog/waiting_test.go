@@ -10,8 +10,8 @@ import (
 
 func recordNamed(name string) atproto.Key { return atproto.Key{Collection: "c", RKey: name} }
 
-// Changes during a resync take precedence over the older list of records that the resync found. At
-// most WaitingBound keys are stored.
+// If a record is added or removed during a resync, that change takes precedence over the resync's
+// older result. At most WaitingBound keys are stored.
 func TestWaiting(t *testing.T) {
 	keys := func(names ...string) []atproto.Key {
 		var out []atproto.Key

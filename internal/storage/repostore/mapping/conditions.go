@@ -16,14 +16,14 @@ const (
 	// ConditionSyncConflict is True after a write was rejected because an external edit changed the
 	// record first. The next write of the declaration clears the condition.
 	ConditionSyncConflict = "SyncConflict"
-	// ConditionStatusContested is True if another writer keeps replacing the status in the record,
-	// and the publisher has therefore stopped restoring it.
+	// ConditionStatusContested is True if another writer keeps replacing the status in the record.
+	// The publisher has then stopped restoring the status.
 	ConditionStatusContested = "StatusContested"
 )
 
 // SetCondition sets a condition that the storage owns. Such a condition describes the record and
-// not the spec, so it has no observedGeneration. With an observedGeneration, the condition would
-// appear outdated after the next spec change, and `kubectl wait` would ignore it.
+// not the spec, so it has no observedGeneration. If it had one, it would appear outdated after the
+// next spec change, and `kubectl wait` would ignore it.
 func (t *Translator) SetCondition(obj runtime.Object, c metav1.Condition) {
 	conditions := t.mapper.Conditions(obj)
 	if conditions == nil {

@@ -15,9 +15,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// Pull copies the record's declaration into obj, and updates the stamp st to match the record. An
-// invalid record changes only the stamp and the RecordValid condition, so the object keeps its last
-// valid declaration.
+// Pull copies the record's declaration into obj, and updates the stamp st to match the record. If
+// the record is invalid, Pull changes only the stamp and the RecordValid condition. The object then
+// keeps its last valid declaration.
 func (t *Translator) Pull(obj runtime.Object, st *objectdb.Stamp, rec *atproto.Record, rev string) error {
 	st.CID, st.Rev, st.Held, st.HoldReason = rec.CID, rev, false, ""
 	uri, _ := objectdb.ParseURI(st.URI)
@@ -62,9 +62,9 @@ func (t *Translator) decodeRecord(rkey string, rec *atproto.Record, obj runtime.
 	return t.mapper.Decode(rec.Value, obj)
 }
 
-// maxRecordBytes is the maximum JSON size of a record that is served. An atproto record is at most
-// 1 MiB of CBOR, but its JSON can exceed etcd's limit of 1.5 MiB. Such a record is treated as
-// invalid, so that it does not block the ingest of the rest of its repository.
+// maxRecordBytes limits the size of a record in JSON. An atproto record is at most 1 MiB of CBOR,
+// but its JSON can exceed etcd's limit of 1.5 MiB. A record above maxRecordBytes is treated as
+// invalid, so that the repository's other records can still be ingested.
 const maxRecordBytes = 1 << 20
 
 func encodeRemainder(remainder map[string]any) (json.RawMessage, error) {

@@ -1,7 +1,7 @@
-// Package objectdb stores the objects of record-backed kinds in etcd and is the only writer of their keys.
-// For each object it stores a view: the whole object, stamped with the record that it reflects. The other
-// keys prevent replicas from undoing each other's work. Invariants I1 to I7 are defined in package
-// repostore, which makes the PDS calls.
+// Package objectdb stores the objects of record-backed kinds in etcd. No other package writes their
+// keys. For each object, it stores a view, which contains the whole object and a stamp that
+// identifies the record's version. The remaining keys prevent replicas from undoing each other's
+// work. Package repostore makes the PDS calls, and defines the invariants I1 to I7.
 //
 //   - db.go, table.go: the etcd client, per-kind tables, and transactions
 //   - keys.go: the key layout, and object and record names
@@ -117,20 +117,22 @@ func (d *DB) Each(ctx context.Context, prefix string, f func(key string, value [
 	}
 }
 
-// An AtprotoRepo or a collection that is being deleted gets no new objects. An object that was
-// created after the final check for dependents would lose its repository, or reference an owner
-// that no longer exists. Each replica learns of the deletion from its own watch, which may lag. The
-// controller that finalizes the deletion therefore writes a closing key to etcd before it checks
-// for dependents, and every transaction that creates or binds an object requires that key to be
-// absent. The key contains the UID, so it does not affect a new object with the same name.
+// An AtprotoRepo or a collection gets no new objects while it is being deleted. Its deletion ends
+// with a final check for dependents. If an object were created after that check, the object would
+// lose its repository or reference a deleted owner.
+//
+// Each replica learns of the deletion from its own watch, which may lag. The controller therefore
+// writes a closing key to etcd before it checks for dependents. A transaction can create or bind an
+// object only if that key is absent. The key contains the UID, so it does not affect a new
+// AtprotoRepo or collection with the same name.
 
 // ClosingTerm is the lease duration of a closing key. It is much longer than any replica takes to
 // learn of the deletion.
 const ClosingTerm = time.Hour
 
-// MarkClosing writes or renews the closing key of an AtprotoRepo or a collection, so that every
-// later transaction with the NotClosing condition fails. The caller repeats the call until the
-// deletion is complete.
+// MarkClosing writes or renews the closing key of an AtprotoRepo or a collection. Afterwards, every
+// transaction with the NotClosing condition fails. The caller repeats the call until the deletion
+// is complete.
 func (d *DB) MarkClosing(ctx context.Context, workspace, name string, uid types.UID) error {
 	key := d.Keys.Closing(workspace, name, uid)
 	resp, err := d.Etcd.Get(ctx, key)

@@ -7,12 +7,12 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// ExportedView is a transaction that creates a view from a record in a repository export. Unlike an
-// ingest, the caller has not read the fence before reading the record. The transaction therefore
-// has these conditions:
+// ExportedView is a transaction that creates a view from a record in a repository export. An ingest
+// reads the fence before it reads the record, but the caller of this transaction has not done so.
+// The transaction therefore has these conditions:
 //   - The object's name is unused.
 //   - The export is at least as new as the watermark.
-//   - No view of the repository was deleted at a later rev than the export's.
+//   - No view of the repository was deleted at a rev that is newer than the export.
 //
 // If a condition fails, a concurrent write has intervened.
 type ExportedView struct {
@@ -87,8 +87,9 @@ func (t *Table) PutExported(ctx context.Context, v *ExportedView) (revision int6
 	return resp.Header.Revision, nil
 }
 
-// Holds returns ErrMoved if any of the conditions is false. A caller that has decided to write
-// nothing calls Holds to check that the keys on which it based that decision have not changed.
+// Holds returns ErrMoved if any of the conditions is false. A caller may read some keys and then
+// decide to write nothing. It calls Holds to confirm that those keys have not changed in the
+// meantime.
 func (t *Table) Holds(ctx context.Context, cmps []clientv3.Cmp) error {
 	resp, err := t.Txn(ctx, "full", cmps, nil)
 	if err == nil && !resp.Succeeded {

@@ -18,18 +18,18 @@ import (
 type Identity struct {
 	Name string    `json:"name"`
 	UID  types.UID `json:"uid"`
-	// Owner is the UID in the object's controller reference. It lets a collection adopt its
-	// children again after the views are lost.
+	// Owner is the UID in the object's controller reference. After the views are lost, a collection
+	// uses this field to recognize its former children.
 	Owner types.UID `json:"owner,omitempty"`
 	// Seen is the time at which the record was first served. Some timestamps of the object are
-	// derived from this time. It is stored in the identity so that those timestamps stay the same
+	// derived from this time. The identity stores the time so that those timestamps stay the same
 	// when the view is rebuilt.
 	Seen time.Time `json:"seen,omitzero"`
 }
 
 // FirstSeen returns the time at which the record was first seen. If id is nil, it returns the given
-// current time. It returns the zero time for an identity that was stored before the Seen field
-// existed.
+// current time. If the identity was stored by a version without the Seen field, the result is the
+// zero time.
 func (id *Identity) FirstSeen(now time.Time) time.Time {
 	if id == nil {
 		return now
@@ -47,8 +47,8 @@ func DecodeIdentity(value []byte) (*Identity, error) {
 }
 
 // identityOps returns the operations that update a record's identity. They must run in the
-// transaction that writes the view's stamp. The last argument is the record's identity from before
-// the views were lost, or nil.
+// transaction that writes the view's stamp. The last argument may be nil. Otherwise it is the
+// record's existing identity, which has survived a loss of the views.
 func (t *Table) identityOps(ref Ref, before, after Stamp, obj runtime.Object, was *Identity) []clientv3.Op {
 	if before.URI == after.URI {
 		return nil

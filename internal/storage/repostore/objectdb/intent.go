@@ -14,8 +14,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// Operation describes how a write affects its object's binding. OpCreate binds the object to a record,
-// OpUpdate changes the record or removes the binding, and OpDelete deletes both object and record.
+// Operation describes how a write affects its object's binding:
+//   - OpCreate binds the object to a record.
+//   - OpUpdate changes the record or removes the binding.
+//   - OpDelete deletes both the object and the record.
 type Operation string
 
 // The operations.
@@ -25,9 +27,9 @@ const (
 	OpDelete Operation = "delete"
 )
 
-// Intent is the lock on one record. The writer that created the intent is called its owner, and may
-// put or delete the record. The intent contains everything that another replica needs to finish the
-// write.
+// Intent is the lock on one record. The writer that created the intent is called its owner. The
+// owner may write or delete the record. The intent contains everything that another replica needs
+// to finish the write.
 type Intent struct {
 	Op Operation `json:"op"`
 	// Nonce uniquely identifies this write (invariant I3 in package repostore).
@@ -44,18 +46,18 @@ type Intent struct {
 	// Released is true if the owner has responded to its client without knowing the outcome.
 	Released bool `json:"released,omitempty"`
 	// Object is the new object, encoded and transformed for storage. Stamp is the object's stamp.
-	// It lacks the rev, which is known only after the commit.
+	// That stamp has no rev yet, because the rev is known only after the commit.
 	Object []byte `json:"object,omitempty"`
 	Stamp  Stamp  `json:"stamp"`
 	// Direction is the value for the object's status.record.direction.
 	Direction string `json:"direction,omitempty"`
-	// Deadline is the time at which other writers stop waiting for the owner. It is later than the
-	// put's timeout. The intent uses a stored deadline rather than an etcd lease, because a lease
-	// could expire early under load, while the put is still in flight.
+	// Deadline is the time at which other writers stop waiting for the owner. The owner's putRecord
+	// call times out before the deadline. The intent uses a stored deadline rather than an etcd
+	// lease. Under load, a lease could expire early, while the call is still in flight.
 	Deadline time.Time `json:"deadline"`
 
-	// ModRevision is the intent's own mod revision. Watermark is the mod revision that the
-	// repository's watermark had when the intent was taken.
+	// ModRevision is the mod revision of the intent's own key. Watermark is the mod revision of the
+	// repository's watermark key, as read when the intent was taken.
 	ModRevision int64 `json:"-"`
 	Watermark   int64 `json:"-"`
 }
@@ -69,8 +71,10 @@ func DecodeIntent(value []byte, modRevision int64) (*Intent, error) {
 	return it, nil
 }
 
-// TakeIntent locks ref's record. It returns false if another writer holds the lock, if the view has
-// changed since the intent's BaseRevision, or if one of the additional conditions fails.
+// TakeIntent locks ref's record. It returns false in any of these cases:
+//   - Another writer holds the lock.
+//   - The view has changed since the intent's BaseRevision.
+//   - One of the additional conditions fails.
 func (t *Table) TakeIntent(ctx context.Context, ref Ref, it *Intent, also ...clientv3.Cmp) (ok bool, err error) {
 	ctx, span := t.ObjectSpan(ctx, "intent", ref)
 	defer func() { span.End(atproto.Kind(err)) }()
@@ -101,8 +105,8 @@ func (t *Table) TakeIntent(ctx context.Context, ref Ref, it *Intent, also ...cli
 	return true, nil
 }
 
-// SealIntended encodes and transforms an intent's object in the same way as a view, so intents contain no
-// plaintext object when encryption at rest is enabled.
+// SealIntended encodes and transforms the object for an intent, in the same way as for a view. If
+// encryption at rest is enabled, the object in the intent is therefore encrypted too.
 func (t *Table) SealIntended(ctx context.Context, ref Ref, obj runtime.Object) ([]byte, error) {
 	data, err := t.Encode(obj)
 	if err != nil {
@@ -123,17 +127,18 @@ func (t *Table) Intended(ctx context.Context, ref Ref, it *Intent) (runtime.Obje
 	return runtime.Decode(t.codec, data)
 }
 
-// DropIntent abandons a write by deleting its intent. The result named held is false if another
-// caller has already settled the intent. A put that is still in flight may commit later. Such a put
-// is treated as an external edit.
+// DropIntent abandons a write by deleting its intent. The result "held" is false if another caller
+// has already settled the intent. If the putRecord call is still in flight, it may commit later.
+// That commit is then treated as an external edit.
 func (t *Table) DropIntent(ctx context.Context, ref Ref, it *Intent) (held bool, err error) {
 	key := t.Keys.Intent(ref)
 	resp, err := t.Txn(ctx, "dropIntent", []clientv3.Cmp{at(key, it.ModRevision)}, []clientv3.Op{clientv3.OpDelete(key)})
 	return err == nil && resp.Succeeded, err
 }
 
-// WatchIntent returns a channel that is closed when an intent on ref's record is next deleted. The channel
-// stays open if the watch fails, so the caller must also poll. The caller must cancel ctx.
+// WatchIntent returns a channel that is closed the next time that an intent on ref's record is
+// deleted. The channel stays open if the watch fails, so the caller must also poll. The caller must
+// cancel ctx.
 func (t *Table) WatchIntent(ctx context.Context, ref Ref) <-chan struct{} {
 	deleted := make(chan struct{})
 	go func() {
@@ -147,9 +152,10 @@ func (t *Table) WatchIntent(ctx context.Context, ref Ref) <-chan struct{} {
 	return deleted
 }
 
-// Disown marks an intent to show that its owner has responded to the client without knowing the
-// outcome of the write. The record stays locked until the intent is settled. Errors are ignored,
-// because the intent eventually expires, which has the same effect as the mark.
+// Disown marks an intent as released. The mark means that the owner has responded to its client
+// without knowing the outcome of the write. The record stays locked until the intent is settled.
+// Disown ignores errors, because the intent eventually expires, and expiry has the same effect as
+// the mark.
 func (t *Table) Disown(ctx context.Context, ref Ref, it *Intent) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), t.putTimeout)
 	defer cancel()
@@ -186,10 +192,10 @@ func (d *DB) ExpiredAt(key string, it *Intent) bool {
 // given etcd keys.
 func (d *DB) KeepIntents(keys map[string]bool) { d.expiry.keep(keys) }
 
-// expiry tracks which intents have expired. An intent's deadline uses its owner's clock, which may
-// be far ahead of the local clock. An intent therefore also expires once this process has observed
-// it for the duration of Config.Term. The owner's put has a much shorter timeout, so the put cannot
-// still be running.
+// expiry tracks which intents have expired. An intent's deadline is based on the owner's clock,
+// which may be far ahead of the local clock. An intent therefore also expires once this process has
+// observed it for the duration of Config.Term. By then, the owner's putRecord call has ended,
+// because its timeout is much shorter.
 type expiry struct {
 	term time.Duration
 

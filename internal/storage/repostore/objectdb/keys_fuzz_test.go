@@ -9,8 +9,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 )
 
-// FuzzKeys checks that, for any object or record name, the etcd keys stay within their workspace
-// and never collide, and that ParseRef reverses RefOf.
+// FuzzKeys builds etcd keys from arbitrary object and record names. The keys must stay within their
+// workspace and must never collide. ParseRef must reverse RefOf.
 func FuzzKeys(f *testing.F) {
 	for _, s := range [][6]string{
 		{"w1", "a", "did:plc:x", "w2", "a", "did:plc:x"}, {"w1", "a", "did:plc:x", "w1", "a", "did:plc:y"}, {"w1", "a", "did:web:x%3A1", "w1", "b", "did:web:x"}, {"w1", "w2", "w2", "w2", "w1", "w1"},

@@ -9,9 +9,9 @@ import (
 	"k8s.io/apiserver/pkg/storage"
 )
 
-// Snapshot is the state of an object as read in one etcd transaction: its view and its open intent.
-// For an ingest, it also contains the record's identity, and the repository's fence and watermark.
-// A snapshot is always read before the record (invariants I4 and I5 in package repostore).
+// Snapshot contains an object's view and open intent, which are read in one etcd transaction. For
+// an ingest, it also contains the record's identity, and the repository's fence and watermark. A
+// snapshot is always read before the record (invariants I4 and I5 in package repostore).
 type Snapshot struct {
 	View
 	Intent   *Intent
@@ -33,10 +33,12 @@ func (t *Table) Read(ctx context.Context, ref Ref) (Snapshot, error) {
 	return t.readSnapshot(ctx, ref, resp)
 }
 
-// ReadByRecord reads everything that the ingest of a record needs. It first assumes that the
-// object's name is derived from the record key. If the record turns out to be bound to an object
-// with another name, it reads that object. A caller that already knows the object, for example from
-// an intent, can pass its Ref to have that object read instead.
+// ReadByRecord reads the etcd keys that are needed to ingest a record. It first assumes that the
+// object's name is derived from the record key. If the record is bound to an object with another
+// name, ReadByRecord reads that object instead.
+//
+// The caller may already know the object, for example from an intent. It can then pass the object's
+// Ref as the last argument, and ReadByRecord reads only that object.
 func (t *Table) ReadByRecord(ctx context.Context, ws string, uri URI, named *Ref) (Ref, Snapshot, error) {
 	ref := RefOf(t.ResourcePrefix, ws, NameOf(uri.RKey))
 	if named != nil {

@@ -52,12 +52,13 @@ func (t *Table) DetachedOf(ctx context.Context, ws, did string, into map[atproto
 }
 
 // ForgetIdentities deletes the identities of records that no longer exist. It deletes an identity
-// if the identity has no view and the given map does not contain its record. The first resync calls
+// if the record has no view and is missing from the given map. The first resync calls
 // ForgetIdentities, because records may have been deleted while the views were lost. If such a
 // record is recreated, it gets a new object.
 //
-// The revision argument is etcd's revision from before the records were read. Newer identities are
-// kept, because their records may have been created after the map was built.
+// The caller must read etcd's revision before it reads the records, and pass that revision as the
+// last argument. Newer identities are kept, because their records may have been created after the
+// map was built.
 func (t *Table) ForgetIdentities(ctx context.Context, ws, did string, held map[atproto.Key]atproto.Record, before int64) error {
 	prefix := t.Keys.UIDs(t.Resource.Resource, ws, did)
 	return t.Each(ctx, prefix, func(key string, value []byte, modRevision int64) error {
@@ -76,8 +77,8 @@ func (t *Table) ForgetIdentities(ctx context.Context, ws, did string, held map[a
 	})
 }
 
-// ShownViews fills two maps from a repository's views. The first maps each record to the CID that
-// its view reflects, which is empty if the record was deleted. The second is the set of records
+// ShownViews reads a repository's views and fills two maps. The first map receives the CID in each
+// view's stamp. That CID is empty if the record was deleted. The second map receives the records
 // that could not be decoded.
 func (t *Table) ShownViews(ctx context.Context, ws, did string, into map[atproto.Key]string, invalid map[atproto.Key]bool) error {
 	prefix := t.Keys.Views() + RefOf(t.ResourcePrefix, ws, "").Key

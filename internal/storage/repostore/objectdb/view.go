@@ -42,8 +42,8 @@ type authenticatedKey string
 // AuthenticatedData implements value.Context.
 func (k authenticatedKey) AuthenticatedData() []byte { return []byte(k) }
 
-// Stamp is a view's metadata about its record. It precedes the object in the etcd value, so it works for
-// any type and is written atomically with the object.
+// Stamp contains a view's metadata about the record. In the etcd value, the stamp precedes the
+// object. A stamp therefore works with any object type, and is written atomically with the object.
 type Stamp struct {
 	// URI is the record's AT URI. It is empty if the object has no record.
 	URI string `json:"uri,omitempty"`
@@ -56,8 +56,8 @@ type Stamp struct {
 	// Nonce identifies the intent that produced this view (invariant I3 in package repostore).
 	Nonce string `json:"nonce,omitempty"`
 	// Earlier lists the nonces of the previous writes. Another caller may finish a write on behalf
-	// of its writer. The writer then finds its nonce in this list and knows that the write
-	// succeeded, even if the view has changed again.
+	// of the original writer, and the view may then change again. The original writer still finds
+	// its nonce in this list, and so recognizes that the write succeeded.
 	Earlier []string `json:"earlier,omitempty"`
 	// Remainder contains the record fields that the object does not represent (RecordMapper.Decode).
 	Remainder json.RawMessage `json:"remainder,omitempty"`
@@ -70,13 +70,14 @@ type Stamp struct {
 	// writer has replaced that status in the record; see publisher.go.
 	Published   string `json:"published,omitempty"`
 	Overwritten int    `json:"overwritten,omitempty"`
-	// Held is true if the object keeps its declaration although its record has changed. HoldReason is
-	// the reason of the condition OnHold. If it is empty, the repository was rolled back.
+	// Held is true if the object keeps its declaration although its record has changed. HoldReason
+	// is the reason for the OnHold condition. An empty HoldReason means that the repository was
+	// rolled back.
 	Held       bool   `json:"held,omitempty"`
 	HoldReason string `json:"holdReason,omitempty"`
-	// Foreign is the record's status, if another writer published that status and it must be
-	// preserved. ForeignShown is the digest of the object's status for as long as that status
-	// matches Foreign.
+	// Foreign is set if another writer published the record's status and that status must be
+	// preserved. It contains that status. ForeignShown is the digest of the object's status after
+	// Foreign was received. It shows whether the object's status has changed since then.
 	Foreign      json.RawMessage `json:"foreign,omitempty"`
 	ForeignShown string          `json:"foreignShown,omitempty"`
 }
@@ -144,8 +145,8 @@ func OpenStamp(data []byte) (st Stamp, object []byte, err error) {
 	return st, rest[n:], nil
 }
 
-// WithoutStamp returns a transformer that lets the upstream store read views by stripping their stamps. The
-// upstream store never writes a view.
+// WithoutStamp returns a transformer that strips the stamp from a view, so that the upstream store
+// can read the object. The upstream store never writes a view.
 func WithoutStamp(inner value.Transformer) value.Transformer { return stampStripper{inner} }
 
 type stampStripper struct{ inner value.Transformer }

@@ -7,20 +7,22 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// A repository's watermark is an etcd key under horizons/ that holds a rev and only increases.
-// Every later change to the repository's views is at least as new as that rev. It is raised
-// whenever views are declared up to date without being written (invariant I7 in package repostore).
-// That happens in two cases:
-//   - A full resync starts at that rev.
+// A repository's watermark is an etcd key under horizons/. It holds a rev, and that rev only
+// increases. Any later change to the repository's views must be at least as new as the watermark.
+//
+// The watermark is raised whenever views are declared up to date without being written (invariant
+// I7 in package repostore). That happens in two cases:
+//   - A full resync starts. The watermark is raised to the rev at which it starts.
 //   - A record was changed and then reverted, so that it matches its view again.
 //
-// In both cases another replica may still be processing an event for an intermediate state. An
-// ingest therefore reads the watermark before the record, and compares the watermark when it
-// writes. Data that was read before the watermark was raised is never written.
+// In both cases, another replica may still be processing an event for an intermediate state of a
+// record. An ingest therefore reads the watermark before it reads the record. It writes the view
+// only if the watermark is unchanged. If the watermark was raised in between, the ingest discards
+// the record that it read.
 
 // RaiseWatermark sets a repository's watermark to rev, unless the watermark is already at least
-// that high. After a raise, every running ingest fails its check of the watermark and starts again,
-// because the record that it read may be older than rev.
+// that high. When the watermark is raised, every running ingest fails its watermark check and
+// starts again. That is necessary because the ingest may have read a record that is older than rev.
 func (d *DB) RaiseWatermark(ctx context.Context, ws, did, rev string) error {
 	key := d.Keys.Watermark(ws, did)
 	put := clientv3.OpPut(key, rev)
@@ -44,14 +46,15 @@ func (t *Table) RaiseWatermarkForView(ctx context.Context, ref Ref, did string, 
 	return err
 }
 
-// A repository's fence is an etcd key that holds the highest rev at which a view was deleted. An
-// ingest reads the fence before the record, and compares the fence when it creates an object
-// (invariant I5 in package repostore). Deleting a view updates the fence in the same transaction.
-// Otherwise an ingest that read the record earlier would recreate the object with a new UID.
+// A repository's fence is an etcd key that holds the highest rev at which a view was deleted. The
+// transaction that deletes a view also updates the fence. An ingest reads the fence before it reads
+// the record, and checks the fence when it creates an object (invariant I5 in package repostore).
+// Without the fence, an ingest could read a record just before the deletion, and then recreate the
+// object with a new UID.
 //
-// A write to an existing view does not compare the fence, because the view's mod revision proves
-// that the view was not deleted. Comparing the fence as well would serialize concurrent deletions,
-// because each deletion would force all others to call the PDS again.
+// A write to an existing view does not check the fence, because the view's mod revision proves that
+// the view was not deleted. If such writes also checked the fence, concurrent deletions would be
+// serialized. Each deletion would force all the others to call the PDS again.
 
 // BumpFence returns the operation that updates the fence for a deletion at rev. Any running ingest
 // that is about to create an object must then retry. Deletions can finish in any order, so the
@@ -73,14 +76,14 @@ func (d *DB) LastDeletion(ctx context.Context, ws, did string) (string, error) {
 	return string(resp.Kvs[0].Value), nil
 }
 
-// Creation returns the conditions under which an ingest may create an object from a record that it
-// read at rev. The conditions ensure that no view of the record was deleted since that read. A
-// deletion at or before rev is harmless: either another record was deleted, or this record was
-// deleted and then recreated.
+// Creation returns the transaction conditions for an ingest that creates an object. The ingest has
+// read the record at the given rev. The conditions ensure that no view of the record has been
+// deleted since then. A deletion at or before rev is harmless. Either it concerned another record,
+// or this record was recreated afterwards.
 //
-// The fence's value does not cover two kinds of deletion in which the record is kept. If the record
-// is retained, it is marked as detached, and the conditions check that marker. For deletions that
-// remove only the view, see deletesOnlyView in package repostore.
+// The fence's value does not cover deletions that keep the record. There are two kinds:
+//   - The record is retained. It is then marked as detached, and the conditions check that marker.
+//   - Only the view is removed. See deletesOnlyView in package repostore.
 func (t *Table) Creation(ws string, uri URI, sn Snapshot, rev string) []clientv3.Cmp {
 	key := t.Keys.Fence(ws, uri.DID)
 	fence := at(key, sn.Fence)

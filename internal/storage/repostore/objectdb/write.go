@@ -10,12 +10,12 @@ import (
 // Guard holds the conditions that a view transaction checks in addition to the view's revision.
 type Guard struct {
 	// Intent is the open intent that the transaction settles. Passed is an intent that the
-	// transaction bypasses and leaves open. If both are nil, no intent may exist (invariant I2 in
-	// package repostore).
+	// transaction bypasses without settling it. If both fields are nil, the transaction requires
+	// that no intent exists (invariant I2 in package repostore).
 	Intent, Passed *Intent
-	// If DID is set, the watermark of that account's repository must be unchanged. That is, it must
-	// still have the mod revision that was read before the record (invariant I7 in package
-	// repostore).
+	// If DID is set, the watermark of that account's repository must be unchanged. The caller reads
+	// the watermark's mod revision before it reads the record, and that mod revision must still be
+	// current (invariant I7 in package repostore).
 	DID       string
 	Watermark int64
 	// Also lists additional conditions for creating an object (invariant I5 in package repostore)
@@ -45,16 +45,17 @@ func (t *Table) compares(ref Ref, viewRevision int64, g Guard) (cmps []clientv3.
 	return cmps, ops
 }
 
-// Unbound returns transaction conditions that hold only if no other object is bound to the record
-// or is about to be bound to it. The second case arises when a concurrent create has written the
-// record but has not written its view yet.
+// Unbound returns transaction conditions that fail if another object is bound to the record. They
+// also fail if another object is about to be bound. That is the case when a concurrent create
+// request has written the record but not yet the view.
 func (t *Table) Unbound(ws string, uri URI) []clientv3.Cmp {
 	creator := RefOf(t.ResourcePrefix, ws, NameOf(uri.RKey))
 	return []clientv3.Cmp{absent(t.Keys.UID(t.Resource.Resource, ws, uri.DID, uri.RKey)), absent(t.Keys.Intent(creator))}
 }
 
-// PutView replaces v with obj and its stamp if v is unchanged, or creates the view if v.Revision is 0. It
-// decodes the stored object into out, which may be nil.
+// PutView stores obj and its stamp in place of the view v, provided that v is unchanged. If
+// v.Revision is 0, PutView creates the view. It decodes the stored object into the argument out,
+// which may be nil.
 func (t *Table) PutView(ctx context.Context, ref Ref, v View, obj runtime.Object, st Stamp, g Guard, out runtime.Object, extra ...clientv3.Op) error {
 	data, err := t.Encode(obj)
 	if err != nil {
