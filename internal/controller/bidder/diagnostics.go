@@ -52,7 +52,8 @@ const providerRetryTimeout = 30 * time.Second
 // bytes, and the limit leaves space for an ellipsis.
 const maxDelayReason = 1000
 
-// Warning explains why a provider's guests are not fully isolated from their host.
+// Warning is a problem of the host that an offer reports in a condition, such as weak isolation or
+// a full disk.
 type Warning struct{ Reason, Message string }
 
 // delayReason returns a public explanation of why a new guest is not running yet, or "". It applies

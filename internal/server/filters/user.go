@@ -28,8 +28,8 @@ var remoteHeaders = headerrequest.NewDynamic(
 )
 
 // kcpUser returns the user that is named in a shard's request. If the request names no user,
-// kcpUser returns a user that represents the workspace. It renames system users and removes system
-// groups, so that a kcp user gains no privileges on this server.
+// kcpUser returns a user that represents the workspace. It renames system users and removes
+// privileged system groups, so that a kcp user gains no privileges on this server.
 func kcpUser(r *http.Request, ws, shard string) (user.Info, error) {
 	for _, h := range []string{"X-Remote-User", "X-Remote-Uid"} {
 		if len(r.Header[h]) > 1 {

@@ -175,8 +175,8 @@ func withOption(text, option string) string {
 	return text + "?" + option
 }
 
-// withoutValues reduces a pgx error, which quotes the address, to the file or option that caused
-// it.
+// withoutValues returns an error that names only the file or the option at fault. The original
+// error of pgx quotes the address, which may contain a password.
 func withoutValues(err error) error {
 	if file, ok := errors.AsType[*os.PathError](err); ok && !credentials.MatchString(file.Path) {
 		return file
