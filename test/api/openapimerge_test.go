@@ -23,9 +23,9 @@ const kindsExtension = "x-kubernetes-group-version-kind"
 // sharedKinds are the kinds that every API server publishes.
 var sharedKinds = []string{"Status", "DeleteOptions", "WatchEvent", "APIGroup", "APIResourceList"}
 
-// wantMergeable merges the server's OpenAPI v2 document into a cluster's document, as
-// kube-apiserver does. The cluster and the server have different definitions of every shared type.
-// The result must still be usable by client-go.
+// wantMergeable checks that client-go can use a merged OpenAPI v2 document. It merges the server's
+// document into a simulated cluster's document, as kube-apiserver does. The two documents define
+// every shared Kubernetes type differently, which causes conflicts.
 func wantMergeable(t *testing.T, document []byte) {
 	t.Helper()
 	ourGroups := []string{"/apis/socialweb.computer/v1alpha1", "/apis/hosting.socialweb.computer/v1alpha1"}
@@ -38,9 +38,9 @@ func wantMergeable(t *testing.T, document []byte) {
 		require.NoError(t, aggregator.MergeSpecsIgnorePathConflictRenamingDefinitionsAndParameters(merged, ours))
 	}
 	require.Contains(t, merged.Definitions, "io.k8s.apimachinery.pkg.apis.meta.v1.Status_v2", "the merge must have a conflict")
-	// Merge the document of a third server, which uses the same library versions as the server
-	// under test. These two servers have identical definitions of the shared types. The first merge
-	// renamed those definitions, and this merge adds the third server's kinds to them.
+	// Add a third server that defines the shared types exactly as the server under test does. The
+	// first merge has renamed those definitions because of the conflicts. This merge adds the third
+	// server's kinds to the renamed definitions.
 	require.NoError(t, aggregator.MergeSpecsIgnorePathConflictRenamingDefinitionsAndParameters(merged, otherServer(t, document, "metrics.example", "")))
 
 	mux := http.NewServeMux()
@@ -63,9 +63,9 @@ func wantMergeable(t *testing.T, document []byte) {
 	}
 }
 
-// otherServer returns the OpenAPI document of a simulated server. The result contains only the
-// Kubernetes types from the given document, with the given suffix appended to each description. It
-// declares the kinds in sharedKinds as members of the given API group.
+// otherServer returns the OpenAPI document of a simulated server. It copies only the Kubernetes
+// types from the given document, and appends the suffix to each type's description. The result
+// lists each kind in sharedKinds under the given API group.
 func otherServer(t *testing.T, document []byte, group, suffix string) *spec.Swagger {
 	t.Helper()
 	s := &spec.Swagger{}

@@ -31,8 +31,8 @@ func private(name string) (*v1alpha1.Infra, []string) {
 	}
 }
 
-// No private field appears in the record or elsewhere in the repository, regardless of which kind
-// of request wrote the field.
+// The test writes private fields with different kinds of requests. No private field may appear in
+// the record, or anywhere else in the repository.
 func TestPrivatePartsStayPrivate(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {
@@ -68,8 +68,8 @@ func TestPrivatePartsStayPrivate(t *testing.T) {
 	})
 }
 
-// foreign returns a record with unknown fields, like those that another client or a newer lexicon
-// would add. The record has such fields at every nesting level where the server could lose them.
+// foreign returns a record with unknown fields, which another client or a newer lexicon could have
+// added. Unknown fields appear at every nesting level where the server could lose them.
 func foreign(description string) record {
 	return record{
 		"$type": infraCollection, "description": description, "createdAt": "2025-05-05T05:05:05.123Z",

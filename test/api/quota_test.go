@@ -14,9 +14,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
 
-// The test sends fifty concurrent create requests. The number of successful requests must equal the
-// quota. After that, every way to create an object is refused, including dry runs. Updates and
-// other workspaces are not affected.
+// The test sends fifty concurrent create requests, which must fill the object quota exactly. The
+// server must then refuse every request that would create an object, including dry runs. Updates
+// and other workspaces are not affected.
 func TestObjectQuota(t *testing.T) {
 	t.Parallel()
 	const most = 10
@@ -148,8 +148,8 @@ func TestByteQuota(t *testing.T) {
 	}
 }
 
-// A workspace that writes too often through kcp gets 429 with Retry-After. The limit does not apply
-// to reads, to dry runs or to the server's own writes, and other workspaces are not affected.
+// If a client writes to a workspace too often through kcp, it gets 429 with Retry-After. The limit
+// does not apply to reads, dry runs or the server's own writes. Other workspaces are not affected.
 func TestWriteRateLimit(t *testing.T) {
 	t.Parallel()
 	envs := newLimitedEnvs(t, apiserver.QuotaOptions{WriteRate: 0.0001}, "full", "wide")
@@ -185,9 +185,9 @@ func TestWriteRateLimit(t *testing.T) {
 	}
 }
 
-// If a repository has more records than the object quota allows, the server creates no objects for
-// the extra records. Existing objects are not affected. The AtprotoRepo reports the extra records,
-// and their objects are created once the quota has room.
+// In this test, a repository has more records than the object quota allows. The server must keep
+// the existing objects, and create none for the extra records. The AtprotoRepo reports the problem
+// in its Truncated condition. Once the quota has room, the server creates the missing objects.
 func TestObjectQuotaLimitsIngest(t *testing.T) {
 	t.Parallel()
 	envs := newLimitedEnvs(t, apiserver.QuotaOptions{MaxObjects: 3}, "full", "wide")

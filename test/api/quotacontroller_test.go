@@ -51,9 +51,9 @@ func (s *server) asUser(t *testing.T, workspace string) *server {
 	return &out
 }
 
-// awaitPhase waits until the only contract of an Infra is in the given phase, and the Infra's
-// ContractsAdmitted condition has the given reason. If the reason is empty, the condition must be
-// absent.
+// awaitPhase waits until an Infra's only contract is in the given phase. It also waits until the
+// reason of the ContractsAdmitted condition equals the argument "refused". If that argument is
+// empty, the condition must be absent.
 func (e *env) awaitPhase(t *testing.T, name string, phase v1alpha1.ContractPhase, refused string) (out *v1alpha1.Infra) {
 	t.Helper()
 	waitFor(t, fmt.Sprintf("%s %s %s", name, phase, refused), func() error {
@@ -70,10 +70,12 @@ func (e *env) awaitPhase(t *testing.T, name string, phase v1alpha1.ContractPhase
 	return out
 }
 
-// If the quota prevents the creation of a deployment's ComputeContract, the deployment reports the
-// refusal in a stable condition. The deployment continues once quota is available. Even if a
-// workspace exceeds its byte quota, a deployment can get its finalizer, and can be released and
-// deleted.
+// In this test, the object quota is full, so the controller cannot create a deployment's
+// ComputeContract. The deployment must report the refusal in a condition, which must not change
+// during retries. The deployment continues once the quota has room.
+//
+// The workspace then exceeds its byte quota. It must still be possible to add the deployment's
+// finalizer, and to release and delete the deployment.
 func TestDeploymentInAFullWorkspace(t *testing.T) {
 	t.Parallel()
 	const ws = "crowded"

@@ -14,10 +14,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 )
 
-// newLimitedEnvs starts a server that has workspace quotas and accepts kcp's shards. It mounts a
-// repository in each workspace. The clients connect as a shard, so that their writes count toward
-// the quota immediately. If they connected as the loopback user, each write would count only after
-// its etcd event arrived.
+// newLimitedEnvs starts a server with workspace quotas, and mounts a repository in each workspace.
+// The returned clients authenticate as a kcp shard, so that their writes count toward the quota
+// immediately. If they connected as the loopback user, each write would count only after its etcd
+// event arrived.
 func newLimitedEnvs(t *testing.T, q apiserver.QuotaOptions, workspaces ...string) []*env {
 	t.Helper()
 	accounts := embedded(t, "alice", "bob")
@@ -35,7 +35,8 @@ func newLimitedEnvs(t *testing.T, q apiserver.QuotaOptions, workspaces ...string
 	return out
 }
 
-// allowShards makes the server accept the client certificate of throughKCP as a kcp shard.
+// allowShards configures the server to accept a client certificate as the identity of a kcp shard.
+// The throughKCP method uses that certificate.
 func allowShards(t *testing.T, o *apiserver.Options) {
 	t.Helper()
 	pki, err := certificates()
@@ -119,9 +120,9 @@ func checkRefusedWithDryRun(t *testing.T, e *env, what string, r request, limit 
 	}
 }
 
-// awaitQuotaRefusal waits until the quota refuses a dry run of the request. Waiting is necessary
-// because some writes count toward the quota only after their etcd event arrives. This applies to
-// status updates and to the server's own writes.
+// awaitQuotaRefusal waits until the quota refuses a dry run of the request. The wait is necessary
+// because status updates and the server's own writes are counted late. They count toward the quota
+// only after their etcd events arrive.
 func (s *server) awaitQuotaRefusal(t *testing.T, what string, r request) {
 	t.Helper()
 	waitFor(t, what+" to be counted", func() error {
@@ -132,7 +133,7 @@ func (s *server) awaitQuotaRefusal(t *testing.T, what string, r request) {
 	})
 }
 
-// refusals returns the number of quota refusals from this process's metrics.
+// refusals reads this process's metrics, and returns the number of quota refusals.
 func refusals(workspace, limit string) (n int) {
 	_, rest, _ := strings.Cut(string(metricsText()), fmt.Sprintf("infra_apiserver_workspace_refused_total{limit=%q,workspace=%q} ", limit, workspace))
 	if _, err := fmt.Sscan(rest, &n); err != nil {

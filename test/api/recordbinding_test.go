@@ -20,9 +20,8 @@ func infraJSON(name, more string) string {
 		"spec":{` + more + `"contracts":[{"name":"web","userData":"#!/bin/sh\necho mine\n"}]}}`
 }
 
-// An object that is declared private gets no record. This holds for each field that can make an
-// object private, and for each kind of write. The object stays private if it is exported and
-// recreated.
+// A private object gets no record. The test tries each field that can make an object private, and
+// each kind of write. The object must also stay private if it is exported and recreated.
 func TestDeclaredPrivate(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {
@@ -87,7 +86,8 @@ func TestDeclaredPrivate(t *testing.T) {
 	})
 }
 
-// The server warns if a write unbinds an object and leaves its record in the repository.
+// In this test, a patch detaches (unbinds) an object from its record. The record remains in the
+// repository, so the server must return a warning.
 func TestUnbindingWarnsAboutRemainingRecord(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {
@@ -104,9 +104,9 @@ func TestUnbindingWarnsAboutRemainingRecord(t *testing.T) {
 	})
 }
 
-// If a new object has user data and does not state whether it is private, the server publishes the
-// user data and warns about it. A dry run gets the same warning, and shows the record binding that
-// the object would get.
+// In this test, a new object has user data and does not state whether it is private. The server
+// must publish the user data and return a warning. A dry run must return the same warning, and show
+// which record the object would use.
 func TestPublishedByDefault(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
@@ -157,12 +157,13 @@ func TestReplaceWithAManifest(t *testing.T) {
 	if got.Spec.Contracts[0].State != v1alpha1.ContractRequested || got.Spec.Record.DeletionPolicy != v1alpha1.DeletionRetain {
 		t.Errorf("after replace: spec = %+v, want the stored state and deletionPolicy", got.Spec)
 	}
-	// A client that reads the object and then removes a field intends to remove it.
+	// In contrast, this client reads the object first and then clears the fields. The removal is
+	// deliberate, so the server must apply it.
 	e.change(t, "a", func(o *v1alpha1.Infra) { o.Spec.Record, o.Finalizers = nil, nil })
 	if got := e.infra(t, "a"); got.Spec.Record != nil || len(got.Finalizers) > 0 {
 		t.Errorf("after unbinding: finalizers = %q, spec = %+v, want no finalizers and no record", got.Finalizers, got.Spec)
 	}
-	// The other kinds also keep their finalizers.
+	// Replacing an object of another kind also keeps the object's finalizers.
 	repos := resources["AtprotoRepo"]
 	was := decode[record](t, e.must(t, request{path: repos + "/" + repoName}).body)
 	own := encode(t, record{"apiVersion": was["apiVersion"], "kind": was["kind"], "metadata": record{"name": repoName}, "spec": was["spec"]})
@@ -200,8 +201,8 @@ func TestCreateWhileRepositoryIsMounting(t *testing.T) {
 	})
 }
 
-// A manifest with deletionPolicy Retain can be created and deleted repeatedly. Each creation takes
-// over the retained record.
+// With deletionPolicy Retain, deleting an object leaves its record in the repository. The test
+// creates and deletes the same object repeatedly. Each new object must reuse the retained record.
 func TestRetainedRecordIsReused(t *testing.T) {
 	t.Parallel()
 	a := onEmbedded(t)
@@ -222,8 +223,8 @@ func TestRetainedRecordIsReused(t *testing.T) {
 			}
 		}
 	}
-	// A creation with the same name overwrites the retained record, even if the record was edited
-	// in the meantime.
+	// Edit the retained record, and then create the object again. The new object must overwrite the
+	// edit.
 	kept, _ := a.get(t, "a")
 	kept["contracts"].([]any)[0].(map[string]any)["state"] = "requested"
 	a.put(t, "a", kept)

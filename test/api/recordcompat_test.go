@@ -48,8 +48,8 @@ func TestIndexIsNotADeployment(t *testing.T) {
 	e.restart(t)
 	check("after a restart")
 
-	// If an index record overwrites the record of a deployment that may have guests, the deployment
-	// stays unchanged.
+	// Create a deployment with the release finalizer, which means that it may have guests. Then
+	// overwrite its record with an index record. The deployment must stay unchanged.
 	e.account.remove(t, "self")
 	self := newInfra("self", "mine")
 	self.Finalizers = []string{v1alpha1.FinalizerRelease}

@@ -184,7 +184,8 @@ func (k plainKind) checkDeletion(t *testing.T, s *server) {
 	if deleted.DeletionTimestamp == nil || fmt.Sprint(deleted.Finalizers) != "["+k.finalizer+"]" {
 		t.Errorf("metadata after the deletion = %+v, want a deletionTimestamp and the finalizer", deleted.ObjectMeta)
 	}
-	// The server may already have removed a collection's finalizer, so the result is ignored.
+	// Ignore the result of this patch. If the object is a collection, the server may already have
+	// removed the finalizer.
 	s.do(t, request{method: http.MethodPatch, kind: mergePatch, path: at, body: `{"metadata":{"finalizers":null}}`})
 	waitFor(t, "deletion of "+at, func() error {
 		if a := s.do(t, request{path: at}); a.status != http.StatusNotFound {

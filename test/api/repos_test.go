@@ -74,9 +74,9 @@ func TestOneDefaultRepo(t *testing.T) {
 	}
 }
 
-// A deleted AtprotoRepo remains as long as objects are bound to its records. Its InUse condition
-// lists those objects. The AtprotoRepo disappears when the last of the objects is deleted or
-// unbound.
+// A deleted AtprotoRepo remains as long as any object uses a record in its repository. The InUse
+// condition lists those objects. The AtprotoRepo disappears when the last such object is deleted or
+// detached (unbound) from its record.
 func TestRepoInUseStays(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
@@ -109,9 +109,9 @@ func TestRepoInUseStays(t *testing.T) {
 	}
 }
 
-// If an AtprotoRepo's access is not ReadWrite, a write of a declaration changes nothing, and fails
-// with an error that gives the reason. Writes of fields that are not in the record still succeed.
-// Everything works again when access is restored.
+// In this test, an AtprotoRepo loses its ReadWrite access. A request that changes a declaration
+// must then have no effect, and its error must give the reason. A request still succeeds if it
+// changes only fields outside the record. All writes work again once the access is restored.
 func TestWithdrawnAccess(t *testing.T) {
 	t.Parallel()
 	for _, access := range []v1alpha1.RepoAccess{v1alpha1.AccessRead, v1alpha1.AccessNone} {
@@ -162,8 +162,8 @@ func TestWithdrawnAccess(t *testing.T) {
 	}
 }
 
-// With staleReads set to Allow, reads during a PDS outage return the stored objects, with a warning
-// that names the repository and its rev.
+// In this test, staleReads is set to Allow and the PDS is unavailable. A read must return the
+// stored objects, with a warning that names the repository and its revision.
 func TestStaleReads(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t), func(r *v1alpha1.AtprotoRepo) { r.Spec.StaleReads = v1alpha1.StaleReadsAllow })

@@ -89,9 +89,9 @@ func TestRestartChangesNothing(t *testing.T) {
 	}
 }
 
-// If all views (the complete objects) are deleted from etcd, the server rebuilds each object from
-// its record at the next start. Each object keeps its UID and its published status. No object is
-// created for a record that was unbound from its object earlier.
+// The test stops the server and deletes all stored objects (views) from etcd. At the next start,
+// the server must rebuild each object from its record, with the same UID and published status. One
+// record was detached (unbound) from its object earlier, and must not become an object again.
 func TestWipedViewsAreRebuilt(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {

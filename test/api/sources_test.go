@@ -10,8 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The event source of a mounted repository can be changed. Reads stay consistent, even with a
-// source that delivers nothing, and an open watch continues.
+// The test changes the event source of a mounted repository. An open watch must continue. Reads
+// must stay consistent, even if the source delivers no events.
 func TestEventSourceIsChanged(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
@@ -41,8 +41,8 @@ func TestEventSourceIsChanged(t *testing.T) {
 	w.untilType(t, "ADDED", "last")
 }
 
-// After a broken event stream reconnects, a watch receives the missed changes and deletions, even
-// if no client sends a GET or LIST.
+// In this test, records are changed and deleted while the event stream is broken. After the stream
+// reconnects, a watch must receive the missed changes, even if no client sends a GET or LIST.
 func TestWatchCatchesUpAfterReconnect(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {

@@ -13,8 +13,8 @@ import (
 
 const jsonPatch = "application/json-patch+json"
 
-// Every kind of update that omits a contract's state keeps the stored state. A new contract without
-// a state becomes Staged.
+// If an update omits a contract's state, the contract keeps its stored state. The test checks every
+// kind of update. A new contract without a state becomes Staged.
 func TestAbsentStateChangesNothing(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))

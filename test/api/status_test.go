@@ -114,9 +114,10 @@ func TestStatusIsWrittenBack(t *testing.T) {
 	})
 }
 
-// Two independent installations serve one account and have different statuses for an object.
-// Neither installation loses an edit. The installations must eventually stop overwriting each
-// other's published status, and one installation must report StatusContested.
+// In this test, two independent installations share one account. Each tries to publish a different
+// status in the same record. They must eventually stop overwriting each other's status, and one
+// installation must report StatusContested. Neither installation may lose an edit of the
+// declaration.
 func TestTwoInstallationsShareOneAccount(t *testing.T) {
 	t.Parallel()
 	a := onEmbedded(t)

@@ -90,8 +90,8 @@ func (t tenants) noError(err error) {
 	}
 }
 
-// A TenantQuota counts existing guests, including those that were created before the quota.
-// Requests that exceed the remaining quota are refused, but lowering the quota removes no guests.
+// A TenantQuota counts all existing guests, even if they are older than the TenantQuota. A request
+// is refused if it exceeds the remaining quota. Lowering the quota removes no guests.
 func TestTenantQuota(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, "")

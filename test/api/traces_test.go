@@ -17,7 +17,7 @@ import (
 )
 
 // tracedEnv returns an env whose server exports spans to a collector. The server receives no
-// events, so each request has to fetch external edits itself.
+// repository events, so it discovers an external edit only while it handles a request.
 func tracedEnv(t *testing.T, a *account, perMillion int) (*env, *testotlp.Collector) {
 	t.Helper()
 	c := newCollector(t)
@@ -73,8 +73,8 @@ func (e *env) patchTraced(t *testing.T, c *testotlp.Collector, name, body string
 	return spans
 }
 
-// A patch produces one trace, from the aggregator's span through the storage steps to each PDS
-// call. The trace context is not sent to the PDS.
+// A patch produces a single trace. The trace contains the aggregator's span, the storage steps and
+// each PDS call. The server does not send the trace context to the PDS.
 func TestTraceOfAPatch(t *testing.T) {
 	t.Parallel()
 	a := onEmbedded(t)
@@ -94,8 +94,9 @@ func TestTraceOfAPatch(t *testing.T) {
 		t.Errorf("trace\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 
-	// If the server has missed an edit of the record, its first conditional write to the PDS fails.
-	// If the server has missed a new record, the write causes a full resync.
+	// Write two records directly at the PDS, so that the server misses both changes. Record "a"
+	// already exists, so the server's first conditional write to it fails. Record "b" is new, so
+	// patching its object causes a full resync.
 	a.put(t, "a", infraRecord("edited elsewhere"))
 	got = testotlp.Tree(e.patchTraced(t, c, "a", `{"spec":{"description":"raced"}}`), comparedSpans...)
 	want = append(want,
@@ -136,8 +137,9 @@ func TestTraceOfKubectl(t *testing.T) {
 	})
 }
 
-// If a sampling rate is set, background work such as publishing a status or ingesting a record
-// produces its own traces. No trace contains private fields, secrets or record contents.
+// If a sampling rate is set, background work produces its own traces. Examples are publishing a
+// status, and updating an object from its record. No trace contains private fields, secrets or
+// record contents.
 func TestBackgroundWorkIsTraced(t *testing.T) {
 	t.Parallel()
 	a := onEmbedded(t)
@@ -155,7 +157,8 @@ func TestBackgroundWorkIsTraced(t *testing.T) {
 	secrets.Lock()
 	defer secrets.Unlock()
 	for _, w := range append(slices.Clone(secrets.words), append(words, "description-word", "contracts-word")...) {
-		// The excluded words legitimately appear in request paths and span names.
+		// Skip the words in this list, because they legitimately appear in request paths and span
+		// names.
 		if w != "" && !slices.Contains([]string{"manager-word", "generation", "resourceVersion", "kcp.io", "conditions", "managedFields"}, w) && strings.Contains(text, w) {
 			t.Errorf("a trace contains %q", w)
 		}

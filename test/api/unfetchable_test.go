@@ -9,9 +9,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// If a PDS announces a commit but does not serve it, consistent reads never return the state from
-// before the commit. Cached reads still succeed, and the objects show the commit once the server
-// can fetch it.
+// In this test, the PDS announces a commit, but the server cannot fetch the commit's records. A
+// consistent read must fail instead of returning the old state. Cached reads still succeed. The
+// objects show the new state once the server can fetch the records.
 func TestCommitThatCannotBeFetched(t *testing.T) {
 	t.Parallel()
 	contents := []string{
@@ -25,9 +25,9 @@ func TestCommitThatCannotBeFetched(t *testing.T) {
 			e.create(t, newInfra("gone", "old"))
 			e.awaitCached(t, "a", "gone")
 			e.setStreams(t, v1alpha1.EventSourceFirehose, testproxy.StreamStalled)
-			// Start the fault before the edits. Otherwise, the server could fetch the edits before
-			// the fault starts, because it reads the repository in the background after a stream
-			// connects.
+			// Start the fault before editing the records. The server reads the repository in the
+			// background after a stream connects. If the fault started later, that read could fetch
+			// the edits.
 			e.proxy.Set(testproxy.Fault{Kind: kind}, contents...)
 			e.proxy.AwaitAnswers(contents...)
 			e.account.put(t, "a", infraRecord("new"))

@@ -9,9 +9,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The response to a putRecord call is lost, and the PDS becomes unavailable, so the write's outcome
-// is unknown. Changes to the status and to labels must still succeed and must not be lost. The
-// object shows the new declaration once the server can read the record again.
+// In this test, the response to a putRecord call is lost, and then the PDS becomes unavailable. The
+// server therefore cannot tell whether the record was written. Changes to the status and to labels
+// must still succeed, and must not be lost. The object shows the new declaration once the server
+// can read the record again.
 func TestStatusUnderAnUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {

@@ -90,8 +90,8 @@ func TestWorkspacesAreIsolated(t *testing.T) {
 	})
 }
 
-// After a restart, each workspace has its own objects, even though other workspaces use the same
-// names.
+// In this test, several workspaces use the same object names. After a restart, each workspace must
+// still have its own objects.
 func TestRestartKeepsWorkspacesIsolated(t *testing.T) {
 	t.Parallel()
 	accounts := embedded(t, "alice", "bob", "carol")
@@ -130,8 +130,9 @@ func TestRestartKeepsWorkspacesIsolated(t *testing.T) {
 	}
 }
 
-// An object's spec determines which repository stores its record. A record outside the default
-// repository does not appear as an object unless a user binds an object to the record.
+// An object's spec determines which repository stores its record. Only records in the default
+// repository become objects automatically. For a record in another repository, a user must create
+// an object that refers to the record.
 func TestSecondRepo(t *testing.T) {
 	t.Parallel()
 	accounts := embedded(t, "alice", "bob")

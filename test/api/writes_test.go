@@ -19,8 +19,8 @@ var resources = map[string]string{
 }
 
 // Each change to the spec increments the generation by one. This includes external edits and
-// changes to private fields. Changes to labels or the status do not increment the generation. If a
-// PUT changes nothing, it creates no commit, event or resourceVersion.
+// changes to the spec's private fields. Changing the labels or the status does not increment the
+// generation. If a PUT changes nothing, it creates no commit, event or resourceVersion.
 func TestGenerationCountsSpecChanges(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {

@@ -24,11 +24,10 @@ import (
 )
 
 const (
-	// allowedAccounts is the number of accounts that may rent from the host, and busyPDSes is the
-	// number of PDSes that store those accounts. On each PDS, an unrelated account writes
-	// strangerRate bytes a second.
+	// allowedAccounts is the number of accounts that may rent from the host. They are spread over
+	// busyPDSes PDSes. On each PDS, an unrelated account writes strangerRate bytes per second.
 	allowedAccounts, busyPDSes, strangerRate = 20, 4, 40_000
-	// dailyBytes is the goal for the idle traffic of a host.
+	// dailyBytes is the goal for an idle host's network traffic, in bytes per day.
 	dailyBytes = 100e6
 	// manyPosts is the number of posts in a heavily used account.
 	manyPosts = 100_000
@@ -115,7 +114,7 @@ func startNeighborhood(b *testing.B, busy, jetstream bool) *neighborhood {
 }
 
 // awaitChoice waits until the installations have switched from firehoses to polling. It returns
-// after two seconds without an open firehose. That delay also lets the first polls finish.
+// once no firehose has been open for two seconds. That delay also lets the first polls finish.
 func (n *neighborhood) awaitChoice(b *testing.B) {
 	b.Helper()
 	seen := time.Now()
@@ -189,15 +188,15 @@ func BenchmarkBusyPDS(b *testing.B) {
 	row("Later requests to shell on busy PDSes, without a Jetstream", later[2].Median(), later[0].Median(), 30*time.Second)
 }
 
-// BenchmarkStartWithPosts compares a server's start for an account with many posts and for an empty
-// account.
+// BenchmarkStartWithPosts compares the server's startup for two accounts. One account has many
+// posts, and the other is empty.
 func BenchmarkStartWithPosts(b *testing.B) {
 	build(b)
 	n := newMeteredNetwork(b, nil)
 	pds, clients := n.addPDS(b, "poster", "empty")
 	clients["poster"].Post(b, manyPosts)
-	// Each account has one slice, which records the network traffic of every server start. During
-	// the first start, the data directory does not exist yet.
+	// For each account, record the network traffic of every server start. The first sample is from
+	// a start without an existing data directory.
 	var bytes [2][]int64
 	var sides []measure.Side
 	for i, account := range pds.Accounts {

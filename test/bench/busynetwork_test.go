@@ -74,8 +74,9 @@ func (n *meteredNetwork) serve(s *httptest.Server, h http.Handler) {
 	s.StartTLS()
 }
 
-// addPDS starts a PDS, and returns the PDS and a client for each account. The returned PDS's URL is
-// meant for the installations. The clients use another URL, so their traffic is not counted.
+// addPDS starts a PDS, and returns it with a client for each account. The installations use the
+// PDS's URL field, and their traffic is counted. The returned clients use another URL, where
+// traffic is not counted.
 func (n *meteredNetwork) addPDS(b *testing.B, names ...string) (*testpds.Server, map[string]*testpds.Client) {
 	b.Helper()
 	counted := n.listen(b)

@@ -72,9 +72,9 @@ func BenchmarkContention(b *testing.B) {
 }
 
 // BenchmarkAnnotations measures how long many clients take to add annotations to one object.
-// Meanwhile, the object's status is written 20 times a second and its record is edited 10 times a
-// second. The baseline is one client that adds the same annotations to another object, which nobody
-// else writes.
+// Meanwhile, the object's status is written 20 times a second, and its record is edited 10 times a
+// second. In the baseline, a single client adds the same annotations to an object without other
+// writers.
 func BenchmarkAnnotations(b *testing.B) {
 	const clients, patches = 50, 1000
 	e := start(b, func(e *env) {
@@ -129,8 +129,9 @@ func BenchmarkAnnotations(b *testing.B) {
 	}, ratio(contended, alone))
 }
 
-// repeat starts a write in each interval, even if earlier writes are still running. The returned
-// function waits for the writes, and returns their number.
+// repeat calls the write function once per interval, even if earlier calls are still running. The
+// returned function stops the repetition, waits for the running calls, and returns the total number
+// of calls.
 func repeat(b *testing.B, interval time.Duration, write func(i int)) (stop func() int) {
 	b.Helper()
 	ctx, cancel := context.WithCancel(b.Context())

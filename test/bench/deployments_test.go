@@ -69,8 +69,8 @@ func BenchmarkDeployments(b *testing.B) {
 		func(c *converged) float64 { return float64(c.memory-c.empty) / float64(c.size) }, func(f float64) string { return fmt.Sprintf("%.1f KiB", f/1024) })
 }
 
-// The converged type holds the time and resources that it took for all deployments of a repository
-// to become Deployed.
+// The type named "converged" holds the cost of bringing all deployments of a repository to the
+// Deployed phase. The cost consists of time and resources.
 type converged struct {
 	size                int
 	deployed, published time.Duration
@@ -188,9 +188,10 @@ func (e *env) until(b *testing.B, size int, condition func(*v1alpha1.Infra) bool
 	b.Fatalf("the watch ended when %d objects satisfied the condition, want %d", len(matching), size)
 }
 
-// spent returns three counts: the API requests that the server has answered (excluding watches),
-// the requests that the server has sent to the PDS, and the putRecord calls among those PDS
-// requests.
+// spent returns three request counts:
+//   - api counts the API requests that the server has answered, excluding watches.
+//   - pds counts all requests that the server has sent to the PDS.
+//   - puts counts only the server's putRecord calls.
 func (e *env) spent(b *testing.B) (api, pds, puts float64) {
 	b.Helper()
 	text, err := e.client.SocialwebV1alpha1().RESTClient().Get().AbsPath("/metrics").Do(b.Context()).Raw()

@@ -44,7 +44,7 @@ func cleanUp() {
 	}
 }
 
-// program returns the path of one of the programs that the build function compiles.
+// program returns the path of the named binary. The build function compiles these binaries.
 func program(name string) string { return filepath.Join(filepath.Dir(binary), name) }
 
 // build builds the programs once.

@@ -26,8 +26,8 @@ import (
 )
 
 const (
-	// The benchmark requests singleGuests guests in sequence, then a burst of manyGuests, and then
-	// a burst of heldGuests.
+	// The benchmark first requests singleGuests guests, one at a time. It then requests manyGuests
+	// guests at once, and finally heldGuests guests at once.
 	singleGuests, manyGuests, heldGuests = 11, 100, 1000
 	// restTime is how long the CPU use of an idle server is measured.
 	restTime = 60 * time.Second
@@ -103,8 +103,8 @@ func BenchmarkGuests(b *testing.B) {
 		Name: fmt.Sprintf("Idle CPU time of the server and its controllers, with more than %d held guests", heldGuests), Result: settled.cpu.String(), Baseline: "with none: " + idle.cpu.String(),
 		Ratio: settled.cpu.Seconds() / idle.cpu.Seconds(), Goal: "≤ 1.2", Breakdown: fmt.Sprintf("health probes during %s; PDS writes in that period: %.0f", restTime, settled.puts),
 	})
-	// All of the server's extra idle CPU time is attributed to the probes of the guests. The result
-	// is therefore an upper bound for the cost of probing.
+	// An idle server uses more CPU time with guests than without them. Attribute the whole
+	// difference to the health probes, which gives an upper bound for their cost.
 	probing := (settled.cpu - idle.cpu).Seconds() / restTime.Seconds()
 	row(measure.Row{
 		Name: fmt.Sprintf("CPU time of probing more than %d healthy guests", heldGuests), Result: fmt.Sprintf("%.2f %% of a core", 100*probing), Baseline: "the budget: 3 %",
@@ -239,7 +239,8 @@ func runGuest(ctx context.Context, p *supervisor.Provider, i int, keys ...string
 	}
 }
 
-// The resting type holds the CPU time and the PDS writes of an idle server during restTime.
+// The type named "resting" holds an idle server's CPU time and its number of PDS writes. Both are
+// measured over restTime.
 type resting struct {
 	cpu  time.Duration
 	puts float64

@@ -23,8 +23,9 @@ import (
 )
 
 const (
-	// The benchmark creates hostedDeployments idle deployments. It then simulates a node failure,
-	// in which lostGuests of these deployments lose their guests.
+	// hostedDeployments is the number of idle deployments that the benchmark creates. The benchmark
+	// then simulates a node failure, and lostGuests is the number of deployments that lose their
+	// guests.
 	hostedDeployments, lostGuests = 10_000, 500
 	// hostedSingles is the number of samples for a single deployment.
 	hostedSingles = 21

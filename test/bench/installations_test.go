@@ -27,7 +27,8 @@ import (
 	hostingclient "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned/typed/hosting/v1alpha1"
 )
 
-// installation is an API server and an infra-controller for the first account of a PDS.
+// installation consists of an API server and an infra-controller. Both use the first account of a
+// PDS.
 type installation struct {
 	*env
 	controller *exec.Cmd

@@ -69,15 +69,15 @@ func BenchmarkMachines(b *testing.B) {
 // sample for every row of the report.
 const poolSamples = 3
 
-// cloudConfigs are applied in this order. The first cloud-config only writes a plain file and runs
-// a command, and the agent does both without cloud-init. The second creates a user, which requires
-// cloud-init.
+// The benchmark applies cloudConfigs in the listed order. The first entry only writes a plain file
+// and runs a command, so the guest agent applies it without cloud-init. The second entry creates a
+// user, which requires cloud-init.
 var cloudConfigs = []struct{ what, userData string }{
 	{"one `write_files` entry and `runcmd`", "#cloud-config\nwrite_files: [{path: /etc/app.conf, content: hello}]\nruncmd: [grep hello /etc/app.conf]\n"},
 	{"one user, which cloud-init creates", "#cloud-config\nusers: [{name: app}]\nruncmd: [id app]\n"},
 }
 
-// warmPoolRows compares one cold boot of Debian with requests for pooled machines.
+// warmPoolRows compares the time to get a machine from a warm pool with one cold boot of Debian.
 func warmPoolRows(b *testing.B) []measure.Row {
 	b.Helper()
 	path := machineImage(b, "cloud.qcow2")
@@ -115,9 +115,9 @@ func warmPoolRows(b *testing.B) []measure.Row {
 	return rows
 }
 
-// startWarmPool sets up an offer with a warm pool, and waits until the pool is full. The offer has
-// no spare capacity to refill the pool, because booting a replacement would slow down the next
-// sample.
+// startWarmPool sets up an offer with a warm pool, and waits until the pool is full. The offer
+// deliberately has no spare capacity, so the pool is never refilled. Booting a replacement machine
+// would slow down the next sample.
 func startWarmPool(b *testing.B, path string) *twoInstallations {
 	b.Helper()
 	dir := b.TempDir()
@@ -224,7 +224,8 @@ func streamMiB() int {
 	return 512
 }
 
-// stream sends data to a sink, and returns the CPU time that the processes have used for it.
+// stream returns a function that sends data to the sink at the given address. That function returns
+// the CPU time that the given processes used during the transfer.
 func stream(b *testing.B, address string, pids ...int) measure.Side {
 	b.Helper()
 	cpu := func() (sum time.Duration) {
@@ -347,7 +348,7 @@ func runAsRoot(address string, key ssh.Signer, command string, greetingTimeout t
 		return err
 	}
 	defer conn.Close() //nolint:errcheck // the command has its own result
-	// QEMU accepts a connection even if nothing listens in the machine, so give up early if no SSH
+	// QEMU accepts a connection even if nothing listens inside the machine. Give up early if no SSH
 	// greeting arrives.
 	noGreeting := time.AfterFunc(greetingTimeout, func() { _ = conn.Close() })
 	defer noGreeting.Stop()

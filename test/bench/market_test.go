@@ -30,9 +30,9 @@ import (
 const (
 	// idlePeriod is the interval at which an idle reference PDS polls for new events.
 	idlePeriod = time.Second
-	// These goals limit the load that one guest causes at the PDSes, from its creation to its
-	// deletion. pointsPerGuest is in rate limit points, and requestsPerGuest is in requests. Each
-	// goal covers the requester and the host together.
+	// These goals limit the PDS load of one guest, from its creation to its deletion. The first
+	// goal counts rate limit points, and the second counts requests. Each goal covers the requester
+	// and the host together.
 	pointsPerGuest, requestsPerGuest = 19, 30
 )
 
@@ -53,16 +53,17 @@ func BenchmarkMarket(b *testing.B) {
 		marketRows = append(marketRows, r)
 		r.Log(b)
 	}
-	// Rent one guest before measuring, because the first guest also makes the requester publish its
-	// executor claim and its heartbeat.
+	// Rent one guest before measuring. With its first guest, the requester also publishes its
+	// executor claim and its heartbeat, which would distort a sample.
 	require.NoError(b, errors.Join(two.requester.requestShell(b.Context(), "first"), two.requester.remove(b.Context(), "first")))
 	floor := newFloor(b, two)
 
 	var all calls
 	var traces []string
 	times := measure.Alternate(b, 0, singleGuests, func(ctx context.Context, i int) (time.Duration, error) {
-		// Wait until both firehoses are idle. An idle PDS polls for events periodically, and the
-		// extra delay spreads the samples evenly over that period.
+		// Wait until both firehoses are idle. An idle PDS polls for new events once per idlePeriod.
+		// Each sample adds a different delay, so that the samples start at evenly spaced points of
+		// that period.
 		time.Sleep(2*idlePeriod + time.Duration(i)*idlePeriod/singleGuests)
 		two.link.take()
 		begin, name := time.Now(), fmt.Sprintf("one-%d", i)
@@ -140,8 +141,8 @@ func costRows(when string, log calls, guests int) []measure.Row {
 	return []measure.Row{row("Write points", log.points(), pointsPerGuest), row("PDS requests", len(log.toPDS()), requestsPerGuest)}
 }
 
-// The floor type is the baseline, which does only the minimum work that a guest requires. It uses
-// each PDS's second account, which no controller follows.
+// The type named "floor" is the baseline. It does only the minimum work that a guest requires. It
+// uses the second account of each PDS, because no controller reads those accounts.
 type floor struct {
 	requester, host *testpds.Client
 	// servers maps each account's client to its PDS.
@@ -170,7 +171,8 @@ func newFloor(b *testing.B, two *twoInstallations) *floor {
 	return f
 }
 
-// replay makes the calls of docs/market.md in sequence, starts a guest and logs in once.
+// replay makes the PDS calls that docs/market.md describes, one after another. It also starts a
+// guest and logs in once.
 func (f *floor) replay(ctx context.Context, i int) error {
 	rkey := strconv.Itoa(i)
 	put := func(c *testpds.Client, name, state string) func() error {

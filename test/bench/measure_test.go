@@ -10,14 +10,15 @@ import (
 	"socialweb.computer/infra-apiserver/test/bench/measure"
 )
 
-// times contains the samples of one side.
+// times contains the samples from one side of a comparison.
 type times []time.Duration
 
 func (t times) median() time.Duration { return measure.Times(t).Median() }
 
 func (t times) String() string { return measure.Times(t).String() }
 
-// alternate measures both sides alternately n times, after five warm-up calls.
+// alternate calls the two functions in turn, and returns n samples for each. Five warm-up calls
+// come first and are not measured.
 func alternate(b *testing.B, n int, ours, theirs func(ctx context.Context, i int) error) (o, t times) {
 	b.Helper()
 	out := measure.Alternate(b, 5, n, measure.Timed(ours), measure.Timed(theirs))

@@ -33,7 +33,7 @@ type relayServer struct {
 	user, key string
 	// port is where clients log in.
 	port int
-	// err is the Err method of the tunnel.
+	// err returns the result of the tunnel's Err method.
 	err func() error
 }
 

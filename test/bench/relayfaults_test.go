@@ -17,11 +17,12 @@ import (
 )
 
 // BenchmarkRelayAfterANewAddress silently drops the tunnel's connections to the relay, and measures
-// how long the tunnel takes to recover. Such drops happen when the host gets a new public address.
+// how long the tunnel takes to recover. Connections are dropped in this way when the host gets a
+// new public address.
 //
-// The baseline uses an `ssh -R` client that never reconnects. It measures how long the same sshd
-// takes to free that client's port. Because sshd rounds its timer to seconds, it can skip a whole
-// interval. The baseline is therefore the median of three such clients.
+// The baseline is the time until the same sshd frees the port of a dropped `ssh -R` client. That
+// client never reconnects. The time can vary by a whole keepalive interval, because sshd rounds its
+// timer to seconds. The baseline is therefore the median of three such clients.
 func BenchmarkRelayAfterANewAddress(b *testing.B) {
 	const allowance = 15 * time.Second
 	server, guest, ours, theirs := startRelay(b), serveEcho(b), reservePort(b), []int{reservePort(b), reservePort(b), reservePort(b)}
@@ -38,8 +39,8 @@ func BenchmarkRelayAfterANewAddress(b *testing.B) {
 	var recovery time.Duration
 	var releases []time.Duration
 	lost := false
-	// Connecting to a port that sshd still holds would restart sshd's timeout, so the benchmark
-	// detects a free port by binding it.
+	// To detect that sshd has freed a port, try to listen on the port. Connecting to the port
+	// instead would restart sshd's timeout.
 	testwait.Within(b, 20*time.Minute, "the tunnel and the release of the baseline's ports", func() error {
 		theirs = slices.DeleteFunc(theirs, func(port int) bool {
 			listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
@@ -69,8 +70,8 @@ func BenchmarkRelayAfterANewAddress(b *testing.B) {
 	relayed = append(relayed, row)
 }
 
-// BenchmarkRelayWithABusyGuest opens so many connections to one guest that they exceed the open
-// file limit of the relay's sshd.
+// BenchmarkRelayWithABusyGuest opens enough connections to one guest to exceed the open-file limit
+// of the relay's sshd.
 func BenchmarkRelayWithABusyGuest(b *testing.B) {
 	const flood, attempts = 1500, 10
 	server, busy, other := startRelay(b), reservePort(b), reservePort(b)

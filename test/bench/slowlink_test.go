@@ -88,8 +88,8 @@ func (l *slowLink) take() calls {
 	return log
 }
 
-// startPDS starts a reference PDS whose URLs lead through the link. If plcURL is empty, the PDS
-// gets its own did:plc directory.
+// startPDS starts a reference PDS, and routes requests for its URLs through the slowLink. If plcURL
+// is empty, the PDS gets its own did:plc directory.
 func (l *slowLink) startPDS(b *testing.B, plcURL string, accounts ...string) *testpds.Server {
 	b.Helper()
 	public, servePDS := l.listen(b)
@@ -104,8 +104,8 @@ func (l *slowLink) startPDS(b *testing.B, plcURL string, accounts ...string) *te
 	return &pds
 }
 
-// listen returns a new URL. After the returned function is called with a target, requests to the
-// URL are forwarded to that target.
+// listen returns a new URL and a function that sets the URL's target. Once the target is set,
+// requests to the URL are forwarded to it.
 func (l *slowLink) listen(b *testing.B) (public string, serve func(target string)) {
 	b.Helper()
 	listener := listenLocal(b)

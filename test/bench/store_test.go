@@ -25,7 +25,8 @@ const (
 	storeRounds = 7
 	// storeCallers is the number of concurrent callers in the parallel measurements.
 	storeCallers = 32
-	// The store contains storeKeys keys for single calls, and storeList further keys for lists.
+	// storeKeys is the number of stored keys for single-key operations. storeList is the number of
+	// additional keys for list operations.
 	storeKeys, storeList = 8000, 1000
 )
 
@@ -88,8 +89,9 @@ func storeCalls() []storeCall {
 	}
 }
 
-// storeSide is a client of a store, with two watches of watchedKey. The watch named "seen" uses the
-// same server as the client. The watch named "elsewhere" uses another server on the same store.
+// storeSide is a store client with two watches on watchedKey. The watch named "seen" connects to
+// the same server as the client. The watch named "elsewhere" connects to another server of the same
+// store.
 type storeSide struct {
 	*clientv3.Client
 	seen, elsewhere clientv3.WatchChan

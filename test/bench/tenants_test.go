@@ -185,7 +185,7 @@ func (t *tenants) listed(ctx context.Context, i int) error {
 	}
 }
 
-// settle waits until the AtprotoRepos of n workspaces are ready, and then until the server has
+// settle waits until the AtprotoRepos of n workspaces are ready. It then waits until the server has
 // closed its idle connections.
 func (t *tenants) settle(b *testing.B, n int) {
 	b.Helper()
@@ -280,7 +280,8 @@ func sample(metrics, name string) float64 {
 	return f
 }
 
-// idle returns an idle server's CPU use as a share of one core, and its PDS requests per second.
+// idle measures an idle server. It returns the CPU usage as a fraction of one core, and the number
+// of PDS requests per second.
 func (t *tenants) idle(b *testing.B) (cpu, requests float64) {
 	b.Helper()
 	const during = 20 * time.Second

@@ -15,14 +15,14 @@ import (
 	"socialweb.computer/infra-apiserver/test/bench/measure"
 )
 
-// undeleteRows makes two measurements: the extra time that a release takes if the host keeps the
-// disk, and the duration of an undelete. The argument named request is how long a new guest took to
-// provide a shell after it was requested.
+// undeleteRows measures how much longer a release takes if the host keeps the disk. It also
+// measures how long an undelete takes. For comparison, the argument "request" is the time from
+// requesting a new guest to getting a shell.
 func undeleteRows(b *testing.B, two *twoInstallations, request time.Duration) []measure.Row {
 	b.Helper()
 	e := two.requester
-	// Each sample starts while the firehoses are idle, and at a different point of their polling
-	// period.
+	// Start each sample while the firehoses are idle. Vary the delay, so that each sample starts at
+	// a different point of the PDS's polling period.
 	whenIdle := func(i int, do func() error) (time.Duration, error) {
 		time.Sleep(2*idlePeriod + time.Duration(i)*idlePeriod/singleGuests)
 		begin := time.Now()

@@ -25,10 +25,10 @@ func mustJSON(b *testing.B, v any) []byte {
 	return data
 }
 
-// BenchmarkWatchBusy measures the delay of a watch event after an external client's putRecord call
-// returns. The baseline is a plain firehose subscriber. The PDS's sequencer polls with exponential
-// backoff, so its delay differs from write to write. The watch and the subscriber must therefore
-// observe the same writes.
+// BenchmarkWatchBusy measures how soon a watch event arrives after an external client has written a
+// record. The baseline is a plain firehose subscriber. The PDS's sequencer polls for writes with
+// exponential backoff, so its delay differs from write to write. For a fair comparison, the watch
+// and the subscriber therefore observe the same writes.
 func BenchmarkWatchBusy(b *testing.B) {
 	const n = 100
 	e := start(b, nil)
@@ -82,14 +82,15 @@ func (e *env) watch(b *testing.B) watch.Interface {
 	return w
 }
 
-// putTimes writes a record n times. For each write, it returns one sample per function in awaits. A
-// sample is the time from the PDS's response until that function saw the event.
+// putTimes writes a record n times. Each function in awaits must wait for a write's event and
+// return its arrival time. The result has one sample per write and function: the time from the
+// PDS's response to that arrival.
 func (e *env) putTimes(b *testing.B, n int, pause time.Duration, cid *string, awaits ...func(text string) time.Time) times {
 	b.Helper()
 	var out times
 	for i := range n {
-		// The random pause avoids synchronizing with the sequencer's backoff, which doubles up to a
-		// second.
+		// Pause for a random time, so that the writes do not fall into step with the polling of the
+		// PDS's sequencer. Its polling interval doubles until it reaches one second.
 		time.Sleep(pause + rand.N(pause))
 		text := fmt.Sprintf("%s %d", time.Now(), i)
 		var seen []chan time.Time
@@ -110,8 +111,8 @@ func (e *env) putTimes(b *testing.B, n int, pause time.Duration, cid *string, aw
 	return out
 }
 
-// subscribe opens a plain firehose connection. await reads it until an event contains the given
-// text.
+// subscribe opens a plain firehose connection. The returned await function reads events until one
+// contains the given text.
 func (e *env) subscribe(b *testing.B) (await func(string) time.Time, end func()) {
 	b.Helper()
 	conn, _, err := websocket.DefaultDialer.DialContext(b.Context(), strings.Replace(e.pds.URL, "http", "ws", 1)+"/xrpc/com.atproto.sync.subscribeRepos", nil) //nolint:bodyclose // a websocket

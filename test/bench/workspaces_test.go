@@ -21,8 +21,8 @@ var (
 	profiles   = flag.String("profiles", "", "directory for the heap and goroutine profiles of the idle server")
 )
 
-// fewWorkspaces is the number of workspaces in the baseline. For comparison, the benchmark also
-// opens this many workspaces one after another at the end.
+// fewWorkspaces is the number of workspaces in the baseline. The benchmark opens the first
+// fewWorkspaces and the last fewWorkspaces workspaces one at a time, and compares the durations.
 const fewWorkspaces = 10
 
 var workspaceRows []measure.Row
@@ -140,8 +140,8 @@ func (t *tenants) openAll(b *testing.B, from, to int) (out times) {
 	return out
 }
 
-// The timed list describes the operations that are measured in one workspace while the other
-// workspaces are idle. It has the same order as the result of tenants.times.
+// The slice named "timed" describes the operations to measure. They run in one workspace while the
+// other workspaces are idle. The entries are in the same order as the results of tenants.times.
 var timed = []struct{ name, where string }{
 	{"Consistent LIST of a workspace", "one getLatestCommit"},
 	{"Create in a workspace", "putRecord, two etcd writes"},
@@ -186,7 +186,8 @@ func (t *tenants) times(b *testing.B) [4]times {
 	return [4]times{times(out[0]), times(out[1]), times(out[2]), times(out[3])}
 }
 
-// The started type holds the measurements of a restart with all workspaces.
+// The type named "started" holds the measurements of a server restart, taken after all workspaces
+// are open.
 type started struct {
 	ready, listed, exports time.Duration
 	cpu                    float64 // CPU seconds until the server was ready

@@ -52,7 +52,7 @@ func failingAgent(t *testing.T) (path string, repair func()) {
 	return path, func() { require.NoError(t, os.Mkdir(filepath.Join(dir, "repaired"), 0o700)) }
 }
 
-// failDeployment causes a provider call to fail. It bypasses the market, because the offer does not
+// failDeployment causes a provider call to fail. It bypasses the market, because the host does not
 // bid while its provider is broken.
 func failDeployment(t *testing.T, d *testdev.Dev) {
 	t.Helper()
@@ -133,8 +133,8 @@ func metrics(t *testing.T, d *testdev.Dev) []byte {
 	return out
 }
 
-// files returns the files below dir that contain any of the words. This covers the data of etcd and
-// the PDS, including their history.
+// files searches the files below dir, and returns those that contain any of the words. The search
+// includes the data files of etcd and the PDS, and therefore their history.
 func files(t *testing.T, dir string, words ...string) (out []string) {
 	t.Helper()
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -158,9 +158,9 @@ func files(t *testing.T, dir string, words ...string) (out []string) {
 }
 
 // A Secret must reach only its guest, and a provider's error output must appear only in verbose
-// logs. The test searches for the Secret's value and for that output. It checks every version of
-// the objects, etcd, the records, the metrics and the default-level log. Kubernetes Events need no
-// separate check, because they only repeat the text of the conditions.
+// logs. The test searches for both texts in every object version, etcd, the records, the metrics
+// and the default-level log. Kubernetes Events need no separate check, because they only repeat the
+// text of the conditions.
 func TestSecretsDoNotLeak(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.MkdirAll(filepath.Join(dir, "secrets", "token"), 0o700); err != nil {
@@ -201,7 +201,8 @@ func TestSecretsDoNotLeak(t *testing.T) {
 			}
 		}
 	}
-	// Check that the searched places contain related data, so that the search above is meaningful.
+	// The search above would also pass if it had no data to search. Check that these places contain
+	// text that is expected there.
 	for place, word := range map[string]string{"etcd": "the secret is ", "watch 2": provider.CodeFailed, "log": provider.CodeFailed} {
 		if !bytes.Contains(places[place], []byte(word)) {
 			t.Errorf("%s does not contain %q", place, word)

@@ -41,8 +41,8 @@ var (
 	onDev = true
 )
 
-// devOnly skips the test if it runs on a real control plane. Call it if the test uses a path or a
-// user that the aggregator does not forward.
+// devOnly skips the test if it runs on a real control plane. Call it if the aggregator would not
+// forward the test's request path or user identity.
 func devOnly(t *testing.T, why string) {
 	t.Helper()
 	if !onDev {

@@ -66,9 +66,11 @@ func (a authority) client(t *testing.T, e *env, name string) *env {
 	return &out
 }
 
-// A kcp shard's client certificate grants access only to kcp's workspaces. Requests to the kcp
-// paths require such a certificate. A workspace needs permission to run the contracts in an
-// account's records. The flag --kcp-execute-dids grants that permission per workspace and account.
+// A kcp shard's client certificate grants access only to kcp's workspaces, and the kcp paths accept
+// no other credentials.
+//
+// The test also checks the flag --kcp-execute-dids, which lists pairs of a workspace and an
+// account. A workspace may run a followed account's contracts only if the flag lists that pair.
 func TestKCPShardAuthentication(t *testing.T) {
 	devOnly(t, "the aggregator does not forward a shard's client certificate")
 	ca := newAuthority(t, "kcp")

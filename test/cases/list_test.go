@@ -83,9 +83,9 @@ func TestListsAndPages(t *testing.T) {
 	}
 }
 
-// manyObjects is large enough to fill several pages of a list. The populate function creates the
-// objects. Its filter argument selects the objects that get the label half=yes. The e2e build tag
-// replaces both variables.
+// manyObjects is a number of objects that fills several pages of a list. The populate function
+// creates the objects, and labels an object half=yes if the "half" callback selects it. Builds with
+// the e2e tag replace both variables.
 var (
 	manyObjects = 250
 	populate    = create

@@ -13,7 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// The control plane in this variable replaces the dev server. The same tests then send their
+// plane is a real control plane that replaces the dev server. The same tests then send their
 // requests through a real aggregator to two replicas. The replicas use the reference PDS. The tests
 // run one at a time, and each starts without objects.
 var plane *harness.Plane

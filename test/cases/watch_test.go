@@ -15,9 +15,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A bookmark has a kind, an API version and a resourceVersion. That resourceVersion is later than
-// the start of the watch. Bookmarks are sent only on request (antrea-io/antrea#8123,
-// rancher/steve#1229). The cache sends a bookmark shortly before a watch times out.
+// A bookmark has a kind, an API version, and a newer resourceVersion than the one at which the
+// watch started. The server sends bookmarks only if the client requests them
+// (antrea-io/antrea#8123, rancher/steve#1229). The cache sends a bookmark shortly before a watch
+// times out.
 func TestBookmarks(t *testing.T) {
 	e := start(t)
 	e.create(t, "a")
@@ -25,10 +26,10 @@ func TestBookmarks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Create an object of another kind, so that the resourceVersion advances without an event. Then
-	// send a list request at the new resourceVersion, which makes the cache catch up immediately.
-	// Otherwise the cache would have to wait for etcd's progress notifications, for up to two
-	// notification intervals.
+	// Create an object of another kind, so that the resourceVersion advances without an Infra
+	// event. Then list the Infras at the new resourceVersion, which makes their cache catch up
+	// immediately. Otherwise the cache would wait for etcd's periodic progress notification, which
+	// can take two periods.
 	other, err := e.Client.SocialwebV1alpha1().EphemeralInfras().Create(t.Context(), &v1alpha1.EphemeralInfra{ObjectMeta: metav1.ObjectMeta{GenerateName: "e-"}}, metav1.CreateOptions{})
 	if err != nil {
 		t.Fatal(err)

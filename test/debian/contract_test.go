@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// The contract script starts the agent with a certificate authority. It also defines shell
-// functions that attempt a login, either with the contract's certificate or with an ordinary key.
-// The functions print "in" on success and "out" on failure.
+// The script named "contract" starts the agent and makes it trust a certificate authority. The
+// script also defines shell functions that attempt a login, with either the contract's certificate
+// or an ordinary key. The function "try" prints "in" on success and "out" on failure.
 const contract = accounts + `
 ssh-keygen -q -t ed25519 -N '' -f /test/authority
 ssh-keygen -q -t ed25519 -N '' -f /test/owner
@@ -22,12 +22,12 @@ login() { ssh -F none -p 4022 -o BatchMode=yes -o ConnectTimeout=5 -o UserKnownH
 try() { [ "$(login $1 $2)" = ok ] && echo -n 'in ' || echo -n 'out '; }
 `
 
-// The guest's SSH endpoint obeys sshd_config, but no setting prevents a login as root with the
-// contract's certificate.
+// The guest's SSH endpoint obeys sshd_config, with one exception. The contract's certificate can
+// always log in as root.
 func TestSSHConfigurationKeepsTheContract(t *testing.T) {
 	t.Parallel()
-	// Each result lists the outcome of four logins, in this order: the users "root" and "app" with
-	// the certificate, and the same two users with the ordinary key.
+	// Each result lists the outcomes of four logins. The first two are "root" and "app" with the
+	// certificate. The last two are the same users with the ordinary key.
 	cases := []struct{ config, want string }{
 		{"", "in in in in "},
 		{"PermitRootLogin no", "in in out in "},

@@ -18,8 +18,8 @@ rm emergency.target.wants/infra-guest* rescue.target.wants/infra-guest* infra-gu
 sed -Ei '/^(DefaultDependencies|IgnoreOnIsolate|Conflicts)=/d; s/ emergency.target rescue.target//' infra-guest.service`
 
 // breakBoot is a script that adds a failing mount, blocks OpenSSH logins, and disables cloud-init
-// and the network service. It also writes the file that records a power-off. A guest has that file
-// when the provider has just restarted the guest.
+// and the network service. It also writes end.json, the file that records a power-off. This
+// simulates a guest that the provider has just restarted, because such a guest still has the file.
 const breakBoot = `set -e
 echo 'LABEL=root /mnt no-such-type defaults,noexec 0 0' >>/etc/fstab
 echo 'account required pam_deny.so' >>/etc/pam.d/sshd

@@ -28,8 +28,8 @@ func bin(t *testing.T, name string) string {
 	return path
 }
 
-// enter is a script that takes a root file system as $1 and a directory as $2. It mounts a writable
-// copy of the file system below the directory, and runs $2/files/main in the copy.
+// enter is a script with two arguments: a root file system ($1) and a directory ($2). It mounts a
+// writable copy of the file system below the directory, and runs $2/files/main in the copy.
 const enter = `
 mkdir "$2/memory"
 mount -t tmpfs none "$2/memory"

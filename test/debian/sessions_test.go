@@ -27,7 +27,8 @@ echo 'Welcome to the guest' >/etc/motd
 ssh-keygen -q -t ed25519 -N '' -f /etc/ssh/ssh_host_ed25519_key
 `
 
-// echoServer answers each connection to the Unix socket $1 with the peer's user ID.
+// echoServer is a script that listens on the Unix socket $1. It answers each connection with the
+// peer's user ID.
 const echoServer = `
 import os, socket, struct, sys
 s = socket.socket(socket.AF_UNIX); s.bind(sys.argv[1] + ".new"); s.listen()
@@ -37,8 +38,8 @@ while True:
     c.sendall(b"uid %d\n" % struct.unpack("3i", c.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[1]); c.close()
 `
 
-// sessions lists the client commands to compare. The want field must appear in OpenSSH's output.
-// That check proves that the test case itself works.
+// sessions lists the client commands to run against both OpenSSH and the agent. The text in the
+// "want" field must appear in OpenSSH's output, which proves that the command itself works.
 var sessions = []struct{ name, script, want string }{
 	{"streams", `echo in | ssh app@guest 'cat; echo error >&2; exit 7' 2>/tmp/errors; echo $?; cat /tmp/errors`, "in\n7\nerror"},
 	{"identity", `ssh app@guest 'id; pwd; umask; echo $0; ls /proc/self/fd; grep -E "^Sig(Blk|Ign)" /proc/self/status'`, "4(adm)"},
@@ -82,8 +83,8 @@ var sessions = []struct{ name, script, want string }{
 		scp app@guest:'new/c/*' .; cat d; cd ~app; stat -c '%n %a' new/c new/c/d old/c`, "x\nnew/c 700"},
 }
 
-// SSH sessions behave the same with the agent as with OpenSSH, whether the agent serves them itself
-// or passes them to the image's sshd.
+// An SSH session to the agent must behave like a session to OpenSSH. The test checks two modes: the
+// agent serves the session itself, or passes it to the image's sshd.
 func TestSessionsMatchOpenSSH(t *testing.T) {
 	t.Parallel()
 	run := func(t *testing.T, server string) []string {

@@ -63,8 +63,8 @@ func cpuOf(pid int) (time.Duration, error) {
 	return time.Duration(ticks) * 10 * time.Millisecond, nil
 }
 
-// The within type splits request latency into two parts. One part is spent in this server itself.
-// The other is spent in the server's calls to the PDS and etcd.
+// The type named "within" splits request latency into two parts: the time spent in this server, and
+// the time spent waiting for the PDS and etcd.
 type within struct {
 	e            *env
 	verb, method string
@@ -73,19 +73,19 @@ type within struct {
 	n            int
 }
 
-// counts contains the sums and counts of the latency histograms.
+// counts holds the sum and the sample count of each latency histogram.
 type counts struct{ request, pds, etcd seconds }
 
 type seconds struct{ sum, count float64 }
 
-// within starts a latency breakdown for the API requests with the given verb and for their calls to
-// the given PDS method.
+// The "within" method starts a latency breakdown. The breakdown covers API requests with the given
+// verb, and calls to the given PDS method.
 func (e *env) within(b *testing.B, verb, method string) *within {
 	b.Helper()
 	return &within{e: e, verb: verb, method: method, before: e.counts(b, verb, method)}
 }
 
-// during wraps s so that the latency of each call, as the client observes it, is added to w.total.
+// during wraps s. The wrapper adds each call's client-side latency to w.total.
 func (w *within) during(s measure.Side) measure.Side {
 	return func(ctx context.Context, i int) (time.Duration, error) {
 		d, err := s(ctx, i)

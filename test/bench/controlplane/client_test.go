@@ -67,7 +67,8 @@ func (s *side) patch(ctx context.Context, name, patch string) error {
 	return err
 }
 
-// now returns the current resourceVersion, from which a watch reports only new changes.
+// now returns the current resourceVersion. A watch that starts at this version reports only new
+// changes.
 func (s *side) now(b *testing.B) string {
 	b.Helper()
 	data, err := s.list(b.Context(), "?limit=1")

@@ -65,7 +65,8 @@ func (e *env) fill(b *testing.B, n int) {
 	replica := plane.Replicas[0]
 	replica.Stop(b)
 	plane.CreateRecords(b, harness.InfraCollection, names, record)
-	// Delete the views, because a server that starts without any views builds them in bulk.
+	// Delete the stored objects (views) from etcd. If the server finds none at startup, it builds
+	// them all in bulk.
 	_, err := e.etcd.Delete(b.Context(), "/registry/socialweb.computer/views/", clientv3.WithPrefix())
 	require.NoError(b, err)
 	replica.Start(b)

@@ -41,8 +41,9 @@ func TestMain(m *testing.M) {
 // run returns the tests' exit code. It returns an error if the setup, the report or the cleanup
 // fails.
 func run(m *testing.M) (code int, err error) {
-	// Start only one replica, so that one process contains all of this server's memory. Profiling
-	// is enabled so that pprof can trigger a garbage collection before memory is measured.
+	// Start only one replica, so that all of this server's memory is in one process. Enable
+	// profiling, because the benchmark uses pprof to trigger a garbage collection before it
+	// measures memory.
 	plane, err = harness.Start(context.Background(), harness.Options{
 		Replicas: 1, NoControllerManager: true, APIServerFlags: []string{"--profiling=true"},
 	})

@@ -16,12 +16,13 @@ import (
 	"socialweb.computer/infra-apiserver/test/bench/measure"
 )
 
-// The use type holds the memory use of one server in bytes. The field named "live" counts only the
-// heap and the stacks.
+// The type named "use" holds one server's memory usage in bytes. The field named "live" counts only
+// the heap and the stacks.
 type use struct{ resident, live float64 }
 
-// memory contains the memory use of both servers, and the size of etcd's database. Each side's
-// share of the database is estimated from the bytes below its key prefix.
+// memory contains the memory usage of both servers, and the size of etcd's database. The fields
+// ourKeys and crdKeys estimate each server's share of the database. Each is the total size of the
+// keys and values under that server's prefix.
 type memory struct {
 	ours, kube                 use
 	database, ourKeys, crdKeys float64

@@ -34,7 +34,8 @@ func newPDS(b *testing.B) *pds {
 	return p
 }
 
-// call sends a query, or a procedure if in is not nil.
+// call sends an XRPC request. If the argument "in" is nil, the request is a query. Otherwise it is
+// a procedure call.
 func (p *pds) call(ctx context.Context, method string, in map[string]any, out any) error {
 	r := testhttp.Request{Path: "/xrpc/" + method}
 	if in != nil {

@@ -86,7 +86,8 @@ func (e *env) benchWatch(b *testing.B) {
 	})
 }
 
-// events returns a side that patches a label, and measures the time until the watch event arrives.
+// events returns a function to benchmark. That function patches a label, and returns the time until
+// the watch event arrives.
 func (e *env) events(b *testing.B, s *side) measure.Side {
 	b.Helper()
 	ctx, cancel := context.WithCancel(b.Context())

@@ -53,7 +53,7 @@ func (e *env) benchWatchers(b *testing.B) {
 	})
 }
 
-// crowd is a set of watchers on one side.
+// crowd is a set of watchers of either the Infra API or the CRD.
 type crowd struct {
 	side     *side
 	received atomic.Int64
@@ -107,7 +107,7 @@ func (e *env) crowd(b *testing.B, s *side) *crowd {
 }
 
 // broadcast makes a series of changes, and returns the time until every watcher has received all of
-// them. It pauses whenever it is ten changes ahead of the watchers.
+// them. It pauses whenever the watchers fall ten changes behind.
 func (c *crowd) broadcast(ctx context.Context, _ int) (time.Duration, error) {
 	const ahead = 10
 	begin := time.Now()

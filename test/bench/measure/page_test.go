@@ -63,8 +63,9 @@ func TestUpdatePageRefusesMismatchedSections(t *testing.T) {
 }
 
 // TestPublishedPageHasEverySection checks that docs/benchmarks.md refers to every section title.
-// Otherwise a benchmark run could not update the page. The test passes an empty section to
-// UpdatePage. That call returns ErrIncomplete only if the page refers to the section's title.
+// Otherwise a benchmark run could not update the page. For each title, the test passes an empty
+// section to UpdatePage. UpdatePage returns ErrIncomplete only if the page refers to that title, so
+// the test expects this error.
 func TestPublishedPageHasEverySection(t *testing.T) {
 	t.Parallel()
 	published, err := os.ReadFile("../../../docs/benchmarks.md")
