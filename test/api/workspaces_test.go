@@ -130,9 +130,9 @@ func TestRestartKeepsWorkspacesIsolated(t *testing.T) {
 	}
 }
 
-// An object's spec determines which repository stores its record. Only records in the default
-// repository become objects automatically. For a record in another repository, a user must create
-// an object that refers to the record.
+// An object's spec determines which repository stores its record. In this test, a record is written
+// directly to a second repository, which is not the default. The record appears as an object only
+// after a user creates an object that refers to it.
 func TestSecondRepo(t *testing.T) {
 	t.Parallel()
 	accounts := embedded(t, "alice", "bob")
