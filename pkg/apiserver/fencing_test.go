@@ -27,9 +27,9 @@ func sharedEtcd(t *testing.T) etcdOptions {
 	return etcdOptions{testetcd.Client(t), testetcd.Endpoint(t), fmt.Sprint("/test-", prefixes.Add(1))}
 }
 
-// A status update starts with the current fencing token, and a new lease is granted before the
-// update commits. The update must be rejected: the store detects the conflict and validates the
-// update again.
+// In this test, a status update starts with the current fencing token. Before the update commits,
+// another holder acquires the lease and gets a new token. The store detects the conflict and
+// validates the update again, which must now fail.
 func TestFaultLateStatusIsRefused(t *testing.T) {
 	w := newLeaseFixture(t, sharedEtcd(t))
 	w.create("web")
@@ -70,9 +70,9 @@ func TestFaultLateStatusIsRefused(t *testing.T) {
 	}
 }
 
-// A lease expires before its holder has received a fencing token. That holder must get no token,
-// and must not affect the next holder. The store ensures this by checking the lease when it assigns
-// the token.
+// In this test, a lease expires before its holder has received a fencing token. That holder must
+// get no token, and must not affect the next holder. To ensure this, the store checks the lease
+// when it assigns the token.
 func TestFaultExpiredLeaseGetsNoToken(t *testing.T) {
 	o := sharedEtcd(t)
 	leases := etcdstore.Leases{Keys: etcdstore.Keys{Etcd: o.etcd, Prefix: o.prefix}}

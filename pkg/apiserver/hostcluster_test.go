@@ -14,8 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/server/preflight"
 )
 
-// Features that the host cluster does not support are disabled, except for plugins that the
-// operator enabled explicitly.
+// The server disables the features that the host cluster does not support. It does not disable an
+// admission plugin that the operator enabled explicitly.
 func TestUnsupportedFeaturesAreDisabled(t *testing.T) {
 	o := NewOptions()
 	o.Recommended.Admission.EnablePlugins = []string{"ValidatingAdmissionPolicy"}
@@ -31,8 +31,8 @@ func TestUnsupportedFeaturesAreDisabled(t *testing.T) {
 	}
 }
 
-// If a feature uses a separate kubeconfig, Preflight does not require the user in --kubeconfig to
-// have that feature's permissions.
+// Authentication and authorization can each use a separate kubeconfig. If one does, Preflight must
+// not require its permissions from the user in --kubeconfig.
 func TestPreflightSkipsSeparateKubeconfigs(t *testing.T) {
 	for _, c := range []struct {
 		core, authentication, authorization string

@@ -115,8 +115,8 @@ func TestConcurrentWritesShareTheByteQuota(t *testing.T) {
 	}
 }
 
-// TestPanickedWriteReleasesItsQuota checks that the reservation of a write that panics eventually
-// expires.
+// TestPanickedWriteReleasesItsQuota lets a write reserve quota and then panic. The reservation must
+// eventually expire.
 func TestPanickedWriteReleasesItsQuota(t *testing.T) {
 	t.Parallel()
 	s, inner, clock := newHookedStorage(t, quota.Limits{Objects: 1})

@@ -42,8 +42,8 @@ func (c *fakeStorage) Delete(context.Context, string, runtime.Object, *storage.P
 	return nil
 }
 
-// newQuotaStorage returns a fakeStorage wrapped in a quota with no usage. If the argument named
-// "counted" is false, the quota tracker never finishes its initial count of the usage.
+// newQuotaStorage returns a fakeStorage wrapped in a quota. The initial usage is zero. If the
+// argument "counted" is false, the quota tracker never finishes its initial count of the usage.
 func newQuotaStorage(limits quota.Limits, counted bool) (*quotaStorage, *fakeStorage, *testclock.FakeClock) {
 	c, clock := &fakeStorage{}, testclock.NewFakeClock(time.Now())
 	u := quota.New(quota.Config{Prefix: "/test", Limits: limits, Exempt: workspaces.Default, Clock: clock})
@@ -94,8 +94,10 @@ func TestWritesBeforeUsageIsCounted(t *testing.T) {
 	}
 }
 
-// TestUpdatesThatCountAsGrowth checks that the quota applies to two kinds of update: those that
-// enlarge the spec or metadata, and those that add managed fields beyond the free allowance.
+// TestUpdatesThatCountAsGrowth checks that the quota applies to two kinds of update:
+//
+//   - An update that enlarges the spec or the metadata.
+//   - An update that adds more managed fields than the quota exempts.
 func TestUpdatesThatCountAsGrowth(t *testing.T) {
 	t.Parallel()
 	s, _, _ := newQuotaStorage(quota.Limits{Bytes: 1}, true)
@@ -155,8 +157,9 @@ func TestUpdatesThatCountAsGrowth(t *testing.T) {
 	}
 }
 
-// TestShutdownChangesAreNotGrowth checks that stopping contracts or releasing a workspace does not
-// count as growth. It covers every kind.
+// TestShutdownChangesAreNotGrowth makes the updates that stop contracts or release a workspace.
+// These updates can enlarge an object, but the quota must not count them as growth. The test covers
+// every kind.
 func TestShutdownChangesAreNotGrowth(t *testing.T) {
 	t.Parallel()
 	s, _, _ := newQuotaStorage(quota.Limits{Bytes: 1}, true)
@@ -214,7 +217,8 @@ func managers(names ...string) (out []metav1.ManagedFieldsEntry) {
 	return out
 }
 
-// TestQuotaErrorMessage checks the error that a client gets, and that its remedy names the flag.
+// TestQuotaErrorMessage checks the error that a client gets when it exceeds the quota. The message
+// must name the flag that raises the limit.
 func TestQuotaErrorMessage(t *testing.T) {
 	t.Parallel()
 	s, _, _ := newQuotaStorage(quota.Limits{}, true)

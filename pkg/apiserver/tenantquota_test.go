@@ -33,7 +33,7 @@ func (o etcdOptions) storageOf(t *testing.T, resource string, newFunc, newListFu
 		t.Fatal(err)
 	}
 	t.Cleanup(destroy)
-	// Lists fail until the watch cache is initialized.
+	// List requests fail until the watch cache is initialized.
 	if err := wait.PollUntilContextCancel(t.Context(), time.Millisecond, true, func(context.Context) (bool, error) { return s.ReadinessCheck() == nil, nil }); err != nil {
 		t.Fatal(err)
 	}
@@ -70,8 +70,8 @@ func (r *quotaRace) create(ctx context.Context, s storage.Interface, name string
 	return tenantquota.NewBounded(s, r.quotas).Create(ctx, "/manageddeployments/default/"+name, d, &hosting.ManagedDeployment{}, 0)
 }
 
-// compete creates one deployment through each replica. Both writes wait until both have passed the
-// quota check.
+// compete creates one deployment through each replica. Each write pauses after its quota check,
+// until the other write has passed the check too.
 func (r *quotaRace) compete(ctx context.Context) error {
 	q := &hosting.TenantQuota{ObjectMeta: metaOf(r.tenant), Spec: hosting.TenantQuotaSpec{Hard: hosting.TenantResources{Guests: ptr.To[int32](2)}}}
 	if err := r.quotas.Create(ctx, "/tenantquotas/default/"+r.tenant, q, &hosting.TenantQuota{}, 0); err != nil {
@@ -97,8 +97,8 @@ func (r *quotaRace) compete(ctx context.Context) error {
 	return nil
 }
 
-// The quota has room for one more deployment. Two replicas each pass the quota check for a new
-// deployment, and then write concurrently. Exactly one write must succeed.
+// In this test, the quota has room for one more deployment. Two replicas each pass the quota check
+// for a new deployment, and then write concurrently. Exactly one write must succeed.
 func TestFaultConcurrentCreatesRespectTheQuota(t *testing.T) {
 	const runs = 200
 	o := sharedEtcd(t)

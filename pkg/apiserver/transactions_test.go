@@ -46,8 +46,8 @@ func (t interceptedTxn) Else(o ...clientv3.Op) clientv3.Txn {
 
 func (t interceptedTxn) Commit() (*clientv3.TxnResponse, error) { return t.kv.commit(t.Txn.Commit) }
 
-// withCommitHook returns options for the same etcd that pass every transaction to the given
-// function.
+// withCommitHook returns a copy of the options that uses the same etcd. The copy passes every
+// transaction to the function commit.
 func (o etcdOptions) withCommitHook(commit func(do func() (*clientv3.TxnResponse, error)) (*clientv3.TxnResponse, error)) etcdOptions {
 	c := clientv3.NewCtxClient(context.Background())
 	c.KV, c.Lease, c.Watcher, c.Cluster, c.Maintenance = interceptedKV{o.etcd.KV, commit}, o.etcd.Lease, o.etcd.Watcher, o.etcd.Cluster, o.etcd.Maintenance
@@ -55,10 +55,11 @@ func (o etcdOptions) withCommitHook(commit func(do func() (*clientv3.TxnResponse
 	return o
 }
 
-// A transaction commits, but its response is lost, so the server does not learn the outcome. The
-// test covers two cases:
-//   - The transaction belongs to a lease request. The next lease request must get a higher token
-//     than the stored one, so that the token of the failed request is never used.
+// In this test, a transaction commits, but its response is lost. The server therefore does not
+// learn the outcome. There are two cases:
+//
+//   - The transaction belongs to a lease request. That request fails, but may have stored a fencing
+//     token, which must never be used. The next lease request must therefore get a higher token.
 //   - The transaction is a status update. A retry must fail until the client reads the object
 //     again.
 func TestFaultLostCommitResponseReusesNoToken(t *testing.T) {
@@ -104,8 +105,8 @@ func TestFaultLostCommitResponseReusesNoToken(t *testing.T) {
 	}
 }
 
-// All replicas need a server secret that does not exist yet, so they all try to create it at the
-// same time. One write must succeed, and the other replicas must use the value of that write.
+// In this test, a server secret does not exist yet, and all replicas try to create it at the same
+// time. One write must succeed, and the other replicas must use the value of that write.
 func TestFaultConcurrentReplicasCreateOneSecret(t *testing.T) {
 	const replicas = 8
 	var asked sync.WaitGroup
@@ -141,8 +142,8 @@ func TestFaultConcurrentReplicasCreateOneSecret(t *testing.T) {
 	}
 }
 
-// A newer server has stored an object in an API version that this server does not know. Reading or
-// writing the object must fail, and must leave the object unchanged.
+// Suppose that a newer server has stored an object in an API version that this server does not
+// know. An attempt to read or write the object must fail, and must leave the object unchanged.
 func TestFaultNewerFormatIsRefused(t *testing.T) {
 	w := newLeaseFixture(t, sharedEtcd(t))
 	w.create("web")

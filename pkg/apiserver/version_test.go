@@ -8,8 +8,8 @@ import (
 	baseversion "k8s.io/component-base/version"
 )
 
-// /version returns a version that kubectl and Helm can parse, even in a build without linker flags
-// such as this test.
+// The endpoint /version returns a version that kubectl and Helm can parse. This must hold even for
+// a binary that was built without linker flags, such as this test binary.
 func TestVersion(t *testing.T) {
 	t.Parallel()
 	components := registerComponents()

@@ -11,7 +11,7 @@ import (
 )
 
 // FuzzObjectKeys checks that two objects share a key only if they have the same workspace and name.
-// It also checks that a key never has the prefix of another workspace.
+// It also checks that an object's key never starts with the key prefix of another workspace.
 func FuzzObjectKeys(f *testing.F) {
 	for _, s := range [][4]string{
 		{"w1", "a", "w2", "a"}, {"w1", "a", "w1", "b"}, {"w1", "a", "w1", "a"}, {"w", "1", "w1", ""}, {"w1", "..", "w2", "."}, {"w1", "../w2/a", "w2", "a"}, {"w1", "a/b", "w1", "a%2Fb"},
@@ -43,7 +43,7 @@ func FuzzObjectKeys(f *testing.F) {
 		if (key1 == key2) != (ws1 == ws2 && name1 == name2) {
 			t.Fatalf("%q in %q and %q in %q have the keys %q and %q, want equal keys only for the same object", name1, ws1, name2, ws2, key1, key2)
 		}
-		// The storage appends a slash to the prefix of a list.
+		// When the storage lists objects, it appends a slash to the key prefix.
 		if strings.HasPrefix(key1, rootKey(two, prefix)+"/") != (ws1 == ws2) {
 			t.Fatalf("key %q must be below %q if and only if the workspaces are equal", key1, rootKey(two, prefix))
 		}

@@ -9,9 +9,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// If an apply request changes nothing, the object keeps its old managed fields, even if the new
-// timestamp would reorder them. If the request changes a value or the owner of a value, the managed
-// fields are updated.
+// An apply request gives its managed fields entry a new timestamp, which can reorder the entries.
+// If the request changes nothing else, the object must keep its old managed fields. If the request
+// changes a value or a value's owner, the managed fields must be updated.
 func TestManagedFieldsOfAnApplyThatChangesNothing(t *testing.T) {
 	entry := func(manager string, at int, fields string) metav1.ManagedFieldsEntry {
 		then := metav1.NewTime(time.Unix(int64(at), 0))

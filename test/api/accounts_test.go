@@ -74,7 +74,8 @@ func embedded(t *testing.T, names ...string) []*account {
 	return out
 }
 
-// onBoth runs a test on the embedded and on the reference PDS at the same time.
+// onBoth runs a test twice in parallel: once against the embedded PDS and once against the
+// reference PDS.
 func onBoth(t *testing.T, f func(t *testing.T, a *account)) {
 	t.Helper()
 	var wg sync.WaitGroup

@@ -26,8 +26,8 @@ var goTypes = map[string]reflect.Type{
 	"atprotorepos": reflect.TypeFor[v1alpha1.AtprotoRepo](), "computecontracts": reflect.TypeFor[v1alpha1.ComputeContract](),
 }
 
-// collectFields adds the JSON names of the fields of t, including nested fields, to the given set.
-// It skips types from other packages.
+// collectFields adds JSON field names to the set "into". It visits the fields of the type t,
+// including nested fields, but skips types from other packages.
 func collectFields(t reflect.Type, into map[string]bool) {
 	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
 		t = t.Elem()
@@ -45,8 +45,8 @@ func collectFields(t reflect.Type, into map[string]bool) {
 	}
 }
 
-// constantsWithPrefix returns the API constants in file whose names start with one of the prefixes.
-// The result maps each value to the constant's name.
+// constantsWithPrefix reads the API constants in the given file, and selects those whose names
+// start with one of the prefixes. The result maps each constant's value to its name.
 func constantsWithPrefix(t *testing.T, file string, prefixes ...string) map[string]string {
 	t.Helper()
 	parsed, err := parser.ParseFile(token.NewFileSet(), filepath.Join("..", "..", "pkg", "apis", "socialweb", "v1alpha1", file), nil, 0)

@@ -11,7 +11,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// apply sends a server-side apply.
+// apply sends a server-side apply request.
 func (s *server) apply(t *testing.T, name, sub, manager string, force bool, fields string) response {
 	t.Helper()
 	return s.do(t, request{

@@ -20,8 +20,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry"
 )
 
-// audited returns a function that makes a server write an audit log with the given policy, and a
-// function that reads the log.
+// audited returns two functions. The first configures a server to write an audit log with the given
+// policy. The second reads that log.
 func audited(t *testing.T, policy string) (configure func(*apiserver.Options), events func() []auditv1.Event) {
 	t.Helper()
 	dir := t.TempDir()

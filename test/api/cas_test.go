@@ -17,8 +17,8 @@ import (
 )
 
 // race runs concurrent writers against the same records. Each attempt appends a unique token to the
-// description. The test can therefore detect an edit that was lost, and an edit that was applied
-// although its write was rejected.
+// description. The tokens reveal whether an acknowledged edit was lost, or a rejected edit was
+// applied.
 //
 // Each request is sent only once, without client-go's retries. If a request were retried after a
 // 504, the retry would conflict with the first attempt.
@@ -54,7 +54,8 @@ func (r *race) markUnknown(name, token string) {
 	r.unknown[name][token] = true
 }
 
-// put appends a token with a GET and a PUT that has a resourceVersion.
+// The "put" method appends a token. It reads the object, and then sends a PUT request with the
+// object's resourceVersion.
 func (r *race) put(ctx context.Context, name string) (bool, error) {
 	obj, err := r.client.Infras().Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
@@ -65,7 +66,8 @@ func (r *race) put(ctx context.Context, name string) (bool, error) {
 	return r.outcome(name, token, r.doCtx(ctx, request{method: http.MethodPut, path: infras + "/" + name, body: obj}))
 }
 
-// patch appends a token with a GET and a merge patch that has a resourceVersion.
+// The "patch" method appends a token. It reads the object, and then sends a merge patch with the
+// object's resourceVersion.
 func (r *race) patch(ctx context.Context, name string) (bool, error) {
 	obj, err := r.client.Infras().Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
@@ -76,7 +78,8 @@ func (r *race) patch(ctx context.Context, name string) (bool, error) {
 	return r.outcome(name, token, r.doCtx(ctx, request{method: http.MethodPatch, path: infras + "/" + name, kind: mergePatch, body: body}))
 }
 
-// swap appends a token directly at the PDS, with getRecord and a putRecord that has swapRecord.
+// The "swap" method appends a token directly at the PDS. It calls getRecord, and then calls
+// putRecord with the precondition swapRecord.
 func (r *race) swap(ctx context.Context, name string) (bool, error) {
 	got, err := r.account.read(ctx, infraCollection, name)
 	if err != nil {
@@ -92,10 +95,10 @@ func (r *race) swap(ctx context.Context, name string) (bool, error) {
 	return ok, err
 }
 
-// outcome stores the result of an API write and reports whether the write was acknowledged. The
+// outcome stores the result of an API write, and reports whether the write was acknowledged. The
 // only permitted rejection is 409. A 504 means that the edit may or may not have been applied. The
-// server returns 504 if many other writes reach the record between its putRecord call and the end
-// of the request.
+// server returns 504 if it has called putRecord and many other writes change the record before the
+// request ends.
 func (r *race) outcome(name, token string, a response) (bool, error) {
 	switch {
 	case a.err != nil:
@@ -153,7 +156,7 @@ func TestNoEditIsLost(t *testing.T) {
 	})
 }
 
-// labels is how many labels each of the two label writers sets on a record.
+// labels is the number of labels that one writer sets on a record. Two writers set labels.
 const labels = 8
 
 // label sets labels with unconditional merge patches, which must never be rejected or lost. It
@@ -196,10 +199,10 @@ func (r *race) check(name string, edits int) {
 	}
 }
 
-// A client reads an object, someone edits the record directly at the PDS, and the client then
-// writes its outdated copy. The write gets 409, whether or not the server has seen the edit. If the
-// server had not seen the edit, the object also has the SyncConflict condition until the next write
-// of the declaration.
+// In this test, a client reads an object, and someone then edits the record directly at the PDS.
+// When the client writes its outdated copy, it must get 409, whether or not the server has seen the
+// edit. If the server had not seen the edit, the object also gets the SyncConflict condition. The
+// next write of the declaration clears that condition.
 func TestStaleWriteIsRefused(t *testing.T) {
 	t.Parallel()
 	for _, seen := range []bool{true, false} {
@@ -237,8 +240,8 @@ func TestStaleWriteIsRefused(t *testing.T) {
 	}
 }
 
-// A dry run changes nothing. It does not set a condition even if it conflicts with an external
-// edit.
+// A dry run changes nothing. Even a dry run that conflicts with an external edit must not set a
+// condition on the object.
 func TestDryRunChangesNothing(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
@@ -270,8 +273,8 @@ func TestDryRunChangesNothing(t *testing.T) {
 	}
 }
 
-// All concurrent patches without preconditions must succeed, however many there are, because
-// neither kubectl nor client-go retries after a 409.
+// Any number of concurrent patches without preconditions must all succeed. A 409 is not acceptable,
+// because neither kubectl nor client-go would retry the patch.
 func TestConcurrentPatchesAllSucceed(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))

@@ -18,7 +18,7 @@ import (
 
 const collections = "/apis/socialweb.computer/v1alpha1/infracollections"
 
-// collect creates an InfraCollection that follows the env's AtprotoRepo.
+// collect creates an InfraCollection that follows the AtprotoRepo of the test environment e.
 func (e *env) collect(t *testing.T, name string, most int32) *v1alpha1.InfraCollection {
 	t.Helper()
 	c := &v1alpha1.InfraCollection{ObjectMeta: metav1.ObjectMeta{Name: name}}
@@ -30,10 +30,13 @@ func (e *env) collect(t *testing.T, name string, most int32) *v1alpha1.InfraColl
 	return c
 }
 
-// awaitChildren waits until a collection is Ready and its list of children matches the given object
+// awaitChildren waits until a collection is Ready and status.children matches the given object
 // names. A name can have a suffix:
-//   - "!" means that another object is bound to the record (boundBy).
-//   - "?" means that the name for the record's object is already in use by another object.
+//
+//   - "!" means that the record is bound to the named object (boundBy), so the collection created
+//     no child for it.
+//   - "?" means that the collection could not create the child, because another object has that
+//     name.
 func (e *env) awaitChildren(t *testing.T, name string, truncated bool, children ...string) *v1alpha1.InfraCollection {
 	t.Helper()
 	var c *v1alpha1.InfraCollection
@@ -155,10 +158,13 @@ func TestCollectionDeleted(t *testing.T) {
 	}
 }
 
-// If a collection follows a read-only repository, users can change only those fields of its
-// children that are not in the record. Other writes fail with an error that gives the reason.
-// Deleting the collection deletes the children but not their records. If a record had expired
-// before the server first saw it, its object gets the ExpiredAtFirstSight condition.
+// In this test, a collection follows a read-only repository:
+//
+//   - Users can change a child's field only if the record does not contain that field. Other writes
+//     fail with an error that gives the reason.
+//   - Deleting the collection deletes the children, but not their records.
+//   - If a record had expired before the server first saw it, its object gets the
+//     ExpiredAtFirstSight condition.
 func TestCollectionOfForeignRecords(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t), notDefault, func(r *v1alpha1.AtprotoRepo) { r.Spec.Access, r.Spec.CredentialsRef = v1alpha1.AccessRead, nil })

@@ -9,9 +9,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Deleting a ComputeContract that has no owner does not require the deployment controller. A
-// pending or finished contract disappears immediately. Any other contract disappears when its guest
-// is released.
+// A ComputeContract without an owner can be deleted even if the deployment controller is not
+// running. A pending or finished contract disappears immediately. Any other contract disappears
+// when its guest is released.
 func TestContractsEndWithoutController(t *testing.T) {
 	t.Parallel()
 	contracts := newEnv(t, onEmbedded(t)).client.ComputeContracts()

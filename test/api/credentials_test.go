@@ -63,8 +63,8 @@ func TestMissingCredentials(t *testing.T) {
 	e.create(t, newInfra("b", "x"))
 }
 
-// With a wrong password, another account's password or no credentialsRef, reads work and a
-// condition reports the problem.
+// In this test, an AtprotoRepo has a wrong password, another account's password or no
+// credentialsRef. In each case, reads must work and a condition must report the problem.
 func TestWrongCredentials(t *testing.T) {
 	t.Parallel()
 	t.Run("password", func(t *testing.T) {
@@ -86,7 +86,8 @@ func TestWrongCredentials(t *testing.T) {
 	})
 }
 
-// After a password is revoked at the PDS, the server uses the new password without a restart.
+// In this test, the server's session is revoked, and the stored password is replaced. The server
+// must use the new password without a restart.
 func TestPasswordIsChanged(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))

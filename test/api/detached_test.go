@@ -19,9 +19,9 @@ func (e *env) checkNames(t *testing.T, when string, names ...string) {
 	}
 }
 
-// An object that is unbound from its record becomes private. The record remains in the repository,
-// and the server creates no object for it, even after a restart. A user can later bind an object to
-// the record's URI.
+// In this test, a user removes spec.record from an object, which makes the object private. The
+// record must remain in the repository, but the server must create no object for it, even after a
+// restart. A user can later bind an object to the record's URI.
 func TestUnboundRecordDoesNotReappear(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {
@@ -74,9 +74,9 @@ func TestUnboundRecordDoesNotReappear(t *testing.T) {
 	})
 }
 
-// If an object with deletionPolicy Retain is deleted, its record remains, and the server creates no
-// new object for the record. If that record is then deleted and recreated externally, it appears as
-// a new object.
+// In this test, an object with deletionPolicy Retain is deleted. Its record must remain, and the
+// server must create no new object for it. Another client then deletes and recreates the record,
+// which must now appear as a new object.
 func TestRetainedRecordDoesNotReappear(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))

@@ -240,8 +240,8 @@ func checkPrivateFiles(t *testing.T, dir string) {
 	}
 }
 
-// killWhileWriting kills the dev server during concurrent creations, and returns the UIDs of the
-// acknowledged objects.
+// killWhileWriting kills the dev server during concurrent create requests. It returns the UIDs from
+// the requests that succeeded.
 func (p *devProcess) killWhileWriting(t *testing.T) map[string]types.UID {
 	t.Helper()
 	var (

@@ -29,7 +29,8 @@ func guestWarnings(t *testing.T, a response) []string {
 	return texts
 }
 
-// requireWarnings sends a write as a dry run and then for real, and checks the warnings of both.
+// requireWarnings sends a write twice: first as a dry run and then for real. It checks the warnings
+// in both responses.
 func (s *server) requireWarnings(t *testing.T, r request, want ...string) {
 	t.Helper()
 	dry := r
@@ -47,8 +48,8 @@ func patchOf(path, body string) request {
 
 func deletionOf(path string) request { return request{method: http.MethodDelete, path: path} }
 
-// keptWarning returns the warning that is expected when a write ends the guest that withGuest
-// created.
+// keptWarning returns the expected warning for a write that ends a deployment's guest. It assumes
+// that withGuest created the guest.
 func keptWarning(deployment string) string {
 	return fmt.Sprintf(`contract "vm" of %s: the guest ends, and its host keeps the disk for 24h; to bring the guest back, run: `+
 		`kubectl infra undelete %[1]s vm --award %s-vm-1`, deployment, strings.TrimPrefix(deployment, "einf/"))
@@ -124,7 +125,8 @@ func TestReplacementWarns(t *testing.T) {
 	e.requireWarnings(t, patchOf(path, `{"spec":{"secrets":[{"contract":"vm","secretRef":{"name":"s","namespace":"default"}}]}}`), replaced...)
 }
 
-// In these writes, the new declaration comes from the record and not from the request.
+// In this test, a request makes an object adopt the declaration in its record. That change ends a
+// guest, so the response must have a warning, although the request itself changes no contract.
 func TestAcceptingARecordWarns(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
@@ -195,8 +197,8 @@ func TestCascadingDeletionsWarn(t *testing.T) {
 	e.requireWarnings(t, deletionOf(infras+"?fieldSelector=metadata.name!%3Dchild"), keptWarning("a"), keptWarning("b"))
 }
 
-// If a response has too many warnings, the generic API server truncates each of them. A write that
-// ends many guests must still get complete warnings.
+// If a response has too many warnings, the generic API server truncates each of them. In this test,
+// one write ends many guests, and its warnings must not be truncated.
 func TestWarningsAboutManyGuestsStayComplete(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, "")

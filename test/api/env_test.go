@@ -18,8 +18,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// env is a test server whose default AtprotoRepo reaches the account's PDS through a proxy that can
-// inject faults.
+// env is a test server with a default AtprotoRepo. The server reaches the account's PDS through a
+// proxy, which can inject faults.
 type env struct {
 	*server
 	account *account
@@ -30,8 +30,8 @@ type env struct {
 // repoName is the name of an env's AtprotoRepo.
 const repoName = "main"
 
-// newEnv starts a server whose default repository belongs to the given account, and waits until the
-// repository is ready. The given functions edit the AtprotoRepo before it is created.
+// newEnv starts a server with a default AtprotoRepo for the given account, and waits until the
+// AtprotoRepo is ready. The "change" functions edit the AtprotoRepo before it is created.
 func newEnv(t *testing.T, a *account, change ...func(*v1alpha1.AtprotoRepo)) *env {
 	t.Helper()
 	e := &env{server: newServer(t, a.pds.PLCURL), account: a, proxy: newProxy(t, a)}
@@ -55,9 +55,10 @@ func newProxy(t *testing.T, a *account) *testproxy.Proxy {
 	return p
 }
 
-// withoutEvents gives an AtprotoRepo an event source that never connects. Once the repository is
-// ready, the server then reads from the PDS only to serve a request. A stalled stream would not
-// have this effect, because a new connection triggers full resyncs for several seconds.
+// withoutEvents gives an AtprotoRepo an event source that never connects. After the repository is
+// ready, the server therefore reads from the PDS only to serve a request. An event source that
+// connects and then stalls would not work here. A new connection makes the server reread the whole
+// repository for several seconds.
 func withoutEvents(r *v1alpha1.AtprotoRepo) {
 	r.Spec.EventSource, r.Spec.JetstreamURL = v1alpha1.EventSourceJetstream, "ws://127.0.0.1:1"
 }
@@ -136,7 +137,7 @@ func (s *server) create(t testing.TB, infra *v1alpha1.Infra) *v1alpha1.Infra {
 	return &out
 }
 
-// createAndSync creates an Infra and waits until the server has no more changes to make to it.
+// createAndSync creates an Infra and waits until the server has finished updating it.
 func (s *server) createAndSync(t testing.TB, infra *v1alpha1.Infra) *v1alpha1.Infra {
 	t.Helper()
 	s.create(t, infra)

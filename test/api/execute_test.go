@@ -84,8 +84,8 @@ func (c caller) send(t *testing.T, method, path, kind, body string) (code int, t
 	return a.Status, string(a.Body)
 }
 
-// followed lists the kinds that have spec.execution. For each kind, it holds two variants of the
-// other spec fields: one for a read-only repository and one for a writable repository.
+// The map "followed" has an entry for each kind with the field spec.execution. An entry holds two
+// variants of the remaining spec: one for a read-only repository and one for a writable repository.
 var followed = map[string]struct{ readonly, writable string }{
 	"AtprotoRepo": {
 		`"did":"did:plc:aaaaaaaaaaaaaaaaaaaaaaaa","access":"None"`,
@@ -95,9 +95,9 @@ var followed = map[string]struct{ readonly, writable string }{
 	"EphemeralInfraCollection": {`"repoRef":{"name":"none"}`, `"repoRef":{"name":"writable"}`},
 }
 
-// For a read-only repository, a user needs the verb "execute" to set spec.execution to Follow. This
-// applies to every kind of write. The object keeps status.executeGranted until spec.execution or
-// the repository changes.
+// If a repository is read-only, a user needs the verb "execute" to set spec.execution to Follow.
+// Every type of write request is checked. The object then keeps status.executeGranted until
+// spec.execution or the repository changes.
 func TestFollowNeedsExecute(t *testing.T) {
 	t.Parallel()
 	s := newServerWithUsers(t)

@@ -57,8 +57,11 @@ func (f *faultRun) sendAll(t *testing.T) {
 	wg.Wait()
 }
 
-// checkRecovery checks that acknowledged writes were applied, that no write was partly applied, and
-// that every failed request now succeeds.
+// checkRecovery checks three things after the fault has ended:
+//
+//   - Every acknowledged write was applied.
+//   - No write was partly applied.
+//   - Every failed request succeeds when it is repeated.
 func (f *faultRun) checkRecovery(t *testing.T) {
 	t.Helper()
 	client := etcd(t)
@@ -101,7 +104,7 @@ func (f *faultRun) checkRecovery(t *testing.T) {
 	}
 }
 
-// succeeds repeats an operation until it returns one of the given status codes.
+// The "succeeds" method repeats an operation until the response has one of the given status codes.
 func (f *faultRun) succeeds(t *testing.T, name string, statuses ...int) {
 	t.Helper()
 	op := faultOps()[slices.IndexFunc(faultOps(), func(o faultOp) bool { return o.name == name })]
@@ -114,7 +117,7 @@ func (f *faultRun) succeeds(t *testing.T, name string, statuses ...int) {
 	})
 }
 
-// shown contains the fields of an Infra that the tests compare with the Infra's record.
+// The type "shown" holds the fields that the tests compare between an Infra and its record.
 type shown struct{ description, cid string }
 
 // objects returns the Infras from a consistent list.
@@ -160,9 +163,9 @@ func (a *account) records(t testing.TB) map[string]shown {
 	}
 }
 
-// compareWithRecords returns an error if the objects differ from the records. They can differ
-// briefly, because the function reads them separately and the server may publish a status in
-// between. Callers must retry unless they know that no status is waiting to be published.
+// compareWithRecords returns an error if the objects differ from the records. It reads the objects
+// and the records separately, so they can differ if the server publishes a status in between.
+// Callers must therefore retry, unless no status is waiting to be published.
 func (e *env) compareWithRecords(t testing.TB) error {
 	t.Helper()
 	a := e.do(t, request{path: infras})

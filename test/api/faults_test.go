@@ -14,7 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// faultCase is a PDS fault and the status codes that the server may return while it lasts.
+// faultCase describes a PDS fault, and lists the status codes that the server may return during
+// that fault.
 type faultCase struct {
 	fault  testproxy.Fault
 	reads  []int // for consistent GETs and LISTs
@@ -107,13 +108,14 @@ func manifest(name, description string) record {
 	}
 }
 
-// During any PDS fault, a request that requires the PDS gets 503, 504 or 429, and never an empty
-// result. The response has a Retry-After header and names the repository's DID. Other requests keep
-// working. After the fault, all requests succeed and the objects match the records.
+// During any PDS fault, a request that requires the PDS must get 503, 504 or 429, and never an
+// empty result. The response must have a Retry-After header and name the repository's DID. Requests
+// that do not require the PDS keep working. After the fault, all requests succeed and the objects
+// match the records.
 func TestPDSFaults(t *testing.T) {
 	t.Parallel()
-	// Several cases wait for a write's 15-second deadline. Start them all now, because t.Parallel
-	// would queue them behind every other test.
+	// Several cases wait until a write reaches its 15-second deadline. Start all cases now, because
+	// t.Parallel would queue them behind every other test.
 	var wg sync.WaitGroup
 	for _, c := range faultCases() {
 		wg.Go(func() { t.Run(c.fault.Kind.String(), c.run) })

@@ -10,7 +10,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// The server provides the tables that kubectl get prints, and metadata-only lists.
+// The server can respond with a table, which kubectl get prints. It can also respond with a
+// metadata-only list.
 func TestTables(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
@@ -59,7 +60,7 @@ func TestTables(t *testing.T) {
 	}
 }
 
-// DeleteCollection deletes the objects that match a selector, and their records.
+// DeleteCollection deletes the objects that match a selector. It also deletes their records.
 func TestDeleteCollection(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))

@@ -25,8 +25,8 @@ func (s *server) merge(t *testing.T, path, body string) response {
 }
 
 // withGuest creates a deployment with a contract named "vm", and returns the deployment's API path.
-// It simulates the controllers' writes that give the contract a guest. The ComputeContract is named
-// NAME-vm, and the award is named NAME-vm-1.
+// It then simulates the controllers, by making the writes that give the contract a guest. The
+// ComputeContract is named NAME-vm, and the award is named NAME-vm-1.
 func (e *env) withGuest(t *testing.T, kind, name, spec string) string {
 	t.Helper()
 	list := groupPath + "/" + strings.ToLower(kind) + "s"
@@ -123,10 +123,10 @@ func TestCollectionsExecutionDecidesAboutHolds(t *testing.T) {
 	require.NotNil(t, e.infra(t, "followed").DeletionTimestamp)
 }
 
-// A record disappears while the server is down. Either the user deleted it, or the repository was
-// restored from an older backup. If the repository still has an award that is newer than the
-// record, the server concludes that the user deleted the record. Otherwise it puts the deployment
-// on hold.
+// In this test, a deployment's record disappears while the server is down. Either the user deleted
+// the record, or the repository was restored from an older backup. A backup from before the record
+// existed cannot contain a later award. If such an award is still present, the server therefore
+// concludes that the user deleted the record. Otherwise, the server puts the deployment on hold.
 func TestAwardThatPredatesRecordProvesNothing(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))

@@ -88,7 +88,8 @@ func (e *env) publishedOnce(ctx context.Context) error {
 var group = regexp.MustCompile(`(?m)^(\d+) @`)
 
 // goroutines counts the goroutines and the event streams of the test's server, and also returns the
-// goroutines' stacks. It omits the goroutines of HTTP connections, which are limited separately.
+// goroutines' stacks. It omits the goroutines that handle HTTP connections, because connections
+// have a separate limit.
 func goroutines(t *testing.T) (n, streams int, stacks string) {
 	t.Helper()
 	var text bytes.Buffer

@@ -11,9 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// After a direct write to the PDS returns, the next GET and the next LIST show the write. This
-// holds whether the event stream works, is disconnected or is stalled. The test makes 1,000 writes
-// in total, divided between the embedded and the reference PDS.
+// In this test, a client writes directly to the PDS. The next GET and the next LIST must show the
+// write, even if the event stream is disconnected or stalled. The test makes 1,000 writes in total,
+// divided between the embedded and the reference PDS.
 func TestExternalWritesAreVisibleImmediately(t *testing.T) {
 	t.Parallel()
 	type variant struct {
@@ -66,8 +66,9 @@ func (e *env) setStreams(t *testing.T, source v1alpha1.EventSourceType, m testpr
 	}
 }
 
-// writeAndRead makes write number i, which creates, changes or deletes one of ten records. It
-// reports whether both GET and LIST show the write. The order of the two reads alternates.
+// writeAndRead makes the i-th write of the test, which creates, changes or deletes one of ten
+// records. It reports whether both GET and LIST show the write. The order of the two reads
+// alternates between calls.
 func (e *env) writeAndRead(t *testing.T, i int) bool {
 	t.Helper()
 	name, want := fmt.Sprintf("r%d", i%10), fmt.Sprintf("edit %d", i)

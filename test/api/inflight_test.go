@@ -11,8 +11,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testproxy"
 )
 
-// While the PDS is slow to complete a write, other writes to the same object wait for the slow
-// write and then succeed.
+// In this test, the PDS is slow to complete a write. Other writes to the same object must wait for
+// the slow write, and then succeed.
 func TestWritesWaitForOneInFlight(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
@@ -48,8 +48,8 @@ func TestWritesWaitForOneInFlight(t *testing.T) {
 	}
 }
 
-// While the PDS is slow to complete a creation, a second creation with the same name waits and then
-// gets AlreadyExists.
+// In this test, the PDS is slow to create a record. A second create request for the same name must
+// wait, and then get AlreadyExists.
 func TestCreatesWaitForOneInFlight(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))

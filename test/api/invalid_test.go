@@ -22,7 +22,7 @@ type invalidCase struct {
 	cid, raw               string
 }
 
-// invalidCases returns the cases that the PDS accepts for storage.
+// invalidCases returns the cases whose records the PDS is willing to store.
 func invalidCases(t *testing.T, a *account) []*invalidCase {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join("..", "..", "pkg", "registry", "socialweb", "record", "testdata", "invalid.json"))
@@ -95,9 +95,13 @@ func (c *invalidCase) repair(t *testing.T, e *env) {
 	waitFor(t, c.Name+": publishing", func() error { return contains(c.now(t, e.account), "degraded", "written") })
 }
 
-// checkInvalid checks an object whose record is invalid. The object must keep its declaration, and
-// the RecordValid condition must give the reason. Writes of the declaration must fail with an error
-// that explains how to fix the problem. Writes of fields that are not in the record must succeed.
+// checkInvalid checks an object whose record is invalid:
+//
+//   - The object must keep its declaration, and the RecordValid condition must explain why the
+//     record is invalid.
+//   - A request that changes the declaration must fail with an error that explains how to fix the
+//     problem.
+//   - A request must succeed if it changes only fields that the record does not contain.
 func (c *invalidCase) checkInvalid(t *testing.T, e *env, description string) {
 	t.Helper()
 	got := decode[v1alpha1.Infra](t, e.must(t, request{path: c.path}).body)
@@ -126,8 +130,8 @@ func (c *invalidCase) checkInvalid(t *testing.T, e *env, description string) {
 	}
 }
 
-// This test replaces valid records with the invalid records of the corpus, so that all of the
-// records are invalid at the same time. It then repairs the records.
+// This test overwrites valid records with the invalid records of the corpus. All records are
+// invalid at the same time. The test then repairs them.
 func TestRecordsThatBecomeInvalid(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))

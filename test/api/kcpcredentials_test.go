@@ -33,9 +33,9 @@ func (e *env) awaitAuthorized(t *testing.T, status metav1.ConditionStatus, text 
 }
 
 // In a kcp workspace, an AtprotoRepo gets its credentials from a Secret in that workspace. The
-// workspace must first accept the permission claim. Until it does, a condition reports what is
-// missing. The server's own workspace uses the credentials directory and never reads Secrets from
-// kcp.
+// workspace must first accept the permission claim for Secrets. Until then, a condition reports
+// what is missing. The server's own workspace uses the credentials directory and never reads
+// Secrets from kcp.
 func TestCredentialsFromKCPSecrets(t *testing.T) {
 	t.Parallel()
 	accounts := embedded(t, "alice", "bob")

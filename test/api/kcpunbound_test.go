@@ -51,9 +51,9 @@ func (e *env) boundCondition(t *testing.T) (string, error) {
 	return "", nil
 }
 
-// When a workspace stops binding the APIExport, the workspace's AtprotoRepos and collections report
-// the loss in their WorkspaceBound condition. The condition changes again when the workspace binds
-// the APIExport again. Objects in other workspaces get no such condition.
+// In this test, a workspace stops binding the APIExport. Its AtprotoRepos and collections must
+// report the lost binding in their WorkspaceBound condition. When the workspace binds the APIExport
+// again, the condition must change again. Objects in other workspaces must not get the condition.
 func TestWorkspaceGone(t *testing.T) {
 	t.Parallel()
 	accounts := embedded(t, "alice", "bob")

@@ -22,7 +22,7 @@ func rounds(few, many int) int {
 // The tests in this file measure the whole process, so they must not run in parallel with other
 // tests.
 
-// count returns the number of series, without the buckets of histograms.
+// count returns the number of series in the metric family. It does not count histogram buckets.
 func (f family) count() (n int) {
 	for _, s := range f.series {
 		if !strings.HasSuffix(s.name, "_bucket") {

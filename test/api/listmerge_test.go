@@ -9,8 +9,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Server-side apply tracks ownership separately for each contract, each secret and each contract
-// status, and for a contract's state.
+// Server-side apply tracks the owner of each contract, each secret and each contract status
+// separately. A contract's state also has its own owner.
 func TestListItemsAreOwnedSeparately(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
@@ -23,8 +23,8 @@ func TestListItemsAreOwnedSeparately(t *testing.T) {
 		return r
 	}
 	apply("", "m1", false, http.StatusCreated, `"spec":{"contracts":[{"name":"web"},{"name":"db","state":"Requested"}]}`)
-	// If a manifest omits a field, the apply causes no conflict, whether the field has a default or
-	// another manager has set it.
+	// An apply request causes no conflict for a field that it omits. This is true even if the field
+	// has a default, or if another manager has set it.
 	apply("", "m2", false, http.StatusOK, `"spec":{"contracts":[{"name":"web"},{"name":"db"}]}`)
 	r := apply("", "m2", false, http.StatusConflict, `"spec":{"contracts":[{"name":"db","state":"Staged"}]}`)
 	if err := contains(r.failure.Message, "m1", `.spec.contracts[name="db"].state`); err != nil {

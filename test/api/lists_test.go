@@ -28,7 +28,8 @@ type list struct {
 	Items []json.RawMessage `json:"items"`
 }
 
-// A field selector works for metadata.name. Any other field gets a 400 that names the field.
+// A field selector works for metadata.name. A selector for any other field gets a 400 response that
+// names the field.
 func TestFieldSelectors(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))

@@ -15,9 +15,9 @@ import (
 )
 
 // Clients automatically retry a request if the response has a Retry-After header. If a write's
-// outcome is unknown, a retry might apply the write twice. The server omits the header for such a
-// write. A create request with generateName therefore creates only one object, and a JSON Patch
-// appends its item only once.
+// outcome is unknown, a retry might apply the write twice, so the server must omit the header. In
+// this test, a create request with generateName must create only one object. A JSON Patch must
+// append its item only once.
 func TestLostResponsesCauseNoDuplicates(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))

@@ -7,13 +7,14 @@ import (
 	"testing"
 )
 
-// An object can still be changed when its managedFields reach etcd's size limit
-// (kyverno/kyverno#2674). An apply request that adds another manager gets 413. Any other write
-// succeeds and drops the managed fields, as it does for built-in kinds.
+// In this test, an object's managedFields grow until the object reaches etcd's size limit
+// (kyverno/kyverno#2674). An apply request that adds another manager must then get 413. Any other
+// write must succeed and drop the managed fields, as it does for built-in kinds.
 func TestManagersDontLockAnObject(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
-	// Use as many annotations with long names as an object can have. Each manager owns all of them.
+	// Give the object as many annotations as it can have, with long names. Each manager owns all of
+	// the annotations.
 	annotations := record{}
 	for i := range 700 {
 		annotations[fmt.Sprintf("p%03d.%s/%s", i, strings.Repeat("a.", 120)+"x", strings.Repeat("n", 63))] = "x"

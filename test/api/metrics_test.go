@@ -99,8 +99,8 @@ func (e *env) mountExpiringSession(t *testing.T, pds, did string) {
 	testinfra.AwaitRepo(t, e.client.AtprotoRepos(), "session", v1alpha1.ConditionSessionExpiring, metav1.ConditionTrue)
 }
 
-// expectedMetric identifies a metric whose value must have increased during the test. For a gauge,
-// the value only has to be nonzero.
+// expectedMetric identifies a metric whose value must increase during the test. If the metric is a
+// gauge, its value only has to be nonzero.
 type expectedMetric struct {
 	name   string
 	labels map[string]string

@@ -21,8 +21,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// send sends a request to a PDS or to the did:plc directory as a user's client would, and returns
-// the body.
+// send sends a request to a PDS or to the did:plc directory, acting as a user's client. It returns
+// the response body.
 func send(t *testing.T, method, address, token, kind string, body []byte) []byte {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), method, address, bytes.NewReader(body))
@@ -77,7 +77,8 @@ func (a *account) migrate(t *testing.T, to *testpds.Server) *account {
 	return moved
 }
 
-// updateDID submits a did:plc operation that is signed with the rotation key of the account's PDS.
+// updateDID signs a did:plc operation with the rotation key of the account's PDS, and submits the
+// operation.
 func (a *account) updateDID(t *testing.T, wanted record) {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join(a.pds.DataDir, "state.json"))

@@ -69,8 +69,8 @@ type replica struct {
 	front storage.Interface // the storage behind the Cacher, or nil to use the store directly
 }
 
-// These timeouts keep running in real time while a test pauses a write. They are long enough not to
-// expire on a stalled machine. A test makes them expire by advancing the clock by a minute.
+// Real time keeps passing while a test pauses a write, so these timeouts are long enough for a
+// stalled machine. To make them expire, a test advances the clock by a minute.
 const (
 	putTimeout = 50 * time.Second
 	intentTerm = 55 * time.Second
@@ -80,8 +80,9 @@ func (w *world) hubConfig(name string) HubConfig {
 	return HubConfig{Etcd: w.etcd, Prefix: w.prefix, Clock: w.clock, Replica: name, PutTimeout: putTimeout, IntentTerm: intentTerm}
 }
 
-// replica returns a replica without background goroutines, so the test decides when to ingest,
-// sweep and publish. Events are queued until the test delivers them.
+// The "replica" method returns a replica without background goroutines. The test therefore decides
+// when the replica ingests records, sweeps and publishes. Events are queued until the test delivers
+// them.
 func (w *world) replica(name string, change ...func(*HubConfig)) *replica {
 	w.t.Helper()
 	c := w.hubConfig(name)

@@ -43,7 +43,7 @@ func (p *slowPDS) writes() []string {
 	return slices.Clone(p.arrived)
 }
 
-// fill starts enough creates to occupy all of the account's slots in the write queue.
+// fill starts enough create requests to occupy all of the account's slots in the write queue.
 func (p *slowPDS) fill(r *replica) (creates []<-chan result) {
 	r.t.Helper()
 	for i := range writequeue.Slots {
@@ -115,8 +115,8 @@ func TestUsersWriteBeforeTheMarketAndThePublisher(t *testing.T) {
 	if intents := a.keysBelow("intents"); len(intents) != writequeue.Slots {
 		t.Errorf("waiting writes have taken intents: %q", intents)
 	}
-	// A private write does not wait in the queue. The publisher's write is already waiting in the
-	// queue, and publishes the new status when it gets its turn.
+	// Changing the phase writes only to etcd, so it does not wait in the queue. The publisher's
+	// write is already in the queue. When that write gets its turn, it must publish the new phase.
 	if err := a.setPhase(a.ctx(), "o", "Second"); err != nil {
 		t.Fatal(err)
 	}

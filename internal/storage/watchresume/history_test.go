@@ -41,7 +41,7 @@ func (c *countingWatcher) Watch(ctx context.Context, key string, opts ...clientv
 	return c.Watcher.Watch(ctx, key, opts...)
 }
 
-// stream returns the key by which the etcd client selects a context's stream.
+// stream returns the key that the etcd client uses to select the gRPC stream for ctx.
 func stream(ctx context.Context) string {
 	md, _ := metadata.FromOutgoingContext(ctx)
 	return fmt.Sprint(md)
@@ -176,8 +176,8 @@ func TestResumingRemembers(t *testing.T) {
 	}
 }
 
-// TestResumingUsesSeparateStreams checks that each scan has its own gRPC stream, so that one scan's
-// progress notifications cannot overtake another scan's events.
+// TestResumingUsesSeparateStreams checks that each scan has its own gRPC stream. On a shared
+// stream, one scan's progress notifications could overtake another scan's events.
 func TestResumingUsesSeparateStreams(t *testing.T) {
 	p := newPast(t, 2)
 	another := slowHistory(p.etcd, p.history.prefix+"another/")
@@ -193,8 +193,8 @@ func TestResumingUsesSeparateStreams(t *testing.T) {
 	}
 }
 
-// TestResumingWaitIsBounded checks that the wait for another scan ends when the request is canceled
-// or the timeout passes.
+// TestResumingWaitIsBounded makes a request wait for another request's scan. The wait must end when
+// the request is canceled or the timeout passes.
 func TestResumingWaitIsBounded(t *testing.T) {
 	for name, c := range map[string]struct {
 		wait time.Duration

@@ -50,8 +50,8 @@ func touch(t *testing.T, etcd *clientv3.Client, key string) int64 {
 	return r.Header.Revision
 }
 
-// A watch requests a revision that is older than the cache. It resumes if the resource has not
-// changed since that revision, and otherwise fails as expired.
+// In this test, a watch requests a revision that is older than the cache. If the resource has not
+// changed since that revision, the watch must resume. Otherwise, it must fail as expired.
 func TestResumingWatches(t *testing.T) {
 	etcd, root := testetcd.Client(t), newRoot()
 	prefix := root + "/resource/"

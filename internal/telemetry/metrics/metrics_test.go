@@ -12,7 +12,8 @@ import (
 	"k8s.io/component-base/metrics/testutil"
 )
 
-// gathered returns a metric's current series, each as its label values followed by its value.
+// gathered returns one string for each current series of a metric. The string contains the label
+// values and then the sample value.
 func gathered(t *testing.T, name string) (out []string) {
 	t.Helper()
 	families, err := legacyregistry.DefaultGatherer.Gather()
@@ -98,8 +99,8 @@ func TestSeriesOfRepositories(t *testing.T) {
 	}
 }
 
-// TestBound checks that the repositories beyond MaxRepositories share one series with their worst
-// values.
+// TestBound reports more than MaxRepositories repositories. The excess repositories must share one
+// series, which shows the worst of their values.
 func TestBound(t *testing.T) {
 	var all []Repository
 	for i := range MaxRepositories + 3 {

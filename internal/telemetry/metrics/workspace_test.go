@@ -39,9 +39,9 @@ func TestSeriesOfWorkspaces(t *testing.T) {
 	}
 }
 
-// TestWorkspacesBeyondTheBound checks that the workspaces beyond MaxWorkspaces share one series
-// until another series becomes free. It also checks that a workspace keeps its own series for as
-// long as the workspace exists.
+// TestWorkspacesBeyondTheBound reports more than MaxWorkspaces workspaces. The excess workspaces
+// must share one series until another series becomes free. A workspace that has its own series must
+// keep it for as long as the workspace exists.
 func TestWorkspacesBeyondTheBound(t *testing.T) {
 	t.Parallel()
 	s, now := seriesAllocator{limit: 2}, time.Now()

@@ -198,7 +198,7 @@ func TestWatch(t *testing.T) {
 	if got := <-whole; len(got) != 1 {
 		t.Errorf("events = %v, want 1", got)
 	}
-	// Events that nobody reads do not keep the watch or the test from ending.
+	// Unread events must not prevent the watch or the test from ending.
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	full := &Watch{events: make(chan Event)}

@@ -56,7 +56,7 @@ func readSteps() []step {
 	}
 }
 
-// syncSteps compare com.atproto.sync.*.
+// syncSteps returns the steps that compare the com.atproto.sync.* methods.
 func syncSteps() []step {
 	const record = "com.atproto.sync.getRecord?did={alice}&collection=" + infraCollection + "&rkey="
 	return []step{
@@ -101,7 +101,7 @@ func syncSteps() []step {
 	}
 }
 
-// httpSteps compare the HTTP layer: methods, content types and bodies.
+// httpSteps returns the steps that compare the HTTP layer: methods, content types and bodies.
 func httpSteps() []step {
 	return []step{
 		{name: "GET of a procedure", run: func(p *peer) answer { return p.get("com.atproto.repo.putRecord") }},

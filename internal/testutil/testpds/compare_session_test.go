@@ -2,7 +2,8 @@ package testpds
 
 import "net/http"
 
-// sessionSteps compare com.atproto.server.* and identity.
+// sessionSteps returns the steps that compare the com.atproto.server.* and com.atproto.identity.*
+// methods.
 func sessionSteps() []step {
 	create := func(body string) func(*peer) answer {
 		return func(p *peer) answer { p.auth = ""; return p.post("com.atproto.server.createSession", body) }

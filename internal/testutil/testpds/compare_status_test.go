@@ -9,7 +9,8 @@ func (p *peer) admin(body string) answer {
 	return p.post("com.atproto.admin.updateSubjectStatus", body)
 }
 
-// statusSteps compare inactive accounts and records that are taken down.
+// statusSteps returns the steps that compare how the PDSes treat inactive accounts and taken-down
+// records.
 func statusSteps() []step {
 	repo := func(applied string) string {
 		return `{"subject":{"$type":"com.atproto.admin.defs#repoRef","did":"{bob}"},"takedown":{"applied":` + applied + `,"ref":"x"}}`

@@ -34,8 +34,8 @@ func rawStep(name, nsid, body string) step {
 // loosely makes a step ignore the text of error messages.
 func loosely(st step) step { st.loose = true; return st }
 
-// putSteps compare com.atproto.repo.putRecord and createRecord: their swap conditions, input
-// validation and authorization.
+// putSteps returns the steps that compare com.atproto.repo.putRecord and createRecord. They cover
+// swap conditions, input validation and authorization.
 func putSteps() []step {
 	const put = "com.atproto.repo.putRecord"
 	const create = "com.atproto.repo.createRecord"
@@ -85,7 +85,8 @@ func putSteps() []step {
 	}
 }
 
-// recordContentSteps compare which record contents and record keys are accepted.
+// recordContentSteps returns the steps that compare which record contents and record keys the PDSes
+// accept.
 func recordContentSteps() []step {
 	steps := []step{}
 	for i, record := range []string{
@@ -131,7 +132,7 @@ func recordContentSteps() []step {
 	return steps
 }
 
-// deleteSteps compare com.atproto.repo.deleteRecord.
+// deleteSteps returns the steps that compare com.atproto.repo.deleteRecord.
 func deleteSteps() []step {
 	remove := func(name, rkey, more string) step {
 		return step{name: name, run: func(p *peer) answer { p.as("alice"); return p.remove(rkey, more) }}
@@ -152,7 +153,7 @@ func deleteSteps() []step {
 	}
 }
 
-// applySteps compare com.atproto.repo.applyWrites.
+// applySteps returns the steps that compare com.atproto.repo.applyWrites.
 func applySteps() []step {
 	apply := func(name, writes, more string) step {
 		return step{name: name, run: func(p *peer) answer {

@@ -140,7 +140,7 @@ func (p *peer) read(rkey string) answer {
 	return p.get("com.atproto.repo.getRecord?repo={alice}&collection=" + infraCollection + "&rkey=" + rkey)
 }
 
-// login opens a session and uses it from now on. The tokens are remembered as
+// login opens a session, and uses that session for later requests. It saves the tokens in vars as
 // NAME.access and NAME.refresh.
 func (p *peer) login(name string) answer {
 	p.t.Helper()

@@ -27,7 +27,8 @@ type stream struct {
 	rev  map[string]string
 }
 
-// subscribe opens the firehose; query is "" or "?cursor=…".
+// subscribe opens a firehose connection. The argument query is either empty or of the form
+// "?cursor=…".
 func (p *peer) subscribe(query string) *stream {
 	p.t.Helper()
 	target := "ws" + strings.TrimPrefix(p.server.URL, "http") + "/xrpc/com.atproto.sync.subscribeRepos" + query

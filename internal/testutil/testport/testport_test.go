@@ -26,7 +26,7 @@ func TestPortsAreClaimed(t *testing.T) {
 	}
 }
 
-// A reserved port can be listened on repeatedly, and is outside the ephemeral range.
+// A server can listen on a reserved port repeatedly. The port is outside the ephemeral range.
 func TestPorts(t *testing.T) {
 	t.Parallel()
 	address, err := Free()
@@ -47,7 +47,8 @@ func TestPorts(t *testing.T) {
 	}
 }
 
-// Child processes that briefly inherit a socket do not prevent a server from listening on its port.
+// A new child process briefly inherits its parent's sockets. This test starts child processes
+// continuously, and a server must still be able to listen on its reserved port.
 func TestAgain(t *testing.T) {
 	t.Parallel()
 	var started sync.WaitGroup

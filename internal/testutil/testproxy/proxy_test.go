@@ -100,8 +100,12 @@ func call(ctx context.Context, t *testing.T, c *http.Client, p *Proxy, method, t
 	return fmt.Sprintf("%d %s", resp.StatusCode, body), resp.Header
 }
 
-// Each fault produces its documented response, forwards the request only if it should, leaves other
-// methods unaffected, and ends with Clear.
+// TestFaults checks four properties of each fault:
+//
+//   - The fault produces its documented response.
+//   - The proxy forwards the request only if the fault calls for it.
+//   - Other methods are unaffected.
+//   - Clear ends the fault.
 func TestFaults(t *testing.T) {
 	const good = `200 {"cid":"bafyreal","value":{"description":"true","n":12345678901234567}}`
 	for _, c := range []struct {
@@ -171,7 +175,8 @@ func TestTimesAndBefore(t *testing.T) {
 	}
 }
 
-// Tokens from before the fault are rejected, even after Clear. New tokens are accepted.
+// The fault Revoked makes the proxy reject the tokens that it has already seen, even after Clear.
+// The proxy accepts new tokens.
 func TestRevoked(t *testing.T) {
 	_, p, client := start(t)
 	for _, step := range []struct{ token, want string }{
@@ -193,8 +198,8 @@ func TestRevoked(t *testing.T) {
 	}
 }
 
-// Setting the fault Refused for all methods closes the listener and the open streams. After Clear,
-// the proxy serves at the same address again.
+// If the fault Refused is set for all methods, the proxy closes its listener and its open streams.
+// After Clear, the proxy serves at the same address again.
 func TestRefusedAltogether(t *testing.T) {
 	_, p, client := start(t)
 	s := subscribe(t, p)

@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// TestUntil checks that polling stops when the condition is met, and otherwise returns the last
-// error. The condition is polled once more after the timeout, because a single slow poll may have
-// used all of the time.
+// TestUntil checks that polling stops when the condition is met. If the condition is never met, the
+// result is the last poll's error. The condition is polled once more after the timeout, because a
+// single slow poll may have used all of the time.
 func TestUntil(t *testing.T) {
 	const many = int(Timeout/shortest) + 2
 	for name, c := range map[string]struct {

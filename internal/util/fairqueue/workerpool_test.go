@@ -88,8 +88,8 @@ func TestSlowWorkspaceDoesNotBlockOthers(t *testing.T) {
 		b.Queue.Add("other/x")
 		b.await(t, "other/x")
 	}
-	// Poll, because a worker detaches from an item after DetachAfter even if the item's goroutine
-	// has not started yet.
+	// A worker moves on to the next item after DetachAfter, even if the previous item's goroutine
+	// has not started yet. Some slow items may therefore not be counted yet, so poll the count.
 	testwait.Until(t, "the slow workspace runs one item per worker", func() error {
 		b.mu.Lock()
 		defer b.mu.Unlock()

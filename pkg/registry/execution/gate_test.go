@@ -40,8 +40,8 @@ func as(name string) context.Context {
 	return request.WithUser(context.Background(), &user.DefaultInfo{Name: name})
 }
 
-// aRepo returns a read-only AtprotoRepo with the given execution policy, after applying the
-// changes.
+// aRepo returns a read-only AtprotoRepo with the given execution policy. It applies each "change"
+// function to the result.
 func aRepo(e socialweb.ExecutionPolicy, change ...func(*socialweb.AtprotoRepo)) *socialweb.AtprotoRepo {
 	r := &socialweb.AtprotoRepo{ObjectMeta: metav1.ObjectMeta{Name: "main"}, Spec: socialweb.AtprotoRepoSpec{
 		DID: "did:web:a.example.com", Access: socialweb.AccessRead, Execution: e,

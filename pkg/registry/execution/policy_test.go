@@ -111,9 +111,9 @@ func TestPolicyOfCollections(t *testing.T) {
 	}
 }
 
-// A collection is authorized to run the contracts of an AtprotoRepo, and a user creates a new
-// AtprotoRepo with the same name. The creation must succeed only if the policy allows the new
-// AtprotoRepo's account.
+// In this test, a collection is authorized to run the contracts of an AtprotoRepo. A user then
+// creates a new AtprotoRepo with the same name, so the collection would run the new one's
+// contracts. The creation must succeed only if the policy allows the new AtprotoRepo's account.
 func TestPolicyOfSuccessors(t *testing.T) {
 	for name, c := range map[string]struct {
 		repo *socialweb.AtprotoRepo

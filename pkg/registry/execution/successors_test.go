@@ -24,9 +24,9 @@ func (l fakeLister) List(context.Context, *internalversion.ListOptions) (runtime
 	return &socialweb.InfraCollectionList{Items: l.items}, nil
 }
 
-// A collection is authorized to run the contracts of an AtprotoRepo. A user without the verb
-// "execute" must not be able to recreate that AtprotoRepo, because the collection could then run
-// another account's contracts.
+// In this test, a collection is authorized to run the contracts of an AtprotoRepo. If someone
+// recreated that AtprotoRepo for another account, the collection would run that account's
+// contracts. A user must therefore have the verb "execute" to recreate the AtprotoRepo.
 func TestAdmitSuccessors(t *testing.T) {
 	collection := func(repo string, granted bool) socialweb.InfraCollection {
 		c := socialweb.InfraCollection{ObjectMeta: metav1.ObjectMeta{Name: "theirs"}}

@@ -14,7 +14,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// readers allows only the user "reader" to read the Secret prod/tls.
+// readers is a Reader whose authorizer allows only the user "reader" to read the Secret prod/tls.
 var readers = Reader{Authorizer: authorizer.AuthorizerFunc(func(_ context.Context, a authorizer.Attributes) (authorizer.Decision, string, error) {
 	if a.GetUser().GetName() == "reader" && a.GetVerb() == "get" && a.GetResource() == "secrets" && a.GetNamespace() == "prod" && a.GetName() == "tls" {
 		return authorizer.DecisionAllow, "", nil
@@ -42,8 +42,8 @@ func bound(secret, bidder, recipient string) *socialweb.Infra {
 
 const good, evil = "did:web:good.example.com", "did:web:evil.example.com"
 
-// A user must be able to read a Secret to attach it to a contract or to change its recipient. Other
-// writes keep the approved recipient, even after an external edit of the record.
+// Only a user who can read a Secret may attach it to a contract or approve a new recipient for it.
+// Any other write keeps the approved recipient, even if someone has edited the record at the PDS.
 func TestSecretRecipientAuthorization(t *testing.T) {
 	agreed, other := recipientOf(&bound("tls", good, "").Spec, "front"), recipientOf(&bound("tls", evil, "").Spec, "front")
 	if agreed == other {
@@ -94,8 +94,8 @@ func (o owner) Get(context.Context, string, *metav1.GetOptions) (runtime.Object,
 	return o.Infra, nil
 }
 
-// Any user may create a ComputeContract with a Secret if the owning deployment has approved the
-// same Secret and recipient. For any other Secret or recipient, the user must be able to read the
+// A ComputeContract can name a Secret and its recipient. If the owning deployment has approved that
+// pair, any user may create the ComputeContract. Otherwise, the user must be able to read the
 // Secret.
 func TestSecretOfAComputeContract(t *testing.T) {
 	d := bound("tls", good, "")

@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// hold returns a ticket whose request must be granted immediately.
+// hold requests a ticket and returns it. The test fails unless the queue grants the request
+// immediately.
 func hold(t *testing.T, q *Queue, r Request) *Ticket {
 	t.Helper()
 	ticket := q.NewTicket(t.Context(), User)
@@ -20,7 +21,8 @@ func hold(t *testing.T, q *Queue, r Request) *Ticket {
 	return ticket
 }
 
-// wait returns a ticket whose request must not be granted immediately.
+// wait requests a ticket and returns it. The test fails if the queue grants the request
+// immediately.
 func wait(t *testing.T, q *Queue, class Class, r Request) *Ticket {
 	t.Helper()
 	ticket := q.NewTicket(t.Context(), class)

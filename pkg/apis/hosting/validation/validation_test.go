@@ -73,7 +73,7 @@ func TestManagedDeploymentSpec(t *testing.T) {
 	}
 }
 
-// many returns a change that sets the given numbers of workloads, replicas and ports.
+// many returns a function that gives a spec the given numbers of workloads, replicas and ports.
 func many(workloads, replicas, ports int) func(*hosting.ManagedDeploymentSpec) {
 	return func(s *hosting.ManagedDeploymentSpec) {
 		s.Workloads = nil

@@ -30,7 +30,8 @@ var seeds = []string{
 	`{"apiVersion":"socialweb.computer/v1alpha1","kind":"InfraList","items":[{"metadata":{"name":"a"}}]}`,
 }
 
-// validate validates obj as a create, as an update that changes nothing, and as a status update.
+// validate validates obj three times: as a new object, as an update that changes nothing, and as a
+// status update.
 func validate(obj runtime.Object) (create, update, status field.ErrorList) {
 	switch o := obj.(type) {
 	case *socialweb.Infra:

@@ -43,7 +43,8 @@ func TestValidateEphemeralInfraCreate(t *testing.T) {
 			infra := newEphemeral(t)
 			tc.change(infra)
 			want(t, ValidateEphemeralInfraCreate(infra), tc.kind, tc.path)
-			// An update that sets the same value must have the same result as the create.
+			// Validation must give the same result whether an update or a create request sets the
+			// value.
 			if tc.path != "metadata.name" {
 				want(t, ValidateEphemeralInfraUpdate(infra, newEphemeral(t)), tc.kind, tc.path)
 			}

@@ -124,8 +124,8 @@ func TestValidateInfraCreate(t *testing.T) {
 	}
 }
 
-// TestValidateInfraUpdateChecksChangedFields checks that an update validates each changed field of
-// the spec by the same rules as a create request.
+// TestValidateInfraUpdateChecksChangedFields changes fields of the spec in an update. Each changed
+// field must be validated by the same rules as in a create request.
 func TestValidateInfraUpdateChecksChangedFields(t *testing.T) {
 	for _, tc := range infraCases {
 		if !strings.HasPrefix(tc.path, "spec.contracts") && !strings.HasPrefix(tc.path, "spec.secrets") && tc.path != "spec.description" {

@@ -35,8 +35,8 @@ func defs(t *testing.T, nsid string) map[string]schema {
 	return file.Defs
 }
 
-// TestLimitsMatchTheLexicons checks that the API and the lexicons have the same limits, so that
-// every valid object can be published and every valid record can be served.
+// TestLimitsMatchTheLexicons checks that the API and the lexicons have the same limits. Otherwise,
+// the server could not publish some valid objects, or could not serve some valid records.
 func TestLimitsMatchTheLexicons(t *testing.T) {
 	infra, ephemeral := defs(t, lexicons.Infra), defs(t, lexicons.EphemeralInfra)
 	contract := infra["contract"].Properties

@@ -6,7 +6,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// A status update can neither set an execute grant nor move it to another account.
+// A status update cannot change status.executeGranted. It also cannot replace status.did, because
+// the permission to execute would then apply to another account.
 func TestStatusUpdateKeepsTheGrant(t *testing.T) {
 	const a, b = "did:web:a.example.com", "did:web:b.example.com"
 	for name, c := range map[string]struct{ was, sent, want socialweb.AtprotoRepoStatus }{

@@ -19,7 +19,8 @@ func at(minute int) *metav1.Time {
 	return &t
 }
 
-// Each timestamp records when its phase was reached, and an update that omits a timestamp keeps it.
+// Each timestamp in the status shows when the contract reached a phase. If an update omits a
+// timestamp, the stored value is kept.
 func TestTimes(t *testing.T) {
 	type phases = []socialweb.ComputeContractPhase
 	for name, c := range map[string]struct {

@@ -91,7 +91,8 @@ func TestTable(t *testing.T) {
 	}
 }
 
-// The table of a list keeps the list's metadata, which clients need for paging and watching.
+// Converting a list to a table keeps the list's metadata, which clients need for paging and
+// watching.
 func TestTableOfAListKeepsItsMetadata(t *testing.T) {
 	left := int64(7)
 	list := &socialweb.InfraList{ListMeta: metav1.ListMeta{ResourceVersion: "42", Continue: "next", RemainingItemCount: &left}}

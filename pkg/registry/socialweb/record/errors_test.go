@@ -54,8 +54,9 @@ func TestMessages(t *testing.T) {
 	}
 }
 
-// TestEveryFaultIsNamed checks that an error lists up to five faults and names the field of each.
-// The faults must be sorted by path, and a type error must appear only once.
+// TestEveryFaultIsNamed decodes invalid records. The error message must list up to five problems,
+// sorted by path, and must name the field of each. A value of the wrong type must be reported only
+// once.
 func TestEveryFaultIsNamed(t *testing.T) {
 	for name, c := range map[string]struct {
 		record string
@@ -104,8 +105,8 @@ func TestEveryFaultIsNamed(t *testing.T) {
 	}
 }
 
-// TestFaultsAreBounded checks that a huge record or value produces a short message, which never
-// includes keys or user data.
+// TestFaultsAreBounded checks that a huge record or value produces a short error message. The
+// message must never include SSH keys or user data.
 func TestFaultsAreBounded(t *testing.T) {
 	const secret = "hunter2"
 	huge := strings.Repeat("ä", 100_000)

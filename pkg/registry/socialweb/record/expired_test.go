@@ -11,9 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// TestExpiredAtFirstSight checks that the ExpiredAtFirstSight condition is set only if the record
-// had already expired when the server first saw it. The same must hold after the object is rebuilt
-// from its record.
+// TestExpiredAtFirstSight checks when the server sets the ExpiredAtFirstSight condition. The record
+// must already have been expired when the server first saw it. If the object is later rebuilt from
+// its record, that original time still decides.
 func TestExpiredAtFirstSight(t *testing.T) {
 	created := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	before, after := created.Add(time.Hour-time.Second), created.Add(time.Hour)

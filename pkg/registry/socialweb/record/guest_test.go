@@ -8,8 +8,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// A contract's image, resources and ports survive a round trip, together with another client's
-// unknown fields.
+// Decoding a record and encoding it again preserves a contract's image, resources and ports. It
+// also preserves unknown fields that another client has added.
 func TestGuestOfAContract(t *testing.T) {
 	const text = `{"$type":"computer.socialweb.infra","contracts":[{"name":"front","state":"staged","image":"debian-13","replace":"onchange",
 		"resources":{"cpu":"500m","memory":"512Mi","gpu":"1"},"ports":[{"name":"web","port":80,"why":"http"},{"name":"tls","port":443}]}]}`

@@ -19,8 +19,9 @@ import (
 
 func bothKinds() []mapper { return []mapper{Infra().(mapper), EphemeralInfra().(mapper)} }
 
-// ownerRecord returns a record that follows the domain owner's lexicons (see owner.go). The record
-// has one contract with the given fields, and its TTL exceeds this project's limit.
+// ownerRecord returns a record in the format that the owner of the lexicons' domain has published
+// (see owner.go). The record has one contract with the given fields. The record's TTL exceeds this
+// project's limit.
 func ownerRecord(t *testing.T, m mapper, fields string) map[string]any {
 	t.Helper()
 	if fields != "" {
@@ -30,7 +31,8 @@ func ownerRecord(t *testing.T, m mapper, fields string) map[string]any {
 		"contracts":[{"name":"a","state":"requested"%s}]}`, m.collection, fields))
 }
 
-// read decodes a record. It also converts the remainder to JSON and back, as the storage does.
+// read decodes a record into an object. The result "rest" holds the record's remaining fields,
+// after a conversion to JSON and back. The storage makes the same conversion.
 func read(t *testing.T, m mapper, record map[string]any) (obj runtime.Object, rest map[string]any) {
 	t.Helper()
 	obj = m.New()

@@ -105,7 +105,7 @@ func TestUnknownFieldsSurvive(t *testing.T) {
 	}
 	obj.Spec.Description = "ours"
 	obj.Spec.Contracts[0], obj.Spec.Contracts[1] = obj.Spec.Contracts[1], obj.Spec.Contracts[0]
-	// Convert the remainder to JSON and back, as the storage does.
+	// Convert the record's unknown fields to JSON and back, as the storage does.
 	b, err := json.Marshal(rest)
 	if err != nil {
 		t.Fatal(err)
@@ -188,8 +188,8 @@ func TestStatusRoundTrip(t *testing.T) {
 	}
 }
 
-// TestForeignStatusIsIgnored checks that the status of a newly seen record is ignored, and that the
-// deadline is computed from the creation time.
+// TestForeignStatusIsIgnored lets the server see a record for the first time. The server must
+// ignore the status in that record, and must compute the deadline from the object's creation time.
 func TestForeignStatusIsIgnored(t *testing.T) {
 	m := EphemeralInfra()
 	rec := parse(t, `{"$type":"computer.socialweb.ephemeralInfra","contracts":[],"status":{"phase":"deployed","expiresAt":"2099-01-01T00:00:00Z"}}`)
@@ -207,8 +207,8 @@ func TestForeignStatusIsIgnored(t *testing.T) {
 	}
 }
 
-// TestForeignStatusIsReplaced checks that a malformed status does not make a record invalid, and is
-// overwritten.
+// TestForeignStatusIsReplaced decodes a record with a malformed status. The record must still be
+// valid, and encoding the object must overwrite that status.
 func TestForeignStatusIsReplaced(t *testing.T) {
 	m := Infra()
 	obj := &socialweb.Infra{}
@@ -226,8 +226,8 @@ func TestForeignStatusIsReplaced(t *testing.T) {
 	}
 }
 
-// TestEncodeIsStable checks that decoding and encoding reproduces a record exactly, so that the
-// server never makes an unnecessary write.
+// TestEncodeIsStable decodes a record and encodes it again. The result must equal the original,
+// because a difference would cause an unnecessary write.
 func TestEncodeIsStable(t *testing.T) {
 	m := Infra()
 	obj := &socialweb.Infra{}
@@ -282,8 +282,8 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// checkRoundTrip checks that a record is either rejected with a typed error, or has the same
-// declaration after it is decoded and encoded again.
+// checkRoundTrip decodes a record. If decoding fails, the error must be a typed error. Otherwise,
+// encoding the object again must produce the same declaration.
 func checkRoundTrip(t *testing.T, m recordmap.Mapper, record map[string]any) {
 	var obj runtime.Object = m.New()
 	rest, err := m.Decode(record, obj)
