@@ -10,7 +10,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// Data survives a restart, whether or not the socket paths fit into the data directory.
+// Data survives a restart of etcd. This holds even if the data directory's path is too long for a
+// Unix socket.
 func TestEtcdKeepsData(t *testing.T) {
 	for name, dir := range map[string]string{
 		"short path": filepath.Join(t.TempDir(), "e"),

@@ -14,7 +14,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// etcd ends the process for some kinds of damage, so each start runs in a child process.
+// Some kinds of damage to the store make etcd exit the process. The test therefore starts etcd in a
+// child process each time.
 func TestDamagedStoreNamesTheRemedy(t *testing.T) {
 	const storeVariable = "TEST_DAMAGED_STORE"
 	if dir := os.Getenv(storeVariable); dir != "" {

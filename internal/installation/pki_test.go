@@ -11,9 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/server/certs/certpair"
 )
 
-// Earlier versions issued certificates that were valid for ten years from the time on the clock,
-// even if the clock was wrong. EnsurePKI must reissue such certificates without breaking existing
-// kubeconfigs.
+// Earlier versions issued certificates that were valid for ten years, starting at the current time.
+// If the clock was wrong, the validity period was wrong too. EnsurePKI must reissue such
+// certificates without breaking existing kubeconfigs.
 func TestKubeconfigSurvivesAWrongClock(t *testing.T) {
 	for name, begin := range map[string]time.Time{"the clock is early": time.Now().AddDate(3, 0, 0), "the clock is late": time.Now().AddDate(-20, 0, 0)} {
 		t.Run(name, func(t *testing.T) {

@@ -87,8 +87,8 @@ func TestSteps(t *testing.T) {
 	}
 }
 
-// If Decide is called again with the status that it has just returned, it changes nothing. Each
-// status is therefore written only once.
+// The test calls Decide a second time, with the status that the first call returned. The second
+// call must change nothing, so that each status is written only once.
 func TestDecideIsIdempotent(t *testing.T) {
 	for _, found := range []string{"7:Pending", "7:Held", "7:Failed", "7:Released"} {
 		d := infra(requested).withEntry("infra-web-front/7").withPhase("Requesting")
@@ -132,8 +132,8 @@ func TestMirror(t *testing.T) {
 	if got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
-	// The winning bidder stays in the status if the ComputeContract vanishes, and is cleared when
-	// the contract is staged again.
+	// If the ComputeContract vanishes, the status still names the winning bidder. The bidder is
+	// cleared from the status when the contract is staged again.
 	d.Status.Contracts[0] = want
 	o.Found["front"] = nil
 	got = Decide(o).Status.Contracts[0]

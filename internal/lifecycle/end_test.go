@@ -112,8 +112,9 @@ func TestExpiredAtFirstSight(t *testing.T) {
 	expect(t, "deleted", summarize(Decide(&Observed{Deployment: d, Now: now, Listed: true})), "Deleting; Staged; -; RemoveFinalizer")
 }
 
-// If a record has already expired when it is first read, its status is preserved. The guest may
-// still be running, either as an orphan or under the control of other software.
+// If a record has already expired when the server first reads it, the record's status is preserved.
+// The reason is that the guest may still be running. It may be an orphan, or other software may
+// control it.
 func TestExpiredRecordKeepsTheStatusOfItsGuest(t *testing.T) {
 	d := infra(requested)
 	d.Kind, d.Status.ExpiresAt = KindEphemeralInfra, at(-time.Hour)

@@ -18,8 +18,8 @@ func at(after time.Duration) *metav1.Time {
 	return &t
 }
 
-// infra returns an Infra named "web" with UID 1. It has one contract, named "front", in the given
-// state. If the state is empty, it has no contracts.
+// The infra helper returns an Infra named "web" with UID 1. The Infra has one contract, named
+// "front", in the given state. If the state is empty, the Infra has no contracts.
 func infra(state v1alpha1.ContractState) *Deployment {
 	d := &Deployment{Kind: KindInfra}
 	d.Name, d.UID, d.Generation, d.Finalizers = "web", "1", 3, []string{v1alpha1.FinalizerRelease}

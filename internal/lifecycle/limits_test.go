@@ -32,9 +32,9 @@ func requireValid(t *testing.T, what string, d *Deployment, next v1alpha1.Epheme
 	}
 }
 
-// A user repeatedly replaces all contracts, and no ComputeContract finishes. The status must stay
-// valid, the removed contracts must be released, and the new contracts must wait until
-// status.requests has room.
+// In this test, a user repeatedly replaces all contracts, and no ComputeContract finishes. The
+// status must stay valid, and the removed contracts must be released. The new contracts must wait
+// until status.requests has room.
 func TestManyDroppedContracts(t *testing.T) {
 	d := infra("")
 	existing := map[string]*v1alpha1.ComputeContract{}
@@ -91,8 +91,8 @@ func TestManyDroppedContracts(t *testing.T) {
 	}
 }
 
-// The deployment's status stays valid even if its ComputeContracts report invalid or oversized
-// values. Another server may accept such values.
+// ComputeContracts may be stored on another server, which may accept invalid or oversized values.
+// The deployment's status must stay valid even if its ComputeContracts report such values.
 func TestStatusStaysValidWithInvalidInput(t *testing.T) {
 	for name, status := range map[string]v1alpha1.ComputeContractStatus{
 		"no DID":            {Winner: "somebody", Message: strings.Repeat("é", 1000)},
@@ -131,8 +131,8 @@ func TestStatusStaysValidWithInvalidInput(t *testing.T) {
 	}
 }
 
-// A ComputeContract whose label is not a valid contract name is released, and the status for that
-// name is dropped.
+// The contract label of a ComputeContract contains an invalid name. The controller must release
+// that ComputeContract, and must leave the invalid name out of the status.
 func TestInvalidContractNames(t *testing.T) {
 	d := infra("")
 	d.Status.Contracts = []v1alpha1.ContractStatus{{Name: "A_b", Phase: v1alpha1.ContractPhaseDeployed}}

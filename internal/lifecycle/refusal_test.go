@@ -31,8 +31,8 @@ func quota(used int) string {
 	return fmt.Sprintf(`computecontracts.socialweb.computer "infra-web-front" is forbidden: exceeded quota: workspace one, requested: bytes=%d, used: bytes=%d`, used%7, used)
 }
 
-// A repeated refusal is written once, even if the numbers in its message change. Writes for
-// different refusals are rate limited.
+// If the API server repeats a refusal, the status is written only once, even if the numbers in the
+// message change. If the refusals differ, the status writes are rate limited.
 func TestRefusalIsReportedOnce(t *testing.T) {
 	d := infra(requested)
 	before := d.Status.Conditions
@@ -100,7 +100,8 @@ func TestRefusalsOfManyContracts(t *testing.T) {
 	}
 }
 
-// The condition for a refusal remains as long as an action of the refused kind is pending.
+// The API server has refused an action, such as a creation. The condition that reports the refusal
+// must remain as long as an action of that type is pending.
 func TestRefusalLasts(t *testing.T) {
 	refusedOne := func(state v1alpha1.ContractState, entry string) *Deployment {
 		d := infra(state).withEntry(entry).withPhase(v1alpha1.ContractPhaseRequesting)

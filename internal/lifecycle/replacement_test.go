@@ -19,8 +19,8 @@ func (d *Deployment) withReplacement(s string) *Deployment {
 	return d
 }
 
-// requestedAs sets the vmName and the name of a ComputeContract. The helper infra declares a
-// contract with the vmName "vm".
+// requestedAs sets the vmName and the name of a ComputeContract. For comparison, the contract that
+// infra() declares has the vmName "vm".
 func requestedAs(cc *v1alpha1.ComputeContract, vmName, name string) *v1alpha1.ComputeContract {
 	if cc != nil {
 		cc.Spec.VMName, cc.Name = vmName, name
@@ -150,7 +150,7 @@ func TestReplacementWaitsForUserData(t *testing.T) {
 	}
 }
 
-// A failed replacement is retried ten minutes after it was requested. Without the delay, a
+// A failed replacement is retried ten minutes after it was requested. If there were no delay, a
 // controller that refuses every request would cause a hot loop.
 func TestFailedReplacementIsRetried(t *testing.T) {
 	for since, want := range map[time.Duration]string{
@@ -169,8 +169,8 @@ func TestFailedReplacementIsRetried(t *testing.T) {
 	}
 }
 
-// A webhook's mutation of a ComputeContract does not count as a change. Otherwise the guest would
-// be replaced endlessly.
+// If a webhook mutates a ComputeContract, the mutation does not count as a change to the contract.
+// Otherwise the guest would be replaced endlessly.
 func TestWebhookMutationCausesNoReplacement(t *testing.T) {
 	d := infra(requested).withEntry("infra-web-front/7").withPhase("Deployed")
 	d.Spec.Contracts[0].Replace = v1alpha1.ReplaceOnChange
@@ -183,7 +183,7 @@ func TestWebhookMutationCausesNoReplacement(t *testing.T) {
 	expect(t, "changed", summarizeReplacement(Decide(o)), "Deployed; Deployed; front/7; beside NEXT/; Replacing")
 }
 
-// The conditions that block a first request also block a replacement.
+// Anything that blocks the first request for a guest also blocks a replacement.
 func TestReplacementIsBlocked(t *testing.T) {
 	const alone = "Deployed; Deployed; front/7; beside -; Replacing"
 	o := replacing("7:Held", "")
@@ -203,8 +203,9 @@ func TestReplacementIsBlocked(t *testing.T) {
 	}
 }
 
-// If both status.requests and status.replacements lose their entries, the contract adopts the
-// running guest. The other ComputeContract is released before a new replacement starts.
+// During a replacement, the entries in status.requests and status.replacements are lost. The
+// contract must adopt the ComputeContract whose guest is running. The other ComputeContract must be
+// released before a new replacement starts.
 func TestReplacementAfterLostEntries(t *testing.T) {
 	o := replacing("7:Held", "8:Requesting")
 	o.Deployment.Status.Requests, o.Deployment.Status.Replacements = nil, nil
@@ -213,9 +214,9 @@ func TestReplacementAfterLostEntries(t *testing.T) {
 	expect(t, "forgotten", summarizeReplacement(Decide(o)), "Deployed; Deployed; front/7; Release?; beside -; Replacing")
 }
 
-// A replacement takes over after a timeout if its user data is still running. Time during which the
-// controller's machine was asleep does not count toward that timeout. The user data may have failed
-// during the sleep, and the requester needs time to read the result.
+// If a replacement's user data is still running, the replacement takes over after a timeout. In
+// this test, the controller's machine sleeps, and the sleep must not count toward that timeout. The
+// user data may have failed during the sleep, and the requester needs time to read the result.
 func TestReplacementDoesNotCountSleep(t *testing.T) {
 	o := replacing("7:Held", "8:Held")
 	next := o.Replacements["front"]

@@ -28,9 +28,9 @@ func TestRsyncAndAnsible(t *testing.T) {
 	t.Run("Ansible", func(t *testing.T) {
 		w.write(t, "inventory", "front.web.infra ansible_user=app\na.mail.infra\nb.mail.infra\n[all:vars]\nansible_python_interpreter=/usr/bin/python3\n")
 		w.write(t, "playbook.yaml", playbook)
-		// Choose the directory for Ansible's SSH control sockets, because the path of a Unix socket
-		// must be short. The shared connections need no cleanup, because they end when the guests
-		// stop.
+		// The test chooses the directory for Ansible's SSH control sockets, because the path of a
+		// Unix socket must be short. The shared SSH connections need no cleanup, because they close
+		// when the guests stop.
 		r := w.do(t.Context(), `ANSIBLE_SSH_CONTROL_PATH_DIR="$1" ansible-playbook --forks=3 -i inventory playbook.yaml`, t.TempDir())
 		assert.Zero(t, r.code, r.out+r.err)
 		assert.Equal(t, "front.web.infra\na.mail.infra\nb.mail.infra\n",

@@ -50,7 +50,8 @@ func testTree(t *testing.T, p plugin) {
 	c := p.computeContract(t, o, "front", v1alpha1.ComputeContractStatus{
 		Phase: v1alpha1.ComputeHeld, Winner: bidder, Receipt: &v1alpha1.ContractReceipt{URI: receipt},
 	})
-	// This ComputeContract has the same name label, but belongs to another deployment.
+	// This ComputeContract belongs to another deployment that has the same name but a different
+	// UID.
 	other := o.DeepCopy()
 	other.UID = "another"
 	p.computeContract(t, other, "other", v1alpha1.ComputeContractStatus{Phase: v1alpha1.ComputeHeld})

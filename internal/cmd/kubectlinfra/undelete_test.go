@@ -17,8 +17,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// deployWithFile creates an Infra with a contract named "vm", writes the Infra's name to a file in
-// the guest, and returns the award.
+// deployWithFile creates an Infra with a contract named "vm". It writes the Infra's name to a file
+// in the guest, and returns the award.
 func (w *hostWorld) deployWithFile(name string, private bool, keepSeconds *int32) string {
 	w.t.Helper()
 	w.must(w.Client.SocialwebV1alpha1().Infras().Create(w.t.Context(), &v1alpha1.Infra{
@@ -55,7 +55,7 @@ func (w *hostWorld) patchOffer(spec string) {
 	})
 }
 
-// awaitHostedDisks waits until the host lists exactly the given kept disks.
+// awaitHostedDisks waits until the host's list of kept disks contains exactly the given disks.
 func (w *hostWorld) awaitHostedDisks(want ...string) {
 	w.t.Helper()
 	testwait.Until(w.t, "the host's list of kept disks", func() error {

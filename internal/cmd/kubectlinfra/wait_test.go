@@ -77,8 +77,9 @@ func testWaitPhase(t *testing.T, p plugin) {
 	p.fails(t, 1, "error: condition not met for infras/waited", "wait", "waited", "--for=phase=Deployed", "--timeout=0")
 }
 
-// testWaitDelete checks that `wait --for=delete` waits until the object is gone, not only marked
-// for deletion. A new object with the same name must not prolong the wait.
+// testWaitDelete checks that `wait --for=delete` waits until the object is gone. A deletion
+// timestamp is not enough. If a new object then gets the same name, the command must not wait for
+// the new object.
 func testWaitDelete(t *testing.T, p plugin) {
 	const name = "infra.socialweb.computer/ending"
 	api := p.Client.SocialwebV1alpha1().Infras()

@@ -34,7 +34,7 @@ func TestMain(m *testing.M) {
 	testdev.Main(m)
 }
 
-// machine runs the commands in this process, with an account on the embedded PDS.
+// A machine runs the commands inside the test process. It uses an account on the embedded PDS.
 type machine struct {
 	*testing.T
 	home, config, data, port string
@@ -81,7 +81,7 @@ func (m *machine) fails(want string, args ...string) {
 
 func (m *machine) did() string { return m.pds.Accounts[0].DID }
 
-// setup runs the command with a password on its standard input.
+// The setup method runs the setup command, and passes the password on standard input.
 func (m *machine) setup(password string, args ...string) error {
 	return m.do(m.Context(), &testbinary.Buffer{}, password+"\r\n", append([]string{
 		"setup", m.did(), "--data-dir", m.data, "--port", m.port, "--plc-url", m.pds.PLCURL, "--allow-private-addresses",
@@ -125,7 +125,7 @@ func (m *machine) start() {
 	m.api, m.hosting = typed.NewForConfigOrDie(config), hostingclient.NewForConfigOrDie(config)
 }
 
-// plugin returns the output of a kubectl infra command that must succeed.
+// The plugin method runs a kubectl infra command and returns its output. The command must succeed.
 func (m *machine) plugin(args ...string) string {
 	m.Helper()
 	var out testbinary.Buffer
@@ -134,7 +134,7 @@ func (m *machine) plugin(args ...string) string {
 	return out.String()
 }
 
-// request creates a private Infra with one contract, named "main".
+// The request method creates a private Infra with one contract, named "main".
 func (m *machine) request(name string, change func(*v1alpha1.InfraSpec)) {
 	m.Helper()
 	infra := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: v1alpha1.InfraSpec{
@@ -147,7 +147,7 @@ func (m *machine) request(name string, change func(*v1alpha1.InfraSpec)) {
 	require.NoError(m, err)
 }
 
-// awaitTree waits until the output of `kubectl infra tree` for an Infra contains the given text.
+// awaitTree runs `kubectl infra tree` for an Infra until the output contains the given text.
 func (m *machine) awaitTree(name, want string) {
 	m.Helper()
 	testwait.Until(m, want, func() error {

@@ -21,7 +21,8 @@ func TestAccountsChangeWithoutARestart(t *testing.T) {
 	require.NotContains(t, m.run("offer-to", m.did()), "restart")
 	m.awaitGuest("web")
 
-	// A typo in the file stops nothing, and a later correction still takes effect.
+	// The service keeps working while its configuration file contains a typo. After the typo is
+	// corrected, changes to the file take effect again.
 	valid, err := os.ReadFile(m.config)
 	require.NoError(t, err)
 	require.NoError(t, installation.WritePrivate(m.config, []byte("request: [")))

@@ -85,8 +85,9 @@ func TestRestoreKeepsGuestsAndTheirLogins(t *testing.T) {
 	require.Contains(t, m.plugin("orphans"), "No orphans")
 	require.Equal(t, "new\n", m.plugin("run", "-q", "--", "echo new"))
 
-	// A restart must preserve the ObserveOnly policy that the user has set as an emergency stop.
-	// The service must also refuse to start with a configuration that would abandon a rented guest.
+	// The user sets the ObserveOnly policy as an emergency stop. A restart must preserve that
+	// policy. The test then removes the "request" section from the configuration. The service must
+	// refuse to start, because the rented guest would be deleted without heartbeats.
 	_, err = m.api.AtprotoRepos().Patch(t.Context(), installation.RepoName, types.MergePatchType, []byte(`{"spec":{"execution":"ObserveOnly"}}`), metav1.PatchOptions{})
 	require.NoError(t, err)
 	m.stop()
@@ -141,7 +142,7 @@ func TestVouches(t *testing.T) {
 	})
 	require.Equal(t, "running\n", m.plugin("ssh", "any", "--", "echo running"))
 
-	// The bidder still processes a release from an account that is no longer allowed to rent.
+	// The account is no longer allowed to rent, but the bidder must still let it release its guest.
 	require.NoError(t, m.api.Infras().Delete(t.Context(), "any", metav1.DeleteOptions{}))
 	m.plugin("wait", "any", "--for=delete", "--timeout="+testwait.Timeout.String())
 }

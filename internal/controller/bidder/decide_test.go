@@ -119,8 +119,8 @@ func TestGuests(t *testing.T) {
 		{"it has powered itself off", runningGuest(t).with(status(func(d *v1alpha1.ManagedDeploymentStatus) {
 			d.Guests[0].Phase, d.Guests[0].Reason = v1alpha1.GuestEnded, "PoweredOff"
 		})), "ended: PoweredOff"},
-		// The receipt reports a failure only after the guest is deleted, because until then the
-		// guest may still run.
+		// A broken guest may still be running. The receipt therefore reports the failure only after
+		// the guest is deleted.
 		{"it is broken", runningGuest(t).with(status(broken)), "held: the guest can't be run: DiskLost"},
 		{"it is broken, and the receipt reports it", runningGuest(t).with(status(broken)).withReceipt(t), "delete"},
 		{"it was broken, and is gone", runningGuest(t).with(status(broken)).withReceipt(t).with(func(s *Observed) { s.Deployment, s.Deleted = nil, true }), "failed: the guest can't be run: DiskLost"},

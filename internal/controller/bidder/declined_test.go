@@ -13,7 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// requesters is a fake network that returns the same records for every DID.
+// The requesters type is a fake network that returns the same records for every DID.
 type requesters struct{ records }
 
 func (r requesters) Read(ctx context.Context, _ string, key atproto.Key) (*atproto.Record, error) {
@@ -28,8 +28,8 @@ func (r requesters) List(ctx context.Context, _, collection string) (map[string]
 	return r.records.List(ctx, collection)
 }
 
-// A request that was declined for lack of capacity gets a bid once a guest is deleted or the
-// offer's limit is raised.
+// The bidder declines a request because it has no capacity. It must bid on that request after a
+// guest is deleted or the offer's limit is raised.
 func TestDeclinedRequestGetsABidWhenCapacityIsFree(t *testing.T) {
 	offer, request := Key{Offer: "offer"}, Key{Offer: "offer", Requester: alice, RKey: "x-1"}
 	bid := atproto.Key{Collection: lexicons.MarketBid, RKey: market.BidKey(rfpURI)}
@@ -74,8 +74,8 @@ func TestDeclinedRequestGetsABidWhenCapacityIsFree(t *testing.T) {
 	}
 }
 
-// A request that names only other bidders is not tracked as declined. Anyone can publish such
-// requests, and they must not fill the list.
+// The bidder keeps a list of declined requests. If a request names only other bidders, it is not
+// added to the list. Otherwise anyone could fill the list by publishing such requests.
 func TestRequestForOtherBiddersIsNotTracked(t *testing.T) {
 	s := request()
 	s.Remote.Full = "no room"
@@ -88,8 +88,8 @@ func TestRequestForOtherBiddersIsNotTracked(t *testing.T) {
 	}
 }
 
-// If capacity may have become free while a request was being reconciled, the request is retried at
-// once instead of waiting for the next change.
+// Capacity can become free while the bidder is reconciling a request. In that case, the bidder must
+// retry the request at once, and must not wait for the next change in capacity.
 func TestCapacityFreedDuringReconcile(t *testing.T) {
 	var declined declinedRequests
 	k := Key{Offer: "offer", Requester: alice, RKey: "x-1"}

@@ -38,8 +38,8 @@ func TestUnfit(t *testing.T) {
 	}
 }
 
-// A claim reserves capacity until its guest appears in the cache. The claim and its guest are never
-// counted twice.
+// When the bidder claims a request, it reserves capacity for the guest. The reservation lasts until
+// the guest appears in the cache, so the guest is never counted twice.
 func TestReservations(t *testing.T) {
 	o := anOffer()
 	o.Spec.Capacity = &v1alpha1.OfferedCapacity{CPU: quantity("3"), Guests: new(int32(3))}
@@ -61,7 +61,8 @@ func TestReservations(t *testing.T) {
 	reserve(Key{"w", "another offer", bob, "1"}, one, true)
 	r.release(key(alice, "2"))
 	reserve(key(bob, "2"), one, true)
-	// The guest of the first claim appears in the cache, and replaces that claim's reservation.
+	// The guest for alice's first request appears in the cache. The guest now counts instead of its
+	// reservation.
 	seen := &v1alpha1.ManagedDeployment{Spec: v1alpha1.ManagedDeploymentSpec{Tenant: alice, Workloads: []v1alpha1.Workload{{CPU: quantity("1")}}}}
 	seen.Name = r.taken[key(alice, "1")].Name
 	reserve(key(bob, "3"), one, true, seen)

@@ -40,7 +40,7 @@ func aRequest() *socialweb.MarketRfp {
 	return &socialweb.MarketRfp{AuthorizedKey: "ssh-ed25519 AAAA", ReadyWithinSeconds: 600, CreatedAt: "2026-12-01T00:00:00Z"}
 }
 
-// request returns the observed state of a request that has no bids yet.
+// The request helper returns the observed state of a request that has no bids yet.
 func request() *Observed {
 	return &Observed{
 		Offer: anOffer(), Now: start, DID: us, Requester: alice, cids: map[string]string{},

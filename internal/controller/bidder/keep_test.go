@@ -16,8 +16,8 @@ func TestPeriodOfAReleasedGuest(t *testing.T) {
 	const offered, agreed = 7200, 3600
 	for name, c := range map[string]struct {
 		change func(*Observed)
-		// The override field is the retention period that the bidder sets for the deletion. The
-		// kept field is the retention period in the final receipt.
+		// The "override" field is the disk retention period that the bidder sets when it deletes
+		// the guest. The "kept" field is the retention period that the final receipt reports.
 		override *int64
 		kept     time.Duration
 	}{

@@ -51,9 +51,9 @@ func TestNoticeOfEarlierReleaseKeepsItsDeadline(t *testing.T) {
 	}
 }
 
-// The bidder has announced that it will delete a guest, and the announced time passes while the
-// host sleeps. Right after the host wakes up, reading the requester's records fails. The guest must
-// survive, because the host's network may not be up yet.
+// In this test, the bidder announces a time at which it will delete a guest. That time passes while
+// the host's machine is asleep. Right after the machine wakes up, the bidder fails to read the
+// requester's records. The guest must survive, because the machine's network may not be up yet.
 func TestSleepDoesNotCountAsObservedAbsence(t *testing.T) {
 	in := newInstallation(t, false)
 	in.requester.readErr = errUnavailable

@@ -20,7 +20,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// records is an in-memory repository of one account.
+// The records type is an in-memory repository of one account.
 type records map[atproto.Key]*atproto.Record
 
 func (r records) Get(_ context.Context, key atproto.Key) (*atproto.Record, error) { return r[key], nil }
@@ -85,8 +85,9 @@ func (p *provider) RemoveOfferFinalizer(_ context.Context, _ string, o *v1alpha1
 
 func (p *provider) Own(string, string) (market.Own, error) { return p.own, nil }
 
-// An account has one offering and bids once per request. A second offer of the same account
-// therefore waits until the first offer is deleted, and does not change the first offer's records.
+// An account can publish only one offering record, and only one bid per request. If the account has
+// a second ComputeOffer, that offer must wait until the first is deleted. It must not change the
+// first offer's records.
 func TestSecondOfferOfAnAccount(t *testing.T) {
 	p := &provider{offers: map[string]*v1alpha1.ComputeOffer{}, guests: map[string][]*v1alpha1.ManagedDeployment{}, own: records{}}
 	var enqueued []Key
@@ -153,7 +154,8 @@ func TestSecondOfferOfAnAccount(t *testing.T) {
 	want("older", reasonPublished)
 }
 
-// An offer whose AtprotoRepo does not exist can be deleted, whether or not the offer was published.
+// Suppose that an offer refers to an AtprotoRepo that does not exist. The offer can still be
+// deleted, whether or not it was published.
 func TestOfferWithoutAnAccount(t *testing.T) {
 	for _, published := range []string{"", us} {
 		o := anOffer()
@@ -171,8 +173,9 @@ func TestOfferWithoutAnAccount(t *testing.T) {
 	}
 }
 
-// An offer admits any account, but the bidder can discover only the requests of accounts that are
-// listed by DID. A condition of the offer must report this limitation.
+// In this test, the offer allows any account to rent. However, the bidder can discover requests
+// only from accounts whose DIDs are listed. The offer's Ready condition must report this
+// limitation.
 func TestOpenOfferReportsMissingDiscovery(t *testing.T) {
 	for named, want := range map[bool]string{true: reasonUnheard, false: reasonPublished} {
 		o := anOffer()
@@ -188,8 +191,8 @@ func TestOpenOfferReportsMissingDiscovery(t *testing.T) {
 	}
 }
 
-// If no hosting controller picks up a guest, the offer reports the missing provider and declines
-// new requests until the problem is resolved.
+// Suppose that no hosting controller picks up a guest. The offer must report that the provider is
+// missing. It must decline new requests until the problem is resolved.
 func TestOfferReportsAMissingProvider(t *testing.T) {
 	o, guest := anOffer(), &v1alpha1.ManagedDeployment{}
 	guest.Name, guest.CreationTimestamp, guest.Spec.Provider = "guest", metav1.NewTime(start), o.Spec.Provider

@@ -39,8 +39,8 @@ func (a *flakyAccount) Put(ctx context.Context, key atproto.Key, value map[strin
 	return a.records.Put(ctx, key, value, was)
 }
 
-// installation simulates a freshly started bidder that hosts one guest with a held receipt. It also
-// simulates that guest's requester.
+// An installation simulates a bidder that has just started. The bidder hosts one guest, whose
+// receipt is in the state "held". The installation also simulates that guest's requester.
 type installation struct {
 	*provider
 	t                  *testing.T
@@ -93,7 +93,8 @@ func (in *installation) List(ctx context.Context, _, collection string) (map[str
 	return in.requester.List(ctx, collection)
 }
 
-// ready reconciles the given keys and then the offer, and returns the offer's Ready condition.
+// The ready method reconciles the given keys, and then reconciles the offer. It returns the offer's
+// Ready condition.
 func (in *installation) ready(keys ...Key) metav1.Condition {
 	for _, k := range append(keys, guestKey.offerKey()) {
 		if _, err := in.r.Reconcile(in.t.Context(), k); err != nil && !apierrors.IsTooManyRequests(err) && !errors.Is(err, errUnavailable) {

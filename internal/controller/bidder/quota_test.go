@@ -12,7 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// refusing is a fake API server that rejects every new ManagedDeployment.
+// The refusing type is a fake API server that rejects every new ManagedDeployment.
 type refusing struct {
 	API
 	err error
@@ -20,8 +20,9 @@ type refusing struct {
 
 func (r refusing) Create(context.Context, string, *v1alpha1.ManagedDeployment) error { return r.err }
 
-// A claim fails at once if the requester's quota is exhausted. Any other rejection may be
-// temporary, so it is retried.
+// The API server rejects the ManagedDeployment for a claimed request. If the requester's quota is
+// exhausted, the request fails at once. After any other rejection, the bidder retries, because the
+// cause may be temporary.
 func TestOverQuota(t *testing.T) {
 	claim := request().withBid(t)
 	claim = claim.award(&claim.Bid.Ref).withReceipt(t)
@@ -41,8 +42,8 @@ func TestOverQuota(t *testing.T) {
 	}
 }
 
-// If a quota limits a resource that the request does not specify, the failure reason names that
-// resource.
+// A quota limits a resource, but the request specifies no amount for it. The reason for the failure
+// must name that resource.
 func TestQuotaRequiresAnExplicitSize(t *testing.T) {
 	err := apierrors.NewForbidden(v1alpha1.Resource("manageddeployments"), "x", errors.New("quota"))
 	err.ErrStatus.Details.Causes = []metav1.StatusCause{{Type: "quota-guests-exceeded"}, {Type: "quota-cpu-unstated"}}

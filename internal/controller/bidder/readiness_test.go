@@ -22,14 +22,15 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// report sets a condition of the offer as the hosting controller does.
+// The report method simulates the hosting controller by setting a condition on the offer.
 func (in *installation) report(kind string) {
 	meta.SetStatusCondition(&in.offers["offer"].Status.Conditions, metav1.Condition{
 		Type: kind, Status: metav1.ConditionFalse, Reason: codeHostDiskFull, Message: "/srv/guests is full",
 	})
 }
 
-// addRequest publishes a new rfp, and returns its key and a function that reports whether it has a bid.
+// addRequest publishes a new rfp and returns its key. The returned function reports whether the rfp
+// has a bid.
 func (in *installation) addRequest() (k Key, hasBid func() bool) {
 	k = Key{Offer: "offer", Requester: alice, RKey: "x-2"}
 	_, err := market.Put(in.t.Context(), &in.requester, alice, atproto.Key{Collection: lexicons.MarketRFP, RKey: k.RKey}, aRequest(), "")

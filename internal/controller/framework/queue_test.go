@@ -21,8 +21,9 @@ func (testKey) GetKind() string      { return "Test" }
 func (testKey) GetNamespace() string { return DefaultWorkspace }
 func (k testKey) GetName() string    { return string(k) }
 
-// Each reconcile returns a requeue time, and only the latest reconcile's time counts. An event
-// causes an immediate reconcile, even if the event arrives during another reconcile.
+// Each reconcile returns a requeue time, which replaces the time from the previous reconcile. An
+// event causes an immediate reconcile. If the event arrives during a reconcile, another reconcile
+// follows at once.
 func TestLatestReconcileSetsTheRequeueTime(t *testing.T) {
 	t.Parallel()
 	const s = time.Second

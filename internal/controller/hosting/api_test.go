@@ -23,8 +23,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// table requests a resource as a Table, as kubectl does, and returns the column headers and the
-// first row.
+// The table method requests a resource in the Table format, as kubectl does. It returns the column
+// headers and the first row.
 func (w world) table(resource string) (heads, cells []string) {
 	w.Helper()
 	client, err := rest.HTTPClientFor(w.dev.Config)
@@ -53,8 +53,8 @@ func (w world) table(resource string) (heads, cells []string) {
 	return heads, cells
 }
 
-// The hosting kinds have short names, defaults, table columns, and validation errors that name a
-// remedy.
+// The hosting kinds have short names, defaults and table columns. Their validation errors explain
+// how to fix the problem.
 func TestDiscoveryTablesAndValidation(t *testing.T) {
 	w := newWorld(t)
 	served, err := w.dev.Client.Discovery().ServerResourcesForGroupVersion(v1alpha1.SchemeGroupVersion.String())

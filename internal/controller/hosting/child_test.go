@@ -39,7 +39,8 @@ type child struct {
 	Point string
 }
 
-// crash starts a controller, kills it when it reaches the given point, and expires its lease.
+// The crash method starts a controller, and kills it when it reaches the given point. The method
+// then expires the controller's lease.
 func (w world) crash(dir, point string) {
 	w.Helper()
 	spec, err := json.Marshal(child{w.dev.Kubeconfig, dir, testguest.Program(w), point})
@@ -85,7 +86,7 @@ func runChild(spec string) {
 	fail(made.Run(context.Background()))
 }
 
-// halting is a provider that blocks forever at the given point.
+// The halting type is a provider that blocks forever at the given point.
 type halting struct {
 	provider.Provider
 	point string
@@ -110,8 +111,8 @@ func (p halting) Delete(ctx context.Context, r provider.Ref, token int64) error 
 	return p.Provider.Delete(ctx, r, token)
 }
 
-// disks returns one path for each guest disk under a local provider's directory. It finds the seed
-// files, which the provider writes before it starts a guest.
+// The disks method returns one path for each guest disk in a local provider's directory. It
+// identifies a disk by its seed file, which the provider writes before it starts the guest.
 func (w world) disks(dir string) []string {
 	w.Helper()
 	found, err := filepath.Glob(filepath.Join(dir, "deployments", "*", "*", "guests", "*", "seed"))

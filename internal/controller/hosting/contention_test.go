@@ -40,8 +40,8 @@ func (s leaseSpy) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // Two controllers share a host and its ledgers. While the first controller is inside a provider
-// call, the second controller cannot get the lease, and so does not call the provider. Only one
-// guest is created.
+// call, the second controller cannot get the lease. The second controller therefore does not call
+// the provider, and only one guest is created.
 func TestFaultSecondControllerWaitsForTheLease(t *testing.T) {
 	w, dir := newWorld(t), t.TempDir()
 	paused, resume := context.WithCancel(t.Context())

@@ -12,7 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// supervisors returns the /proc paths of the supervisor processes of the guests under dir.
+// The supervisors helper finds the processes that supervise the guests in dir, and returns their
+// /proc paths.
 func supervisors(t *testing.T, dir string) []string {
 	t.Helper()
 	all, err := filepath.Glob("/proc/[0-9]*/cmdline")
@@ -25,8 +26,8 @@ func supervisors(t *testing.T, dir string) []string {
 	})
 }
 
-// A controller is killed after it created the guest and before it recorded the guest in the status.
-// The next controller adopts the same guest.
+// A controller creates the guest, but is killed before it records the guest in the status. The next
+// controller must adopt that guest.
 func TestFaultCrashAfterApplyAdoptsTheGuest(t *testing.T) {
 	w, dir := newWorld(t), t.TempDir()
 	w.create(newDeployment("web"))
@@ -42,8 +43,8 @@ func TestFaultCrashAfterApplyAdoptsTheGuest(t *testing.T) {
 	}
 }
 
-// A controller is killed after it recorded the plan in the status and before it called the
-// provider. The next controller creates the guest without manual intervention.
+// A controller records the plan in the status, but is killed before it calls the provider. The next
+// controller must create the guest without manual intervention.
 func TestFaultCrashBeforeApplyStillCreatesTheGuest(t *testing.T) {
 	w, dir := newWorld(t), t.TempDir()
 	w.create(newDeployment("web"))
@@ -74,8 +75,9 @@ func TestFaultDeletionFindsAnUnrecordedGuest(t *testing.T) {
 	}
 }
 
-// A controller is killed during a deletion. Later controllers finish the deletion and never
-// recreate the guest. The tests of package supervisor cover crashes inside the provider's Delete.
+// A controller is killed during a deletion. Later controllers must finish the deletion and must
+// never recreate the guest. Crashes inside the provider's Delete method are tested in the
+// supervisor package.
 func TestFaultCrashDuringDeletionNeverRecreatesTheGuest(t *testing.T) {
 	w, dir := newWorld(t), t.TempDir()
 	w.create(newDeployment("web"))

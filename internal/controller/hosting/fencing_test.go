@@ -17,8 +17,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// One controller stalls until a second controller has taken over. The first controller does not
-// notice that it lost the lease, and the provider rejects its stale fencing token.
+// One controller stalls until a second controller has taken over. The first controller then
+// continues, without noticing that it has lost the lease. The provider must reject its stale
+// fencing token.
 func TestFaultStaleLeaseHolderIsRefused(t *testing.T) {
 	w := newWorld(t)
 	held, resume := make(chan struct{}), make(chan struct{})
@@ -62,8 +63,8 @@ func (p *stalledProvider) Apply(ctx context.Context, d *provider.Deployment, pla
 	return p.Provider.Apply(context.WithoutCancel(ctx), d, plan, token)
 }
 
-// If the spec is edited during Apply, the result is recorded for the old generation, and the new
-// generation is applied next.
+// The spec is edited while the provider's Apply method is running. The controller must record the
+// result under the old generation, and then apply the new generation.
 func TestFaultEditDuringApplyIsAppliedNext(t *testing.T) {
 	w := newWorld(t)
 	var once sync.Once
@@ -156,8 +157,8 @@ func (w world) touch(name, label string) {
 	})
 }
 
-// If the response to a provider call is lost, the controller observes that the call succeeded and
-// creates no second guest.
+// A provider call succeeds, but its response is lost. The controller must discover that the call
+// succeeded, and must not create a second guest.
 func TestFaultLostProviderResponseCreatesNoDuplicate(t *testing.T) {
 	w := newWorld(t)
 	var once sync.Once

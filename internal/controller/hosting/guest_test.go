@@ -43,7 +43,8 @@ func sshOf(g *v1alpha1.GuestStatus) string {
 	return net.JoinHostPort(g.Endpoints[0].Address, strconv.Itoa(int(g.Endpoints[0].Port)))
 }
 
-// withKey returns a deployment that authorizes a new SSH key, and that key.
+// withKey generates an SSH key. It returns a deployment that authorizes the key, and also returns
+// the key.
 func withKey(t *testing.T, name string) (*v1alpha1.ManagedDeployment, ssh.Signer) {
 	t.Helper()
 	key, d := testguest.NewKey(t), newDeployment(name)
@@ -77,8 +78,8 @@ func TestDeploymentRunsAReachableGuest(t *testing.T) {
 	}
 }
 
-// A guest that powers itself off is never restarted. A guest whose process or host dies is
-// restarted with the same disk, host key and port.
+// A guest that powers itself off is never restarted. If a guest's process or host dies, the guest
+// is restarted. It keeps its disk, its SSH host key and its port.
 func TestFaultPowerOffIsNotAFailure(t *testing.T) {
 	w, dir := newWorld(t), t.TempDir()
 	p := w.local(dir)
@@ -121,7 +122,7 @@ func TestFaultPowerOffIsNotAFailure(t *testing.T) {
 	}
 }
 
-// kill kills the only guest under dir, as a crash of its host would.
+// The kill helper simulates a crash of the host by killing the only guest in dir.
 func kill(t *testing.T, dir string) (killed string) {
 	t.Helper()
 	found := supervisors(t, dir)

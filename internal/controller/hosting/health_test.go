@@ -13,8 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// checkedProvider is a provider that stores guests on the host's own disk and reports the given
-// problems.
+// checkedProvider is a provider that reports the given problems. It stores its guests on the host's
+// own disk.
 type checkedProvider struct {
 	provider.Provider
 	problems []provider.Problem

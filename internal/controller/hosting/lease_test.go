@@ -60,8 +60,8 @@ func (l leases) request(name string, spec v1alpha1.ManagedDeploymentLeaseSpec) (
 	return got.Status.FencingToken, nil
 }
 
-// Renewing or releasing an expired lease does not affect the next lease, even if both leases have
-// the same holder name.
+// A lease expires, and a new lease is granted. A request to renew or release the old lease must not
+// affect the new lease, even if the holder name is the same.
 func TestFaultExpiredLeaseIsFenced(t *testing.T) {
 	d := testdev.Start(t, testdev.Options{})
 	l := leases{t, d.Hosting.ManagedDeployments()}

@@ -11,7 +11,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// slow is a store that lets a test delay the responses to lease renewals.
+// The slow type is a store that lets a test delay the responses to lease renewals.
 type slow struct {
 	*store
 	renewal func(ctx context.Context) error
@@ -47,8 +47,8 @@ func TestFaultHungRenewalCancelsTheWork(t *testing.T) {
 	})
 }
 
-// hungRenewals is a store that never receives lease renewals. They block until their context is
-// canceled.
+// hungRenewals is a store in which every lease renewal hangs. A renewal has no effect, and blocks
+// until its context is canceled.
 type hungRenewals struct{ *store }
 
 func (s hungRenewals) Lease(ctx context.Context, k Key, spec v1alpha1.ManagedDeploymentLeaseSpec) (v1alpha1.ManagedDeploymentLeaseStatus, error) {

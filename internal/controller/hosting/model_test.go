@@ -16,7 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// errDead is returned for every call of a crashed controller.
+// errDead is the error that a controller gets from every call after it has crashed.
 var errDead = errors.New("dead")
 
 // model simulates two controllers with stale caches. A controller can crash between any two calls,
@@ -95,8 +95,8 @@ func (m crashingProvider) Delete(ctx context.Context, r provider.Ref, token int6
 	return m.order(func() error { return m.Provider.Delete(context.WithoutCancel(ctx), r, token) })
 }
 
-// order runs a provider call. If the actor crashes at this point, the call stays in flight and is
-// delivered later.
+// The order method runs a provider call. If the actor crashes at this point, the call is saved, and
+// reaches the provider later.
 func (m crashingProvider) order(carryOut func() error) error {
 	if !m.a.alive() {
 		m.a.late = append(m.a.late, carryOut)
@@ -126,8 +126,8 @@ func (m *model) begin(i int) {
 	m.actors[i] = a
 }
 
-// work runs one reconcile of actor i, which crashes after the given number of calls. If the last
-// argument is false, the actor's cache shows a random earlier state.
+// The work method runs one reconcile of actor i. The actor crashes after the given number of calls.
+// If the last argument is false, the actor's cache shows a random earlier state.
 func (m *model) work(i, calls int, current bool) {
 	a := m.actors[i]
 	m.seen = append(m.seen, m.store.now())
@@ -169,8 +169,9 @@ func (m *model) check() {
 	}
 }
 
-// Faults are injected in random order into two controllers. The guest is created at most once, a
-// stale provider call changes nothing, a deletion is final, and the system converges.
+// The test injects faults into two controllers in random order. The guest must be created at most
+// once, and a stale provider call must change nothing. A deletion must be final, and the system
+// must converge.
 func TestRandomFaultsNeverDuplicateAGuest(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newModel(t)

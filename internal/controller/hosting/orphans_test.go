@@ -16,7 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// orphans waits until the metric reports n orphans.
+// The orphans method waits until the metric reports n orphans.
 func (w world) orphans(n int) {
 	w.Helper()
 	want := fmt.Sprintf(`# HELP infra_hosting_orphans [ALPHA] Number of deployments that have guests at a provider but no ManagedDeployment.
@@ -28,7 +28,8 @@ infra_hosting_orphans %d
 	})
 }
 
-// force deletes a deployment and removes its finalizers. Call it while no controller runs.
+// The force method deletes a deployment and removes its finalizers. Call it only while no
+// controller is running.
 func (w world) force(name string) {
 	w.Helper()
 	if err := w.api.Delete(w.Context(), name, metav1.DeleteOptions{}); err != nil {
@@ -40,9 +41,9 @@ func (w world) force(name string) {
 	w.gone(name)
 }
 
-// If a ManagedDeployment is lost, its guests keep running and are reported as orphans, even if
-// another deployment has the same name. A new deployment with the lost deployment's identity adopts
-// the guests without changing them.
+// A ManagedDeployment is lost. Its guests must keep running and must be reported as orphans, even
+// if another deployment has the same name. A new deployment is then created with the identity of
+// the lost deployment. It must adopt the guests without changing them.
 func TestOrphans(t *testing.T) {
 	var log testbinary.Buffer
 	w, p := newWorld(t), &fake.Provider{}

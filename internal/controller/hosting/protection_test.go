@@ -11,8 +11,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// Deleting a protected deployment, or deleting with a stale precondition, is rejected and does not
-// set the deletion timestamp.
+// A delete request is rejected if the deployment is protected or if a precondition is stale. A
+// rejected request does not set the deletion timestamp.
 func TestFaultRefusedDeletionsMarkNothing(t *testing.T) {
 	w := newWorld(t)
 	d := newDeployment("web")
@@ -59,7 +59,8 @@ func TestFaultRefusedDeletionsMarkNothing(t *testing.T) {
 	}
 }
 
-// annotate sets the annotation that allows one generation of a deployment to be deleted.
+// The annotate method sets the annotation that permits the deletion of a deployment. The permission
+// applies only to the given generation.
 func (w world) annotate(name, generation string) {
 	w.Helper()
 	patch := `{"metadata":{"annotations":{"` + v1alpha1.AnnotationDeleteGeneration + `":"` + generation + `"}}}`

@@ -8,9 +8,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// The store is restored from a backup that has one guest, while the provider runs three. No guest
-// must be removed, no matter how often the spec is edited. After a rebuild, edits of the spec take
-// effect again.
+// The provider runs three guests, but the store is restored from a backup that lists only one. The
+// controller must not remove any guest, no matter how often the spec is edited. After the user sets
+// the rebuild annotation, changes to the spec take effect again.
 func TestRestoredStoreRemovesNothing(t *testing.T) {
 	s, p := newStore(), &fake.Provider{}
 	r := newReconciler(s, s, p)

@@ -15,14 +15,14 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// code waits until a deployment has a diagnostic code.
+// The code method waits until a deployment has the given diagnostic code.
 func (w world) code(name, code string) *v1alpha1.ManagedDeployment {
 	w.Helper()
 	return w.until(name, code, func(d *v1alpha1.ManagedDeployment) bool { return d.Status.DiagnosticCode == code })
 }
 
-// While the volume that stores the guests is not mounted, no deployment fails, and no guest is
-// created or reported as deleted. All work resumes when the volume is mounted.
+// In this test, the volume that stores the guests is not mounted. No deployment may fail, and no
+// guest may be created or reported as deleted. All work must resume when the volume is mounted.
 func TestUnmountedVolume(t *testing.T) {
 	for name, restart := range map[string]bool{"at the start": true, "while running": false} {
 		t.Run(name, func(t *testing.T) {

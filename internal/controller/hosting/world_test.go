@@ -30,11 +30,11 @@ type world struct {
 	*testing.T
 	dev *testdev.Dev
 	api typed.ManagedDeploymentInterface
-	// log receives the controllers' log. If it is nil, they use the process's log.
+	// The controllers write their log to this writer. If it is nil, they use the process's log.
 	log io.Writer
 	// clock is the controllers' clock. If it is nil, they use the real clock.
 	clock clock.WithTicker
-	// transport wraps the HTTP transport of the controllers, if it is set.
+	// If transport is set, it wraps the HTTP transport of the controllers.
 	transport func(http.RoundTripper) http.RoundTripper
 }
 
@@ -73,8 +73,8 @@ func (w world) startController(host string, p provider.Provider) (stop func()) {
 	return stop
 }
 
-// local returns a local provider that stores its guests in dir. The provider is closed when the
-// test ends.
+// The local method returns a local provider that stores its guests in dir. The provider is closed
+// when the test ends.
 func (w world) local(dir string) *supervisor.Provider {
 	w.Helper()
 	p, err := local.New(supervisor.Config{Dir: dir, Agent: testguest.Program(w), StopGuestsOnExit: true}, tenant)
@@ -105,7 +105,7 @@ func (w world) get(name string) *v1alpha1.ManagedDeployment {
 	return d
 }
 
-// until waits until a deployment satisfies the predicate, and returns the deployment.
+// The until method waits for a deployment to satisfy the predicate, and returns the deployment.
 func (w world) until(name, what string, is func(*v1alpha1.ManagedDeployment) bool) *v1alpha1.ManagedDeployment {
 	w.Helper()
 	var got *v1alpha1.ManagedDeployment

@@ -46,9 +46,9 @@ func TestContractsOnAnotherServer(t *testing.T) {
 		_, err := contracts.Get(ctx, "infra-web-front", metav1.GetOptions{})
 		return err == nil, ignoreNotFound(err)
 	})
-	// The ComputeContract has no owner reference, because the other cluster's garbage collector
-	// would not find the owner. The controller also removes a reference that an earlier version
-	// added.
+	// The ComputeContract must have no owner reference, because the garbage collector of its
+	// cluster would not find the owner. If an earlier version of the controller added an owner
+	// reference, the controller removes it.
 	made, err := contracts.Get(t.Context(), "infra-web-front", metav1.GetOptions{})
 	if err != nil || len(made.OwnerReferences) > 0 {
 		t.Fatalf("owner references = %+v, %v, want none", made.OwnerReferences, err)
@@ -91,8 +91,9 @@ func TestContractsOnAnotherServer(t *testing.T) {
 	}
 }
 
-// errUnless converts the result of a poll for testwait.Until. It returns nil only if the condition
-// holds and err is nil, so that errors of a busy server are retried.
+// errUnless converts the result of a poll into the error that testwait.Until expects. It returns
+// nil only if the condition holds and err is nil. If a busy server returns an error, testwait.Until
+// therefore polls again.
 func errUnless(is bool, err error) error {
 	if err == nil && !is {
 		err = errors.New("not yet")

@@ -11,8 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The recorder merges Events that have the same object reference. Each contract therefore has its
-// own field path. Even if several contracts change together, each contract gets its own Event.
+// The recorder merges Events that have the same object reference. To prevent merging, the reference
+// has a different field path for each contract. Each contract must get its own Event, even if
+// several contracts change together.
 func TestEventsOfContractsDiffer(t *testing.T) {
 	for kind, d := range map[string]*lifecycle.Deployment{
 		"Infra":          lifecycle.FromInfra(&v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "web", UID: "u"}}),
@@ -27,9 +28,8 @@ func TestEventsOfContractsDiffer(t *testing.T) {
 	}
 }
 
-// An Event's note has a size limit, and a ComputeContract's status message alone can reach that
-// limit. In that case, the message is truncated, so that the note can still include the record's
-// URI.
+// An Event's note has a size limit. The status message of a ComputeContract can be long enough to
+// fill the whole note. Such a message is truncated to leave room for the record's URI.
 func TestNote(t *testing.T) {
 	const uri = "at://did:web:a.example/computer.socialweb.infra/web"
 	for _, c := range []struct {

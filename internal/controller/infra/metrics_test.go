@@ -8,8 +8,8 @@ import (
 	"k8s.io/component-base/metrics/testutil"
 )
 
-// The metrics report the workspaces that are bound and those that are gone. They also count the
-// rounds of workspace checks that did not complete.
+// The metrics report how many workspaces are bound and how many are gone. The controller checks the
+// workspaces in rounds, and another metric counts the incomplete rounds.
 func TestWorkspaceMetrics(t *testing.T) {
 	registerMetrics()
 	registerMetrics() // A second controller registers them again.

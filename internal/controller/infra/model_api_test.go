@@ -17,7 +17,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// errCrash is returned for every call of a crashed controller.
+// errCrash is the error that a controller gets from every call after it has crashed.
 var errCrash = errors.New("crashed")
 
 // fate is the simulated outcome of an API call.
@@ -34,14 +34,16 @@ const (
 // until the test resumes it.
 type steppedAPI struct {
 	*world
-	// pause reports the next call and blocks. It returns false if the controller has crashed.
+	// The pause function reports the next call to the test, and then blocks. It returns false if
+	// the controller has crashed.
 	pause func(call string) bool
-	// next is the outcome of the paused call.
+	// The "next" field is the outcome that the paused call will have.
 	next fate
 	dead bool
-	// proven is the deployment's resourceVersion as of the latest successful status write.
+	// The "proven" field is the deployment's resourceVersion as of the latest successful status
+	// write.
 	proven string
-	// The saw field is the workspace state that the controller's decision was based on.
+	// The "saw" field is the workspace state on which the controller based its decision.
 	saw lifecycle.Workspace
 	// wasRefused is true if the API has refused any call.
 	wasRefused bool
@@ -55,9 +57,9 @@ func (a *steppedAPI) denial(name string) error {
 	return apierrors.NewForbidden(contractsResource, name, fmt.Errorf("a policy denied the request: n%s", strings.Repeat("o", a.refusals%9)))
 }
 
-// The call method pauses until the test chooses an outcome, and then simulates that outcome. Some
-// outcomes run the given function. If that function returns an error, it must not have changed
-// anything.
+// The call method pauses until the test chooses an outcome, and then simulates that outcome. For
+// some outcomes, it runs the given function. That function must make no changes if it returns an
+// error.
 func (a *steppedAPI) call(name string, do func() error) error {
 	if a.dead || !a.pause(name) {
 		a.dead = true
@@ -89,8 +91,8 @@ func (a *steppedAPI) Deployment(_ context.Context, k Key) (out *lifecycle.Deploy
 	return out, err
 }
 
-// current returns the stored version of d. It returns an error if the deployment was deleted or
-// changed after d was read.
+// The current method returns the stored version of d. It returns an error if the deployment was
+// deleted or changed after d was read.
 func (a *steppedAPI) current(d *lifecycle.Deployment) (*lifecycle.Deployment, error) {
 	is := a.at().deployments[keyOfDeployment(d)]
 	switch {
@@ -261,7 +263,8 @@ func (a *steppedAPI) RemoveContractFinalizer(_ context.Context, cc *v1alpha1.Com
 	})
 }
 
-// laggingCache is a stale cache. It can show each kind at a different past version of the world.
+// laggingCache is a stale cache. For each kind of object, it can show a different past version of
+// the simulated API server.
 type laggingCache struct {
 	*world
 	deploymentsAt, contractsAt, repoAt int
@@ -318,8 +321,8 @@ func (c *laggingCache) keys() []Key {
 	return out
 }
 
-// Evidence reports a repository without awards. Repositories with awards are covered by the
-// simulation that runs all controllers together.
+// Evidence reports that the repository has no awards. Another simulation, which runs all
+// controllers together, tests repositories that have awards.
 func (*steppedAPI) Evidence(context.Context, string, string, recovery.Query) (*recovery.Evidence, error) {
 	return &recovery.Evidence{}, nil
 }

@@ -46,8 +46,8 @@ func (m *model) converge() {
 	m.settle()
 }
 
-// stageUnknownGuests stages each contract whose guest is unknown. The OnHold condition recommends
-// this step to users if there is no guest to adopt.
+// stageUnknownGuests sets a contract to Staged if its deployment is on hold and its guest is
+// unknown. The OnHold condition recommends this step to users if there is no guest to adopt.
 func (m *model) stageUnknownGuests() {
 	for _, d := range m.at().deployments {
 		if !meta.IsStatusConditionTrue(d.Status.Conditions, v1alpha1.ConditionOnHold) {
@@ -102,8 +102,8 @@ func (m *model) toggleWorkspace() {
 	}
 }
 
-// round runs one round without faults. One controller reconciles every key once, and the fulfiller
-// advances each ComputeContract by one phase.
+// The round method runs one round without faults. One controller reconciles every key once, and the
+// fulfiller advances each ComputeContract by one phase.
 func (m *model) round() {
 	c := m.controllers[0]
 	c.cache.catchUp()
@@ -154,7 +154,7 @@ func (m *model) checkSettled() {
 			continue
 		}
 		if other := replacementOf(d, o.contract); other != nil && other.UID == cc.UID {
-			// A failed replacement remains until it can be retried.
+			// A failed replacement is kept for ten minutes, until the controller may retry it.
 			if !lifecycle.Finished(cc) || other.Superseded || !m.now.Before(cc.CreationTimestamp.Add(10*time.Minute)) {
 				m.invariants.fail("%s remains as a replacement in phase %s: %+v", cc.Name, cc.Status.Phase, other)
 			}

@@ -12,11 +12,11 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// invariants checks the rules that must hold for every schedule:
+// invariants checks the rules that must hold in every order of events:
 //
 //	L1  An attempt starts with a status write, for a Requested contract of a live
-//	    deployment. The contract has not finished, or is replaced on failure, or is
-//	    replaced on change while its current ComputeContract still exists.
+//	    deployment. The contract must be unfinished, or have a policy to replace it on
+//	    failure or on change. A replacement on change requires an existing ComputeContract.
 //	L2  Each attempt creates at most one ComputeContract. A contract has two active
 //	    ComputeContracts only while one replaces the other, and never has three.
 //	L3  A ComputeContract is released only on request.
@@ -28,23 +28,23 @@ import (
 //	L9  A ComputeContract is reported as vanished only if it was force-deleted.
 //	L10 A ComputeContract is created only after a status write has confirmed that
 //	    the controller read the current version of the deployment.
-//	L11 No attempt starts if the workspace is gone, or if its state is unknown and the
-//	    status reports it as gone. Only a controller that knows the state of the
-//	    workspace changes the WorkspaceBound condition, and it must do so.
+//	L11 No attempt starts if the workspace is gone. If its state is unknown, the status
+//	    decides whether it counts as gone. A controller must update the WorkspaceBound
+//	    condition if it knows the workspace's state, and must not change it otherwise.
 //	L12 A refusal is reported only if it happened, and only once.
 //	L13 A replacement takes over only after it was Held, or after the previous
 //	    ComputeContract has finished.
 //
-// A ComputeContract is "late" if another controller ended its attempt between the creator's last
-// read and the creation. A late ComputeContract is exempt from the rules about attempts, but must
-// eventually be deleted.
+// A controller may create a ComputeContract for an attempt that another controller has ended since
+// the first controller's last read. Such a ComputeContract is called "late". It is exempt from the
+// rules about attempts, but must eventually be deleted.
 type invariants struct {
 	*world
 	fail     func(string, ...any)
 	attempts map[owned][]*attempt
 	late     map[types.UID]bool
-	// The forced set contains each contract whose ComputeContract was force-deleted, or whose
-	// status entry was lost.
+	// A contract is in the "forced" set if its ComputeContract was force-deleted or its status
+	// entry was lost.
 	forced map[owned]bool
 }
 
@@ -54,11 +54,11 @@ type owned struct {
 	contract string
 }
 
-// attempt is one request of a contract.
+// An attempt is one request for a contract's guest.
 type attempt struct {
 	name    string
 	created int
-	// The asked field is true if a release was requested at any time after the attempt started.
+	// The "asked" field is true if a release was requested at any time after the attempt started.
 	asked bool
 	// The "ends" field is true if the attempt ended because the deployment was deleted. In that
 	// case, the deployment must store the outcome in its status.
@@ -193,8 +193,8 @@ func (l *invariants) entryWritten(was, is *lifecycle.Deployment, r *v1alpha1.Con
 	}
 }
 
-// The begun function reports whether a status entry without a UID starts a new attempt. It returns
-// false if the entry was moved from status.replacements while it was still pending.
+// The begun function reports whether r, a status entry without a UID, starts a new attempt. It
+// returns false if r was already pending in status.replacements and has only been moved.
 func begun(was *lifecycle.Deployment, r *v1alpha1.ContractRequest) bool {
 	o := replacementOf(was, r.Contract)
 	return o == nil || o.UID != "" || o.ComputeContract != r.ComputeContract

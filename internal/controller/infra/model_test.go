@@ -43,11 +43,11 @@ type model struct {
 type modelController struct {
 	cache *laggingCache
 	runs  []*modelRun
-	// The sees field is the workspace state that this controller observes.
+	// The "sees" field is the workspace state that this controller observes.
 	sees lifecycle.Workspace
 }
 
-// modelRun is one reconcile, which stops before each call.
+// modelRun is one reconcile. It pauses before each API call.
 type modelRun struct {
 	key  Key
 	api  *steppedAPI
@@ -110,8 +110,8 @@ func (m *model) advance(who string, r *modelRun, f fate) bool {
 	return more
 }
 
-// actions returns the model's actions. If an action has nothing to do, it calls Skip. The rapid
-// library then draws another action, so no check is omitted.
+// The actions method returns the model's actions. If an action has nothing to do, it calls Skip.
+// The rapid library then draws another action, so no check is omitted.
 func (m *model) actions() map[string]func(*rapid.T) {
 	return map[string]func(*rapid.T){
 		"user":      m.user,
@@ -141,7 +141,7 @@ var modelStates = []v1alpha1.ContractState{v1alpha1.ContractStaged, v1alpha1.Con
 
 var modelPolicies = []v1alpha1.ReplacePolicy{"", v1alpha1.ReplaceOnFailure, v1alpha1.ReplaceOnChange, v1alpha1.ReplaceOnChange}
 
-// user creates or edits a deployment.
+// The user method creates or edits a deployment, as a user would.
 func (m *model) user(t *rapid.T) {
 	k, name, state := pick(t, "key", m.keys), pick(t, "contract", m.contracts), pick(t, "state", modelStates)
 	how := rapid.IntRange(0, 5).Draw(t, "how")
@@ -188,7 +188,7 @@ func (m *model) userDeletes(t *rapid.T) {
 	m.deleteDeployment(k)
 }
 
-// contract changes a ComputeContract as the fulfiller or a user would.
+// The contract method changes a ComputeContract, as the fulfiller or a user would.
 func (m *model) contract(t *rapid.T) {
 	names := m.at().names()
 	if len(names) == 0 {
@@ -245,8 +245,11 @@ func (m *model) fulfil(cc *v1alpha1.ComputeContract) {
 	m.putContract(cc)
 }
 
-// change makes one change to the environment. It advances the time, changes the access to the
-// repository, occupies a ComputeContract's name, or rebuilds a deployment from its record.
+// The change method makes one of these changes to the environment:
+//   - It advances the time.
+//   - It changes the access to the repository.
+//   - It occupies a ComputeContract's name.
+//   - It rebuilds a deployment from its record.
 func (m *model) change(t *rapid.T) {
 	switch how := rapid.IntRange(0, 9).Draw(t, "how"); {
 	case how < 5:
@@ -269,8 +272,8 @@ func (m *model) change(t *rapid.T) {
 	}
 }
 
-// workspace changes the workspace state that one controller observes. The two controllers can
-// disagree.
+// The workspace method changes the workspace state that one controller observes. The two
+// controllers can disagree.
 func (m *model) workspace(t *rapid.T) {
 	i := rapid.IntRange(0, 1).Draw(t, "controller")
 	sees := pick(t, "sees", []lifecycle.Workspace{
@@ -329,7 +332,7 @@ func (m *model) run(t *rapid.T) {
 	}
 }
 
-// fate draws the outcome of the next call.
+// The fate method picks a random outcome for the next API call.
 func (m *model) fate(t *rapid.T, who string) fate {
 	f := pick(t, "fate", []fate{works, works, works, works, fails, lost, denied})
 	if f != works {
@@ -338,7 +341,8 @@ func (m *model) fate(t *rapid.T, who string) fate {
 	return f
 }
 
-// step starts a reconcile, or advances a running reconcile by one call, which may fail.
+// The step method starts a reconcile, or lets a running reconcile make one API call. That call may
+// fail.
 func (m *model) step(t *rapid.T) {
 	i := rapid.IntRange(0, 1).Draw(t, "controller")
 	c := m.controllers[i]
@@ -362,7 +366,8 @@ func (m *model) step(t *rapid.T) {
 	}
 }
 
-// calm runs several rounds without faults, to reach states that random steps would rarely reach.
+// The calm method runs several rounds without faults. This reaches states that random steps would
+// rarely reach.
 func (m *model) calm(t *rapid.T) {
 	for range rapid.IntRange(1, 6).Draw(t, "rounds") {
 		m.round()
@@ -388,8 +393,9 @@ func (c *modelController) end() {
 	c.runs = nil
 }
 
-// The invariants hold for any sequence of user edits, fulfiller actions and faults with two
-// controllers. After the faults stop, every deployment converges to its spec.
+// The test runs two controllers with a random sequence of user edits, fulfiller actions and faults.
+// The invariants must always hold. After the faults stop, every deployment must converge to its
+// spec.
 func TestModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newModel(t)

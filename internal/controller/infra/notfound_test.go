@@ -14,9 +14,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A NotFound error proves a deletion only if the server serves the object's kind. Any other server
-// returns a plain 404, which client-go also turns into NotFound. After such an error, a running
-// guest must not be released or marked as failed.
+// If a server does not serve an object's kind, it returns a plain 404, which client-go turns into
+// NotFound. That error does not prove that the object was deleted. The controller must therefore
+// not release a running guest or mark it as failed.
 func TestUnservedKindDoesNotProveDeletion(t *testing.T) {
 	served := true
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -38,7 +38,7 @@ func (a *countingAPI) ContractsOf(context.Context, *lifecycle.Deployment) ([]*v1
 
 // If many ComputeContracts were just requested, the controller fetches them with one list request.
 // If there are only a few, it fetches each one individually. It also fetches a ComputeContract
-// individually if the list omits it.
+// individually if the list response omits it.
 func TestManyContractsAreListed(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ requested, gone, reads, lists int }{

@@ -33,7 +33,7 @@ type fakeCache struct {
 func (s *fakeCache) Deployment(Key) *lifecycle.Deployment              { return s.deployment }
 func (s *fakeCache) ContractsOf(types.UID) []*v1alpha1.ComputeContract { return s.contracts }
 
-// refusing is a fake API that rejects every new ComputeContract.
+// The refusing type is a fake API that rejects every new ComputeContract.
 type refusing struct {
 	API
 	released []string
@@ -82,8 +82,8 @@ func (a *refusing) DeleteDeployment(_ context.Context, d *lifecycle.Deployment) 
 
 func (s *fakeCache) Repo(string, string) *v1alpha1.AtprotoRepo { return nil }
 
-// An expired EphemeralInfra whose record belongs to another account cannot be deleted. It stays
-// ended, and the controller does not retry the deletion.
+// An EphemeralInfra has expired, but it cannot be deleted, because its record belongs to another
+// account. It must stay ended, and the controller must not retry the deletion.
 func TestForeignEphemeralInfraStaysEnded(t *testing.T) {
 	now := time.Now()
 	for _, foreign := range []bool{true, false} {
@@ -106,8 +106,8 @@ func TestForeignEphemeralInfraStaysEnded(t *testing.T) {
 }
 
 // The API server keeps refusing to create one ComputeContract. The controller must still be able to
-// release another ComputeContract. It must report the refusal in a condition and an Event only
-// once, regardless of retries. It must clear the condition when the creation succeeds.
+// release another ComputeContract. It must report the refusal once in a condition and once in an
+// Event, however often it retries. It must clear the condition when the creation succeeds.
 func TestRefusedContractDoesNotBlockReleases(t *testing.T) {
 	yes := true
 	d := &lifecycle.Deployment{Kind: lifecycle.KindInfra, ObjectMeta: metav1.ObjectMeta{Name: "web", UID: "1", Finalizers: []string{v1alpha1.FinalizerRelease}}}
@@ -166,7 +166,8 @@ func TestRefusedContractDoesNotBlockReleases(t *testing.T) {
 	}
 }
 
-// If adding the finalizer is refused, the status reports the reason and lists no contracts.
+// The API server refuses to add the finalizer. The status must report the reason, and must list no
+// contracts.
 func TestRefusedFinalizer(t *testing.T) {
 	d := &lifecycle.Deployment{Kind: lifecycle.KindInfra, ObjectMeta: metav1.ObjectMeta{Name: "web", UID: "1"}}
 	d.Spec.Contracts = []v1alpha1.Contract{{Name: "a", State: v1alpha1.ContractRequested}}
@@ -186,7 +187,7 @@ func TestRefusedFinalizer(t *testing.T) {
 	}
 }
 
-// quoting is a fake API whose errors quote field values, as validation errors do.
+// The quoting type is a fake API whose errors contain field values, as validation errors do.
 type quoting struct{ refusing }
 
 func (*quoting) Create(_ context.Context, _ *lifecycle.Deployment, action *lifecycle.Action) error {
@@ -195,7 +196,8 @@ func (*quoting) Create(_ context.Context, _ *lifecycle.Deployment, action *lifec
 	})
 }
 
-// The error that the worker logs for a refusal contains neither Secret names nor field values.
+// When the API server refuses a request, the worker logs an error. That error must contain neither
+// Secret names nor field values.
 func TestErrorHidesSecrets(t *testing.T) {
 	d := &lifecycle.Deployment{Kind: lifecycle.KindInfra, ObjectMeta: metav1.ObjectMeta{Name: "web", UID: "1", Finalizers: []string{v1alpha1.FinalizerRelease}}}
 	d.Spec.Contracts = []v1alpha1.Contract{{Name: "a", State: v1alpha1.ContractRequested}}
@@ -209,8 +211,8 @@ func TestErrorHidesSecrets(t *testing.T) {
 	}
 }
 
-// Evidence reports a repository without awards. Repositories with awards are covered by the
-// simulation that runs all controllers together.
+// Evidence reports that the repository has no awards. Another simulation, which runs all
+// controllers together, tests repositories that have awards.
 func (*refusing) Evidence(context.Context, string, string, recovery.Query) (*recovery.Evidence, error) {
 	return &recovery.Evidence{}, nil
 }

@@ -13,8 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// refusalsOf maps API rejections to condition reasons. Transient errors, and errors that do not
-// come from the API server, are not refusals.
+// The refusalsOf function converts an API server's rejection to a condition reason. It ignores
+// transient errors, and errors that do not come from the API server.
 func TestRefusals(t *testing.T) {
 	answer := func(code int32, text string) error {
 		return fmt.Errorf("wrapped: %w", &apierrors.StatusError{ErrStatus: metav1.Status{Code: code, Message: text}})

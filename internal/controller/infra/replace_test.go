@@ -63,7 +63,8 @@ func TestGuestIsReplacedOnlyAfterAConfirmedFailure(t *testing.T) {
 		return errUnless(err == nil && got.Status.Phase == v1alpha1.PhaseDeployed, err)
 	})
 
-	// An earlier version of the controller stored only the fingerprint when it adopted a guest.
+	// Simulate a guest that an earlier version of the controller adopted. That version stored only
+	// the fingerprint, so the controller must add the baseline annotation.
 	web, err = infras.Patch(ctx, "web", types.JSONPatchType, []byte(`[{"op":"add","path":"/spec/contracts/0/vmReadyTimeoutSec","value":900}]`), metav1.PatchOptions{})
 	check(err)
 	adoption, err := lifecycle.AdoptionMeta(lifecycle.FromInfra(web), "front", nil)

@@ -24,7 +24,7 @@ import (
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 )
 
-// tenants is a test server that serves kcp workspaces.
+// The tenants type is a test server that serves kcp workspaces.
 type tenants struct {
 	*testing.T
 	dev   *testdev.Dev
@@ -42,7 +42,8 @@ func (s tenants) in(ws string) typed.SocialwebV1alpha1Interface {
 	return client
 }
 
-// eventually polls a condition, and advances the controller's clock by 10 seconds before each poll.
+// The eventually method polls a condition. It advances the controller's clock by 10 seconds before
+// each poll.
 func (s tenants) eventually(what string, is func(ctx context.Context) (bool, error)) {
 	s.Helper()
 	testwait.Until(s, what, func() error {
@@ -61,7 +62,8 @@ func (s tenants) web(ws string) *v1alpha1.Infra {
 	return o
 }
 
-// bound returns the status of the WorkspaceBound condition of the Infra named "web".
+// The bound method reads the Infra named "web", and returns the status of its WorkspaceBound
+// condition.
 func (s tenants) bound(ws string) metav1.ConditionStatus {
 	s.Helper()
 	if c := meta.FindStatusCondition(s.web(ws).Status.Conditions, v1alpha1.ConditionWorkspaceBound); c != nil {
@@ -70,8 +72,8 @@ func (s tenants) bound(ws string) metav1.ConditionStatus {
 	return ""
 }
 
-// deploy creates an Infra and an EphemeralInfra with the given TTL, and sets their ComputeContracts
-// to Held.
+// The deploy method creates an Infra and an EphemeralInfra, and sets their ComputeContracts to
+// Held. The EphemeralInfra gets the given TTL.
 func (s tenants) deploy(ws string, ttl int32) {
 	s.Helper()
 	client := s.in(ws)
@@ -92,8 +94,7 @@ func (s tenants) deploy(ws string, ttl int32) {
 		})
 		s.phase(ws, name, v1alpha1.ComputeHeld)
 	}
-	// Wait until both deployments are Deployed, because the workspace's objects keep changing until
-	// they are.
+	// Wait until both deployments are Deployed. Until then, the workspace's objects keep changing.
 	s.eventually("deployed", func(ctx context.Context) (bool, error) {
 		job, err := client.EphemeralInfras().Get(ctx, "job", metav1.GetOptions{})
 		return err == nil && job.Status.Phase == v1alpha1.PhaseDeployed && s.web(ws).Status.Phase == v1alpha1.PhaseDeployed, err
@@ -168,10 +169,10 @@ func (s tenants) startController(e *export.Client, c clock.WithTicker) (end func
 	}
 }
 
-// Two workspaces on different shards have objects with the same names. When one workspace is
-// unbound, its objects are kept and get a condition. Its guests keep running and its deadlines
-// still apply, but no new guest is requested. The other workspace is not modified. Work resumes
-// when the first workspace is bound again.
+// Two workspaces on different shards have objects with the same names. The test unbinds the first
+// workspace. Its objects must remain, and must get a condition. Its guests keep running and its
+// deadlines still apply, but no new guest is requested. The second workspace must not change. Work
+// resumes when the first workspace is bound again.
 func TestUnboundWorkspaceKeepsItsGuests(t *testing.T) {
 	t.Parallel()
 	kcp := testkcp.Start(t, 2)
@@ -202,8 +203,8 @@ func TestUnboundWorkspaceKeepsItsGuests(t *testing.T) {
 	if cc, err := s.in("goes").ComputeContracts().Get(t.Context(), "infra-web-front", metav1.GetOptions{}); err != nil || cc.Spec.Release {
 		t.Errorf("held ComputeContract = %+v, %v, want it not to be released", cc, err)
 	}
-	// A restarted controller that cannot determine the workspace's state leaves the condition
-	// unchanged.
+	// The controller restarts and cannot determine the workspace's state. It must leave the
+	// condition unchanged.
 	end()
 	kcp.Invalidate("APIExportNotFound")
 	end = s.startController(client, s.clock)

@@ -11,8 +11,8 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// Contracts that are requested together share one read of their deployment. Errors are not cached,
-// and results expire.
+// If several contracts are requested together, the requester reads their deployment only once and
+// caches the result. The cached result expires, and errors are not cached.
 func TestBindings(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

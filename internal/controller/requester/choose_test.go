@@ -119,8 +119,8 @@ func TestBidsThatLose(t *testing.T) {
 	}
 }
 
-// If there are no bids, the status explains why, based on the bidders' offerings. The requester
-// keeps waiting only if the cause may be temporary.
+// If there are no bids, the requester uses the bidders' offering records to explain the cause in
+// the status. It keeps waiting only if the cause may be temporary.
 func TestNobodyBids(t *testing.T) {
 	debian := []*socialweb.MarketOffering_Image{{Name: "debian"}, {Name: "alpine"}}
 	spec := v1alpha1.ComputeContractSpec{Image: "debian", Resources: &v1alpha1.ComputeResources{CPU: quantity("8"), Memory: quantity("1Gi")}}
@@ -163,7 +163,7 @@ func TestNobodyBids(t *testing.T) {
 	}
 }
 
-// If the installation admits any bidder, a bidder can win even if no list names it.
+// If the installation allows all bidders, a bidder can win without being on any list of bidders.
 func TestUnlistedBidderCanWin(t *testing.T) {
 	s := newScenario(t, &v1alpha1.ComputeContractSpec{}, Anybody)
 	s.decide()

@@ -9,8 +9,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The account that stores a deployment's record also requests the deployment's guests. If that
-// account is not writable, the default AtprotoRepo's account requests them.
+// A deployment's guests are requested through the account that stores the deployment's record. If
+// that account is not writable, they are requested through the account of the default AtprotoRepo.
 func TestRequestingRepo(t *testing.T) {
 	t.Parallel()
 	credentials := &v1alpha1.CredentialsReference{Name: "c"}

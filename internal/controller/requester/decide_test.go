@@ -14,7 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// An unusable receipt closes the attempt and marks its bidder as failed. A new attempt then starts.
+// If a receipt is unusable, the requester closes the attempt and marks the bidder as failed. It
+// then starts a new attempt.
 func TestUnusableReceipts(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*scenario, *socialweb.MarketReceipt)
@@ -53,8 +54,8 @@ func TestUnusableReceipts(t *testing.T) {
 	}
 }
 
-// A receipt for a different bid is ignored until the timeout, because the bidder may still write
-// the correct receipt.
+// The bidder's receipt refers to the wrong bid. The requester must ignore that receipt until the
+// timeout, because the bidder may still write the correct receipt.
 func TestReceiptForAnotherBidIsIgnored(t *testing.T) {
 	s := awarded(t)
 	s.receipt(market.ReceiptFailed).Value.Bid.Cid = "other"
@@ -103,8 +104,8 @@ func TestHeldEnds(t *testing.T) {
 	}
 }
 
-// The requester polls more often while it cannot read the bidder's repository, because the receipt
-// may report that the guest has ended.
+// While the bidder's repository is unreadable, the requester polls more often. The reason is that
+// the unread receipt may report the end of the guest.
 func TestHeldDuringABidderOutage(t *testing.T) {
 	s := held(t)
 	if n := s.decide(); !n.RequeueAt.Equal(start.Add(resyncInterval)) {
@@ -130,8 +131,8 @@ func TestUnconfirmedEnd(t *testing.T) {
 	}
 }
 
-// A condition names the missing Secret that a guest is waiting for. Configuration continues once
-// the Secret exists.
+// If a guest needs a Secret that does not exist, a condition reports the Secret's name. The
+// requester continues to configure the guest once the Secret exists.
 func TestMissingSecret(t *testing.T) {
 	s := awarded(t)
 	s.receipt(market.ReceiptHeld)

@@ -9,8 +9,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The requester stops before it has set the phase to Held, and the guest ends while the requester
-// is down. The contract must finish with the guest's outcome, and must not start a second attempt.
+// In this test, the requester stops before it has set the phase to Held. The guest ends while the
+// requester is down. After the restart, the contract must finish with the guest's outcome. No
+// second attempt may start.
 func TestGuestEndsBeforeHeld(t *testing.T) {
 	for name, c := range map[string]struct {
 		accepted bool

@@ -24,8 +24,8 @@ type scenarioEnv struct {
 	clock  *testingclock.FakePassiveClock
 	r      *Reconciler
 	writes int
-	// acceptErr is returned when a status that accepts a receipt is written. checkErr is returned
-	// for a login.
+	// If acceptErr is set, a status write that contains a receipt fails with that error. The Check
+	// method, which simulates a login, returns checkErr.
 	acceptErr, checkErr error
 }
 

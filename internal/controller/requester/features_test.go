@@ -13,8 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// biddingHosts serves a scenario's bids, and an offering for each host that has an entry in
-// features.
+// biddingHosts serves a scenario's bids. It also serves an offering record for each host in the
+// "features" map.
 type biddingHosts struct {
 	*scenarioEnv
 	features      map[string][]string

@@ -34,7 +34,8 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// scenario is a ComputeContract and its observed state, which a test advances by calling Decide.
+// A scenario contains a ComputeContract and its observed state. A test advances the scenario by
+// calling Decide.
 type scenario struct {
 	t *testing.T
 	*Rules
@@ -69,7 +70,8 @@ func (s *scenario) bid(did, amount, currency string) {
 	s.Bids = append(s.Bids, Bid{market.Ref{Uri: market.URI(did, key), Cid: bidCID}, did, v})
 }
 
-// The lost method returns the reason that the status gives for rejecting a bidder's bid.
+// The lost method returns the reason why the given bidder's bid was rejected. It reads the reason
+// from the status.
 func (s *scenario) lost(did string) string {
 	for _, b := range s.Contract.Status.Attempt.Bids {
 		if b.Bidder == did {
@@ -90,8 +92,8 @@ func awarded(t *testing.T) *scenario {
 	return s
 }
 
-// receipt adds a receipt from the bidder "ann" with the given state, an SSH endpoint and a host
-// key.
+// The receipt method adds a receipt from the bidder "ann". The receipt has the given state, an SSH
+// endpoint and a host key.
 func (s *scenario) receipt(state string) *Receipt {
 	a := s.Contract.Status.Attempt
 	s.Receipt = &Receipt{market.Ref{Uri: "at://" + ann + "/" + lexicons.MarketReceipt + "/x", Cid: bidCID}, &socialweb.MarketReceipt{

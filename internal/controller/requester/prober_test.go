@@ -23,7 +23,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// pipeGuests accepts every connection, and sends a banner unless it is frozen.
+// pipeGuests simulates guests that accept every connection. Each guest sends a banner, unless the
+// test has frozen the guests.
 type pipeGuests struct {
 	frozen atomic.Bool
 	dials  atomic.Int32

@@ -47,9 +47,9 @@ func TestFailureIsConfirmedOnlyIfItWasObserved(t *testing.T) {
 			s.decide()
 			p.track(t.Context(), k, s.Contract)
 		}
-		// The confirm helper requests a confirmation in the same way as the deployment controller.
-		// It checks whether the failure was confirmed, and whether the unreachable period started
-		// over.
+		// The confirm helper asks the requester to confirm the failure, as the deployment
+		// controller would. It checks whether the requester confirmed the failure. It also checks
+		// whether the requester reset the time since which the guest counts as unreachable.
 		confirm := func(when string, confirmed, restarted bool) {
 			t.Helper()
 			time.Sleep(5 * time.Minute)

@@ -9,8 +9,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A host that runs an earlier version ignores the reference to the kept disk and offers a new disk.
-// The requester must not accept that disk.
+// An undelete request refers to a kept disk. A host that runs an earlier version ignores the
+// reference and offers a new disk. The requester must not accept the new disk.
 func TestUndeleteAcceptsOnlyTheKeptDisk(t *testing.T) {
 	s := newScenario(t, &v1alpha1.ComputeContractSpec{}, ann, ben)
 	s.decide()

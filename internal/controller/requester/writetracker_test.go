@@ -2,18 +2,21 @@ package requester
 
 import "testing"
 
-// An informer event triggers a reconcile unless it was caused by the controller's own latest write.
-// This must hold regardless of whether the event arrives before or after the response to the write.
+// An informer event triggers a reconcile, unless the controller's own latest write caused the
+// event. The event may arrive before or after the response to that write, and the result must be
+// the same.
 func TestWriteTracker(t *testing.T) {
 	t.Parallel()
 	k := Key{Workspace: "default", Name: "c"}
 	for _, c := range []struct {
 		name string
-		// These are the versions that the informer delivers before, during and after a write that
-		// produces version 5. An empty string means no event.
+		// The test's write produces version 5. These fields are the versions that the informer
+		// delivers before, during and after the write. An empty string means that there is no
+		// event.
 		before, during, after string
 		fails                 bool
-		// enqueues is how often an informer event or the end of the write enqueues the contract.
+		// The "enqueues" field is the expected number of times that the contract is enqueued. An
+		// informer event or the end of the write can enqueue it.
 		enqueues int
 	}{
 		{name: "own event during the write", during: "5"},

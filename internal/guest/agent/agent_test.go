@@ -140,8 +140,8 @@ func TestInvalidUserData(t *testing.T) {
 	_ = as.Close()
 }
 
-// A secret that the user data prints does not appear in the log, the status, the agent's own log or
-// the log files.
+// The user data prints a secret. The secret must not appear in the user data's log, the status, the
+// agent's own log or the log files.
 func TestSecrets(t *testing.T) {
 	t.Parallel()
 	g := testguest.Start(t, nil)
@@ -166,7 +166,7 @@ func TestSecrets(t *testing.T) {
 	}
 }
 
-// The agent applies the user data in the provider's seed without any request from a client.
+// If the provider's seed contains user data, the agent applies it without waiting for a client.
 func TestSeed(t *testing.T) {
 	t.Parallel()
 	g := testguest.Start(t, map[string]string{"user-data": "#!/bin/sh\necho from the seed"})
@@ -176,8 +176,8 @@ func TestSeed(t *testing.T) {
 	}
 }
 
-// If the guest is killed while runcmd is running, the agent reports the interruption after the
-// restart, and does not repeat runcmd.
+// The guest is killed while runcmd is running. After the restart, the agent must report the
+// interruption, and must not repeat runcmd.
 func TestInterruptedCommandIsNotRetried(t *testing.T) {
 	t.Parallel()
 	g := testguest.Start(t, nil)
@@ -233,8 +233,8 @@ func TestReboot(t *testing.T) {
 	}
 }
 
-// If user data powers the guest off, the agent first waits for the requester to fetch the result.
-// It also records the exit code.
+// The user data powers the guest off. The agent must delay the power-off until the requester has
+// fetched the result. It must also record the exit code.
 func TestPowerOff(t *testing.T) {
 	t.Parallel()
 	for name, userData := range map[string]string{
@@ -292,7 +292,7 @@ func TestManualPowerOff(t *testing.T) {
 	}
 }
 
-// A host key in the provider's seed replaces the key that the guest has generated.
+// If the provider's seed contains a host key, the guest uses it instead of its own generated key.
 func TestGivenHostKey(t *testing.T) {
 	t.Parallel()
 	g := testguest.Start(t, nil)

@@ -10,8 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 )
 
-// A guest in maintenance reports its mode to probes and to users who log in. It runs its user data
-// only after the maintenance has ended.
+// While a guest is in maintenance mode, it reports that mode to probes and to users who log in. It
+// runs its user data only after the maintenance has ended.
 func TestMaintenance(t *testing.T) {
 	t.Parallel()
 	g := testguest.Start(t, nil)

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// await returns as soon as the condition is met, the context is canceled or the timeout expires.
+// The await function returns as soon as the condition is met, the context is canceled or the
+// timeout expires.
 func TestAwait(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

@@ -26,8 +26,8 @@ func newKey(t *testing.T) ssh.PublicKey {
 	return key
 }
 
-// A line's options are applied, and a line with an unsupported option grants no access. Package
-// sshd tests certificates with OpenSSH's client.
+// The options in an authorized_keys line are applied. A line with an unsupported option grants no
+// access. Certificates are tested in the sshd package, with OpenSSH's client.
 func TestOptions(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)

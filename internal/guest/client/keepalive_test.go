@@ -16,8 +16,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 )
 
-// A call fails when the guest stops answering keepalives, and keeps waiting for as long as the
-// guest answers them.
+// A call keeps waiting as long as the guest answers keepalives. The call fails when the guest stops
+// answering.
 func TestKeepAlive(t *testing.T) {
 	t.Parallel()
 	hostKey, key := testguest.NewKey(t), testguest.NewKey(t)
@@ -72,7 +72,8 @@ func serveSilently(conn net.Conn, hostKey ssh.Signer, answers int) {
 	}
 }
 
-// unblocked buffers the writes to a net.Pipe, so that both sides can write before they read.
+// The unblocked type buffers the writes to a net.Pipe, so that both sides can write before they
+// read.
 type unblocked struct {
 	net.Conn
 	out   chan []byte

@@ -8,7 +8,8 @@ import (
 func TestCorrection(t *testing.T) {
 	t.Parallel()
 	const hour = time.Hour
-	// at returns a reading whose clocks are ahead of the machine's running time by the given durations.
+	// The "at" helper returns a reading of the clocks after the machine has run for the given time.
+	// The arguments hardware and system specify how far ahead each clock is.
 	at := func(running, hardware, system time.Duration, synchronized bool) *reading {
 		now := time.Unix(1_800_000_000, 0).Add(running)
 		return &reading{hardware: now.Add(hardware), system: now.Add(system), running: running, synchronized: synchronized}

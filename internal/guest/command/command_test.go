@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// Invalid arguments or input produce an error message or the usage text. The output never quotes
-// the configuration.
+// If the arguments or the input are invalid, the command prints an error message or the usage text.
+// The output never contains values from the configuration.
 func TestUsageErrors(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -34,7 +34,7 @@ func TestUsageErrors(t *testing.T) {
 	}
 }
 
-// An unknown option of sudo or su is an error, so that a command never runs as root by mistake.
+// The sudo and su commands reject unknown options, so that a command never runs as root by mistake.
 func TestUserSwitchArguments(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{

@@ -46,7 +46,8 @@ func TestWriteImage(t *testing.T) {
 }
 
 // WriteImage rejects a directory that lacks the layout of a KubeVirt containerDisk. It also rejects
-// an image with a backing file, which could expose another file of the container.
+// an image that has a backing file, because such an image could expose another file in the
+// container.
 func TestWriteImageRefused(t *testing.T) {
 	t.Parallel()
 	overlay := func(t *testing.T, dir string) {

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 )
 
-// A long log keeps its beginning, its end and the number of omitted bytes, even after it is
-// reopened.
+// If a log grows too long, its middle is dropped. The log keeps its beginning, its end and a count
+// of the dropped bytes, even after it is reopened.
 func TestBounded(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -64,8 +64,8 @@ func read(t *testing.T, l *Log) string {
 	return b.String()
 }
 
-// Copy streams the log while the test writes to it. Everything that is written before the stop
-// channel is closed must arrive exactly once.
+// Copy streams the log while the test writes to it. The test then closes the stop channel. Copy
+// must deliver all earlier writes exactly once.
 func TestFollow(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -36,8 +36,8 @@ func TestProcesses(t *testing.T) {
 			<-output.Ended()
 		}
 	})
-	// Flush copies all output of a program that has exited, even if a background process still has
-	// the pipe open.
+	// A program has exited, but a background process still holds its output pipe open. Flush must
+	// still copy all of the program's output.
 	t.Run("flush", func(t *testing.T) {
 		p, written, output := start(t, table, "sleep 1000 & head -c 60000 /dev/zero | tr '\\0' x")
 		p.ExitCode()

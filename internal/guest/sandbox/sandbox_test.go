@@ -24,8 +24,8 @@ func TestMain(m *testing.M) {
 const nobody = 65534
 
 // A guest is isolated regardless of which user starts it. The guest's root user can write the
-// guest's files. The only files of the host that the guest can see are the host's programs, and
-// those are read-only.
+// guest's files. The guest can read the host's programs, but cannot change them. It cannot see any
+// other file of the host.
 func TestGuest(t *testing.T) {
 	t.Parallel()
 	users := map[string]int{"as the current user": -1}
@@ -127,7 +127,7 @@ func TestRestart(t *testing.T) {
 	}
 }
 
-// If a guest creates symbolic links to directories of the host, the next start of the guest does
+// A guest creates symbolic links that point to directories of the host. Restarting the guest must
 // not modify those directories.
 func TestLinksDoNotEscape(t *testing.T) {
 	t.Parallel()
@@ -153,7 +153,7 @@ func TestLinksDoNotEscape(t *testing.T) {
 	}
 }
 
-// sandbox --check succeeds on a host that supports sandboxes, and leaves no files behind.
+// On a host that supports sandboxes, `sandbox --check` succeeds and leaves no files behind.
 func TestCheck(t *testing.T) {
 	t.Parallel()
 	cmd := exec.Command(testguest.Program(t), "sandbox", "--check")
@@ -197,7 +197,8 @@ func BenchmarkLogin(b *testing.B) {
 	}
 }
 
-// The delays cover the time in which the sandbox's first process has no signal handler yet.
+// Right after the start, the sandbox's first process has no signal handler yet. The test stops the
+// guest after a range of short delays, so that some signals arrive during that time.
 func TestStopDuringTheStart(t *testing.T) {
 	t.Parallel()
 	g := testguest.New(t, nil)

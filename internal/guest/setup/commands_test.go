@@ -10,8 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
 )
 
-// The items run as one script, even if a shell construct spans several items. The error names the
-// first item that failed.
+// The items of a command list run as one script, so a shell construct can span several items. The
+// error names the first item that failed.
 func testCommands(t *testing.T, table *process.Table) {
 	for name, c := range map[string]struct {
 		items        []string

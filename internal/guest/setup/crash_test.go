@@ -16,9 +16,9 @@ import (
 
 var errCrash = errors.New("crash")
 
-// testCrashes simulates a crash at each save of the journal. Each user program must run exactly
-// once, or at most once if the journal reports an interruption. Built-in steps must take effect
-// exactly once.
+// testCrashes simulates a crash at each point where the journal is saved. Each of the user's
+// programs must run exactly once. If the journal reports an interruption, a program may instead not
+// run at all. Built-in steps must take effect exactly once.
 func testCrashes(t *testing.T, table *process.Table) {
 	for crash := 0; ; crash++ {
 		dir := t.TempDir()

@@ -11,8 +11,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/userdata"
 )
 
-// An installed package is not installed again, unless a version is specified. In a guest with
-// read-only programs, the error explains why nothing can be installed.
+// An installed package is not installed again, unless a version is specified. If the guest's
+// programs are read-only, the installation fails with an error that explains the cause.
 func testPackages(t *testing.T, table *process.Table) {
 	dir := t.TempDir()
 	program := filepath.Join(dir, "manager")

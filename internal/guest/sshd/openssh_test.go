@@ -58,8 +58,8 @@ func TestExec(t *testing.T) {
 	}
 }
 
-// The guest's terminal has the client's modes and follows its size. The session ends when the shell
-// exits, even if background processes remain.
+// The guest's terminal has the same modes as the client's terminal, and is resized with it. The
+// session ends when the shell exits, even if background processes remain.
 func TestTerminal(t *testing.T) {
 	t.Parallel()
 	g := testguest.Start(t, nil)

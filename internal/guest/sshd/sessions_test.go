@@ -49,7 +49,8 @@ func started(t *testing.T, cmd *exec.Cmd) (line string, stdout io.Closer) {
 	return strings.TrimSpace(line), pipe
 }
 
-// serveSocket serves each connection to a new Unix socket, and returns the socket's path.
+// serveSocket listens on a new Unix socket, and calls serve for each connection. It returns the
+// socket's path.
 func serveSocket(t *testing.T, serve func(net.Conn)) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "socket") //nolint:usetesting // the path of a socket must be short
@@ -142,16 +143,17 @@ write_files:
 	})
 	t.Run("socket forwarding", func(t *testing.T) {
 		socket := serveSocket(t, func(conn net.Conn) { _, _ = io.WriteString(conn, "from the client\n") })
-		// The connection is forwarded to the socket in the guest, and from there back to the test's
-		// socket.
+		// SSH forwards a connection from the socket named "local" to a socket in the guest. From
+		// there, it forwards the connection back to the test's socket.
 		local := filepath.Join(filepath.Dir(socket), "local")
 		started(t, app.Command("ssh", "-o", "ExitOnForwardFailure=yes", "-R", "/home/app/s:"+socket, "-L", local+":/home/app/s",
 			"-L", local+"2:/run/infra-guest/control.sock", "-tt", "guest", "echo ready; exec sleep 1000"))
 		if got := exchange(t, local, ""); got != "from the client\n" {
 			t.Errorf("got %q, want the reply of the client's socket", got)
 		}
-		// An ordinary user of the guest must not reach root's socket. The exception is a guest that
-		// was started without root privileges, because all its users share one ID.
+		// An ordinary user of the guest must not be able to connect to root's socket. This does not
+		// apply if the guest was started without root privileges, because all its users then share
+		// one user ID.
 		if got := exchange(t, local+"2", `{"command":"status"}`); (got == "") != (os.Geteuid() == 0) {
 			t.Errorf("root's socket answered a user with %q", got)
 		}

@@ -20,15 +20,16 @@ func numbered(n int, line func(i int) string) string {
 	return b.String()
 }
 
-// aliasedFile returns a cloud-config that uses YAML aliases to write one compressed 1 MiB file n
-// times.
+// aliasedFile returns a cloud-config that writes the same compressed 1 MiB file n times. It repeats
+// the file with YAML aliases.
 func aliasedFile(n int) string {
 	content := base64.StdEncoding.EncodeToString([]byte(gzipped(strings.Repeat("x", 1<<20))))
 	return configHeader + "write_files:\n- &f {path: /f, encoding: gz+b64, content: " + content + "}\n" + strings.Repeat("- *f\n", n-1)
 }
 
-// If user data expands too far, the parser refuses it with a reason, and uses only a bounded amount
-// of memory. The test is not parallel, because it counts the allocations of the whole process.
+// If user data expands beyond the size limit, the parser rejects it and states the reason. The
+// parser's memory use must stay bounded. The test is not parallel, because it counts the
+// allocations of the whole process.
 func TestBudget(t *testing.T) {
 	const tooLarge, tooMany = "larger than 16 MiB", "more than 100000 YAML values"
 	repeat := strings.Repeat

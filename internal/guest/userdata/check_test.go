@@ -12,8 +12,8 @@ func TestCheck(t *testing.T) {
 	const header = "#cloud-config\n"
 	for name, c := range map[string]struct {
 		text string
-		// want lists the warnings that apply to every guest. wantWithout lists the additional
-		// warnings for guests without cloud-init.
+		// The "want" field lists the warnings that apply to every guest. The "wantWithout" field
+		// lists the additional warnings for guests without cloud-init.
 		want, wantWithout []string
 	}{
 		"supported": {text: everyday},

@@ -21,7 +21,8 @@ func TestPermissions(t *testing.T) {
 	}
 }
 
-// Hyphens and underscores are equivalent in the keys of a user, and booleans follow YAML 1.1.
+// In a user's cloud-config entry, field names can be written with hyphens or underscores. Booleans
+// follow YAML 1.1.
 func TestUserKeys(t *testing.T) {
 	t.Parallel()
 	plan, err := Parse([]byte(`#cloud-config

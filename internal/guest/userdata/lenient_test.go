@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// summary lists what a plan runs and reports.
+// The summary helper lists what a plan runs and what it reports.
 func summary(plan *Plan) string {
 	var all []string
 	if plan.CloudInit != nil {

@@ -7,8 +7,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// message builds a multipart MIME message. The arguments alternate between a part's type and its
-// content.
+// The message helper builds a multipart MIME message. The arguments alternate between a part's type
+// and its content.
 func message(parts ...string) string {
 	var b strings.Builder
 	b.WriteString("Content-Type: multipart/mixed; boundary=\"==42==\"\nMIME-Version: 1.0\n\n")

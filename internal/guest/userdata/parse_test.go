@@ -56,7 +56,8 @@ final_message: up after $UPTIME
 power_state: {mode: poweroff, delay: +2, condition: test -e /etc/motd}
 `
 
-// packed is "blob\n", gzipped without a name or time.
+// This constant is "blob\n", compressed with gzip and encoded in base64. The gzip header has no
+// file name or time.
 const packed = "H4sIAAAAAAAAA0vKyU/iAgCt97WgBQAAAA=="
 
 func everydayPlan() *Plan {

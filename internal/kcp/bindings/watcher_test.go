@@ -80,8 +80,8 @@ func (l *watcherFixture) after(d time.Duration, want ...State) {
 	}
 }
 
-// A workspace is gone after it is missing from two complete polls that are GracePeriod apart. It is
-// bound again as soon as it is listed. Other workspaces are unaffected.
+// A workspace counts as gone if two complete polls omit it and those polls are GracePeriod apart.
+// It counts as bound again as soon as a poll lists it. Other workspaces are unaffected.
 func TestGone(t *testing.T) {
 	l := newWatcherFixture(t)
 	if got := l.State("w1"); got != Unknown {
@@ -173,7 +173,8 @@ func TestIncompletePollMarksNothingAsGone(t *testing.T) {
 	}
 }
 
-// kcp lists no endpoints while the export is invalid. That must not mark any workspace as gone.
+// While the APIExport is invalid, kcp lists no endpoints. The Watcher must not conclude that any
+// workspace is gone.
 func TestInvalidExportMarksNothingAsGone(t *testing.T) {
 	l := newWatcherFixture(t)
 	l.after(0, Bound, Bound, Bound)
@@ -228,9 +229,9 @@ func TestShardWithoutWorkspaces(t *testing.T) {
 	}
 }
 
-// After the Watcher starts, a workspace that no shard lists is Unknown until GracePeriod has
-// passed. The same applies to a workspace that gets its first objects while the Watcher is already
-// running.
+// If no shard lists a workspace when the Watcher starts, the workspace is Unknown until GracePeriod
+// has passed. An unlisted workspace also starts as Unknown if it gets its first objects while the
+// Watcher is running.
 func TestStart(t *testing.T) {
 	l := newWatcherFixture(t)
 	l.kcp.Shard(0).Unbind("w1")
@@ -247,7 +248,7 @@ func TestStart(t *testing.T) {
 	if got := l.State("w4"); got != Unknown {
 		t.Errorf("state after the first poll = %d, want Unknown", got)
 	}
-	// The Watcher forgets a workspace that is gone once the workspace has no objects.
+	// If a workspace is gone and no longer has any objects, the Watcher forgets it.
 	l.of = nil
 	l.after(PollInterval, Unknown, Bound, Bound)
 	if l.gone != 0 || l.bound != 2 {

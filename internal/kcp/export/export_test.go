@@ -25,8 +25,9 @@ func newClient(t *testing.T, c *rest.Config) *export.Client {
 	return client
 }
 
-// If an export has a permission claim on apibindings, kcp also lists the bindings of other exports,
-// including exports with the same name in other workspaces. BindingsIn must omit those bindings.
+// If an export has a permission claim on apibindings, kcp also lists the bindings of other exports.
+// Such an export may have the same name and be in another workspace. BindingsIn must omit the
+// bindings of all other exports.
 func TestOtherExportsBindings(t *testing.T) {
 	k := testkcp.Start(t, 1)
 	k.Shard(0).Bind("w", true)

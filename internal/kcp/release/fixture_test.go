@@ -28,8 +28,8 @@ import (
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 )
 
-// fixture is a server behind a fake kcp, with a controller on an accelerated clock. The default
-// workspace uses alice's account, and the workspace "goes" uses bob's.
+// A fixture is a server behind a fake kcp. Its controller runs on an accelerated clock. The default
+// workspace uses alice's account, and the workspace named "goes" uses bob's account.
 type fixture struct {
 	*testing.T
 	kcp  *testkcp.KCP
@@ -105,9 +105,13 @@ func (s *fixture) eventually(what string, is func(ctx context.Context) (bool, er
 	})
 }
 
-// populate creates four objects in the workspace "goes": an Infra with a Held contract, a staged
-// EphemeralInfra, a collection of alice's records, and an unowned ComputeContract. The arguments
-// name the records that already exist in bob's account.
+// The populate method creates four objects in the workspace named "goes":
+//   - an Infra with a Held contract
+//   - a staged EphemeralInfra
+//   - a collection of alice's records
+//   - a ComputeContract without an owner
+//
+// The arguments are the names of records that already exist in bob's account.
 func (s *fixture) populate(existing ...string) {
 	s.Helper()
 	ctx, client := s.Context(), s.in("goes")
@@ -218,8 +222,8 @@ func (s *fixture) settle() {
 	}
 }
 
-// isPublished reports whether the status has a phase, and whether the deployment's record shows
-// that phase. It also returns true if the deployment has no record in repo's account.
+// isPublished returns true if the status has a phase and the deployment's record shows the same
+// phase. It also returns true if the given account has no record for the deployment.
 func isPublished(ctx context.Context, repo *atproto.Client, status v1alpha1.InfraStatus) (bool, error) {
 	if status.Record == nil {
 		return true, nil
@@ -248,8 +252,8 @@ func (s *fixture) login(a testpds.Account) *atproto.Client {
 	return repo
 }
 
-// flagged reports whether every deployment and ComputeContract in the workspace named "goes" has
-// the condition WorkspaceBound=False.
+// The flagged method checks the deployments and ComputeContracts in the workspace named "goes". It
+// reports whether all of them have the condition WorkspaceBound=False.
 func (s *fixture) flagged(ctx context.Context) (bool, error) {
 	infras, err := s.in("goes").Infras().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
 	if err != nil {
@@ -282,8 +286,8 @@ func (s *fixture) flagged(ctx context.Context) (bool, error) {
 	return n == 4 && len(contracts.Items) > 0, nil
 }
 
-// versions returns the resourceVersions of a workspace's objects. For AtprotoRepos and collections,
-// whose status keeps changing, it returns the UID instead.
+// The versions method returns the resourceVersions of a workspace's objects. For AtprotoRepos and
+// collections, it returns the UID instead, because their status keeps changing.
 func (s *fixture) versions(ws string) map[string]string {
 	s.Helper()
 	out := map[string]string{}
@@ -313,7 +317,7 @@ func (s *fixture) versions(ws string) map[string]string {
 	return out
 }
 
-// records returns the sorted keys of the deployment records in both accounts.
+// The records method returns the sorted keys of the deployment records in both accounts.
 func (s *fixture) records() []string {
 	s.Helper()
 	var out []string

@@ -17,8 +17,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A release finishes only after the workspace's guests have ended. The AtprotoRepo is deleted last,
-// because the requester notifies the bidder through that AtprotoRepo's account.
+// Releasing a workspace finishes only after the workspace's guests have ended. The AtprotoRepo is
+// deleted last, because the requester needs its account to notify the bidder.
 func TestReleaseEndsGuests(t *testing.T) {
 	t.Parallel()
 	s := &fixture{T: t, data: t.TempDir()}
@@ -27,8 +27,8 @@ func TestReleaseEndsGuests(t *testing.T) {
 	if err := os.CopyFS(filepath.Join(credentials, "goes", "alice"), os.DirFS(filepath.Join(credentials, "default", "default"))); err != nil {
 		t.Fatal(err)
 	}
-	// Delete the default workspace's AtprotoRepo. It uses the same account, so both workspaces
-	// would compete to be the account's executor.
+	// Delete the default workspace's AtprotoRepo. Otherwise two workspaces would use the same
+	// account, and would compete to be its executor.
 	s.eventually("the deletion of the default AtprotoRepo", func(ctx context.Context) (bool, error) {
 		err := s.in("default").AtprotoRepos().Delete(ctx, "default", metav1.DeleteOptions{})
 		return apierrors.IsNotFound(err), framework.IgnoreGone(err)

@@ -27,10 +27,10 @@ func (s *fixture) requirePublished(name, phase string) {
 	require.Equal(s, phase, status["contracts"].([]any)[0].(map[string]any)["phase"], "status: %v", status)
 }
 
-// inherit simulates a takeover of an account whose installation was lost. It first writes the
-// records that the lost installation would have written for the named Infra. It then creates a
-// workspace that has the Infra's name, and makes that workspace take over the account. The Infra's
-// guest is now an orphan, and inherit returns the key of that guest's award.
+// The inherit method simulates the takeover of an account whose installation was lost. It first
+// writes the records of an Infra with the given name, as the lost installation would have. It then
+// creates a workspace with the same name, which takes over the account. The Infra's guest is now an
+// orphan. The method returns the key of that guest's award.
 func (s *fixture) inherit(name string) (award string) {
 	s.Helper()
 	const host, cid = "did:plc:aaaaaaaaaaaaaaaaaaaaaaaa", "bafyreidfayvfuwqa7qlnopdjiqrxzs6blmoeu4rujcjtnci5beludirz2a"
@@ -68,8 +68,8 @@ func (s *fixture) isRented(award string) bool {
 	return record.Value["release"] == nil
 }
 
-// deleteUntilBlocked deletes a workspace, and waits until the workspace's users can see that
-// orphans block the deletion.
+// deleteUntilBlocked deletes a workspace whose orphans block the deletion. It waits until the
+// workspace's users can see that the deletion is blocked.
 func (s *fixture) deleteUntilBlocked(ws string) {
 	s.Helper()
 	s.kcp.Shard(0).Delete(ws)
@@ -121,8 +121,9 @@ func TestOrphansRequireADecision(t *testing.T) {
 	s.awaitTerminated("tenant")
 	s.requirePublished("tenant", "released")
 
-	// During a PDS outage, the AtprotoRepo's Orphans condition blocks the release. With
-	// OrphansLeave, the release finishes and the orphan stays rented.
+	// During a PDS outage, the AtprotoRepo's Orphans condition prevents the workspace from being
+	// released. With the OrphansLeave option, the workspace is released and the orphan stays
+	// rented.
 	award = s.inherit("left")
 	s.reportOrphans("left")
 	s.pds.Stop()

@@ -20,8 +20,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// interrupted runs a release, and cancels it once its output contains the given message and the
-// given function returns true.
+// The interrupted method starts to release a workspace, and then cancels the release. It cancels
+// once the output contains the given message and the given function returns true.
 func (s *fixture) interrupted(message string, condition func(context.Context) (bool, error)) (string, error) {
 	s.Helper()
 	ctx, cancel := context.WithCancel(s.Context())
@@ -37,7 +37,7 @@ func (s *fixture) interrupted(message string, condition func(context.Context) (b
 	return out.String(), err
 }
 
-// run runs a release and returns its output.
+// The run method releases a workspace and returns the output.
 func (s *fixture) run(o release.Options) (string, error) {
 	s.Helper()
 	var out testbinary.Buffer
@@ -121,8 +121,8 @@ func TestRelease(t *testing.T) {
 	}
 }
 
-// checkRefusals checks that a release requires Force unless the workspace is marked as gone. The
-// default workspace and invalid names are rejected even with Force.
+// checkRefusals checks that a workspace can be released without Force only if it is marked as gone.
+// The default workspace and invalid names are rejected even with Force.
 func (s *fixture) checkRefusals() {
 	s.Helper()
 	s.kcp.Shard(0).Bind("quiet", true) // Otherwise the controller would mark the workspace as gone after the grace period.
@@ -179,7 +179,7 @@ func (s *fixture) checkWorkspaceList() {
 	}
 }
 
-// credentials stores bob's credentials in a workspace under the given name.
+// The credentials method stores bob's credentials in a workspace, under the given name.
 func (s *fixture) credentials(ws, name string) {
 	s.Helper()
 	dir := filepath.Join(s.data, "credentials", ws, name)

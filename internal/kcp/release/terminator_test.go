@@ -13,8 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// Deleting a workspace of the provider's WorkspaceType releases it automatically. kcp completes the
-// deletion only after the controller has finished the release.
+// If a workspace has the provider's WorkspaceType, deleting the workspace releases it
+// automatically. The deletion in kcp completes only after the controller has finished the release.
 func TestDeletedWorkspaceIsReleased(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)

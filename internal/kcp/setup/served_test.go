@@ -9,7 +9,7 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 )
 
-// kcp renamed CachedResource after v0.32, and Init must use the name that is served.
+// The kind CachedResource was renamed after kcp v0.32. Init must use whichever name kcp serves.
 func TestKindOfCachedResources(t *testing.T) {
 	for served, want := range map[string]string{"cachedresources": "CachedResource", "clustercachedresources": "ClusterCachedResource"} {
 		w := &workspace{discovery: &fake.FakeDiscovery{Fake: &clienttesting.Fake{Resources: []*metav1.APIResourceList{

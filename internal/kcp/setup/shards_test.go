@@ -45,7 +45,7 @@ func TestMatch(t *testing.T) {
 	}
 }
 
-// items parses a YAML list of objects.
+// The items helper parses a YAML list of objects.
 func items(t *testing.T, text string) []unstructured.Unstructured {
 	t.Helper()
 	var list []map[string]any

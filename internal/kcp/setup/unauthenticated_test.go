@@ -44,7 +44,8 @@ func serveResponse(t *testing.T, code int, body string, change func(*httptest.Se
 	return s.URL + "/services/infra", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})
 }
 
-// rbacDenial returns the response of an API server that has no shard endpoint at the path.
+// rbacDenial returns the response that an API server sends if it has no shard endpoint at the given
+// path.
 func rbacDenial(t *testing.T, path string) string {
 	t.Helper()
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, path, http.NoBody)
@@ -56,7 +57,7 @@ func rbacDenial(t *testing.T, path string) string {
 	return w.Body.String()
 }
 
-// cause returns a Status with which the shard endpoint rejects a request.
+// The cause helper returns a Status that the shard endpoint would send to reject a request.
 func cause(code int, c metav1.CauseType) string {
 	b, err := json.Marshal(&metav1.Status{
 		TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"}, Status: metav1.StatusFailure, Code: int32(code), Details: endpoint.Details(c),
@@ -102,7 +103,7 @@ func TestAnonymousProbe(t *testing.T) {
 	_, other := serveResponse(t, 401, ours, nil)
 	expect(t, "authority of the kubeconfig", &Options{URLs: []string{url}, Config: &rest.Config{TLSClientConfig: rest.TLSClientConfig{CAData: authority}}}, "", "")
 	expect(t, "untrusted CA", &Options{URLs: []string{url}, Config: &rest.Config{}}, "", "unknown authority")
-	// All httptest servers have the same certificate: it is for 127.0.0.1 and example.com.
+	// All httptest servers use the same certificate, which is valid for 127.0.0.1 and example.com.
 	expect(t, "another name", &Options{URLs: []string{strings.Replace(url, "127.0.0.1", "localhost", 1)}, CABundle: other, Config: &rest.Config{}}, "", "for other names")
 	expect(t, "unreachable", &Options{URLs: []string{"https://127.0.0.1:1/services/infra"}, CABundle: other, Config: &rest.Config{}}, "", "is unreachable")
 
@@ -112,9 +113,9 @@ func TestAnonymousProbe(t *testing.T) {
 	}
 }
 
-// expect runs the anonymous probe and checks its findings. The argument fault is a substring of the
-// expected fault, and unknown is a substring of the expected inconclusive finding. An empty string
-// means that no such finding is expected.
+// The expect helper runs the anonymous probe and checks its findings. The argument "fault" is a
+// substring of the expected fault. The argument "unknown" is a substring of the expected
+// inconclusive finding. An empty string means that no such finding is expected.
 func expect(t *testing.T, name string, o *Options, fault, unknown string) {
 	t.Helper()
 	r := &Report{}

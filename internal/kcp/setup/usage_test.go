@@ -89,7 +89,7 @@ func TestDescribeUsage(t *testing.T) {
 	}
 }
 
-// Without Force, Init does not remove the URL of a server on which workspaces have objects.
+// If workspaces have objects on a server, Init removes that server's URL only if Force is set.
 func TestEndpoints(t *testing.T) {
 	var forbid atomic.Bool
 	w := fakeExport(t, &forbid)

@@ -14,8 +14,8 @@ import (
 
 var now = time.Unix(1e9, 0).UTC()
 
-// observed returns the state of a deployment with generation 2 and plan fingerprint "new", after
-// applying the given changes.
+// The observed helper builds the state of a deployment that has generation 2 and the plan
+// fingerprint "new". It applies the given changes to that state and returns the result.
 func observed(change ...func(*Observed)) *Observed {
 	o := &Observed{
 		Deployment: &v1alpha1.ManagedDeployment{ObjectMeta: metav1.ObjectMeta{Name: "web", Generation: 2, Finalizers: []string{v1alpha1.FinalizerGuests}}},
@@ -28,8 +28,8 @@ func observed(change ...func(*Observed)) *Observed {
 	return o
 }
 
-// ledger returns a function that changes the observed state as if the provider had applied the
-// given plan.
+// The ledger helper returns a function that edits the observed state. After the edit, the state
+// shows that the provider has applied the given plan.
 func ledger(generation int64, fingerprint string, guests ...provider.Guest) func(*Observed) {
 	return func(o *Observed) {
 		o.Deployment.Status.FencingToken = 1

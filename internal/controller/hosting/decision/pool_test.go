@@ -12,8 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// pooledOffer returns an offer whose warm pool has one large guest and two default guests.
-// Together, they use all of the offered memory.
+// pooledOffer returns an offer with a warm pool. The pool has one large guest and two default
+// guests, which together use all of the offered memory.
 func pooledOffer() *v1alpha1.ComputeOffer {
 	return &v1alpha1.ComputeOffer{Status: v1alpha1.ComputeOfferStatus{DID: "did:web:host.example.com"}, Spec: v1alpha1.ComputeOfferSpec{
 		Provider: "qemu", Images: []v1alpha1.OfferedImage{{Name: "a", Source: "first"}, {Name: "b", Source: "second"}},

@@ -8,8 +8,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// The status reports starting guests only if the start takes a while. It reports running or failing
-// guests immediately.
+// While a guest is starting, the status update is delayed by a second. If the guest is running or
+// has failed, the status is updated immediately.
 func TestStartingStatusIsDelayed(t *testing.T) {
 	starting := guest(v1alpha1.GuestStarting)
 	for _, c := range []struct {
