@@ -29,7 +29,8 @@ func TestClosingRepoThatThisReplicaHasNotSeen(t *testing.T) {
 		}
 	}
 	r.repo.editExternally(recordKey("publishes"), nil)
-	// This create's put reaches the PDS only after the AtprotoRepo is closed.
+	// The putRecord call of this create request reaches the PDS only after the AtprotoRepo is
+	// closed.
 	r.failNextWrite(memFault{late: true})
 	if _, err := r.create(r.ctx(), aWidget("late", "x")); !apierrors.IsTimeout(err) {
 		t.Fatal(err)

@@ -12,8 +12,8 @@ func (r *replica) closing() {
 	r.mount(AccessReadWrite, func(m *MountedRepo) { m.Closing, m.Default = true, false })
 }
 
-// An AtprotoRepo that is being deleted gets no new objects in any way, but still serves its
-// existing objects.
+// While an AtprotoRepo is being deleted, every attempt to bind a new object to it fails. Its
+// existing objects can still be read, updated and deleted.
 func TestClosingRepo(t *testing.T) {
 	r := newReplicaWithObject(t)
 	if _, err := r.create(r.ctx(), aWidget("was-bound", "x")); err != nil {
@@ -49,8 +49,9 @@ func TestClosingRepo(t *testing.T) {
 	}
 }
 
-// A create request starts before the object's AtprotoRepo is deleted. Either the request is
-// refused, or Hub.Writing reports the request until the new object exists.
+// In this test, an AtprotoRepo is deleted while a create request is running. If the request has not
+// stored its write intent yet, it must be refused. Otherwise, Hub.Writing must return true until
+// the new object exists.
 func TestCreationWhileTheRepoCloses(t *testing.T) {
 	r := newReplicaWithObject(t)
 	writing := func() bool {

@@ -115,9 +115,10 @@ func (c *collector) isChild(name string, of *Collection) {
 
 func uri(rkey string) string { return objectdb.URIOf(sideDID, recordKey(rkey)).String() }
 
-// A collection creates children for existing and new records. It skips a record that is already
-// bound or was detached. It also skips a record whose name belongs to another object. Deleting a
-// record deletes the corresponding child. If the record is recreated, it gets a new child.
+// A collection creates a child object for each existing or new record. It skips a record that is
+// already bound to an object or was detached from one. It also skips a record whose name belongs to
+// another object. When a record is deleted, its child is deleted too. If the record is recreated,
+// it gets a new child.
 func TestCollection(t *testing.T) {
 	c := collecting(newWorld(t), "A", newMemRepo(sideDID), AccessReadWrite)
 	for _, name := range []string{"one", "bound", "taken", "Not_A_Name", "detached"} {
@@ -189,8 +190,9 @@ func TestCollection(t *testing.T) {
 	c.shows("unmounted", "by-bound", odd, "taken", "two")
 }
 
-// At its limit, a collection creates no more children, whether a record is found by a resync or by
-// an event. A waiting record gets its child as soon as there is capacity.
+// A collection that has reached its limit creates no more children. The limit applies both to
+// records from a resync and to records from events. A record that exceeds the limit gets its child
+// as soon as the collection has capacity.
 func TestCollectionBound(t *testing.T) {
 	w := newWorld(t)
 	side := newMemRepo(sideDID)
@@ -233,13 +235,15 @@ func TestCollectionBound(t *testing.T) {
 	c.collect(&more)
 	c.deliverSide()
 	full("after the limit was raised", 1, "b", "c", "e", "f")
-	// An explicit binding is allowed at the limit, and counts toward it.
+	// A user can still bind an object to a record when the collection is full. That object counts
+	// toward the limit.
 	if _, err := c.create(c.ctx(), following("mine", "side", uri("g"))); err != nil {
 		t.Fatal(err)
 	}
 	full("bound by name", 0, "b", "c", "e", "f", "mine")
-	// A record whose name belongs to another object is waiting for that name. It must not also be
-	// listed as waiting for capacity, even after a resync.
+	// A record cannot get a child while another object has its name. The collection must report
+	// only this name conflict, even after a resync. It must not also report that the record is
+	// waiting for capacity.
 	if _, err := c.create(c.ctx(), aWidget("z", "mine")); err != nil {
 		t.Fatal(err)
 	}
@@ -316,9 +320,9 @@ func TestCollectionOfABigRepository(t *testing.T) {
 	}
 }
 
-// After the views are lost, each former child is rebuilt with its old UID. It belongs to the
-// collection again, even if the limit was lowered. An explicitly bound object does not become a
-// child.
+// In this test, etcd loses the stored objects (views). Each former child must be rebuilt with its
+// old UID. It must rejoin the collection, even if the collection's limit was lowered. An object
+// that a user bound explicitly must not become a child.
 func TestWipedChildrenAreRebuilt(t *testing.T) {
 	for _, n := range []int{3, 60} { // 3 records are ingested, and 60 are built from an export.
 		w := newWorld(t)

@@ -9,10 +9,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// The PDS commits the putRecord call of an update request. Many other writes follow, so the view no
-// longer contains the request's nonce. The request tries again to write the object's private part,
-// but every attempt conflicts with another write. Because the record was committed, the request
-// must return 504, never 409.
+// In this test, the PDS commits the putRecord call of an update request. Many other writes follow,
+// so the stored object (view) no longer contains the request's nonce. The request therefore tries
+// to write the object's private part again. Every attempt conflicts with another write. The request
+// must return 504 and not 409, because its record was committed.
 func TestContendedUpdateWithACommittedPutGets504(t *testing.T) {
 	t.Parallel()
 	a, b, _ := newReplicaPair(t)

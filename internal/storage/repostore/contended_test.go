@@ -10,8 +10,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// contend starts a private write to the object "o", and causes a conflict with another write. It
-// then pauses the private write's second attempt, just before that attempt writes the view.
+// contend starts an update of a label on the object "o", and makes the first attempt conflict with
+// another write. It then pauses the second attempt just before that attempt writes to etcd.
 func contend(r *replica) (write <-chan result, second *gate) {
 	r.t.Helper()
 	first := r.gates.stop("update.private.before-view")

@@ -26,7 +26,8 @@ func newCorruptible(t *testing.T) *corruptible {
 	c := &corruptible{suiteEnv: newSuiteEnv(t, suiteOptions{}, false), t: t}
 	c.store = suiteStore{c.suiteEnv.store.forREST(), c.suiteEnv}
 	c.create()
-	// Wait for the first resync, because it deletes identities that have no view.
+	// Wait for the first resync to finish. The resync deletes a record's identity if the record has
+	// no stored object (view).
 	m := c.hub.mountNamed("test-ns", "test-ns")
 	await(t, "the first resync", func() (bool, error) { return m.progress.KnownRev() != "", nil })
 	return c
@@ -140,8 +141,9 @@ func TestUnsafeDeletionOfAnEditedRecord(t *testing.T) {
 	}
 }
 
-// If a corrupt view has no stamp, its record is unknown. The record then remains, and its object
-// returns with the same UID.
+// In this test, the stored object is so corrupt that the URI of its record is lost. An unsafe
+// deletion therefore cannot delete the record. The object is then rebuilt from the record, with the
+// same UID.
 func TestUnsafeDeletionWithoutAStamp(t *testing.T) {
 	c := newCorruptible(t)
 	c.damage()

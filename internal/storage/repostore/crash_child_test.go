@@ -21,11 +21,13 @@ import (
 // crashChildEnv is the environment variable that passes a crashCase to a child process as JSON.
 const crashChildEnv = "REPOSTORE_CRASH_CASE"
 
-// crashCase describes a child process's operation, and the step at which the process is killed.
+// crashCase describes the operation that a child process runs. It also names the step at which the
+// process is killed.
 type crashCase struct {
 	Endpoint, Prefix            string // etcd's endpoint and key prefix
 	PDS, PLC, Account, Password string
-	// Scenario is a key of crashScenarios, and Name is the object that it operates on.
+	// Scenario is a key of crashScenarios. Name is the name of the object that the scenario
+	// operates on.
 	Scenario, Name string
 	// The process is killed when it reaches Point for the Nth time. If Point is empty, the process
 	// runs to the end and prints its steps.
@@ -107,7 +109,7 @@ type crashScenario struct {
 	// The parent process calls the function "before" to prepare the state. The child process calls
 	// the function "act", which is the operation under test.
 	before, act func(ctx context.Context, r *replica, name string) error
-	// late is true if the child process must run its operation only after the intents from the
+	// If late is true, the child process runs its operation only after the write intents from the
 	// preparation step have expired.
 	late bool
 	// applied reports whether the operation took effect completely. notApplied reports whether it

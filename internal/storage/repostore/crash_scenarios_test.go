@@ -102,7 +102,8 @@ var crashScenarios = map[string]crashScenario{
 		},
 		notApplied: is("created", "created"),
 	},
-	// A process can also crash while it settles the intent of another crashed process.
+	// In these scenarios, a first process crashes and leaves a write intent in etcd. A second
+	// process then crashes while it resolves that intent.
 	"settling of a create that landed": {
 		before: interruptedAt("create.before-view", crashCreate), act: sweepOnce, late: true, applied: is("created", "created"),
 	},
@@ -123,8 +124,8 @@ var crashScenarios = map[string]crashScenario{
 	"settling of a delete that did not land": {
 		before: inOrder(crashCreate, interruptedAt("delete.before-delete", erase)), act: sweepOnce, late: true, applied: is("created", "created"),
 	},
-	// A crashed process has left an intent open. A private write must proceed anyway, whether or
-	// not the crashed process had committed its record.
+	// In these scenarios, a process has crashed and left a write intent in etcd. An update of a
+	// label must proceed anyway, whether or not the crashed process committed its record.
 	"private update under an update that landed": {
 		before: inOrder(crashCreate, interruptedAt("update.before-view", change(public("updated", "updated")))), late: true,
 		act:     change(func(w *widget) error { setLabel(w, "private"); return nil }),
@@ -135,7 +136,8 @@ var crashScenarios = map[string]crashScenario{
 		act:     change(func(w *widget) error { setLabel(w, "private"); return nil }),
 		applied: is("created", "created", "private"), notApplied: lacks("created", "private"),
 	},
-	// The next ingest completes an interrupted one, so these operations always take effect.
+	// If an ingest is interrupted, the next ingest completes its work. These operations therefore
+	// always take effect.
 	"ingest of a creation": {before: foreignPut("foreign"), act: listOnce, applied: is("foreign")},
 	"ingest of an edit":    {before: inOrder(crashCreate, foreignPut("foreign")), act: listOnce, applied: is("foreign", "created")},
 	"ingest of a deletion": {before: inOrder(crashCreate, foreignDelete), act: listOnce, applied: absentEverywhere},

@@ -6,8 +6,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// While the default AtprotoRepo exists but is not mounted, a create fails instead of creating an
-// object without a record.
+// In this test, the default AtprotoRepo exists but is not mounted yet. A create request must fail.
+// It must not create an object that has no record.
 func TestDefaultThatIsNotMountedYet(t *testing.T) {
 	r := newReplicaWithObject(t)
 	r.hub.ExpectDefault(r.ws, testRepo, true)

@@ -7,8 +7,9 @@ import (
 	"k8s.io/apiserver/pkg/storage"
 )
 
-// If another replica finishes a deletion, the returned object's resourceVersion is not older than
-// that deletion.
+// In this test, one replica starts to delete an object, and another replica finishes the deletion.
+// The first replica returns the deleted object. That object's resourceVersion must be at least the
+// etcd revision of the deletion.
 func TestDeletionFinishedByAnother(t *testing.T) {
 	a, b, _ := newReplicaPair(t)
 	view := a.gates.stop("delete.before-view")

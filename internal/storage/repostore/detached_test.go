@@ -87,9 +87,9 @@ func TestDeletionOfAnUnboundObject(t *testing.T) {
 	})
 }
 
-// A retained record remains after its object is deleted. The record gets no new object
-// automatically, and creating an object with the record's name fails. A new object can follow the
-// record explicitly.
+// With the Retain policy, a record remains after its object is deleted. No new object is created
+// for the record automatically. An ordinary create request with the same name fails. A new object
+// can follow the record explicitly.
 func TestRetainedRecord(t *testing.T) {
 	r := newReplicaWithObject(t)
 	if _, err := r.update(r.ctx(), "o", "", func(w *widget) error { w.Spec.Record.Retain = true; return nil }); err != nil {
@@ -116,9 +116,9 @@ func TestRetainedRecord(t *testing.T) {
 	converged(t, "nothing", r)
 }
 
-// A new object with the Retain policy takes over the detached record that has the same name. The
-// object's declaration replaces the declaration in the record. Unknown fields in the record are
-// preserved.
+// In this test, a record is detached, and a user creates an object with the same name and the
+// Retain policy. The object takes over the record and replaces the record's declaration. Unknown
+// fields in the record are preserved.
 func TestRetainedRecordIsTakenOver(t *testing.T) {
 	for _, text := range []string{"edited", "other"} {
 		r := newReplicaWithObject(t)
@@ -145,8 +145,8 @@ func TestRetainedRecordIsTakenOver(t *testing.T) {
 	}
 }
 
-// A create does not take over a detached record if another object starts following that record
-// first.
+// In this test, a create request is about to take over a detached record. Another object starts to
+// follow that record first. The create request must then fail.
 func TestTakeOverOfAFollowedRecord(t *testing.T) {
 	r := newReplicaWithObject(t)
 	if _, err := r.update(r.ctx(), "o", "", func(w *widget) error { w.Spec.Record.Retain = true; return nil }); err != nil {
@@ -179,7 +179,8 @@ func TestTakeOverOfAFollowedRecord(t *testing.T) {
 	}
 }
 
-// Deleting a record removes its detached marker, so a new record with the same key is served.
+// When a detached record is deleted, it is no longer marked as detached. A new record with the same
+// key therefore gets an object.
 func TestDetachedListForgetsDeletedRecords(t *testing.T) {
 	r := newReplicaWithObject(t)
 	if _, err := r.update(r.ctx(), "o", "", unbind); err != nil {

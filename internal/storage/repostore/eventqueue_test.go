@@ -37,7 +37,8 @@ func TestEventQueueIsBounded(t *testing.T) {
 	}
 }
 
-// With encryption at rest, an intent contains no plaintext object, and can still be rolled forward.
+// With encryption at rest, a write intent in etcd must not contain the object in plaintext. It must
+// still be possible to finish the write from that intent.
 func TestIntentsAreEncrypted(t *testing.T) {
 	r := newReplicaWithObject(t)
 	r.store.db.Transformer = storagetesting.NewPrefixTransformer([]byte(valuePrefix), false)

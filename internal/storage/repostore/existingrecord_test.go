@@ -16,8 +16,9 @@ func (r *replica) side(a Access) *memRepo {
 	return repo
 }
 
-// A create fails with 422 after a single put if its record exists and no ingest would bind that
-// record to the object.
+// In this test, a create request finds that its record already exists. The record would never get
+// an object with the requested name, so a retry cannot help. The request must fail with 422 after a
+// single putRecord call.
 func TestCreateOverARecordThatIsNotServed(t *testing.T) {
 	r := newReplicaWithObject(t)
 	side := r.side(AccessReadWrite)
@@ -91,8 +92,8 @@ func TestWaitingRecordsCostNoRequests(t *testing.T) {
 	}
 }
 
-// A resync makes no requests for the unbound records of a non-default repository, which may have
-// very many.
+// A non-default repository may have very many records that are not bound to objects. A resync must
+// send no PDS requests for those records.
 func TestResyncSkipsUnboundRecords(t *testing.T) {
 	r := newReplicaWithObject(t)
 	side := r.side(AccessRead)
@@ -113,7 +114,8 @@ func TestResyncSkipsUnboundRecords(t *testing.T) {
 	}
 }
 
-// A second AtprotoRepo with less access to the same account does not restrict the first.
+// In this test, two AtprotoRepos connect to the same account, and the second has less access. The
+// first AtprotoRepo must keep its full access.
 func TestTwoMountsOfOneAccount(t *testing.T) {
 	r := newReplicaWithObject(t)
 	for _, a := range []Access{AccessRead, AccessNone} {

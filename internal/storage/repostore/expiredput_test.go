@@ -5,9 +5,10 @@ import (
 	"time"
 )
 
-// If an intent expires before putRecord is called, the intent must be dropped without effect. That
-// is true even if the record once had the same content as the intent. That old content may have
-// belonged to the same object or to an earlier object.
+// In this test, a write intent expires before its writer calls putRecord. The intent must be
+// dropped without effect. An older version of the record has the same content as the intent, but
+// must not be mistaken for the write. That version belongs either to the same object or to an
+// earlier object with the same name.
 func TestExpiredPutThatWasNeverSent(t *testing.T) {
 	t.Run("an earlier state", func(t *testing.T) {
 		w := newWorld(t)

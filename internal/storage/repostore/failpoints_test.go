@@ -26,7 +26,8 @@ func newGates() *gates {
 	return &gates{closed: map[string]*gate{}, seen: map[string]int{}, last: make(chan struct{})}
 }
 
-// step is the hub's failpoint.
+// The hub calls step at every failpoint. If a test has set a gate there, step blocks until the gate
+// is released.
 func (g *gates) step(point string) bool {
 	g.mu.Lock()
 	g.seen[point]++
@@ -70,8 +71,9 @@ func (g *gate) reached(t testing.TB) {
 
 func (g *gate) release() { close(g.open) }
 
-// passed waits until goroutines have passed a failpoint n more times. A test can wait for the
-// failpoint "pause" to confirm that a retry loop has run without making progress.
+// The passed method waits until goroutines have passed a failpoint n more times. Retry loops pass
+// the failpoint "pause" between attempts. A test can wait for that failpoint to confirm that an
+// operation keeps retrying.
 func (g *gates) passed(t testing.TB, point string, n int) {
 	t.Helper()
 	g.mu.Lock()

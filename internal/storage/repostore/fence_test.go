@@ -8,8 +8,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// The fence's value is the highest rev of any deletion, regardless of the order in which deletions
-// finish. Its mod revision increases with every deletion.
+// The fence is an etcd key that every deletion writes. It must store the highest rev of all
+// deletions, even if they finish out of order. Its mod revision must increase with every deletion.
 func TestFenceNeverGoesBack(t *testing.T) {
 	r := newReplicaWithObject(t)
 	const low, high = "3k22222222222", "3kzzzzzzzzzzz"
@@ -26,8 +26,9 @@ func TestFenceNeverGoesBack(t *testing.T) {
 	}
 }
 
-// A view may be deleted after an ingest has read etcd. That ingest must then normally not create an
-// object. It may proceed only if the deletion's rev proves that the ingested record still exists.
+// In this test, an ingest reads a record and is about to create its object. Meanwhile, an object of
+// the same repository is deleted. Normally the ingest must then fail, because it might recreate the
+// deleted object. It may proceed only if it read the record at or after the deletion's rev.
 func TestCreationComparesTheFence(t *testing.T) {
 	const first, early, proved, late = "3k22222222222", "3k33333333333", "3k44444444444", "3k55555555555"
 	detach := func(r *replica, uri objectdb.URI) clientv3.Op { return r.store.db.DetachOp(r.ws, uri) }

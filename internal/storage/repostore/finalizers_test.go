@@ -71,9 +71,9 @@ func TestDeletedElsewhereWithFinalizers(t *testing.T) {
 	}
 }
 
-// If a record is recreated while its old object is terminating, the new record is kept. The record
-// gets a new object once the old object is gone, even if the process crashes between those two
-// steps.
+// In this test, a record is recreated while its old object is terminating. Removing the old object
+// must not delete the new record. The record must then get a new object, even if the process
+// crashes right after the removal.
 func TestRecreatedWhileTerminating(t *testing.T) {
 	for _, crash := range []bool{false, true} {
 		r := newReplicaWithFinalizer(t)
@@ -111,9 +111,9 @@ func TestRecreatedWhileTerminating(t *testing.T) {
 	}
 }
 
-// An external edit is ingested while the object is terminating. When the object is finally removed,
-// its record is deleted too. That happens even if the record has a newer edit that was not
-// ingested.
+// In this test, another client edits a record twice while its object is terminating. The first edit
+// is applied to the object, but the second edit is not ingested. Removing the object must still
+// delete the record.
 func TestEditedWhileTerminating(t *testing.T) {
 	r := newReplicaWithFinalizer(t)
 	if _, err := r.update(r.ctx(), "o", "", func(w *widget) error {
@@ -138,7 +138,8 @@ func TestEditedWhileTerminating(t *testing.T) {
 	}
 }
 
-// An object without finalizers is deleted with its record. A recreated record gets a new object.
+// When a record is deleted, its object is deleted too if the object has no finalizers. If the
+// record is recreated, it gets a new object.
 func TestDeletedAndRecreatedElsewhere(t *testing.T) {
 	r := newReplicaWithObject(t)
 	r.repo.editExternally(recordKey("o"), nil)

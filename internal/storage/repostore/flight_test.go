@@ -15,9 +15,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 )
 
-// When several requests share a run, the run uses the hub's context. From the first request, the
-// run inherits only the workspace. The run continues if that request is canceled. When the hub
-// stops, it cancels the run and waits for the run to end. TestMain detects leaked goroutines.
+// A flight lets several requests share one run of a function. The run uses the hub's context, and
+// inherits only the workspace from the first request. The run continues if that request is
+// canceled. When the hub stops, it cancels the run and waits for the run to end. TestMain detects
+// leaked goroutines.
 func TestFlightBelongsToTheHub(t *testing.T) {
 	w := newWorld(t)
 	r := w.replica("A")
@@ -79,7 +80,8 @@ func TestFlightBelongsToTheHub(t *testing.T) {
 	}
 }
 
-// If the server stops while a barrier is waiting for the PDS, the read returns 503.
+// In this test, the server stops while a consistent list is waiting for the PDS. The list request
+// must return 503.
 func TestBarrierEndsWithTheHub(t *testing.T) {
 	w := newWorld(t)
 	r := w.replica("A")

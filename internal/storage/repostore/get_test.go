@@ -11,9 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// A GET starts to fetch the record before it has read the view. It uses the binding from the
-// previous read of the object. If the view shows that the object is no longer bound, the GET must
-// cancel the fetch. An unresponsive PDS therefore does not block the GET.
+// A GET starts to fetch the record before it has read the stored object (view). To do so, it uses
+// the record URI from the previous read. In this test, the object no longer has a record, and the
+// PDS does not respond. The GET must cancel the fetch instead of waiting for it.
 func TestGetCancelsAnUnneededFetch(t *testing.T) {
 	r := newReplicaWithFinalizer(t)
 	if _, err := r.get(r.ctx(), "o"); err != nil { // This caches the record's URI.
@@ -42,9 +42,9 @@ func TestGetCancelsAnUnneededFetch(t *testing.T) {
 	}
 }
 
-// A GET reads the view anew and compares it with the record. The GET therefore returns another
-// replica's changes. It never returns a view that is older than the record (invariant I7 in
-// doc.go).
+// Every GET reads the stored object (view) from etcd and compares it with the record. A GET
+// therefore returns the changes that another replica has made. It never returns an object that is
+// older than the record (invariant I7 in doc.go).
 func TestGetOfAViewThatOthersChange(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.replica("A"), w.replica("B")
@@ -85,7 +85,8 @@ func TestGetReturnsAnUnsharedObject(t *testing.T) {
 	}
 }
 
-// If a view is lost during a PDS outage, a GET must fail instead of returning NotFound.
+// In this test, etcd loses a stored object (view) during a PDS outage. A GET must return 503
+// instead of NotFound, because the record may still exist.
 func TestGetOfAViewThatIsLost(t *testing.T) {
 	r := newReplicaWithObject(t)
 	if _, err := r.get(r.ctx(), "o"); err != nil {

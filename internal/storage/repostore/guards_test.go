@@ -34,8 +34,8 @@ func ingestCounting(t *testing.T, r *replica) int {
 	return r.repo.count("prove")
 }
 
-// When a replica receives the event for a record that it created or updated itself, it sends no PDS
-// request. The events for a replica's own writes never change the watermark.
+// A replica also receives events for the records that it created or updated itself. Those events
+// must not cause a PDS request or change the watermark.
 func TestEventsForOwnWritesAreCheap(t *testing.T) {
 	r := newReplicaWithObject(t)
 	watermark := r.watermarkRevision(t)
@@ -60,8 +60,8 @@ func TestEventsForOwnWritesAreCheap(t *testing.T) {
 	}
 }
 
-// If a record is created and deleted, every replica sees the events. Only the first replica that
-// ingests the events raises the watermark.
+// In this test, a record is created and deleted, and two replicas receive both events. The first
+// replica raises the watermark in etcd. The second replica must not write the watermark again.
 func TestShortLivedRecordRaisesTheWatermarkOnce(t *testing.T) {
 	a, b, _ := newReplicaPair(t)
 	a.repo.editExternally(recordKey("p"), widgetRecord("p"))
@@ -74,7 +74,8 @@ func TestShortLivedRecordRaisesTheWatermarkOnce(t *testing.T) {
 	}
 }
 
-// An event that is older than the view does not change the view (invariant I6 in doc.go).
+// If the stored object (view) is newer than an event, the event must not change the object
+// (invariant I6 in doc.go).
 func TestEventBehindTheView(t *testing.T) {
 	r := newReplicaWithObject(t)
 	r.repo.editExternally(recordKey("o"), widgetRecord("edited"))
@@ -94,8 +95,9 @@ func TestEventBehindTheView(t *testing.T) {
 	}
 }
 
-// An ingest that is delayed must not recreate a deleted object. The fence prevents this even if no
-// full resync has run.
+// In this test, an ingest reads a record and is then paused. Another replica deletes the record and
+// its object. When the ingest resumes, it must not recreate the object. The fence key in etcd must
+// prevent that, even though no full resync has run.
 func TestFenceStopsALateIngestWithoutAResync(t *testing.T) {
 	a, b, _ := newReplicaPair(t)
 	a.repo.editExternally(recordKey("p"), widgetRecord("p"))
@@ -153,8 +155,8 @@ func TestRaiseWatermarkForView(t *testing.T) {
 	}
 }
 
-// If a user binds a new record under another name while the record is being ingested, the ingest
-// creates no object.
+// In this test, an ingest is about to create an object for a new record. A user first binds that
+// record to an object with another name. The ingest must not create a second object.
 func TestNewRecordIsBoundDuringItsIngest(t *testing.T) {
 	a, b, _ := newReplicaPair(t)
 	a.repo.editExternally(recordKey("p"), widgetRecord("p"))
@@ -188,8 +190,9 @@ func TestNothingAppearsWhileClosing(t *testing.T) {
 	}
 }
 
-// A private write first reads the view. If the view then changes or an intent is created, the write
-// fails and retries. The transaction's conditions enforce this (invariant I2 in doc.go).
+// An update of only the private part first reads the stored object (view). Suppose that another
+// request then changes the object or creates a write intent. The conditions of the update's etcd
+// transaction must fail, and the update must retry (invariant I2 in doc.go).
 func TestPrivateWriteComparesViewAndIntent(t *testing.T) {
 	t.Run("another private write", func(t *testing.T) {
 		a, b, _ := newReplicaPair(t)
@@ -227,7 +230,8 @@ func TestPrivateWriteComparesViewAndIntent(t *testing.T) {
 	})
 }
 
-// While a record has a write in flight, an event that is newer than the view stays in the queue.
+// In this test, an event for a newer edit arrives while a write of the same record is unfinished.
+// The event must stay in the queue until the write has finished.
 func TestEventUnderALiveIntentStaysQueued(t *testing.T) {
 	a, b, _ := newReplicaPair(t)
 	view := a.gates.stop("update.before-view")
@@ -249,8 +253,9 @@ func TestEventUnderALiveIntentStaysQueued(t *testing.T) {
 	}
 }
 
-// The views are lost while a putRecord call is in flight. An ingest must not treat the missing view
-// as up to date, and the writer must return 504.
+// In this test, etcd loses the stored objects (views) while an update is writing a record. An
+// ingest of that record must return ErrBusy instead of treating the missing object as up to date.
+// The update must return 504.
 func TestViewLostUnderALiveIntent(t *testing.T) {
 	a, b, _ := newReplicaPair(t)
 	put := a.gates.stop("update.before-put")
@@ -293,7 +298,7 @@ func TestWaitingWriteEndsAtItsDeadline(t *testing.T) {
 	}
 }
 
-// An attempt to disown or to drop an intent has no effect if the intent no longer exists.
+// Disown and DropIntent have no effect if the write intent no longer exists in etcd.
 func TestDisowningADeletedIntent(t *testing.T) {
 	r := newReplicaWithObject(t)
 	ref := r.ref("o")
@@ -307,8 +312,9 @@ func TestDisowningADeletedIntent(t *testing.T) {
 	}
 }
 
-// A record's identity is deleted only if the record has neither a view nor an intent. An identity
-// that is newer than the resync is always kept.
+// ForgetIdentities deletes the etcd key that stores a record's identity, including its UID. It
+// keeps the key if the record has a stored object (view) or a write intent. It also keeps a key
+// that is newer than the resync.
 func TestForgetIdentities(t *testing.T) {
 	r := newReplicaWithObject(t)
 	forget := func(before int64) int {

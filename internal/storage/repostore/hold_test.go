@@ -52,7 +52,8 @@ func rolledBack(t *testing.T, guards *allGuests) (r *replica, undo func()) {
 	return r, undo
 }
 
-// commitLater makes a commit whose revision is higher than every revision that the rollback lost.
+// commitLater makes a new commit. Its revision is higher than the revisions of all commits that
+// were lost in the rollback.
 func (r *replica) commitLater() {
 	r.repo.rev += 1_000_000
 	r.repo.editExternally(recordKey("later"), widgetRecord("new"))
@@ -108,9 +109,10 @@ func TestLostAwardRevealsUnobservedRollback(t *testing.T) {
 	}
 }
 
-// An ingest can find a changed record before the event for the change arrives. If the awards are
-// inconclusive, only that event distinguishes an edit from a rollback. The ingest must therefore
-// fail with errUnannounced. Once the event has arrived, the edit is applied.
+// In this test, an ingest finds a changed record before the event for the change arrives. The
+// change could be an edit or a restore from a backup, and the awards do not show which. Only the
+// event can prove that it is an edit, so the ingest must fail with errUnannounced. Once the event
+// has arrived, the edit is applied.
 func TestInconclusiveAwardsWaitForTheEvent(t *testing.T) {
 	r := newWorld(t).replica("A", func(c *HubConfig) { c.Safeguards = &allGuests{awards: AwardsInconclusive} })
 	r.repo.editExternally(recordKey("edited"), widgetRecord("old"))
@@ -124,8 +126,8 @@ func TestInconclusiveAwardsWaitForTheEvent(t *testing.T) {
 	r.requireHolds(t, map[string]string{"edited": "new"})
 }
 
-// If a PDS briefly serves an old copy of the repository, the resulting holds end when it serves the
-// current copy again.
+// In this test, a PDS briefly serves an old copy of the repository, which puts deployments on hold.
+// The holds must end when the PDS serves the current copy again.
 func TestHoldEndsWhenTheRepositoryReturns(t *testing.T) {
 	r, undo := rolledBack(t, &allGuests{})
 	_, err := r.get(r.ctx(), "created")

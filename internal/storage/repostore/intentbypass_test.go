@@ -46,9 +46,10 @@ func (r *replica) noPause(f func()) {
 	}
 }
 
-// A putRecord call has an unknown outcome, and the PDS is unavailable. Private writes must still
-// succeed, and their changes are kept whether or not the record was committed. If the
-// unacknowledged write also changed the private part, those changes are discarded.
+// In this test, the putRecord call of an update has an unknown outcome, and the PDS becomes
+// unavailable. Later updates of only the private part must still succeed. Their changes must be
+// kept whether or not the PDS committed the record. The first update's own changes to the private
+// part are discarded.
 func TestPrivateWritesUnderAnUnknownOutcome(t *testing.T) {
 	for name, f := range map[string]memFault{"the put was committed": {lost: true}, "the put never arrived": {late: true}} {
 		t.Run(name, func(t *testing.T) {
@@ -106,8 +107,8 @@ func TestPrivateWritesUnderAnUnknownOutcome(t *testing.T) {
 	}
 }
 
-// While a put has an unknown outcome, other public writes fail, but an update without changes
-// succeeds.
+// While the outcome of a putRecord call is unknown, other updates of the record fail. An update
+// that changes nothing still succeeds.
 func TestPublicWriteUnderAnUnknownOutcome(t *testing.T) {
 	r := newReplicaWithObject(t)
 	r.failNextWrite(memFault{lost: true})
@@ -128,9 +129,10 @@ func TestPublicWriteUnderAnUnknownOutcome(t *testing.T) {
 	})
 }
 
-// A public write is paused until its intent expires. A private write then changes the view despite
-// the open intent. When the public write resumes, it must not undo that change. If the public write
-// has a resourceVersion precondition, it must fail.
+// In this test, an update of a record is paused until its write intent expires. A second update
+// then changes the object's private part, although the intent still exists. When the first update
+// resumes, it must not undo that change. If the first update has a resourceVersion precondition, it
+// must fail.
 func TestOwnerResumesAfterPrivateWriteBypassedIt(t *testing.T) {
 	for name, withRV := range map[string]bool{"with a resourceVersion": true, "without": false} {
 		for _, point := range []string{"update.before-put", "update.before-view"} {
@@ -203,8 +205,9 @@ func TestPrivateWritesUnderADeletion(t *testing.T) {
 	}
 }
 
-// A private write changes the view while a deletion's intent is open. If the deletion has a
-// resourceVersion precondition, the deletion must not succeed.
+// In this test, a delete request with a resourceVersion precondition is paused until its write
+// intent expires. Another request then changes a label of the object. When the delete request
+// resumes, it must not report success.
 func TestDeletionResumesAfterPrivateWriteBypassedIt(t *testing.T) {
 	a, b, obj := newReplicaPair(t)
 	gate := a.gates.stop("delete.before-view")

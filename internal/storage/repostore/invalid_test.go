@@ -116,8 +116,9 @@ func TestInvalidAtFirstSight(t *testing.T) {
 	}
 }
 
-// If an external edit changes the record first, a concurrent write returns 409. The SyncConflict
-// condition identifies that edit until a later write succeeds.
+// In this test, another client edits a record just before an update writes it. The update must
+// return 409. The SyncConflict condition must identify the other client's edit until a later write
+// succeeds.
 func TestSyncConflict(t *testing.T) {
 	for what, between := range map[string]func(a, b *replica) error{
 		"the write ingests the edit": nil,
@@ -137,8 +138,8 @@ func TestSyncConflict(t *testing.T) {
 	}
 }
 
-// syncConflict makes a write conflict with an external edit. The optional callback runs after the
-// write has dropped its intent.
+// syncConflict causes a conflict between an update and an external edit. If the callback is not
+// nil, it runs after the update has removed its write intent.
 func syncConflict(t *testing.T, between func(a, b *replica) error) {
 	t.Helper()
 	r, other, _ := newReplicaPair(t)
@@ -177,8 +178,8 @@ func syncConflict(t *testing.T, between func(a, b *replica) error) {
 	}
 }
 
-// An external edit with the same declaration as a concurrent write is not a conflict, even if the
-// edit is committed first.
+// In this test, another client edits a record just before an update writes it. Both write the same
+// declaration, so the update must succeed without a conflict.
 func TestSameEditIsNoConflict(t *testing.T) {
 	r, _, _ := newReplicaPair(t)
 	put := r.gates.stop("update.before-put")

@@ -15,8 +15,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testetcd"
 )
 
-// live returns a replica that is set up as in a real server. The hub's goroutines are running, and
-// the server's decorator has put a Cacher in front of the storage.
+// The live method returns a replica that is set up as in a real server. The hub's goroutines are
+// running, and a Cacher wraps the storage.
 func (w *world) live(name string, change ...func(*HubConfig)) *replica {
 	w.t.Helper()
 	r := w.prepareLive(name, change...)

@@ -41,8 +41,8 @@ func (t *lostTxn) Commit() (*clientv3.TxnResponse, error) {
 	return resp, err
 }
 
-// A private write is a single etcd transaction. If its response is lost, the client must learn that
-// the outcome is unknown.
+// A write to an object without a record is a single etcd transaction. If etcd's response is lost,
+// the error must report that the outcome is unknown.
 func TestPrivateWritesWithLostResponses(t *testing.T) {
 	r := newReplicaWithObject(t)
 	r.hub.SetRepo(MountedRepo{Workspace: r.ws, Name: testRepo, Repo: r.repo, Source: r.src, Access: AccessReadWrite}) // no default: objects are private

@@ -35,8 +35,9 @@ func (r *replica) uids() map[string]types.UID {
 	return out
 }
 
-// After the views are lost, a new replica serves every record under its old name and UID, and
-// restores the published status. This works whether or not the PDS's export succeeds.
+// In this test, etcd loses the stored objects (views), and a new replica starts. The replica must
+// rebuild each object from its record, with the old name, the old UID and the published status. The
+// rebuild must work even if the PDS fails to export the repository.
 func TestWipedViewsAreRebuilt(t *testing.T) {
 	for _, export := range []bool{true, false} {
 		t.Run(fmt.Sprintf("export %v", export), func(t *testing.T) {
@@ -82,8 +83,8 @@ func TestWipedViewsAreRebuilt(t *testing.T) {
 	}
 }
 
-// Some of an object's timestamps are derived from the time at which its record was first seen.
-// Rebuilding the view does not change those timestamps.
+// Some of an object's timestamps depend on when the server first saw the object's record. Those
+// timestamps must stay the same when the object is rebuilt.
 func TestRebuildKeepsTheTimeOfFirstSight(t *testing.T) {
 	w := newWorld(t)
 	a := w.replica("A")
@@ -102,7 +103,8 @@ func TestRebuildKeepsTheTimeOfFirstSight(t *testing.T) {
 	}
 }
 
-// bindUnderAnotherName moves a record from the object that serves it to a new one.
+// bindUnderAnotherName deletes a record's object but retains the record. It then binds the record
+// to a new object with the given name.
 func bindUnderAnotherName(t *testing.T, r *replica, rkey, name string) {
 	t.Helper()
 	_, err := r.update(r.ctx(), rkey, "", func(w *widget) error { w.Spec.Record.Retain = true; return nil })
@@ -119,7 +121,8 @@ func bindUnderAnotherName(t *testing.T, r *replica, rkey, name string) {
 	}
 }
 
-// A record that was deleted while the views were lost gets a new UID if it is recreated.
+// In this test, etcd loses the stored objects (views), and a record is deleted before they are
+// rebuilt. If the record is later recreated, its object must get a new UID.
 func TestWipeForgetsDeletedRecords(t *testing.T) {
 	w := newWorld(t)
 	a := w.replica("A")
@@ -143,9 +146,9 @@ func TestWipeForgetsDeletedRecords(t *testing.T) {
 	}
 }
 
-// A lost view is rebuilt without the record's status if the repository is read-only, because this
-// installation did not write that status. However, the status is restored if the AtprotoRepo is
-// only waiting for write access.
+// In this test, etcd loses an object of a read-only repository. The rebuilt object must not copy
+// the record's status, because this installation did not write that status. However, the status is
+// copied if the AtprotoRepo is only waiting for write access.
 func TestWipeTakesNoForeignStatus(t *testing.T) {
 	for withheld, want := range map[bool]string{false: "", true: "Held"} {
 		w, side := newWorld(t), newMemRepo(sideDID)
@@ -166,8 +169,9 @@ func TestWipeTakesNoForeignStatus(t *testing.T) {
 	}
 }
 
-// A GET returns 503 if the object's view was lost and the repository is not being read. A name that
-// never existed still returns NotFound.
+// In this test, etcd loses a stored object (view) while the server cannot read the repository. A
+// GET for that object must return 503. A GET for a name that never existed must still return
+// NotFound.
 func TestLostViewsAreNotGone(t *testing.T) {
 	for name, unread := range map[string]func(*replica){
 		"access None": func(r *replica) { r.mount(AccessNone) },

@@ -50,8 +50,8 @@ func ignoredLeaks() []goleak.Option {
 		goleak.IgnoreAnyFunction("k8s.io/klog/v2.(*flushDaemon).run.func1"),
 		goleak.IgnoreAnyFunction("k8s.io/apiserver/pkg/storage/cacher.(*watchCache).waitUntilFreshLocked.func2"),
 		goleak.IgnoreAnyFunction("go.opencensus.io/stats/view.(*worker).start"),
-		// If a watch stops while the upstream store is reading its initial list, this goroutine
-		// leaks, because the etcd client sends without checking the context.
+		// This goroutine leaks if a watch stops while the upstream store is reading its initial
+		// list. The etcd client sends on a channel without checking the context.
 		goleak.IgnoreAnyFunction("go.etcd.io/etcd/client/v3.(*kv).GetStream.func1"),
 	}
 }

@@ -65,7 +65,8 @@ func newMemRepo(did string) *memRepo {
 
 type actorKey struct{}
 
-// withActor returns a context whose calls are attributed to the named actor in the history.
+// withActor returns a context that carries the name of an actor. The history records that name for
+// each commit that is made with the context.
 func withActor(ctx context.Context, name string) context.Context {
 	return context.WithValue(ctx, actorKey{}, name)
 }
@@ -82,7 +83,7 @@ func (r *memRepo) setDown(err error) {
 	r.down = err
 }
 
-// count returns how often a call was made since the last reset.
+// The count method returns the number of calls of the given kind since the last reset.
 func (r *memRepo) count(call string) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -136,8 +136,8 @@ func (s *memSource) deliver(i int, keep bool) {
 	}
 }
 
-// drop discards the i-th queued event. The Since field of the repository's next event reveals the
-// gap.
+// drop discards the i-th queued event. A subscriber can detect the loss from the Since field of the
+// repository's next event.
 func (s *memSource) drop(i int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -75,9 +75,9 @@ func (t downTxn) Then(...clientv3.Op) clientv3.Txn     { return t }
 func (t downTxn) Else(...clientv3.Op) clientv3.Txn     { return t }
 func (downTxn) Commit() (*clientv3.TxnResponse, error) { return nil, rpctypes.ErrNoLeader }
 
-// In this test, etcd fails after the record was written. The write is finished later, so the
-// response must report an unknown outcome instead of a failure. A create request with generateName
-// must not be retried.
+// In this test, etcd fails after the record was written. The server will finish the write later, so
+// the response must report an unknown outcome instead of a failure. For a create request with
+// generateName, the response must not have Retry-After.
 func TestEtcdFailureAfterAPutIsAnUnknownOutcome(t *testing.T) {
 	r := newReplicaWithObject(t)
 	for _, name := range []string{"updated", "deleted"} {
@@ -116,7 +116,7 @@ func TestEtcdFailureAfterAPutIsAnUnknownOutcome(t *testing.T) {
 	}
 }
 
-// A write of an object that exceeds etcd's size limit returns 413, even if the record was already
+// If an object exceeds etcd's size limit, the request returns 413, even if the record was already
 // written to the PDS.
 func TestOverLimitAfterAPutIs413(t *testing.T) {
 	err := afterPut("put", objectdb.URI{}, fmt.Errorf("view: %w", objectdb.ErrOverLimit))

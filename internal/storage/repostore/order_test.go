@@ -80,8 +80,8 @@ func newOrderRun(t *testing.T, rt *rapid.T) *orderRun {
 	return o
 }
 
-// start returns a replica whose retry pauses advance the clock, so that waiting for an intent to
-// expire takes no real time.
+// The start method returns a new replica. Between retries, the replica advances the fake clock
+// instead of sleeping. Write intents therefore expire without a real delay.
 func (o *orderRun) start(name string) *replica {
 	r := o.world.replica(name)
 	r.hub.failpoint = func(point string) bool {

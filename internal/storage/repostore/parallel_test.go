@@ -13,8 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// parallelRun is the state of TestParallel, which runs goroutines for a few seconds without the
-// deterministic scheduler.
+// parallelRun is the state of TestParallel. That test runs goroutines for a few seconds, and does
+// not use the deterministic scheduler.
 type parallelRun struct {
 	t        *testing.T
 	w        *world
@@ -96,7 +96,8 @@ func (p *parallelRun) write(id string) {
 	}
 }
 
-// writeStatus keeps the publishers busy.
+// writeStatus repeatedly changes the phase of objects, so that the status publishers always have
+// work.
 func (p *parallelRun) writeStatus() {
 	for n := 0; p.keepGoing(); n++ {
 		r, name := p.pick()

@@ -6,9 +6,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// An external edit is ingested even if a private write changes the view during every attempt to
-// ingest the edit. The record and its proof are fetched from the PDS once, and later attempts reuse
-// them.
+// In this test, a replica tries to ingest an external edit. During each attempt, another request
+// changes the object's private part, which forces a retry. The edit must still be applied. The
+// replica must fetch the record and its proof from the PDS only once.
 func TestIngestOfAnObjectThatIsWrittenAllTheTime(t *testing.T) {
 	a, b, _ := newReplicaPair(t)
 	a.repo.editExternally(recordKey("o"), widgetRecord("edited"))
@@ -36,8 +36,8 @@ func TestIngestOfAnObjectThatIsWrittenAllTheTime(t *testing.T) {
 	}
 }
 
-// An ingest requests a new proof from the PDS if its first proof may be outdated because of a later
-// change.
+// In this test, an ingest fetches a record and its proof, and then the record changes again. The
+// ingest must fetch a new proof instead of reusing the outdated one.
 func TestOutdatedProofIsNotReused(t *testing.T) {
 	for what, between := range map[string]func(a *replica) error{
 		"a resync": func(a *replica) error {

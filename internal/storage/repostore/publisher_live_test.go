@@ -12,15 +12,15 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/mapping"
 )
 
-// inSync reports whether the record's status has the given phase and the publisher has nothing left
-// to write.
+// inSync reports whether the record's status has the given phase and the publisher has no pending
+// write.
 func (r *replica) inSync(name, phase string) bool {
 	obj, st := r.storedView(name)
 	return obj != nil && obj.Status.Record != nil && obj.Status.Record.Direction == mapping.InSync && r.phaseIn(name) == phase &&
 		obj.Status.Record.CID == r.repo.cidAt(recordKey(name), r.repo.head()) && st.CID == obj.Status.Record.CID
 }
 
-// The publisher combines consecutive status writes into one put.
+// The publisher combines consecutive status writes into one putRecord call.
 func TestPublisherCoalesces(t *testing.T) {
 	t.Parallel()
 	const delay = 2 * time.Second
@@ -39,8 +39,8 @@ func TestPublisherCoalesces(t *testing.T) {
 	}
 	took := time.Since(begun)
 	eventually(t, "the last status in the record", func() bool { return r.inSync("o", fmt.Sprint("Phase", n-1)) })
-	// On a slow machine, the publisher may need more than one put. It must still need fewer puts
-	// than there were status writes.
+	// On a slow machine, the publisher may need more than one putRecord call. The number of calls
+	// must still be lower than the number of status writes.
 	if got := w.repo.commits() - commits; got != 1 && (took < delay/2 || got >= n) {
 		t.Errorf("got %d puts for %d status writes in %s, want 1", got, n, took)
 	}
@@ -108,7 +108,7 @@ func TestTwoInstallationsStopOverwritingEachOther(t *testing.T) {
 	if x, _ := a.storedView("o"); x.Status.Phase != "OfA" {
 		t.Errorf("A's phase = %q, want OfA", x.Status.Phase)
 	}
-	// A changed status is published again.
+	// When the object's status changes, the publisher writes it to the record again.
 	if err := a.setPhase(a.ctx(), "o", "NewOfA"); err != nil {
 		t.Fatal(err)
 	}
@@ -154,7 +154,8 @@ func TestPublisherIsElected(t *testing.T) {
 	eventually(t, "B to publish", func() bool { return b.inSync("o", "Two") })
 }
 
-// A publisher that is stopped finishes the write that it has started, and leaves no open intent.
+// If the publisher is stopped during a write, it finishes that write and leaves no write intent in
+// etcd.
 func TestStoppingPublisherFinishesItsWrite(t *testing.T) {
 	w := newWorld(t)
 	ctx, cancel := context.WithCancel(t.Context())

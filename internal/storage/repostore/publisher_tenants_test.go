@@ -11,8 +11,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 )
 
-// A workspace whose PDS hangs does not block the publication of statuses in other workspaces, even
-// if it has many objects to publish.
+// In this test, one workspace has many statuses to publish, and its PDS hangs. The statuses of
+// other workspaces must still be published.
 func TestHangingPDSOfAnotherWorkspace(t *testing.T) {
 	w := newWorld(t)
 	r := w.live("A", func(c *HubConfig) { c.PutTimeout, c.IntentTerm = time.Hour, 2*time.Hour })

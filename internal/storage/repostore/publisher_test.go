@@ -45,7 +45,7 @@ func (w *world) phaseIn(name string) string {
 }
 
 // checkInSync checks that the object and its record both have the given phase. It also checks that
-// the object's status, the stamp and the record have the same CID.
+// the record's CID is stored both in the object's status and in its stamp.
 func checkInSync(t *testing.T, r *replica, phase string) {
 	t.Helper()
 	obj, st := r.storedView("o")
@@ -98,7 +98,7 @@ func TestPublisherWritesOnlyChangedStatuses(t *testing.T) {
 	}
 }
 
-// A write of the declaration also publishes the current status.
+// When a client changes the declaration, the same putRecord call also publishes the current status.
 func TestDeclarationWriteCarriesTheStatus(t *testing.T) {
 	r := newReplicaWithObject(t)
 	if err := r.setPhase(r.ctx(), "o", "Held"); err != nil {
@@ -115,8 +115,8 @@ func TestDeclarationWriteCarriesTheStatus(t *testing.T) {
 	}
 }
 
-// If an external edit removes or replaces the status, the publisher restores it, and keeps the
-// edit's declaration and unknown fields.
+// If an external edit removes or replaces the record's status, the publisher restores the status.
+// It preserves the declaration and the unknown fields that the edit wrote.
 func TestPublisherWritesBack(t *testing.T) {
 	for _, theirs := range []map[string]any{nil, {"phase": "Theirs"}, {"phase": "Held", "more": "x"}} {
 		r := newReplicaWithObject(t)

@@ -7,8 +7,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/backlog"
 )
 
-// If records are waiting but their keys were not stored, free capacity triggers a resync that finds
-// them.
+// A collection remembers the keys of only a limited number of waiting records. In this test, the
+// key of a waiting record was not remembered. When the collection has capacity again, it must run a
+// resync to find that record.
 func TestFreeCapacityFindsUnlistedWaitingRecords(t *testing.T) {
 	c := collecting(newWorld(t), "A", newMemRepo(sideDID), AccessReadWrite)
 	for _, name := range []string{"a", "b"} {

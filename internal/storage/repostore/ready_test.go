@@ -17,8 +17,9 @@ func silentRepo(did string) *memRepo {
 	return r
 }
 
-// At startup, readiness waits for the first read of each repository. A repository that is mounted
-// later does not affect readiness, because all replicas would become unready together.
+// At startup, a replica is not ready until it has read each repository once. A repository that is
+// mounted later must not affect readiness. Otherwise all replicas would become unready at the same
+// time.
 func TestLaterMountDoesNotAffectReadiness(t *testing.T) {
 	w := newWorld(t)
 	silent := MountedRepo{Workspace: "two", Name: "silent", Repo: silentRepo("did:plc:silentsilentsilentsilen"), Access: AccessRead}

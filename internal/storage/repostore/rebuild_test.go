@@ -25,8 +25,9 @@ func (w *world) viewRevisions() map[int64]int {
 	return out
 }
 
-// A server that starts without views builds them from an export, without a request per record. Each
-// view must have its own etcd revision. Otherwise a watch from a shared revision could miss objects
+// If etcd has no stored objects (views) at startup, the server builds them from one export of the
+// repository. It sends no request for an individual record. Each object must get its own etcd
+// revision. If objects shared a revision, a watch from that revision could miss some of them
 // (invariant I7 in doc.go).
 func TestRebuildGivesEachViewARevision(t *testing.T) {
 	w := newWorld(t)
@@ -58,8 +59,8 @@ func TestStartListsAFewRecords(t *testing.T) {
 	}
 }
 
-// An export that is older than the watermark creates no views, because its records may have been
-// deleted since.
+// A rebuild must create no objects from an export that is older than the watermark. The exported
+// records may have been deleted in the meantime.
 func TestRebuildFromAnExportBehindTheWatermark(t *testing.T) {
 	w := newWorld(t)
 	for i := range 50 {
@@ -84,8 +85,9 @@ func TestRebuildFromAnExportBehindTheWatermark(t *testing.T) {
 	}
 }
 
-// If two records map to the same name, a rebuild gives the name to the record that had it before.
-// The other record waits.
+// In this test, two records map to the same object name, and the objects are rebuilt. The record
+// that previously had the name must keep it. The other record gets no object while the name is
+// taken.
 func TestRebuildWithANameCollision(t *testing.T) {
 	w := newWorld(t)
 	a := w.replica("A")
@@ -105,8 +107,9 @@ func TestRebuildWithANameCollision(t *testing.T) {
 	}
 }
 
-// After some events were missed, the server does not list the records if the repository has no new
-// commit. It must list them if it missed a commit or if views were lost.
+// After its event stream was interrupted, the server checks whether the repository has a new
+// commit. If there is none, the server does not list the records. It must list them if it missed a
+// commit or if stored objects (views) were lost.
 func TestGapIsClosedByTheHead(t *testing.T) {
 	r := newReplicaWithObject(t)
 	for what, c := range map[string]struct {

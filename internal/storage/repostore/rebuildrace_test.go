@@ -8,9 +8,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// A rebuild reads several etcd keys for each record. If one of those keys is written afterwards,
-// the rebuild skips the record, which must then be ingested individually. Each test case writes one
-// key.
+// A rebuild depends on several etcd keys for each record. Each test case writes one of those keys
+// while the rebuild is running. The rebuild must then skip the record, and leave it to be ingested
+// individually.
 func TestRebuildComparesEachName(t *testing.T) {
 	for what, key := range map[string]func(r *replica) string{
 		"a view":       func(r *replica) string { return r.store.db.Keys.View(r.ref("p")) },

@@ -19,9 +19,9 @@ func (r *memRepo) backup() (restore func()) {
 	}
 }
 
-// After a PDS is restored from a backup, consistent reads fail because the repository is older than
-// the views (invariant I7 in doc.go). The next commit has a higher rev, and the views then follow
-// the records again.
+// In this test, a PDS is restored from a backup, so the repository is older than the stored objects
+// (views). Consistent reads must fail (invariant I7 in doc.go). The next commit has a higher rev
+// than the lost commits. After that commit, the objects must match the restored records.
 func TestRolledBackRepository(t *testing.T) {
 	r := newReplicaWithObject(t)
 	restore := r.repo.backup()

@@ -19,10 +19,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// sched is a deterministic scheduler. Every goroutine under test parks before each etcd
-// transaction, each PDS call and each pause between retries. Once all goroutines are parked or
-// blocked, the scheduler resumes one of them. Its list of choices determines which one. The
-// goroutines use the synctest bubble's fake time, which only the scheduler advances.
+// sched is a deterministic scheduler. Every goroutine under test blocks ("parks") before each etcd
+// transaction, each PDS call and each pause between retries. When no goroutine can run, the
+// scheduler resumes one parked goroutine. A list of choices determines which one. The goroutines
+// use the fake time of a synctest bubble, and only the scheduler advances that time.
 type sched struct {
 	choices *choices
 	views   string     // the etcd prefix of this schedule's views
@@ -78,7 +78,7 @@ func schedReplicaFrom(ctx context.Context) *schedReplica {
 	return r
 }
 
-// beforeEtcd parks before a call to etcd.
+// beforeEtcd blocks a call to etcd until the scheduler resumes the calling goroutine.
 func beforeEtcd(ctx context.Context, what string) error {
 	if r := schedReplicaFrom(ctx); r != nil {
 		r.sched.park(r, actorFrom(ctx), "etcd: "+what, nil)
@@ -113,8 +113,8 @@ func (s *sched) park(r *schedReplica, actor, point string, ready func() bool) {
 // changesLocked returns the number of state changes in etcd and the repository.
 func (s *sched) changesLocked() int { return s.changes + s.commits() }
 
-// eligible returns the parked goroutines that can resume. The goroutine that ran last comes first,
-// so choice 0 means no context switch.
+// eligible returns the parked goroutines that can resume. The most recently run goroutine is first
+// in the list, so choice 0 means no context switch.
 func (s *sched) eligible() []*parkedAt {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -187,7 +187,7 @@ func (s *sched) crash(r *schedReplica) {
 	synctest.Wait()
 }
 
-// recordViews saves the changes that a transaction made to views, and reports whether the
+// recordViews logs a transaction's changes to the stored objects (views). It reports whether the
 // transaction wrote any key.
 func (s *sched) recordViews(by string, revision int64, ops []clientv3.Op) (wrote bool) {
 	s.mu.Lock()

@@ -8,9 +8,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// This file adds bindings to schedules. A schedule can unbind the object "o" from its record, and
-// bind the object again with or without a URI. While the record is unbound, another object, "f",
-// can bind to it.
+// This file adds operations that change bindings to the simulated schedules. A schedule can unbind
+// the object "o" from its record, and bind the object again with or without a URI. While the record
+// is unbound, another object, "f", can bind to it.
 
 // isBinding is the set of operations that change only a binding.
 var isBinding = map[string]bool{"follow": true, "unfollow": true, "unbind": true, "hide": true, "bind": true, "bind to": true}
@@ -33,9 +33,10 @@ func (s *schedule) rebind(r *schedReplica, o *schedOp) (*widget, error) {
 }
 
 // checkBindings checks that each record ends in one of these states:
-//   - It is bound to exactly one object, according to both its identity and the stamp.
+//   - It is bound to exactly one object. The record's identity in etcd and the object's stamp agree
+//     on this binding.
 //   - It is detached.
-//   - It is waiting for its name or for capacity.
+//   - It has no object yet, because its name is taken or a limit has been reached.
 func (s *schedule) checkBindings() {
 	if s.dropped {
 		return // After dropped events, the final list has updated the views, but deferred records have not been retried.

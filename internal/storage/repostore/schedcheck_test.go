@@ -66,8 +66,8 @@ func (s *schedule) check() {
 	}
 }
 
-// checkEnd checks twice that the final view matches the record: once after the events are
-// delivered, and again after a barrier.
+// checkEnd checks that the final stored object (view) matches the record. It checks once after the
+// events are delivered, and again after a consistent list.
 func (s *schedule) checkEnd(name string) {
 	for _, step := range []string{"events", "a barrier"} {
 		if step == "a barrier" {
@@ -115,7 +115,7 @@ func declares(w *widget, rec map[string]any) bool {
 }
 
 // lifetime returns how many times a record was created at or before the given rev. The number
-// distinguishes a recreated record from earlier records with the same key.
+// distinguishes a recreated record from its predecessors with the same key.
 func (s *schedule) lifetime(key atproto.Key, rev string) int {
 	n, there := 0, false
 	for _, c := range s.repo.history() {
@@ -140,7 +140,7 @@ func (s *schedule) recordWith(cid string) map[string]any {
 }
 
 // checkStates checks that an object's history follows these rules:
-//   - Every view matches the record as of the rev in the view's stamp.
+//   - Each state of the object matches the record at the rev that is stored with that state.
 //   - The rev never decreases.
 //   - The UID changes only when the record is recreated.
 //   - The generation counts the changes to the spec.
@@ -198,8 +198,8 @@ func (s *schedule) checkNext(name string, a, b viewState, gone bool) {
 	}
 }
 
-// combinesWriteAndEdit reports whether the step from state a to state b contains both an API write
-// and a later external edit.
+// combinesWriteAndEdit takes two consecutive states of an object. It reports whether the transition
+// between them applied both an API write and a later external edit.
 func combinesWriteAndEdit(a, b viewState) bool {
 	return b.stamp.Nonce == "" && len(b.stamp.Earlier) > 0 && !a.stamp.HasNonce(b.stamp.Earlier[0])
 }
@@ -228,7 +228,8 @@ func (s *schedule) checkCreates(states []viewState) {
 	}
 }
 
-// checkOwnPuts checks that the server's puts never remove an item from the record.
+// checkOwnPuts checks that the server's putRecord calls never remove an entry from the record's
+// "items" field.
 func (s *schedule) checkOwnPuts() {
 	items := map[string]any{}
 	for _, c := range s.repo.history() {

@@ -66,7 +66,7 @@ func (s *schedule) checkOp(o *schedOp, states []viewState) {
 	}
 }
 
-// inRecord reports whether any version of the record contained the write's item.
+// inRecord reports whether any version of the record contained the item that the request added.
 func (s *schedule) inRecord(o *schedOp) bool {
 	if !o.public {
 		return false
@@ -90,8 +90,8 @@ func (s *schedule) committed(by string) bool {
 	return false
 }
 
-// checkDelete checks that, during an acknowledged deletion, both the object and the record were
-// absent at some point.
+// checkDelete checks a successful delete request. The object and the record must each have been
+// absent at some point during the request.
 func (s *schedule) checkDelete(o *schedOp) {
 	if !o.done || o.err != nil {
 		return

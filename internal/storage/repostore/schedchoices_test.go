@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// choices is the list of numbers that determines a schedule. The numbers are either drawn from a
-// seed and recorded, or replayed. Smaller numbers and shorter lists give simpler schedules. After
-// the end of a replayed list, every choice is 0.
+// The type choices holds the list of numbers that determines a schedule. A new schedule draws the
+// numbers from a seed and records them. A replayed schedule reads them from the list, and uses 0
+// when the list ends. Smaller numbers and shorter lists give simpler schedules.
 type choices struct {
 	rng    *rand.Rand // nil when replaying
 	replay []int

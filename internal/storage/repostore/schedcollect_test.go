@@ -37,7 +37,8 @@ type schedQuota struct {
 	limit int
 }
 
-// usedLocked counts the objects that exist or are being created, other than the named one.
+// usedLocked counts the objects that exist or are being created. It does not count the object with
+// the given name.
 func (r *schedQuota) usedLocked(except string) int {
 	there := map[string]bool{}
 	for _, c := range r.history {
@@ -83,7 +84,7 @@ func (r *schedQuota) Take(_ context.Context, key string, _ int) (func(int64), bo
 }
 
 // checkChildren checks that an object is a child of the collection if and only if it was created
-// from a record. It also checks that no child was created in excess of a limit.
+// from a record. It also checks that creating a child never exceeded a limit.
 func (s *schedule) checkChildren() {
 	there := map[string]bool{}
 	for _, c := range s.history {

@@ -30,7 +30,8 @@ type schedOp struct {
 	public, labels bool               // whether the request changes the declaration, and the labels
 }
 
-// moment is a position in the histories of the repository and the views.
+// moment identifies a point in a schedule. It counts the repository's commits and the changes to
+// stored objects (views) up to that point.
 type moment struct{ commits, states int }
 
 func (s *schedule) now() moment { return moment{s.repo.commits(), s.states()} }

@@ -7,9 +7,9 @@ import (
 	"k8s.io/apiserver/pkg/storage"
 )
 
-// A write is abandoned, and another client later writes identical bytes to the record. The server
-// must not mistake those bytes for the abandoned write. In particular, it must not apply the
-// private part of the abandoned write.
+// In this test, an update is paused until its write intent expires. Another client then writes
+// exactly the record that the update would have written. The server must not mistake that edit for
+// the abandoned update. In particular, it must not apply the update's changes to the private part.
 func TestAbandonedIntentIsIgnoredWhenItsCIDReturns(t *testing.T) {
 	a, b, _ := newReplicaPair(t)
 	put := a.gates.stop("update.before-put")
@@ -31,9 +31,9 @@ func TestAbandonedIntentIsIgnoredWhenItsCIDReturns(t *testing.T) {
 	if obj, _ := b.storedView("o"); !hasLabels(obj, "w2") || hasLabels(obj, "w1") || obj.Spec.Text != "target" {
 		t.Errorf("labels %v, text %q, want the external edit without the abandoned write's label", obj.Labels, obj.Spec.Text)
 	}
-	// The intent's owner now resumes. Its putRecord call makes no commit, because the record
-	// already has these bytes. The owner's write was based on an old view, and the owner must not
-	// restore that view.
+	// The paused update now resumes. Its putRecord call makes no commit, because the record already
+	// has this content. The update was based on an old version of the object, and must not undo the
+	// later changes.
 	put.release()
 	r := awaitResult(t, "the paused update", w1)
 	obj, _ := converged(t, "o", b, a)
@@ -45,8 +45,9 @@ func TestAbandonedIntentIsIgnoredWhenItsCIDReturns(t *testing.T) {
 	}
 }
 
-// If an external client writes the same bytes as an abandoned create, the record gets a new object
-// with a new UID.
+// In this test, a create request is paused until its write intent expires, and its record is later
+// deleted. Another client then writes an identical record. That record must get a new object with a
+// new UID.
 func TestAbandonedCreateIsIgnoredWhenItsCIDReturns(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.replica("A"), w.replica("B")

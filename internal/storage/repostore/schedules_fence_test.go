@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// A record is changed, an ingest reads the change, and the record is reverted. The view already
-// matches the reverted record, so nothing would rewrite the view later. The ingest must therefore
-// not apply the change that it read.
+// In this test, a record is edited, and an ingest reads the edit. The edit is reverted before the
+// ingest writes to etcd. The ingest must not apply the edit that it read. The events for the edit
+// and the revert have already been handled, so nothing would correct the object later.
 func TestBackAndForthUnderAnIngest(t *testing.T) {
 	a, b, _ := newReplicaPair(t)
 	a.repo.editExternally(recordKey("o"), widgetRecord("between"))
@@ -24,9 +24,9 @@ func TestBackAndForthUnderAnIngest(t *testing.T) {
 	converged(t, "o", a, b)
 }
 
-// This test covers a putRecord call that commits after its intent was dropped. The commit happens
-// during an ingest, after the ingest has read etcd but before it reads the record. When the
-// intent's owner resumes, the owner must still apply its changes to the private part.
+// In this test, an ingest reads etcd and is paused. The write intent of an update then expires and
+// is removed, but the update still commits its record. Next, the ingest reads and applies that
+// record. When the update resumes, it must still apply its changes to the private part.
 func TestLatePutUnderAnIngest(t *testing.T) {
 	a, b, _ := newReplicaPair(t)
 	record := b.gates.stop("ingest.before-record")

@@ -10,11 +10,11 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// Each test in this file is a schedule that a simpler protocol would get wrong. A and B are
-// replicas of one server, and a gate pauses a write at the named failpoint.
+// Each test in this file forces an order of steps that a simpler protocol would handle incorrectly.
+// A and B are replicas of one server. A gate pauses a write at the named failpoint.
 
-// public returns a change that sets the declaration's text, and adds a label that identifies the
-// writer.
+// The function "public" returns a change that sets the declaration's text. The change also adds a
+// label that identifies the writer.
 func public(text, label string) func(*widget) error {
 	return func(w *widget) error {
 		w.Spec.Text = text
@@ -37,8 +37,8 @@ func newReplicaPair(t *testing.T) (a, b *replica, obj *widget) {
 	return a, b, obj
 }
 
-// converged delivers all events, and checks that the view matches the record and that no intent is
-// open.
+// converged delivers all events. It then checks that the stored object (view) matches the record.
+// It also checks that no write intent remains in etcd.
 func converged(t *testing.T, name string, replicas ...*replica) (*widget, objectdb.Stamp) {
 	t.Helper()
 	for _, r := range replicas {
@@ -60,8 +60,9 @@ func converged(t *testing.T, name string, replicas ...*replica) (*widget, object
 	return obj, st
 }
 
-// A public write has created its intent, but has not called putRecord yet. A private update arrives
-// at that moment. The update waits for the intent, so neither write is lost.
+// In this test, an update of the declaration has stored its write intent, but has not called
+// putRecord yet. An update of a label arrives at that moment. The second update must wait for the
+// first, so that neither change is lost.
 func TestPrivateUpdateWaitsForAnIntent(t *testing.T) {
 	a, b, _ := newReplicaPair(t)
 	put := a.gates.stop("update.before-put")
@@ -82,8 +83,8 @@ func TestPrivateUpdateWaitsForAnIntent(t *testing.T) {
 	}
 }
 
-// If an update with a resourceVersion returns 409, its put must not have been committed, and must
-// not be committed later.
+// If an update with a resourceVersion precondition returns 409, the update must not change the
+// record, either before or after the response.
 func TestConflictMeansThePutDidNotCommit(t *testing.T) {
 	t.Run("private update after the intent", func(t *testing.T) {
 		a, b, obj := newReplicaPair(t)
@@ -125,8 +126,9 @@ func TestConflictMeansThePutDidNotCommit(t *testing.T) {
 	})
 }
 
-// Two writers put identical bytes, so the second putRecord call makes no commit. Both API writes
-// must still succeed, and the private part of each write must be stored.
+// In this test, two API requests write identical records, so the second putRecord call makes no
+// commit. Both requests must still succeed, and each request's changes to the private part must be
+// stored.
 func TestIdenticalWritesKeepTheirPrivateParts(t *testing.T) {
 	t.Run("two API writes", func(t *testing.T) {
 		a, b, _ := newReplicaPair(t)
@@ -165,9 +167,9 @@ func TestIdenticalWritesKeepTheirPrivateParts(t *testing.T) {
 	})
 }
 
-// A create request writes its record and is then paused. Another replica ingests the record, and an
-// external client deletes the record. After the request resumes, no view may remain, regardless of
-// which replica wrote the view.
+// In this test, a create request writes its record and is then paused. Another replica tries to
+// ingest the record, and an external client deletes the record. After the request resumes, no
+// object may remain in etcd, regardless of which replica stored the object.
 func TestCreateDeletedElsewhereLeavesNoView(t *testing.T) {
 	for _, expired := range []bool{false, true} {
 		w := newWorld(t)
@@ -199,8 +201,8 @@ func TestCreateDeletedElsewhereLeavesNoView(t *testing.T) {
 	}
 }
 
-// If an object is deleted after an ingest has read its record, the ingest must not recreate the
-// object.
+// In this test, an ingest reads a record, and another replica then deletes the record's object.
+// When the ingest continues, it must not recreate the object.
 func TestLateIngestDoesNotRecreateADeletedObject(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.replica("A"), w.replica("B")

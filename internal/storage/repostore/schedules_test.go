@@ -72,7 +72,9 @@ func TestSchedules(t *testing.T) {
 
 var privateObjects = plan{writers: 4, edits: 2, readers: 1, kinds: []string{"hide", "hide", "bind", "both", "priv", "sweep"}, crashes: 1, faults: 2, jumps: 2, bindings: true}
 
-// In this schedule, a private write bypasses the intent of a write that changes the binding.
+// In this schedule, an update that changes an object's binding is unfinished. Another request
+// changes the object's private part without waiting for that update. Finishing the update must
+// still increment the generation.
 func TestRolledForwardBindingIncrementsTheGeneration(t *testing.T) {
 	t.Parallel()
 	if found, _ := newScheduler(t).run(privateObjects, seeded(339)); len(found) > 0 {
@@ -97,8 +99,8 @@ func (e *scheduler) report(p plan, seed uint64, made []int, found, trace []strin
 	e.t.Errorf("simplest form, choices %v:\n\t%s\n\n\t%s", list, strings.Join(found, "\n\t"), strings.Join(trace, "\n\t"))
 }
 
-// ruleOf returns the start of a violation's message with the digits removed, so that violations of
-// the same rule compare equal.
+// ruleOf returns the start of a violation's message, without digits. Violations of the same rule
+// therefore give the same result.
 func ruleOf(violation string) string {
 	return strings.Map(func(r rune) rune {
 		if r >= '0' && r <= '9' {

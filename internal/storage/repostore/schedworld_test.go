@@ -75,7 +75,8 @@ type plan struct {
 	quota                   int  // the workspace's limit on objects, or 0 for no limit
 }
 
-// run executes the schedule that the choices determine, and returns its violations and its trace.
+// The run method executes the schedule that the choices determine. It returns the violated
+// invariants and a trace of the steps.
 func (e *scheduler) run(p plan, c *choices) (found, trace []string) {
 	e.n++
 	ws := fmt.Sprintf("s%d", e.n)
@@ -233,7 +234,7 @@ func (s *schedule) next(stay int) {
 	}
 }
 
-// finish stops the replicas' loops, settles all intents, and delivers all events.
+// finish stops the replicas' loops, resolves all remaining write intents, and delivers all events.
 func (s *schedule) finish() {
 	s.note("-- quiet")
 	landLast := s.choices.pick(2) == 1

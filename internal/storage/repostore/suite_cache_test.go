@@ -21,8 +21,8 @@ func init() {
 	consistency.CheckPeriod = 10 * time.Millisecond
 }
 
-// withoutCheck keeps the Cacher's consistency check from panicking. It is for test cases in which
-// the check would report a false inconsistency.
+// withoutCheck prevents the Cacher's consistency check from panicking. Test cases call it if the
+// check would report a false inconsistency.
 func withoutCheck(t *testing.T) {
 	consistency.PanicOnCacheInconsistency = false
 	t.Cleanup(func() { consistency.PanicOnCacheInconsistency = true })

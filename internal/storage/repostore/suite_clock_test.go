@@ -31,7 +31,7 @@ type cacheClock struct {
 // duration.
 const compactionPoll = 15 * time.Second
 
-// readWait is how long the Cacher lets a read wait for a version.
+// readWait is how long a read may wait for the Cacher to reach a resourceVersion.
 const readWait = 3 * time.Second
 
 // Since implements clock.PassiveClock. The Cacher uses it to measure how long a read has waited.
@@ -80,7 +80,7 @@ func (c *cacheClock) After(d time.Duration) <-chan time.Time {
 	return ch
 }
 
-// end fires all pending channels from After.
+// The end method fires every pending channel that After has returned.
 func (c *cacheClock) end() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -70,8 +70,8 @@ func TestStorageSuiteDoc(t *testing.T) {
 	}
 }
 
-// suiteFunctions parses the upstream suite's source, and returns the file of each test function. A
-// test function's name begins with Run, and it takes a *testing.T or a testing.TB.
+// suiteFunctions parses the upstream suite's source, and maps each test function to its file. A
+// function counts as a test if its name begins with Run and it takes a *testing.T or a testing.TB.
 func suiteFunctions(t *testing.T) map[string]string {
 	file, _ := runtime.FuncForPC(reflect.ValueOf(storagetesting.RunTestCreate).Pointer()).FileLine(0)
 	if !filepath.IsAbs(file) { // built with -trimpath

@@ -10,12 +10,12 @@ import (
 	"k8s.io/apiserver/pkg/storage"
 )
 
-// Some upstream cases allow only a few seconds for a call to return, a bookmark to arrive or a
-// buffer to fill. A busy machine can need longer. Speed is not what those cases test, so the
-// wrappers in this file extend the time.
+// Some upstream test cases wait only a few seconds for a response, a bookmark or a full buffer. A
+// busy machine can need longer. Those cases do not test speed, so the wrappers in this file allow
+// more time.
 
 // withoutDeadline wraps the storage for test cases whose context expires after a few seconds. The
-// wrapper's calls are canceled only when the test ends.
+// wrapper ignores that deadline, and cancels its calls only when the test ends.
 type withoutDeadline struct {
 	suiteStore
 	t *testing.T

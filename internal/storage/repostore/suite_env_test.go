@@ -36,8 +36,9 @@ type suiteOptions struct {
 	created        bool          // Create waits until the cache and the watches have the object
 }
 
-// suiteEnv is the environment of one case: a real etcd and PDS, the upstream store, and the Store
-// on top of it. In cached mode, it also has the Cacher and its delegator.
+// suiteEnv is the environment of one test case. It has a real etcd, a real PDS, the upstream store,
+// and a Store that wraps the upstream store. In cached mode, it also has the Cacher and its
+// delegator.
 type suiteEnv struct {
 	suiteOptions
 	client *kubernetes.Client
@@ -73,14 +74,14 @@ func newSuiteEnv(t *testing.T, o suiteOptions, cached bool) *suiteEnv {
 	t.Cleanup(func() { _ = e.client.Close() })
 	e.views, e.upstream = newSwitchTransformer(&e.failTransform), newSwitchTransformer(&e.failTransform)
 
-	// The hub has a separate client, because the suite counts the reads of the upstream store's
-	// client.
+	// The hub has a separate etcd client, because the suite counts every read that the upstream
+	// store's client makes.
 	own := e.newClient(t)
 	e.lists, e.kv = recordKeys(e.client)
 	e.pds = newSuitePDS(t)
-	// The test repositories send an event for every commit, so the barrier can safely wait a long
-	// time for events. If the wait were short, the barrier could start a resync. The resync would
-	// advance etcd's revision, which the suite checks.
+	// Before a consistent read, the hub waits up to EventWait for missing events and then starts a
+	// resync. A resync would advance etcd's revision, which the suite checks. A long wait is safe,
+	// because the test repositories send an event for every commit.
 	e.hub = NewHub(HubConfig{Etcd: own.Client, Prefix: suitePrefix, Replica: "suite", EventWait: time.Minute, PutTimeout: putTimeout, IntentTerm: intentTerm})
 	e.hub.failpoint = func(point string) bool {
 		f := e.point.Load()
@@ -135,8 +136,8 @@ func (e *suiteEnv) newUpstream(t testing.TB) upstreamStore {
 	return s
 }
 
-// runHub runs the hub until the test ends. It waits for the publisher's election, because the
-// election advances etcd's revision, which the suite checks.
+// runHub runs the hub until the test ends. It waits until the publisher is elected. The election
+// advances etcd's revision, so it must finish before the suite checks that revision.
 func (e *suiteEnv) runHub(t testing.TB, etcd *clientv3.Client) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)

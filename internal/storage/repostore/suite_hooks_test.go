@@ -23,8 +23,8 @@ func setGate(t testing.TB, gate featuregate.Feature, on bool) {
 	featuregatetesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, gate, on)
 }
 
-// The "stored" method checks that the etcd value contains a stamp, and that the object in the value
-// has no resourceVersion.
+// The "stored" method checks the raw value in etcd. The value must have a stamp, and the encoded
+// object must have no resourceVersion.
 func (e *suiteEnv) stored(ctx context.Context, t *testing.T, key string) {
 	resp, err := e.client.KV.Get(ctx, suiteViews+key)
 	if err != nil || len(resp.Kvs) == 0 {
@@ -46,7 +46,7 @@ func (e *suiteEnv) stored(ctx context.Context, t *testing.T, key string) {
 	}
 }
 
-// compact compacts etcd, and waits until the storage has noticed.
+// compact compacts etcd, and waits until the storage has detected the compaction.
 func (e *suiteEnv) compact(ctx context.Context, t *testing.T, resourceVersion string) {
 	rv, err := storage.APIObjectVersioner{}.ParseResourceVersion(resourceVersion)
 	if err != nil {
@@ -111,8 +111,8 @@ func (e *suiteEnv) keys(ctx context.Context) ([]string, error) {
 	return keys, nil
 }
 
-// corruptError returns the upstream store's error for an object that cannot be transformed. The
-// error's type is not exported.
+// corruptError returns the error that the upstream store reports for a corrupt object. The error's
+// type is not exported.
 func corruptError(t *testing.T) error {
 	fail := &atomic.Bool{}
 	fail.Store(true)
@@ -130,8 +130,8 @@ func allowUnsafeDeletion(t *testing.T) {
 	etcd3.TestOnlySetFatalOnDecodeError(t, false)
 }
 
-// corruptLists prepares the test cases that list corrupt objects. Those cases use etcd's namespace
-// client, which does not support range streams.
+// corruptLists disables range streams for the test cases that list corrupt objects. Those cases use
+// etcd's namespace client, which does not support range streams.
 func corruptLists(t *testing.T) {
 	setGate(t, features.EtcdRangeStream, false)
 }

@@ -32,8 +32,8 @@ func newSuitePDS(t testing.TB) *suitePDS {
 	return p
 }
 
-// mount creates a namespace's account and mounts its repository. It waits for the first resync,
-// because the resync advances etcd's revision, which the suite checks.
+// mount creates a namespace's account and mounts its repository. It waits for the first resync. The
+// resync advances etcd's revision, so it must finish before the suite checks that revision.
 func (p *suitePDS) mount(ctx context.Context, h *Hub, namespace string) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

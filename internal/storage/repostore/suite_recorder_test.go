@@ -10,9 +10,9 @@ import (
 )
 
 // The suite records etcd requests, and expects their keys to be directly below "/registry".
-// However, views are stored below "/registry/views". The wrappers in this file therefore remove
-// "/views" from a key before a recorder sees the request. They restore the key before the request
-// is sent to etcd.
+// However, this storage keeps its objects below "/registry/views". The wrappers in this file
+// therefore remove "/views" from a key before a recorder sees the request. They restore the key
+// before the request is sent to etcd.
 const (
 	suitePrefix = "/registry"
 	suiteViews  = suitePrefix + "/views"

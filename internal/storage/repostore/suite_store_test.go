@@ -21,10 +21,10 @@ import (
 // suiteWorkspace is the workspace for keys that have no namespace.
 const suiteWorkspace = "test-ns"
 
-// suiteStore wraps the storage under test for the suite. Like an API request, each call runs in the
-// workspace that appears in its key, so that barriers run. A workspace's repository is mounted just
-// before the first write. Mounting at any other time would advance etcd's revision, which the suite
-// checks after its writes.
+// suiteStore wraps the storage under test for the suite. Each call runs in the workspace that its
+// key names, as an API request would. Consistent reads therefore check that workspace's repository.
+// The repository is mounted just before the first write. Mounting advances etcd's revision, and a
+// later mount would break the suite's checks of that revision.
 type suiteStore struct {
 	storage.Interface
 	env *suiteEnv
@@ -49,7 +49,8 @@ func suiteWorkspaceOf(key string) string {
 	return ws
 }
 
-// writing is like the method "in", but also mounts the workspace's repository.
+// The "writing" method returns a context for the key's workspace, as the "in" method does. It also
+// mounts the workspace's repository.
 func (s suiteStore) writing(ctx context.Context, key string) (context.Context, error) {
 	ws := suiteWorkspaceOf(key)
 	if err := s.env.pds.mount(context.WithoutCancel(ctx), s.env.hub, ws); err != nil {
@@ -100,8 +101,8 @@ func (s suiteStore) GetList(ctx context.Context, key string, opts storage.ListOp
 	return s.Interface.GetList(s.in(ctx, key), key, opts, list)
 }
 
-// The reads method notifies the Cacher's clock if a read asks for a future resourceVersion, so that
-// the read does not wait. The notification applies until the returned function is called.
+// If a read requests a future resourceVersion, the "reads" method adjusts the Cacher's clock so
+// that the read does not wait. The returned function ends the adjustment.
 func (s suiteStore) reads(ctx context.Context, version string) (done func()) {
 	rev, err := storage.APIObjectVersioner{}.ParseResourceVersion(version)
 	if s.env.delegator == nil || err != nil || rev == 0 {
@@ -152,8 +153,9 @@ func (s suiteStore) UpdateTransformer(f storagetesting.TransformerModifier) func
 	return all([]func(){s.env.upstream.swap(f(s.env.upstream.get())), s.env.views.swap(f(s.env.views.get()))})
 }
 
-// withoutNamespace clears an object's namespace. It is used when the object's storage key has no
-// namespace. The object's namespace would otherwise refer to a repository in another workspace.
+// withoutNamespace wraps an update function so that it also clears the object's namespace. It is
+// used when the object's storage key has no namespace. The object's namespace would otherwise refer
+// to a repository in another workspace.
 func withoutNamespace(update storage.UpdateFunc) storage.UpdateFunc {
 	return func(in runtime.Object, res storage.ResponseMeta) (runtime.Object, *uint64, error) {
 		obj, ttl, err := update(in, res)

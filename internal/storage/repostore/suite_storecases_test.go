@@ -11,7 +11,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// Reasons for skipping a case, and notes about cases.
+// These constants explain why a test case is skipped, or add a note about a case.
 const (
 	noTTL          = "records cannot expire, so a TTL is refused with 422 (ErrTTL), which TestTTLIsRefused asserts"
 	cacheDecoded   = "the case corrupts values in etcd; the Cacher answers from objects that it decoded before"
@@ -86,8 +86,8 @@ func storeCases() []suiteCase {
 			st.RunTestListContinuation(ctx, t, r.s, r.validCalls())
 		}},
 		{function: "RunTestListPaginationRareObject",
-			// With this feature gate enabled, the store also reads the compaction key, and the test
-			// case would count that read.
+			// Disable this feature gate. If it were enabled, the store would also read the
+			// compaction key, and the test case would count that read.
 			before: func(t *testing.T) { setGate(t, features.ListFromCacheSnapshot, false) },
 			run: func(ctx context.Context, t *testing.T, r suiteRun) {
 				st.RunTestListPaginationRareObject(ctx, t, r.s, r.validCalls())
@@ -133,7 +133,8 @@ func storeCases() []suiteCase {
 	}
 }
 
-// validCalls returns the check for the cost of a list. It checks nothing in cached mode.
+// validCalls returns a function that checks the cost of a list request. In cached mode, the
+// function checks nothing.
 func (r suiteRun) validCalls() st.CallsValidation {
 	if r.cached {
 		return noCalls

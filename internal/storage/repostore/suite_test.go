@@ -21,9 +21,11 @@ type suiteCase struct {
 	options suiteOptions
 	before  func(t *testing.T)
 	run     func(ctx context.Context, t *testing.T, r suiteRun)
-	// setsGate is true if the upstream function sets a feature gate, so that it must run alone.
+	// setsGate is true if the upstream function sets a feature gate. Such a case must not run in
+	// parallel with others.
 	setsGate bool
-	// notRaw and notCached, if set, give the reason for skipping the case in that mode.
+	// If notRaw is set, it is the reason for skipping the case in raw mode. notCached is the reason
+	// for skipping it in cached mode.
 	notRaw, notCached string
 	// note is a remark for the generated document.
 	note string

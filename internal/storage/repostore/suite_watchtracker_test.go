@@ -17,8 +17,8 @@ type seenWatches struct {
 	all []*seenWatch
 }
 
-// seenWatch is a watch that buffers its events, so that their arrival can be observed before the
-// case reads them.
+// seenWatch is a watch that buffers its events. The test environment can therefore detect an event
+// before the test case reads it.
 type seenWatch struct {
 	watch.Interface
 	of  *seenWatches
@@ -68,7 +68,8 @@ func (w *seenWatch) see(obj runtime.Object) {
 // ResultChan implements watch.Interface.
 func (w *seenWatch) ResultChan() <-chan watch.Event { return w.out }
 
-// reached reports whether every watch that covers the key has reached a revision.
+// reached reports whether all watches that cover the key have received events up to the given
+// revision.
 func (s *seenWatches) reached(key string, rev uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

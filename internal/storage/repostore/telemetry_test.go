@@ -54,8 +54,8 @@ func TestLagMetrics(t *testing.T) {
 	if got := r.observed(); got.Lag != 0 || got.LagRevs != 0 {
 		t.Errorf("metrics after the ingest = %+v, want no lag", got)
 	}
-	// If the repository's head has moved but no event has arrived, the number of missing commits is
-	// unknown. The metric reports one commit.
+	// In this step, the repository has a new head, but no event has arrived. The number of missing
+	// commits is therefore unknown, and the metric reports one commit.
 	r.editElsewhere("o", "unannounced")
 	if _, err := r.m().latest(r.ctx()); err != nil {
 		t.Fatal(err)
@@ -96,7 +96,8 @@ func TestOutageMetrics(t *testing.T) {
 	}
 }
 
-// The metrics count an open intent as live, and then as expired until it is settled.
+// The metrics count a write intent as live until it expires. They then count it as expired until
+// the server resolves it.
 func TestIntentMetrics(t *testing.T) {
 	t.Parallel()
 	r := newReplicaWithObject(t)

@@ -19,7 +19,7 @@ func TestNothingIsLeftOfAWorkspace(t *testing.T) {
 	if len(h.mounts) != 0 || len(h.expected) != 0 || len(h.remounted.Take()) != 0 {
 		t.Errorf("got %d workspaces with mounts and %d with expected repositories, want no state", len(h.mounts), len(h.expected))
 	}
-	// Remounted workspaces are recorded only while there is a publisher.
+	// The hub tracks remounted workspaces only while a status publisher is running.
 	end := h.remounted.Begin()
 	h.remounted.Add("w")
 	if got := h.remounted.Take(); len(got) != 1 || got[0] != "w" {

@@ -12,8 +12,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 )
 
-// If a repository has objects but cannot be mounted, consistent reads must not return those objects
-// as current.
+// In this test, a repository has stored objects but cannot be mounted. Consistent reads must fail,
+// because those objects may be outdated. If stale reads are allowed, the reads succeed with a
+// warning.
 func TestExpectedRepo(t *testing.T) {
 	r := newReplicaWithObject(t)
 	r.hub.RemoveRepo(r.ws, testRepo)
@@ -70,8 +71,8 @@ func TestExpectedRepo(t *testing.T) {
 	}
 }
 
-// An unmounted repository without objects does not block reads. The exception is a repository that
-// has been served in the past, because it may have new records.
+// An unmounted repository normally does not block reads if it has no objects. However, it does
+// block reads if it has been served in the past, because it may have new records.
 func TestExpectedRepoWithoutObjects(t *testing.T) {
 	r := newReplicaWithObject(t)
 	typo := ExpectedRepo{Workspace: r.ws, Name: "typo", DID: "did:plc:carolcarolcarolcarolcarol", Reason: "no such account"}

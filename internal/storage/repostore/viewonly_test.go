@@ -34,9 +34,9 @@ func forbidden(t *testing.T, what string, err error, words ...string) {
 	}
 }
 
-// If a repository is read-only, a client can write an object's private part but not its
-// declaration. The client can delete the object only if the server would not recreate the object
-// from its record.
+// If a repository is read-only, a client can change an object's private part but not its
+// declaration. The server cannot delete the object's record. It therefore refuses to delete the
+// object if the record would cause the object to be recreated.
 func TestObjectsOfAReadOnlyRepository(t *testing.T) {
 	w := newWorld(t)
 	c := collecting(w, "A", newMemRepo(sideDID), AccessRead)
@@ -67,7 +67,8 @@ func TestObjectsOfAReadOnlyRepository(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.shows("retained", "three", "two")
-	// This replica still has the collection, but another replica has marked it as closing.
+	// Mark the collection as closing in etcd, as another replica would. This replica has not
+	// observed the collection's deletion yet.
 	if err := c.hub.CloseCollection(c.ctx(), c.ws, col.Owner.Name, col.Owner.UID); err != nil {
 		t.Fatal(err)
 	}
@@ -85,11 +86,13 @@ func TestObjectsOfAReadOnlyRepository(t *testing.T) {
 	if n := c.side.count("delete"); n != 0 || c.side.value(recordKey("three")) == nil {
 		t.Errorf("got %d deleteRecord calls, want 0 and an existing record", n)
 	}
-	// Only the retained record is detached, so a new collection serves the others.
+	// Only the retained record is detached, so a new collection creates objects for the other
+	// records.
 	c.collect(aCollection("again", 10))
 	c.deliverSide()
 	c.shows("collected again", "three", "two")
-	// An ingest that read the record before the view was deleted does not recreate the object.
+	// In this step, an ingest reads a record, and the record's object is then deleted. The ingest
+	// must not recreate the object.
 	c.collect(nil)
 	c.side.editExternally(recordKey("three"), widgetRecord("edited"))
 	g := c.gates.stop("ingest.before-write")
@@ -107,10 +110,11 @@ func TestObjectsOfAReadOnlyRepository(t *testing.T) {
 	c.shows("gone again", "two")
 }
 
-// A deletion succeeds with write access. It is refused in three cases:
+// An object can be deleted if the server has write access to its repository. The deletion is
+// refused in three cases:
 //   - The repository's access is None.
 //   - Write access was requested but is not granted.
-//   - The default repository is read-only.
+//   - The object is in the default repository, and that repository is read-only.
 func TestDeletionWaitsForAccess(t *testing.T) {
 	c := collecting(newWorld(t), "A", newMemRepo(sideDID), AccessReadWrite)
 	w := aWidget("o", "mine")

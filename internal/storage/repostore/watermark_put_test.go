@@ -7,11 +7,11 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// These tests check that the watermark prevents an outdated putRecord result from reaching the
-// view; see Store.finish. In each test, one replica is writing a record. Another replica runs a
-// resync and finds that the view matches the record. After that resync, the writer must not store
-// an earlier state of the record in the view. The same holds for a replica that settles the
-// writer's intent.
+// These tests check that the watermark prevents a writer from storing an outdated putRecord result;
+// see Store.finish. In each test, one replica is writing a record. Another replica runs a resync
+// and finds that the stored object (view) matches the record. After that resync, the writer must
+// not store an earlier state of the record in the object. A replica that finishes the write from
+// its expired intent must not store an earlier state either.
 
 // listed returns an object's text from a consistent list, or "" if the object is not listed.
 func (r *replica) listed(t *testing.T, name string) string {
@@ -26,7 +26,8 @@ func (r *replica) listed(t *testing.T, name string) string {
 	return all[name].Spec.Text
 }
 
-// A put is committed, its owner is paused, and the record is then reverted externally.
+// In this test, a request commits its putRecord call and is then paused. Another client reverts the
+// record before the request resumes.
 func TestWatermarkPassesAnOwnersPut(t *testing.T) {
 	t.Run("an update whose record was reverted to its base", func(t *testing.T) {
 		a, b, _ := newReplicaPair(t)
@@ -174,8 +175,8 @@ func TestWatermarkPassesAnOwnersPut(t *testing.T) {
 	})
 }
 
-// settledLate makes replica b settle the intent that replica a left open. Before b writes the view,
-// the record is reverted and replica a runs a resync.
+// settledLate makes replica b finish a write whose intent has expired. Replica a started that
+// write. Just before b stores the object, the record is reverted and replica a runs a resync.
 func settledLate(t *testing.T, a, b *replica) {
 	t.Helper()
 	a.clock.jump(time.Hour)
@@ -189,7 +190,8 @@ func settledLate(t *testing.T, a, b *replica) {
 	awaitResult(t, "the sweep", swept)
 }
 
-// One replica settles an expired intent while another replica runs a resync.
+// In this test, one replica finishes a write whose intent has expired. Meanwhile, the record is
+// reverted and another replica runs a resync. The object must match the reverted record.
 func TestWatermarkPassesASettlement(t *testing.T) {
 	t.Run("an update", func(t *testing.T) {
 		a, b, _ := newReplicaPair(t)

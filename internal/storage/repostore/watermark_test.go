@@ -8,9 +8,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// In these tests, a record is changed and reverted. One replica then declares that the record's
-// view is up to date. After that, no other replica may write the intermediate state to the view. If
-// a replica did, the next consistent read would be older than the repository (invariant I7 in
+// In these tests, a record is changed and reverted. One replica then finds that the stored object
+// (view) is up to date. After that, no other replica may write the intermediate state to the
+// object. Otherwise the next consistent read would return an outdated object (invariant I7 in
 // doc.go).
 
 // shows checks that a consistent list returns the object "o" with the given text.
@@ -123,8 +123,9 @@ func TestRevertedEditRaisesTheWatermark(t *testing.T) {
 	})
 }
 
-// A record is created and deleted, and one replica ingests both events. Meanwhile, an ingest on
-// another replica has read the record before the deletion. That ingest must not create an object.
+// In this test, an ingest reads a new record and is then paused. The record is deleted, and another
+// replica handles the events for both the creation and the deletion. When the paused ingest
+// resumes, it must not create an object.
 func TestShortLivedRecordRaisesTheWatermark(t *testing.T) {
 	a, b, _ := newReplicaPair(t)
 	a.repo.editExternally(recordKey("p"), widgetRecord("p"))

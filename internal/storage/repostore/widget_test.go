@@ -13,7 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/mapping"
 )
 
-// widget is a small test kind that has every field for which the storage has rules.
+// widget is a small kind for tests. It has every field that the storage treats specially.
 type widget struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata"`
@@ -39,7 +39,7 @@ type widgetBinding struct {
 }
 
 type widgetStatus struct {
-	// Phase is published.
+	// Phase is published in the record.
 	Phase      string                `json:"phase,omitempty"`
 	Record     *mapping.RecordStatus `json:"record,omitempty"`
 	Conditions []metav1.Condition    `json:"conditions,omitempty"`

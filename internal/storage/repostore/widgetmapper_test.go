@@ -12,7 +12,7 @@ import (
 // widgetCollection is the NSID of the records that store widgets.
 const widgetCollection = "computer.socialweb.testWidget"
 
-// widgetMapper makes widgets record-backed.
+// widgetMapper converts between widgets and their records.
 type widgetMapper struct {
 	// finalizer, if set, is added to each object that is created from a record.
 	finalizer string

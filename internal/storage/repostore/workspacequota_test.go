@@ -16,7 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// testQuota limits the number of a workspace's objects, and the size of each.
+// testQuota limits the number of objects in a workspace, and the size of each object.
 type testQuota struct {
 	*world
 	mu     sync.Mutex
@@ -95,8 +95,8 @@ func (r *replica) names() (out []string) {
 	return out
 }
 
-// checkServed checks the names of the served objects, and the number of records that wait for
-// capacity.
+// checkServed checks the names of the served objects. It also checks how many records are waiting
+// for capacity.
 func (r *replica) checkServed(when string, waiting int, names ...string) {
 	r.t.Helper()
 	if got := r.names(); !slices.Equal(got, names) {
@@ -113,8 +113,8 @@ func (r *replica) put(names ...string) {
 	}
 }
 
-// If a workspace's quota is exhausted, new records get no objects, cause no PDS requests and block
-// no reads. The records get their objects as soon as there is capacity.
+// If a workspace's quota is exhausted, new records get no objects. These waiting records must not
+// cause PDS requests or block reads. They get their objects as soon as there is capacity.
 func TestWorkspaceQuota(t *testing.T) {
 	w := newWorld(t)
 	quota, with := w.quota(2)
@@ -146,7 +146,8 @@ func TestWorkspaceQuota(t *testing.T) {
 	r.checkServed("full again", 2, "b", "c")
 	r.m().progress.RequestResync("a test")
 	r.checkServed("after another resync", 2, "b", "c")
-	// The storage does not apply the quota to API creates, because an earlier layer checks them.
+	// The storage does not apply the quota to create requests, because an earlier layer checks
+	// those requests.
 	obj, err := r.create(r.ctx(), aWidget("g", "by the API"))
 	if err != nil {
 		t.Fatalf("create in a full workspace: %v, want success", err)
@@ -169,7 +170,7 @@ func TestWorkspaceQuota(t *testing.T) {
 	r.checkServed("after the quota recovered", 0, "b", "c", "e", "f", "g")
 }
 
-// A record that is larger than the free bytes waits for capacity.
+// If a record would exceed the workspace's byte quota, it gets no object until there is capacity.
 func TestWorkspaceQuotaInBytes(t *testing.T) {
 	w := newWorld(t)
 	quota, with := w.quota(10)
@@ -182,8 +183,8 @@ func TestWorkspaceQuotaInBytes(t *testing.T) {
 	r.checkServed("after the limit was removed", 0, "a")
 }
 
-// A record that is too large does not block smaller records, and is not fetched again until it
-// fits.
+// A record that exceeds the byte quota does not prevent smaller records from getting objects. The
+// server does not fetch the large record again until it fits.
 func TestLargeRecordDoesNotBlockSmallerOnes(t *testing.T) {
 	w := newWorld(t)
 	quota, with := w.quota(10)
@@ -219,7 +220,8 @@ func (unreachable) Get(context.Context, string, ...clientv3.OpOption) (*clientv3
 	return nil, errUnreachable
 }
 
-// Waiting records are not lost if counting the objects of one kind fails.
+// In this test, etcd fails while the server counts the objects of one kind. The server must not
+// forget the records that are waiting for capacity.
 func TestWaitingRecordsSurviveACountError(t *testing.T) {
 	c := collecting(newWorld(t), "A", newMemRepo(sideDID), AccessReadWrite)
 	newStore(c.hub, storeConfig{raw: c.store.Interface, mapper: podMapper{}, resource: podResource, resourcePrefix: podPrefix, codec: widgetCodec, transformer: plaintext.NewEncryptCheckTransformer()})
@@ -241,8 +243,9 @@ func TestWaitingRecordsSurviveACountError(t *testing.T) {
 	}
 }
 
-// A large repository's objects are built from an export, up to the quota. After the views are lost,
-// all those objects return with their UIDs, even if the quota was lowered.
+// The server builds a large repository's objects from an export until the quota is exhausted. In
+// this test, etcd then loses those objects, and the quota is lowered. All the objects must still be
+// rebuilt with their old UIDs.
 func TestWorkspaceQuotaWithALargeRepository(t *testing.T) {
 	w := newWorld(t)
 	quota, with := w.quota(200)
@@ -309,7 +312,8 @@ func TestWorkspaceQuotaInBytesWithALargeRepository(t *testing.T) {
 	shows("after the limit was raised", 150, 150)
 }
 
-// A collection reports whether its records wait because of the workspace's quota or its own limit.
+// If a collection's records are waiting for capacity, the collection reports the cause. The cause
+// is either the workspace's quota or the collection's own limit.
 func TestCollectionInAFullWorkspace(t *testing.T) {
 	w := newWorld(t)
 	quota, with := w.quota(1)

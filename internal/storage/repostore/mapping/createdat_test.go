@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// CreatedAt replaces an invalid or future time with the current time. It maps the year 1 to the
-// Unix epoch, so that the result is not the zero time.
+// CreatedAt returns the current time if its input is invalid or in the future. For a time in the
+// year 1, it returns the Unix epoch, so that the result is not Go's zero time.
 func TestCreatedAt(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)

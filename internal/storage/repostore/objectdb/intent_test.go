@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// An intent expires once this process has observed it for the duration of Config.Term, even if the
-// clock of the intent's owner is far ahead.
+// In this test, an intent has a distant deadline because its writer's clock is far ahead. The
+// intent must still expire when Config.Term has passed since this process first saw it.
 func TestExpiryByOurOwnClock(t *testing.T) {
 	e := newExpiry(time.Minute)
 	now := time.Now()
