@@ -33,20 +33,22 @@ const (
 	// This variable contains the path of a workspace administrator's kubeconfig. The test creates a
 	// provider workspace and a consumer workspace below that administrator's workspace.
 	kcpKubeconfig = "KCP_KUBECONFIG"
-	// This variable contains the URL that the shards use to reach the test's server, such as
-	// https://127.0.0.1:7443/services/infra. The URL must start with the shards'
-	// --shard-virtual-workspace-url. The server listens on loopback, at the URL's port.
+	// This variable contains the URL of the test's server, such as
+	// https://127.0.0.1:7443/services/infra. The shards connect to this URL, so it must start with
+	// their --shard-virtual-workspace-url. The server listens on loopback, at the URL's port.
 	kcpURL = "KCP_URL"
-	// kcpShardCA names the file with the CAs that signed the shards' --shard-client-cert-file.
+	// This variable contains the path of a CA file. The CAs in that file must have signed the
+	// shards' client certificate (--shard-client-cert-file).
 	kcpShardCA = "KCP_SHARD_CLIENT_CA_FILE"
 	// This variable contains the path of a data directory that `infra-apiserver dev` created. The
-	// test uses only the directory's CA, which signs the server's certificate. The shards must use
-	// the directory's pki/ca.crt as --shard-virtual-workspace-ca-file.
+	// test uses only the directory's CA, which signs the server's certificate. The shards must
+	// trust that CA: set their --shard-virtual-workspace-ca-file to the directory's pki/ca.crt.
 	kcpDataDir = "KCP_DATA_DIR"
 )
 
-// TestKCP runs through a real kcp. It sets up the provider workspace, and binds the APIExport in
-// another workspace. It then repeats the checks that other tests make with a simulated shard.
+// TestKCP tests the server behind a real kcp. It sets up the workspace that provides the APIExport,
+// and binds the export in a second workspace. Other tests use a simulated shard, and this test
+// repeats their checks.
 func TestKCP(t *testing.T) {
 	file := os.Getenv(kcpKubeconfig)
 	if file == "" {
@@ -61,7 +63,8 @@ func TestKCP(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Clients with the same CA and user share their connections.
+	// Clients with the same CA and user share a transport. Get that transport, so that the cleanup
+	// can close their idle connections.
 	ofKCP, err := rest.TransportFor(config)
 	if err != nil {
 		t.Fatal(err)
@@ -106,8 +109,8 @@ func TestKCP(t *testing.T) {
 	e.mount(t, w)
 	lifecycle(t, w, e.controller(t, cluster))
 
-	// The controller has only the permissions that artifacts/kcp grants in the provider workspace.
-	// The user has only the permissions required to use guests.
+	// The controller runs with limited permissions: only those that the manifests in artifacts/kcp
+	// grant in the provider workspace. The user has only the permissions required to use guests.
 	e.host(t, w, kubeconfigOf(t, serviceAccount(t, ofProvider, "infra-apiserver")))
 	user := consumer(t, guestsUser(t, ofConsumer), cluster, w.account)
 	checkGuestLifecycle(t, e, user)
@@ -157,7 +160,7 @@ func (e *env) controller(t *testing.T, workspace string) v1alpha1client.Socialwe
 	return client.SocialwebV1alpha1()
 }
 
-// kcpWorkspace refers to a Workspace object in its parent workspace.
+// kcpWorkspace identifies a Workspace object, which is stored in the parent workspace.
 type kcpWorkspace struct {
 	all  dynamic.ResourceInterface
 	name string
@@ -185,8 +188,9 @@ func (w *kcpWorkspace) gone(ctx context.Context) error {
 	return err
 }
 
-// newWorkspace creates a workspace of the given type below parent. It returns the new workspace's
-// config and the name of its logical cluster. The workspace is deleted when the test ends.
+// newWorkspace creates a child workspace of parent, with the given workspace type. It returns the
+// new workspace's config and the name of its logical cluster. The workspace is deleted when the
+// test ends.
 func newWorkspace(t *testing.T, parent *rest.Config, name string, of map[string]any) (c *rest.Config, cluster string, made *kcpWorkspace) {
 	t.Helper()
 	client, err := dynamic.NewForConfig(parent)

@@ -89,8 +89,8 @@ func lifecycle(t *testing.T, w *tenant, controller v1alpha1client.SocialwebV1alp
 }
 
 // TestManyWorkspaces runs the lifecycle function in many workspaces concurrently, over one
-// connection. Wildcard reads must return the objects of all these workspaces. The test does not run
-// in parallel, because it would then have to share the PDS with other tests.
+// connection. A read of the wildcard workspace (*) must then return the objects of all these
+// workspaces. The test does not call t.Parallel, so that it has the PDS to itself.
 func TestManyWorkspaces(t *testing.T) {
 	e := start(t)
 	everyone := (&tenant{shard: e.shard, base: prefix + "/clusters/%2A", name: "%2A"}).watch(t, infras+"?watch=1&resourceVersion=0&allowWatchBookmarks=true")

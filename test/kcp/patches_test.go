@@ -30,8 +30,9 @@ func managed(i v1alpha1.Infra, manager string, op metav1.ManagedFieldsOperationT
 	return ""
 }
 
-// Merge patches, JSON patches and server-side apply update both the object and its record. The
-// server tracks managed fields itself, because kcp does not do that for virtual resources.
+// Merge patches, JSON patches and server-side apply must each update both the object and its
+// record. The server must track managedFields itself, because kcp does not track them for virtual
+// resources.
 func TestPatches(t *testing.T) {
 	parallel(t)
 	w := start(t).tenant(t, "patches")
@@ -89,8 +90,8 @@ func TestPatches(t *testing.T) {
 	}
 }
 
-// The status subresource changes only the status, and the observed status is published in the
-// record.
+// A write to the status subresource must change only the status. The server must also publish the
+// observed status in the record.
 func TestStatus(t *testing.T) {
 	parallel(t)
 	w := start(t).tenant(t, "status")

@@ -43,9 +43,9 @@ func (a authority) write(t testing.TB) string {
 	return file
 }
 
-// The client method issues a shard's client certificate. Like kcp's own certificates, it has the
-// group system:masters. The server must ignore that group. The optional functions modify the
-// certificate template before it is signed.
+// The client method issues a client certificate for a shard. The certificate has the group
+// system:masters, as kcp's own certificates do. The server must ignore that group. The optional
+// functions modify the certificate template before it is signed.
 func (a authority) client(t testing.TB, cn string, change ...func(*x509.Certificate)) *tls.Certificate {
 	t.Helper()
 	return a.issue(t, time.Now().Add(-time.Hour), time.Now().Add(24*time.Hour), cn, change...)

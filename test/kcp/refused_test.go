@@ -16,9 +16,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// TestRefused checks that the shard endpoint rejects unauthorized and malformed requests. It does
-// not run in parallel, because it compares the server's entire store, log and metrics before and
-// after the requests.
+// TestRefused checks that the shard endpoint rejects unauthorized and malformed requests. It
+// compares the server's entire store, log and metrics before and after the requests. It therefore
+// cannot run in parallel with other tests.
 func TestRefused(t *testing.T) {
 	v := newVictim(t)
 	for name, attempts := range map[string]func(*testing.T){
@@ -86,8 +86,8 @@ type attempt struct {
 	reason string // the reason in the log and the metric; empty if a layer other than the shard filter rejects the request
 }
 
-// refuse sends an attempt. The response must be a Status, and the rejection must be logged and
-// counted exactly once.
+// The refuse method sends a request that the server must reject. The response must be a Status
+// object. The server must log and count the rejection exactly once.
 func (v *victim) refuse(t *testing.T, who string, s *shard, a attempt) {
 	t.Helper()
 	mark := logs.Len()
@@ -147,8 +147,8 @@ func allVerbs(root string) []request {
 	}
 }
 
-// threeVerbs returns a watch, a create and a delete request. Use it instead of allVerbs if each
-// request costs a TLS handshake.
+// threeVerbs returns three requests: watch, create and delete. It is a cheaper alternative to
+// allVerbs, for cases in which every request needs a new TLS handshake.
 func threeVerbs(root string) []request {
 	all := allVerbs(root)
 	return []request{all[2], all[4], all[8]}
@@ -226,8 +226,9 @@ func withAuthority(c *tls.Certificate, ca authority) *tls.Certificate {
 	return c
 }
 
-// elsewhere checks that a shard's certificate gives access only to this API in kcp workspaces,
-// regardless of identity headers.
+// The elsewhere method uses a valid shard certificate to request other paths and APIs. The
+// certificate gives access only to this project's API, and only in kcp workspaces. The server must
+// therefore reject each request, even if its headers claim a privileged identity.
 func (v *victim) elsewhere(t *testing.T) {
 	t.Helper()
 	root := prefix + "/clusters/" + v.name

@@ -40,8 +40,8 @@ type shard struct {
 }
 
 // connect returns a shard that presents the certificate c. If c is nil, the shard presents no
-// certificate. A normal TLS client withholds a certificate unless the server lists its issuer as
-// acceptable. This shard presents the certificate anyway.
+// certificate. A normal TLS client sends its certificate only if the server accepts the
+// certificate's issuer. This shard sends c regardless of the issuer.
 func (e *env) connect(t testing.TB, c *tls.Certificate) *shard {
 	t.Helper()
 	serving, err := os.ReadFile(filepath.Join(e.data, "pki", "ca.crt"))

@@ -14,10 +14,11 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
 
-// The type named "stored" is a snapshot of the server's state. It maps each etcd key to its mod
-// revision, and each repository's DID to its rev. An AtprotoRepo's key maps to the object's
-// metadata and spec instead. Its mod revision is unsuitable, because the server can update the
-// status at any time.
+// The type named "stored" is a snapshot of the server's state. It has three kinds of entries:
+//   - An etcd key maps to its ModRevision.
+//   - A repository's DID maps to the repository's revision.
+//   - As an exception, the etcd key of an AtprotoRepo maps to the object's metadata and spec. Its
+//     ModRevision is unsuitable, because the server can update the status at any time.
 type stored map[string]string
 
 func (e *env) stored(t testing.TB, repositories ...*testpds.Client) stored {
@@ -48,10 +49,11 @@ func (e *env) stored(t testing.TB, repositories ...*testpds.Client) stored {
 	return out
 }
 
-// changesInBackground reports whether an etcd key can change without any request. That applies to:
-//   - elections, which restart if the machine stalls;
-//   - watermarks, which a full resync advances;
-//   - the intents and tombstones that earlier tests left behind, which are cleaned up later.
+// changesInBackground reports whether an etcd key can change without any request. There are three
+// kinds of such keys:
+//   - Leader elections restart if the machine stalls.
+//   - A repository's watermark advances with each full resync.
+//   - Earlier tests leave write intents and tombstones behind, and the server removes them later.
 func changesInBackground(key []byte) bool {
 	for _, kind := range []string{"/elections/", "/horizons/"} {
 		if bytes.HasPrefix(key, []byte(apiserver.EtcdPrefix+kind)) {
@@ -81,8 +83,8 @@ func (s stored) untouched(t testing.TB, now stored) {
 	}
 }
 
-// logged returns the log lines that report a rejected request, starting at the given position in
-// the log.
+// logged searches the log for lines that report a rejected request, and returns them. The search
+// starts at the position mark.
 func logged(mark int) (out []string) {
 	for line := range strings.Lines(string(logs.From(mark))) {
 		l := strings.ToLower(line)

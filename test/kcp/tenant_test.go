@@ -25,8 +25,8 @@ const (
 	collection = "computer.socialweb.infra"
 )
 
-// tenant is a client for a workspace that binds the export. The workspace stores its objects as
-// records in its own account.
+// tenant is a client for a workspace that has bound the APIExport. Each such workspace has its own
+// atproto account, which stores the workspace's records.
 type tenant struct {
 	*shard
 	base    string // the path prefix of the workspace
@@ -91,13 +91,13 @@ func (e *env) credential(t testing.TB, workspace, name string, a *testpds.Client
 	}
 }
 
-// awaitRepo waits for a condition of the AtprotoRepo.
+// awaitRepo waits until a condition of the tenant's AtprotoRepo has the given status.
 func (w *tenant) awaitRepo(t testing.TB, condition string, status metav1.ConditionStatus) {
 	t.Helper()
 	testinfra.AwaitRepo(t, w.client.AtprotoRepos(), repoName, condition, status)
 }
 
-// path returns the absolute path that the shard requests for a path in the workspace.
+// The path method converts a path within the workspace to the absolute path of the shard's request.
 func (w *tenant) path(inner string) string { return w.base + inner }
 
 // do sends a request to a path of the workspace.
@@ -107,8 +107,9 @@ func (w *tenant) do(t testing.TB, r request) response {
 	return w.shard.do(t, r)
 }
 
-// send is like the method named "do", but retries when the server asks for a retry. The server does
-// so if the PDS is slow. If the response has one of the given status codes, send does not retry.
+// send is like the method named "do", but repeats the request if the server asks for a retry. The
+// server asks for a retry when the PDS is slow. A response whose status code is listed in the
+// argument "wanted" is returned without a retry.
 func (w *tenant) send(t testing.TB, r request, wanted ...int) (a response) {
 	t.Helper()
 	resent := false
@@ -124,9 +125,10 @@ func (w *tenant) send(t testing.TB, r request, wanted ...int) (a response) {
 }
 
 // The method named "must" is like send, but requires the request to succeed. A retry can fail
-// because the first attempt has already succeeded. If a retried create or update request gets a
-// conflict, the method therefore reads and returns the object. It also accepts NotFound for a
-// retried delete request.
+// because the first attempt has already taken effect. The method therefore accepts two errors after
+// a retry:
+//   - Conflict, for a create or update request. The method then reads the object and returns it.
+//   - NotFound, for a delete request.
 func (w *tenant) must(t testing.TB, r request) response {
 	t.Helper()
 	a := w.send(t, r)
@@ -186,7 +188,7 @@ func (w *tenant) awaitGone(t testing.TB, path string) {
 	})
 }
 
-// infra returns an Infra with a consistent read.
+// infra reads an Infra from the server, using a consistent read.
 func (w *tenant) infra(t testing.TB, name string) *v1alpha1.Infra {
 	t.Helper()
 	out, err := w.client.Infras().Get(t.Context(), name, metav1.GetOptions{})
@@ -215,7 +217,8 @@ func (w *tenant) change(t testing.TB, name string, edit func(*v1alpha1.Infra)) *
 	return testinfra.Change(t, w.client.Infras(), name, edit)
 }
 
-// settled waits until every Infra is in sync with its record and has no status left to publish.
+// settled waits until every Infra is in sync with its record. The server must also have published
+// each Infra's status in the record.
 func (w *tenant) settled(t testing.TB) {
 	t.Helper()
 	testinfra.Settled(t, w.client.Infras())

@@ -57,7 +57,7 @@ func TestVerbs(t *testing.T) {
 	}
 	w.refused(t, request{method: http.MethodPut, path: infras + "/a", body: stale}, http.StatusConflict, "the object has been modified")
 
-	// The next read returns an edit that another client made to the record.
+	// Another client edits the record on the PDS. The next read of the object must show that edit.
 	if _, err := w.account.Edit(t.Context(), collection, "a", func(r map[string]any) { r["description"], r["theirs"] = "of the PDS", 1 }); err != nil {
 		t.Fatal(err)
 	}

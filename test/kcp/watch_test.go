@@ -50,8 +50,8 @@ func (w *watching) change(t testing.TB, kind, name, description string) v1alpha1
 	}).infra(t)
 }
 
-// A watch reports both the changes that are made through the shard and those that are made at the
-// PDS.
+// An object can be changed through the shard, or by editing its record on the PDS. A watch must
+// report both kinds of change.
 func TestWatch(t *testing.T) {
 	parallel(t)
 	w := start(t).tenant(t, "watched")

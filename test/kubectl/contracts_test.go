@@ -26,8 +26,10 @@ func (e env) recorded(t *testing.T) string {
 }
 
 // testContracts checks that contracts and secrets are merged by name. It tests both a client-side
-// apply and a strategic merge patch. Default values cause no diff, and contracts from other clients
-// are kept. The record lists the contracts in the order of the applied manifest.
+// apply and a strategic merge patch. It also checks the following:
+//   - `kubectl diff` does not report default values as changes.
+//   - An apply keeps the contracts that other clients added.
+//   - The record lists the contracts in the same order as the applied manifest.
 func testContracts(t *testing.T, e env) {
 	t.Cleanup(func() { e.remove(t, "contracts") })
 	apply := func(want, record string, contracts ...string) {
@@ -73,7 +75,7 @@ func testContracts(t *testing.T, e env) {
 		t.Errorf("secrets after one was deleted: %q, want of-a", got)
 	}
 
-	// An apply must not drop a contract that another client added to the record.
+	// Another client adds a contract to the record. The next apply must keep that contract.
 	e.change(t, "contracts", func(record map[string]any) {
 		list, _ := record["contracts"].([]any)
 		record["contracts"] = append(list, map[string]any{"name": "theirs", "state": "staged"})
@@ -82,9 +84,9 @@ func testContracts(t *testing.T, e env) {
 	if got := e.field(t, "contracts", ".spec.contracts[*].name"); !sameWords(got, "a b theirs") {
 		t.Errorf("contracts after the apply = %q, want a, b and theirs", got)
 	}
-	// A server-side apply removes contracts that kubectl applied earlier, if the manifest now omits
-	// them. It keeps the contracts from other clients. It also keeps a contract's state, unless an
-	// apply set that state.
+	// Apply a manifest on the server side, without contract b. The server must remove b, because
+	// kubectl applied b earlier. It must keep the other client's contract. Contract a must stay
+	// Requested, because a patch set that state and no apply did.
 	e.k.RunIn(t, contractsManifest(a), "apply", "--server-side", "--force-conflicts", "-f", "-")
 	if got := e.recorded(t); !sameWords(got, "a=requested theirs=staged") {
 		t.Errorf("after a server-side apply: %q, want a=requested theirs=staged", got)

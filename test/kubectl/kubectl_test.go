@@ -47,8 +47,8 @@ var cases = []struct {
 	{"plugin", testPlugin},
 }
 
-// servers contains the servers that the cases run against, by name. The e2e build tag replaces them
-// with a real control plane.
+// The servers map lists, by name, the servers that the cases run against. With the e2e build tag,
+// the cases run against a real control plane instead.
 var servers = map[string]func(*testing.T) env{
 	"embedded PDS": func(t *testing.T) env { return onDev(t, nil) },
 	"reference PDS": func(t *testing.T) env {
@@ -118,8 +118,8 @@ func (e env) create(t *testing.T, name string) {
 	t.Cleanup(func() { e.remove(t, name) })
 }
 
-// settle waits until an Infra is in sync with its record and its phase is published. Any later
-// change is then caused by the test.
+// settle waits until an Infra is in sync with its record, and the record contains the Infra's
+// phase. After that, the server makes no further changes on its own.
 func (e env) settle(t *testing.T, name string) {
 	t.Helper()
 	testwait.Until(t, name+" to be in sync", func() error {

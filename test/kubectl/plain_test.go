@@ -5,9 +5,9 @@ import (
 	"testing"
 )
 
-// testPlainKinds checks the kinds that have no record. It refers to them by their short names. The
-// test runs as an administrator, who has the RBAC verb "execute". A collection with `execution:
-// Follow` therefore gets status.executeGranted.
+// testPlainKinds checks the kinds that have no record, using their short names. The test also
+// creates collections with `execution: Follow`. It runs as an administrator, who is allowed the
+// RBAC verb "execute". The server must therefore set status.executeGranted on those collections.
 func testPlainKinds(t *testing.T, e env) {
 	for _, c := range []struct{ kind, short, spec, head, row string }{
 		{"ComputeContract", "cc", `{"image":"debian-13","resources":{"cpu":"2"}}`, "NAME PHASE WINNER RELEASE AGE ENDPOINT RECEIPT IMAGE", "plain Pending <none> false"},

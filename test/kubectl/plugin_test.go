@@ -18,8 +18,8 @@ import (
 // the plugin. The test therefore does not have to build the plugin.
 const asPlugin = "TEST_AS_KUBECTL_INFRA"
 
-// completionTime is the plugin's timeout for completions. After that time, the plugin returns no
-// candidates.
+// completionTime is the plugin's timeout for shell completion. If the timeout expires, the plugin
+// suggests nothing.
 const completionTime = 5 * time.Second
 
 // plugin runs the plugin if kubectl started this process as the plugin.

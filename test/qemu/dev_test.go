@@ -1,6 +1,6 @@
 //go:build e2e
 
-// Package qemu tests virtual machines through the market of the dev server.
+// Package qemu tests the qemu provider by renting virtual machines from the dev server.
 package qemu
 
 import (
@@ -30,8 +30,8 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-// request creates an Infra, and waits until the status of its contract named "front" satisfies the
-// given predicate.
+// The request function creates an Infra that has a contract named "front". It then waits until that
+// contract's status satisfies the predicate ok.
 func request(t *testing.T, d *testdev.Dev, name string, ok func(*v1alpha1.ComputeContractStatus) bool, contracts ...v1alpha1.Contract) {
 	t.Helper()
 	for i := range contracts {
@@ -50,8 +50,8 @@ func request(t *testing.T, d *testdev.Dev, name string, ok func(*v1alpha1.Comput
 	})
 }
 
-// fetchFromBack is user data. It looks up the guest named "back" in the list of peers. It then
-// requests a page from that guest, and retries until the request succeeds.
+// fetchFromBack is a startup script for a guest. The script finds the guest named "back" in the
+// list of peers. It then requests a page from that guest, and retries until the request succeeds.
 const fetchFromBack = `#!/bin/sh
 until wget -q -O - "http://$(awk '$1 == "back" && $2 == "http" {print $3 ":" $4}' /etc/infra/peers)/page"; do sleep 1; done
 `

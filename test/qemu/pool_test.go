@@ -17,8 +17,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The warm pool takes up the offer's entire capacity. A contract must still get a bid, and must
-// receive the machine from the pool.
+// In this test, the pool of already booted machines uses all of the offer's capacity. The host must
+// still bid on a contract, and must give the contract a machine from the pool.
 func TestAContractGetsAMachineFromThePool(t *testing.T) {
 	bin, dir := must(filepath.Abs("../../bin")), t.TempDir()
 	d := testdev.Start(t, testdev.Options{DataDir: dir, Controller: true, Guests: filepath.Join(bin, "infra-guest"), QEMUImage: filepath.Join(bin, "machine")})

@@ -34,8 +34,8 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// pointsLeft returns the account's remaining write points. It spends one point to get the PDS's
-// rate limit headers.
+// pointsLeft returns the number of write points that remain in the account's rate limit. The PDS
+// reports that number in response headers, so the function spends one point on a write.
 func pointsLeft(t *testing.T, d *testdev.Dev) int {
 	t.Helper()
 	_, err := d.Repo.DeleteRecord(t.Context(), atproto.Key{Collection: "com.example.none", RKey: "a"}, atproto.Swap{Any: true})
@@ -44,9 +44,9 @@ func pointsLeft(t *testing.T, d *testdev.Dev) int {
 	return points.Left
 }
 
-// spend uses up the given number of write points. The number must be more than 200, which is the
-// PDS's limit for the writes in one batch. The function sends an oversized batch. The PDS charges
-// for the batch and then refuses it.
+// spend uses up the given number of write points, by sending one batch with that many writes. The
+// number must exceed 200, which is the PDS's maximum batch size. The PDS then deducts the points,
+// but rejects the batch.
 func spend(t *testing.T, c *testpds.Client, points int) {
 	t.Helper()
 	write := map[string]any{"$type": "com.atproto.repo.applyWrites#delete", "collection": "com.example.none", "rkey": "a"}
@@ -91,8 +91,8 @@ func TestEveryGuestCanBeReleased(t *testing.T) {
 	d := testdev.Start(t, testdev.Options{PDS: pds, Controller: true, Guests: testguest.Program(t)})
 	api, alice, ctx := d.Client.SocialwebV1alpha1(), pds.Clients()["alice"], t.Context()
 
-	// The first guest comes from a record that is written directly to the PDS. That record uses the
-	// alternative size fields, and has the largest allowed user data.
+	// Request the first guest by writing a record directly to the PDS. The record gives the guest's
+	// size in the alternative fields "cpus" and "mem". Its user data has the maximum length.
 	const head, tail = "#!/bin/sh\n#", "\necho complete\n"
 	alice.Put(t, lexicons.Infra, "first", map[string]any{"$type": lexicons.Infra, "createdAt": "2026-01-02T03:04:05Z", "contracts": []any{
 		map[string]any{"name": "a", "state": "requested", "cpus": 1, "mem": "1G", "userData": head + strings.Repeat("x", 65536-len(head+tail)) + tail},
@@ -119,7 +119,7 @@ func TestEveryGuestCanBeReleased(t *testing.T) {
 		t.Errorf("only %d guests are held, want at least 10", len(names))
 	}
 
-	// Ordinary edits use up all points that are not reserved.
+	// Edit a deployment until only the reserved write points are left.
 	var err error
 	for i := 0; err == nil; i++ {
 		err = api.RESTClient().Patch(types.MergePatchType).Resource("infras").Name("first").
@@ -132,7 +132,7 @@ func TestEveryGuestCanBeReleased(t *testing.T) {
 		}
 	}
 
-	// If a contract's rfp was never published, ending the contract costs no write points.
+	// The next contract ends before its rfp is published. Ending it must cost no write points.
 	unpublished := &v1alpha1.ComputeContract{ObjectMeta: metav1.ObjectMeta{Name: "unpublished"}}
 	first, err := api.ComputeContracts().Get(ctx, "infra-first-a", metav1.GetOptions{})
 	must(t, err)

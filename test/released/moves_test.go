@@ -12,9 +12,9 @@ const internalPrefix = "socialweb.computer/infra-apiserver/internal/"
 
 var internalName = regexp.MustCompile(regexp.QuoteMeta(internalPrefix) + `[\w/]+\.\w+`)
 
-// readMoves reads moves.txt, which maps the released names of internal types to their current
-// names. It returns a function that applies this mapping to one line. The lines come from a
-// released version's list of exported declarations.
+// readMoves reads moves.txt, which lists the released name and the current name of internal types.
+// It returns a function that replaces the released names in a line with the current names. Callers
+// apply that function to each line of a release's list of exported declarations.
 func readMoves(t *testing.T) func(string) string {
 	t.Helper()
 	text, err := os.ReadFile("moves.txt")

@@ -83,8 +83,8 @@ func (a requesterAPI) SetOrphansCondition(ctx context.Context, _, _ string, cond
 	})
 }
 
-// controllerCache implements infra.Cache. The cache is never stale, but the scheduler can pause a
-// reconcile after the reconcile has read the cache.
+// controllerCache implements infra.Cache. The cache itself is never stale. However, the scheduler
+// can pause a reconciler after a read, so the data that was read can become stale.
 type controllerCache struct{ *site }
 
 func (c controllerCache) Deployment(k infra.Key) *lifecycle.Deployment {
@@ -113,7 +113,8 @@ func (a controllerAPI) Deployment(ctx context.Context, k infra.Key) (*lifecycle.
 	})
 }
 
-// update calls the given function if the deployment has not changed since it was read.
+// update calls the function "do" if d is still the current version of the deployment. Otherwise, it
+// returns errModified.
 func (a controllerAPI) update(ctx context.Context, d *lifecycle.Deployment, do func(*view) error) (*lifecycle.Deployment, error) {
 	return callWithResult(ctx, "update deployment", func() (*lifecycle.Deployment, error) {
 		v := a.views[d.Name]

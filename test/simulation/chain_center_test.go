@@ -19,8 +19,8 @@ import (
 
 type managed = hostingv1.ManagedDeployment
 
-// center is a hosting installation: a store, a provider, the bidder and the hosting controller. It
-// implements bidder.API and hosting.API.
+// The center type simulates a host's installation. It consists of a store, a provider, the bidder
+// and the hosting controller. It implements bidder.API and hosting.API.
 type center struct {
 	*chain
 	pds                     *pds
@@ -125,15 +125,16 @@ func (h *center) deploymentChanged(d *managed) {
 	h.bidder.enqueue(requestKey(rfpOf(d)))
 }
 
-// hideVolume restarts the controllers with an empty mount point instead of the provider's directory.
+// hideVolume simulates a provider whose volume is not mounted. It restarts the controllers, which
+// then find the provider's directory empty.
 func (h *center) hideVolume() {
 	h.note("the volume of %s is not mounted", short(h.pds.did))
 	h.volume.hidden = true
 	h.restart()
 }
 
-// rebuild runs `kubectl infra rebuild` for each ledger whose ManagedDeployment is missing or older
-// than the ledger.
+// The rebuild method simulates `kubectl infra rebuild`. It rebuilds a guest's ManagedDeployment if
+// that object is missing, or is older than the provider's ledger.
 func (h *center) rebuild() {
 	for _, g := range sortedValues(h.volume.disks) {
 		switch d := h.deployments.items[g.ref.Name]; {
@@ -219,8 +220,8 @@ func (h *center) Rebuild(ctx context.Context, d *managed) error {
 	})
 }
 
-// Lease grants every request, because a center has one hosting controller. Renewals use the real
-// clock, so the lease outlasts any test.
+// Lease grants every request, because a simulated host has only one hosting controller. The
+// controller renews leases by the real clock, so the lease is made long enough to outlast any test.
 func (h *center) Lease(ctx context.Context, k hosting.Key, spec hostingv1.ManagedDeploymentLeaseSpec) (hostingv1.ManagedDeploymentLeaseStatus, error) {
 	lease := hostingv1.ManagedDeploymentLeaseStatus{DurationSeconds: int32(day.Seconds())}
 	if spec.Release {

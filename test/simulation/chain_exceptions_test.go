@@ -19,38 +19,40 @@ import (
 //	   after its notice period.
 //	L2 If the repository has lost the award, a request can get a second guest. This happens only
 //	   if the request now runs in a different store, which did not record the first guest.
-//	L3 If a rollback leaves no sign, the server mistakes it for an edit or a deletion. One sign is
-//	   a lower revision. Another is a missing or changed award for one of the deployment's guests.
+//	L3 The server detects a rollback of the repository by two signs. Either the revision has
+//	   decreased, or the award of one of the deployment's guests is missing or changed. Without
+//	   a sign, the server mistakes the rollback for an edit or a deletion.
 //	L4 After a store is restored, a private deployment's finished request can run again.
 //	L5 A guest powers off, and the host's repository loses the receipt that reports this. The
 //	   replace policy then treats the guest as failed.
-//	L6 A contract's guest no longer exists, and the host has lost either the receipt or the
-//	   ComputeOffer that wrote it. The contract then keeps waiting until a user stages it.
+//	L6 A contract's guest no longer exists. The host has also lost the receipt, or the
+//	   ComputeOffer that wrote the receipt. The contract then waits until a user stages it.
 //	L7 A guest's disk is lost, and the store is restored from a backup. If the backup predates the
 //	   first login to the guest, the contract makes another attempt.
 
-// diskFacts records which evidence of a guest the faults have destroyed.
+// diskFacts tracks how faults have affected the evidence that a guest exists.
 type diskFacts struct {
 	awardLost, forgotten, exitLost bool
-	// store is the incarnation of the store that delivered the user data.
+	// The store field identifies the store that was in use when the guest received its user data. A
+	// restored store counts as a different store.
 	store int
-	// The field named "promised" is the latest keptUntil time from any receipt for the disk. The
-	// field named "discarded" is true if the host has chosen to delete the disk. The fields
-	// "promised", "destroyed" and "discarded" are set only on the disk's first guest.
+	// Several guests can use the same disk in turn. The next three fields are set only for the
+	// disk's first guest. The field "promised" is the latest keptUntil time in any receipt for the
+	// disk. The field "discarded" is true if the host has chosen to delete the disk.
 	promised             time.Time
 	destroyed, discarded bool
 }
 
-// requestFacts records what rollbacks did to a request.
+// requestFacts tracks how rollbacks of the repository have affected a request for a guest.
 type requestFacts struct {
-	// erased is true if a rollback removed the request from its record. The field named "revived"
-	// is true if a rollback put the request back.
+	// The field "erased" is true if a rollback removed the request from the deployment's record.
+	// The field "revived" is true if a rollback put the request back.
 	erased, revived bool
-	// exposed is true if a rollback erased the request and the server cannot detect that rollback,
-	// because no award is missing.
+	// The field "exposed" is true if a rollback erased the request but left the deployment's awards
+	// intact. The server cannot detect such a rollback.
 	exposed bool
-	// editedAway is true once a server has mistaken the rollback for an edit that removes the
-	// request.
+	// editedAway is true once a server has mistaken the rollback for a user's edit, and so
+	// considers the request removed.
 	editedAway bool
 }
 
@@ -63,8 +65,8 @@ func (c *chain) declares(repository records, userData string) bool {
 	})
 }
 
-// noteLostEvidence records which evidence a restore has destroyed. The argument is the content of
-// the repository before the restore.
+// noteLostEvidence is called after a restore. It updates the diskFacts of every guest and the
+// requestFacts of every request. The argument is the content of the repository before the restore.
 func (c *chain) noteLostEvidence(previous records) {
 	for _, g := range c.disks {
 		g.awardLost = g.awardLost || c.awardMissing(g.award)
@@ -98,7 +100,8 @@ func (c *chain) missesAward(name string) bool {
 	return false
 }
 
-// noteIngested applies exception L3 when a server ingests a record without knowing of a rollback.
+// noteIngested applies exception L3 to the requests of a deployment. It is called when a server
+// updates the deployment from its record, and the server has not detected a rollback.
 func (c *chain) noteIngested(name string) {
 	for _, r := range c.requests {
 		if r.deployment != name {
@@ -138,8 +141,8 @@ func (c *chain) noteLostReceipts() {
 	}
 }
 
-// awaitsLostReceipt reports whether exception L6 applies to a deployment. Guests that are still
-// running are checked by checkUsable.
+// awaitsLostReceipt reports whether exception L6 applies to a deployment. It does not check whether
+// the guest is still running, because checkUsable checks all running guests.
 func (s *site) awaitsLostReceipt(v *view) bool {
 	return slices.ContainsFunc(controllerCache{s}.ContractsOf(v.UID), func(cc *contract) bool {
 		mayHoldData := cc.Status.Receipt != nil || cc.Status.AuthorityID != ""

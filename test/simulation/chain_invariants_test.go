@@ -20,9 +20,9 @@ import (
 // and repository. The oracle checks these invariants:
 //
 //	C1 A guest that may hold data is ended only on a user's instruction.
-//	C2 The user data of a request reaches at most one guest. A second guest is permitted only if
-//	   a replace policy reacts to a failure, if an operator resumes a withdrawn request, or if an
-//	   operator adopts the request's guest into another deployment.
+//	C2 The user data of a request reaches at most one guest. A second guest is permitted only in
+//	   three cases. A replace policy reacts to a failure, an operator resumes a withdrawn request,
+//	   or an operator moves the request's guest to another deployment by adopting it.
 //	C3 Once the controllers are idle, every running guest has a ComputeContract or is reported.
 //	C4 A release is never overwritten, and the holder of an award never changes.
 //	C5 The documented commands are enough for a full recovery. Afterwards, every guest is usable,
@@ -37,15 +37,16 @@ type oracle struct {
 	disks []*disk
 	// requests maps each request's unique user data to the request.
 	requests map[string]*userRequest
-	// revoked contains the sequence number of the last instruction to end certain guests. The key
-	// identifies those guests. It is a deployment, a "deployment/contract" pair or an award.
+	// The revoked map tracks the users' instructions to end guests. A key selects the guests, and
+	// is a deployment name, a "deployment/contract" pair or an award. The value is the sequence
+	// number of the latest instruction for that key.
 	revoked map[string]int
 	// adoptions maps each award to the requests that have adopted the award's guest.
 	adoptions map[string][]*userRequest
-	// rebound contains the awards in which an adoption has been recorded. A rollback resets this
-	// set.
+	// The rebound set contains the awards that were updated to show an adoption. A rollback resets
+	// the set.
 	rebound map[string]bool
-	// undeletes contains the awards that ask for a kept disk.
+	// The undeletes set contains the awards that request the retained disk of an earlier guest.
 	undeletes map[string]bool
 	sequence  int
 }
@@ -55,12 +56,12 @@ type userRequest struct {
 	deployment, contract string
 	sequence             int
 	deadline             time.Time
-	// renews is true if the contract has a replace policy.
+	// The renews field is true if the contract has a replace policy.
 	renews bool
 	// guests contains the guests that have received the user data.
 	guests []*disk
-	// overwritten is true if an operator has removed this request from the record by republishing a
-	// declaration.
+	// The overwritten field is true if an operator republished a declaration without this request,
+	// and so removed the request from the record.
 	overwritten bool
 	requestFacts
 }
@@ -74,7 +75,7 @@ func (o *oracle) tick() int {
 	return o.sequence
 }
 
-// newRequest returns the user data of a new request.
+// newRequest registers a new request, and returns the unique user data that identifies it.
 func (o *oracle) newRequest(d *lifecycle.Deployment, contractName string, renews bool) string {
 	r := &userRequest{deployment: d.Name, contract: contractName, sequence: o.tick(), renews: renews}
 	if isJob(d.Name) {
@@ -93,9 +94,9 @@ func (o *oracle) adopted(award string, d *lifecycle.Deployment, contractName str
 	}
 }
 
-// The method named "resumed" notes that an operator has resumed a deployment. If the deployment's
-// declaration contains withdrawn requests, those requests may now run again. A request counts as
-// withdrawn if it was in the previous record but is missing from the current record.
+// The oracle calls the method "resumed" after an operator has resumed a deployment. Resuming can
+// overwrite the record. If that removes a request from the record, the request counts as withdrawn.
+// A withdrawn request may run again if the resumed deployment still declares it.
 func (c *chain) resumed(v *view, previous records) {
 	for userData, r := range c.requests {
 		r.overwritten = r.overwritten || c.declares(previous, userData) && !c.declares(c.alice.current(), userData)
@@ -114,9 +115,9 @@ func (c *chain) withdrawn(r *userRequest) bool {
 	return r.overwritten || max(c.revoked[r.deployment], c.revoked[r.deployment+"/"+r.contract]) > r.sequence || !r.deadline.IsZero() && !c.now.Before(r.deadline)
 }
 
-// purposes returns the requests that a guest serves. The guest may end if any of these requests is
-// withdrawn. Once an adoption is recorded in the award, the adopting request replaces the original
-// request.
+// purposes returns the requests that a guest belongs to. The guest may end if any of them is
+// withdrawn. An adopted guest belongs to both its original request and the adopting request. Once
+// the award shows the adoption, the guest belongs only to the adopting request.
 func (c *chain) purposes(g *disk) []*userRequest {
 	if g.userData == "" || c.rebound[g.award] || g.previous != nil {
 		return c.adoptions[g.award]
@@ -169,7 +170,8 @@ func (c *chain) checkWrite(w reserve.Write, cid string, old *atproto.Record) {
 	}
 }
 
-// manager returns the unfinished ComputeContract of an award at any site, or nil.
+// The manager method searches all sites for an unfinished ComputeContract that owns the award. It
+// returns nil if there is none.
 func (c *chain) manager(award string) *contract {
 	for _, s := range c.sites {
 		if cc := recovery.Manager(s.contractList(), award); cc != nil {

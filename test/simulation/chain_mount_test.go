@@ -22,7 +22,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// This file models how the API server follows a repository. The real code requires etcd. It is in
+// This file models how the API server keeps its objects in sync with a repository. The simulation
+// cannot use the real code, because that code requires etcd. The real code is in
 // repostore/ingest.go, repostore/hold.go, repostore/executor.go and repomanager/executor.go.
 
 // These are keys in the server's work queue. Any other key is the name of a deployment whose status
@@ -34,7 +35,8 @@ const (
 
 var errRolledBack = apierrors.NewServiceUnavailable("the repository's revision went back")
 
-// mount is the state that an API server loses when it restarts.
+// The mount type holds an API server's in-memory state for a repository. A restart discards this
+// state.
 type mount struct {
 	*site
 	recovery.RepoState
@@ -142,8 +144,8 @@ func (m *mount) ingestAll() (err error) {
 	return err
 }
 
-// ingest updates one object from its record. The argument named "reach" is the revision of the
-// event that triggered the call. That argument is empty if no event triggered the call.
+// ingest updates one object from its record. If an event triggered the call, the argument "reach"
+// is the event's revision. Otherwise, that argument is empty.
 func (m *mount) ingest(name, reach string) error {
 	v, rec, rev := m.views[name], m.alice.current()[recordKey(name)], m.alice.rev
 	stamp := ptr.Deref(v, view{}).stamp
@@ -226,7 +228,7 @@ func (m *mount) pulled(v *view, rec *atproto.Record) (next object, stamp objectd
 	return next, stamp, same
 }
 
-// pull applies an edit or a deletion that was made elsewhere.
+// The pull method updates an object after another client has edited or deleted its record.
 func (m *mount) pull(v *view, rec *atproto.Record) {
 	switch rev := max(v.stamp.Rev, m.alice.rev); {
 	case rec != nil:

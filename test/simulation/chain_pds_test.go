@@ -17,12 +17,13 @@ import (
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
-// hourlyPoints is the write limit of the reference PDS.
+// hourlyPoints is the number of write points that the reference PDS allows an account per hour.
 const hourlyPoints = 5000
 
 var errPDSDown = apierrors.NewServiceUnavailable("the PDS is down")
 
-// pds adds revisions, events and a write budget to an account. It implements market.Own.
+// The pds type simulates an account's PDS, with revisions, events and a rate limit for writes. It
+// implements market.Own.
 type pds struct {
 	ownRecords
 	chain *chain
@@ -57,7 +58,8 @@ func (p *pds) Delete(ctx context.Context, key atproto.Key, was string) error {
 	return p.Put(ctx, key, nil, was)
 }
 
-// write performs a write as an API server does, including the policy that reserves write points.
+// The write method writes a record in the same way as an API server. In particular, it applies the
+// policy that keeps some write points in reserve.
 func (p *pds) write(w reserve.Write, was string) error {
 	if p.down {
 		return errPDSDown
@@ -111,7 +113,8 @@ func (p *pds) commit(key atproto.Key, value map[string]any) {
 	p.announce(key)
 }
 
-// announce sends an event to all subscribers. The zero key announces a gap in the events.
+// announce sends an event to all subscribers. If the key is the zero value, the event signals that
+// earlier events may have been missed.
 func (p *pds) announce(key atproto.Key) {
 	for _, s := range p.chain.sites {
 		s.receive(p, key)
@@ -143,8 +146,8 @@ func (p *pds) backUp() repoDump {
 	return p.dumps[len(p.dumps)-1]
 }
 
-// rollBack restores a dump of the repository. If masked is true, another commit follows before any
-// server can see that the revision has decreased.
+// rollBack restores the repository from a dump. If masked is true, it immediately makes another
+// commit. That commit hides the rollback, because no server sees the revision decrease.
 func (p *pds) rollBack(dump repoDump, masked bool) {
 	p.note("PDS of %s is restored to backup %d, masked %t", short(p.did), slices.IndexFunc(p.dumps, func(d repoDump) bool { return d.rev == dump.rev }), masked)
 	previous := p.chain.alice.current()

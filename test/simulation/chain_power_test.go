@@ -11,8 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/deployment"
 )
 
-// Users stop, start and restart guests between the other steps of a schedule. The oracle's
-// invariants must still hold, because such a power request is not an instruction to end a guest.
+// In this test, users stop, start and restart guests between the other steps of a schedule. None of
+// these commands is an instruction to end a guest. The oracle's invariants must therefore still
+// hold.
 func TestChainWithPowerRequests(t *testing.T) {
 	t.Parallel()
 	for seed := *chainFirst; seed < *chainFirst+max(1, *chainSeeds/4); seed++ {
@@ -34,7 +35,7 @@ func powerCommand(c *chain) {
 	}
 }
 
-// setPower changes the power request of a deployment's first contract.
+// setPower sets the powerState and the restartToken of a deployment's first contract.
 func (s *site) setPower(name string, state socialweb.PowerState, restartToken string) error {
 	v, err := s.read(name)
 	if err != nil || v.stamp.Held {

@@ -23,8 +23,8 @@ type disk struct {
 	address, hostKey string
 	// award is the key of the guest's award. It is empty for a guest outside the market.
 	award string
-	// previous is the guest that had the same disk before the disk was undeleted. It is nil if
-	// there was no such guest.
+	// If this guest was created by an undelete, the field "previous" is the guest that last had its
+	// disk. Otherwise, the field is nil.
 	previous *disk
 	// used is true once a requester has accepted the guest.
 	used bool
@@ -55,12 +55,13 @@ func (g *disk) breakDown() {
 	g.center.hosting.enqueue(hosting.Key{Workspace: workspace, Name: g.ref.Name})
 }
 
-// volume is a provider that reports each creation and deletion of a disk to the oracle.
+// The volume type is a fake provider. It notifies the oracle whenever it creates or deletes a disk.
 type volume struct {
 	*fake.Provider
 	center *center
 	disks  map[string]*disk
-	// kept contains the last guest of each kept disk.
+	// The map named "kept" has an entry for each retained disk. The value is the last guest that
+	// used the disk.
 	kept map[string]*disk
 	// hidden makes the provider's directory appear empty.
 	hidden bool
@@ -129,8 +130,8 @@ func (v *volume) Observe(ctx context.Context, ref provider.Ref) (*provider.Obser
 	})
 }
 
-// login returns the guest of a contract. The guest accepts only the SSH principal of the request
-// that created the guest's disk.
+// login simulates an SSH login to a contract's guest, and returns that guest. The guest accepts
+// only one SSH principal, which belongs to the request that created the guest's disk.
 func (c *chain) login(cc *contract) (*disk, error) {
 	for _, g := range c.disks {
 		if g.runs() && !g.stopped && !c.dropGuestReplies && cc.Status.Endpoint == g.address+":22" && g.first().award == authorizedkey.Principal(cc.Status.Attempt.AuthorizedKey) {
@@ -146,7 +147,8 @@ func (c *chain) Check(ctx context.Context, cc *contract) error {
 	return err
 }
 
-// Sync implements requester.Guests. Like the agent, a guest applies only its first configuration.
+// Sync implements requester.Guests. A simulated guest applies only the first configuration that it
+// receives, as the real guest agent does.
 func (s *site) Sync(ctx context.Context, _ requester.Key, cc *contract) (*guest.Status, error) {
 	return callWithResult(ctx, "configure", func() (*guest.Status, error) {
 		g, err := s.login(cc)

@@ -55,8 +55,8 @@ func (c *chain) recoverAndCheck() {
 	c.tearDown()
 }
 
-// takeOverFromLostSites runs a takeover if the executor claim or a guest belongs to a store that
-// was lost.
+// takeOverFromLostSites runs `kubectl infra takeover` if a lost store still holds the executor
+// claim or a guest.
 func (c *chain) takeOverFromLostSites() {
 	gone := func(holder string) bool {
 		return holder != "" && !slices.ContainsFunc(c.sites, func(s *site) bool { return string(s.repo.UID) == holder })

@@ -17,15 +17,18 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/deployment"
 )
 
-// This file restores objects through the API of an empty installation, as Velero does.
+// The tests in this file restore a backup as Velero does: they recreate the objects through the API
+// of an empty installation.
 
-// exported returns the metadata that survives a restore through the API.
+// The function "exported" returns the part of an object's metadata that is preserved when the
+// object is recreated from a backup.
 func exported(o metav1.Object) metav1.ObjectMeta {
 	return metav1.ObjectMeta{Name: o.GetName(), Labels: o.GetLabels(), Annotations: o.GetAnnotations()}
 }
 
-// recreateContracts creates copies of the ComputeContracts in a dump. The copies start as Pending,
-// as they would on a server that does not detect restored objects.
+// recreateContracts creates copies of the ComputeContracts in a dump. It simulates a server that
+// does not detect restored objects, so the copies start as Pending. If withStatus is true, the copy
+// of an unfinished contract keeps the original status instead.
 func (s *site) recreateContracts(dump siteDump, withStatus bool) {
 	for _, c := range sortedValues(dump.contracts) {
 		copied := &contract{ObjectMeta: exported(c), Spec: c.Spec, Status: v1alpha1.ComputeContractStatus{Phase: v1alpha1.ComputePending}}
@@ -154,7 +157,8 @@ func TestChainRestoredHostObjectsKeepGuests(t *testing.T) {
 		for _, d := range sortedValues(dump.deployments) {
 			c.must(h.Create(direct, workspace, &managed{ObjectMeta: exported(d), Spec: d.Spec}))
 		}
-		// This deployment's ledger is on a host that was not restored.
+		// Also restore a ManagedDeployment whose ledger is missing, because the ledger is on a host
+		// that was not restored.
 		c.must(h.Create(direct, workspace, &managed{
 			ObjectMeta: metav1.ObjectMeta{Name: "fleet", Annotations: map[string]string{origin.Annotation: "fleet/earlier"}},
 			Spec:       hostingv1.ManagedDeploymentSpec{Identity: "fleet", Tenant: c.alice.did, Provider: "model", Workloads: []hostingv1.Workload{{Name: "main"}}},

@@ -14,9 +14,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// scenario runs a script. It then runs the recovery and lets 45 idle days pass, as at the end of
-// every random schedule. The argument named "guests" is the total number of guests that the
-// scenario is expected to create.
+// scenario runs a script, and then finishes in the same way as a random schedule. That is, it runs
+// the recovery procedure and lets 45 idle days pass. The argument "guests" is the total number of
+// guests that the scenario must create.
 func scenario(t *testing.T, guests int, script func(c *chain, s *site)) {
 	t.Helper()
 	failure, history := simulate(func(c *chain) {
@@ -42,8 +42,8 @@ func (s *site) deploy(name string, replace v1alpha1.ReplacePolicy) *disk {
 	return s.disks[len(s.disks)-1]
 }
 
-// expectState lets a minute pass, and checks the phase of a deployment's first contract and the
-// reason of its hold.
+// expectState lets a minute pass. It then checks the phase of the deployment's first contract, and
+// the reason why the deployment is on hold.
 func (s *site) expectState(name string, phase v1alpha1.ContractPhase, hold string) {
 	s.settle(time.Minute)
 	if v := s.views[name]; v == nil || len(v.Status.Contracts) == 0 || v.Status.Contracts[0].Phase != phase || v.hold() != hold {

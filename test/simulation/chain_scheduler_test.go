@@ -10,8 +10,9 @@ import (
 	"time"
 )
 
-// chain is a world in which the deployment controller, the requester, the bidder and the hosting
-// controller run together. One random source determines the whole schedule.
+// The chain type is a simulation that runs four controllers together: the deployment controller,
+// the requester, the bidder and the hosting controller. A single random source determines the whole
+// schedule.
 type chain struct {
 	*world
 	random *rand.Rand
@@ -72,7 +73,8 @@ func sortedValues[T any](m map[string]T) []T {
 	return out
 }
 
-// process is a controller's work queue and its reconciles in progress.
+// The process type represents one controller. It holds the controller's work queue and the
+// Reconcile calls that are in progress.
 type process struct {
 	world     *world
 	name      string
@@ -104,14 +106,15 @@ func (p *process) abort() {
 
 func (p *process) enqueue(key any) { p.queue.add(key, p.world.now) }
 
-// task is a work queue key that can run now. Either the key is due, or its reconcile is paused
-// before a call.
+// A task is a work queue key that the scheduler can run now. Either the key is due, or its
+// Reconcile is paused just before an API call.
 type task struct {
 	*process
 	key any
 }
 
-// runnable returns the tasks in a stable order, and the time at which the next one is due.
+// runnable returns the tasks that can run now, in a stable order. It also returns the earliest time
+// at which a queued key is due.
 func (c *chain) runnable() (tasks []task, next time.Time) {
 	next = c.now.Add(1000 * day)
 	for _, p := range c.processes {
@@ -133,7 +136,7 @@ func (c *chain) runnable() (tasks []task, next time.Time) {
 	return tasks, next
 }
 
-// advance lets a task make one call.
+// advance lets a task make one API call, which has the outcome f.
 func (t task) advance(f outcome) {
 	r := t.running[t.key]
 	if r == nil {
@@ -167,8 +170,8 @@ func (t task) done(r *run) {
 	t.queue.done(t.key, t.world.now, r, 0)
 }
 
-// interleave makes a number of calls in random order. If flaky is true, some calls fail or lose
-// their response.
+// interleave lets randomly chosen tasks make the given number of API calls. If flaky is true, some
+// calls fail or lose their response.
 func (c *chain) interleave(calls int, flaky bool) {
 	for range calls {
 		tasks, _ := c.runnable()
@@ -192,9 +195,9 @@ func (c *chain) until(condition func() bool) {
 	}
 }
 
-// settle runs all processes for the given period without new faults. Timers fire with a delay, and
-// the delay grows as the period goes on. The delay makes it cheap to simulate several weeks, even
-// if a controller polls.
+// settle runs all processes for the given period, without injecting new faults. It lets timers fire
+// late, and increasingly so as the period goes on. A controller that polls therefore runs less
+// often, which makes it cheap to simulate several weeks.
 func (c *chain) settle(period time.Duration) {
 	start, end := c.now, c.now.Add(period)
 	for rounds, shortWaits := 0, 0; ; rounds++ {

@@ -21,7 +21,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/computecontract"
 )
 
-// site is a requesting installation. It has an API server, the deployment controller and the requester.
+// The site type simulates an installation that requests guests. It has an API server, the
+// deployment controller and the requester.
 type site struct {
 	*chain
 	name string
@@ -40,8 +41,8 @@ type site struct {
 type siteStore struct {
 	repo  *v1alpha1.AtprotoRepo
 	views map[string]*view
-	// lastDeletion is the repository's revision at the most recent deletion of an object that had a
-	// record.
+	// lastDeletion is the revision that the repository had when the site last deleted an object.
+	// Only objects with a record count.
 	lastDeletion string
 }
 
@@ -159,8 +160,8 @@ func (s *site) viewChanged(v *view) {
 	}
 }
 
-// updateRepo edits the status of the AtprotoRepo, and enqueues the same keys as the controllers'
-// event handlers.
+// updateRepo edits the status of the AtprotoRepo. It then enqueues the keys that the controllers'
+// real event handlers would enqueue.
 func (s *site) updateRepo(edit func(*v1alpha1.AtprotoRepoStatus)) {
 	old := s.repo
 	s.repo = old.DeepCopy()

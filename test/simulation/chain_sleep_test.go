@@ -29,8 +29,8 @@ func (c *siteClock) Now() time.Time                  { return testsleep.Reading(
 func (c *siteClock) Since(t time.Time) time.Duration { return c.Now().Sub(t) }
 
 // inWorldTime wraps a reconciler. The reconciler returns a requeue time on the site's clock, and
-// the wrapper converts that time to the simulation's clock. Like the controllers' real queue, the
-// wrapper preserves the delay until the requeue.
+// the wrapper converts that time to the simulation's clock. The delay until the requeue stays the
+// same, as it does in the controllers' real queue.
 func inWorldTime[K any](c *siteClock, reconcile func(context.Context, K) (time.Time, error)) func(context.Context, K) (time.Time, error) {
 	return func(ctx context.Context, key K) (time.Time, error) {
 		at, err := reconcile(ctx, key)
@@ -42,8 +42,8 @@ func inWorldTime[K any](c *siteClock, reconcile func(context.Context, K) (time.T
 }
 
 // sleep suspends a site, even in the middle of a reconcile, while everything else continues. The
-// work queues have their own clock, which can miss some or all of the sleep. When the site wakes
-// up, its timers are postponed by the missed time.
+// clock of the site's work queues may stand still for some or all of that period. When the site
+// wakes up, its timers are postponed by the time that this clock missed.
 func (s *site) sleep(period time.Duration) {
 	if s.server.stopped {
 		return
@@ -68,8 +68,8 @@ func (s *site) sleep(period time.Duration) {
 	}
 }
 
-// useAnHourADay suspends a site for 23 hours a day. It does so for 14 days, which is longer than a
-// host waits for a heartbeat.
+// useAnHourADay suspends a site for 23 hours a day, for 14 days. That period exceeds the host's
+// timeout for heartbeats.
 func (s *site) useAnHourADay(eachDay func()) {
 	for range 14 {
 		s.sleep(23 * time.Hour)
@@ -78,8 +78,8 @@ func (s *site) useAnHourADay(eachDay func()) {
 	}
 }
 
-// withSleep adds steps that suspend a site to every third schedule. It does not change the existing
-// steps.
+// withSleep returns the schedule with additional steps that suspend a site. It adds them for only
+// one seed in three, and never changes the existing steps.
 func (s schedule) withSleep(seed uint64) schedule {
 	if seed%3 != 1 {
 		return s

@@ -102,7 +102,8 @@ func (s schedule) run(c *chain) {
 	}
 }
 
-// minimize removes steps as long as the same invariant is violated.
+// minimize shortens a failing schedule. It removes a step if the schedule still violates the same
+// invariant without that step.
 func (s schedule) minimize(failure violation) schedule {
 	for _, size := range []int{16, 8, 4, 2, 1, 1} {
 		for end := len(s); end >= size; end -= size {
@@ -189,7 +190,8 @@ func backUpAll(c *chain) {
 	}
 }
 
-// disturb starts a fault that destroys no data, or ends all such faults.
+// disturb either injects a fault or ends all the faults that it has injected. These faults never
+// destroy data.
 func disturb(c *chain) {
 	s, h := choose(c, c.sites...), choose(c, c.centers...)
 	p := choose(c, c.alice, h.pds)

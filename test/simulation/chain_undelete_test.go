@@ -20,7 +20,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// first returns the guest that created the disk.
+// The method "first" returns the first guest that used g's disk.
 func (g *disk) first() *disk {
 	for g.previous != nil {
 		g = g.previous
@@ -28,7 +28,7 @@ func (g *disk) first() *disk {
 	return g
 }
 
-// lastOn returns the newest guest that has had the disk of g.
+// lastOn returns the most recent guest that used g's disk.
 func (c *chain) lastOn(g *disk) *disk {
 	for _, later := range c.disks {
 		if later.previous == g {
@@ -64,7 +64,7 @@ func (v *volume) Kept(ctx context.Context) ([]provider.KeptDisk, error) {
 	})
 }
 
-// inherit gives a new guest the contents of a kept disk, if the guest was created from such a disk.
+// If a new guest was created from a retained disk, inherit gives the guest that disk's contents.
 func (v *volume) inherit(name string) {
 	g, previous := v.disks[name], v.kept[name]
 	if previous == nil {
@@ -109,7 +109,7 @@ func (v *volume) checkKeptDisks() {
 	}
 }
 
-// notePromise records the keptUntil of a receipt.
+// notePromise stores a receipt's keptUntil time, until which the host promises to keep the disk.
 func (c *chain) notePromise(rkey string, receipt map[string]any) {
 	until, _ := receipt["keptUntil"].(string)
 	at, err := time.Parse(time.RFC3339, until)
@@ -153,8 +153,8 @@ func (s *site) keptDisks() []recovery.KeptDisk {
 
 func (s *site) hosts() recovery.Hosts { return &network{world: s.world, places: map[string]place{}} }
 
-// undelete models `kubectl infra undelete`. It creates a missing deployment if the deployment's
-// name starts with "private".
+// The undelete method models `kubectl infra undelete`. If the deployment is missing and its name
+// starts with "private", the method first creates the deployment.
 func (s *site) undelete(award, name, contractName string) error {
 	account := s.recoveryAccount()
 	kept, err := account.KeptDisk(direct, s.hosts(), s.contractList(), award, s.now)

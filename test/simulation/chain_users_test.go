@@ -25,7 +25,7 @@ const jobLifetime = 20 * day
 
 var errRefused = errors.New("the server refuses the command")
 
-// read is a consistent read of a deployment.
+// The read method returns a deployment, as a consistent read through the API would.
 func (s *site) read(name string) (*view, error) {
 	if err := s.mount.sync(); err != nil {
 		return nil, err
@@ -123,7 +123,7 @@ func (s *site) remove(name string) error {
 	return err
 }
 
-// deleteRecord deletes a deployment with another atproto client.
+// deleteRecord simulates another atproto client that deletes a deployment's record.
 func (c *chain) deleteRecord(name string) {
 	if c.alice.current()[recordKey(name)] != nil && !c.alice.down {
 		c.note("user deletes the record of %s", name)
@@ -202,8 +202,8 @@ func (s *site) adopt(award, name, contractName string) error {
 	return s.contracts.create(direct, c)
 }
 
-// rescue adopts an orphan into the contract that originally requested it. If that fails, rescue
-// adopts the orphan into a new private deployment.
+// rescue tries to adopt an orphan into the contract that originally requested the guest. If that
+// fails, rescue adopts the orphan into a new private deployment.
 func (s *site) rescue(orphan recovery.Award) error {
 	if _, key := market.SplitURI(orphan.Subject.Record); s.adopt(orphan.Key, key.RKey, orphan.Subject.Contract) == nil {
 		return nil

@@ -25,10 +25,10 @@ import (
 )
 
 // This file models how package repostore writes deployments. In the model, a record and its object
-// change atomically. The real storage uses intents for that purpose. Package repostore has its own
-// schedule tests for intents.
+// change atomically. The real storage achieves that with write intents in etcd. The model omits
+// those intents, because package repostore tests them itself.
 
-// view is a stored deployment. It is never modified.
+// A view is a deployment as it is stored. A view is immutable.
 type view struct {
 	*lifecycle.Deployment
 	obj   object // the internal version
@@ -124,7 +124,7 @@ func (s *site) deleteView(v *view) error {
 	return nil
 }
 
-// purge deletes an object and its record, once the object has no finalizer left.
+// purge deletes an object and its record. It is called once the object has no finalizers left.
 func (s *site) purge(v *view) error {
 	rev := v.stamp.Rev
 	if v.stamp.CID != "" {
@@ -148,7 +148,7 @@ func (s *site) writeRecord(w reserve.Write, was string) error {
 	return err
 }
 
-// push writes an object's record, and then the object.
+// push first writes an object's record to the PDS, and then stores the object.
 func (s *site) push(obj object, base objectdb.Stamp, priority reserve.Priority) error {
 	kind, key := s.kindOf(obj.GetName()), recordKey(obj.GetName())
 	remainder, err := objectdb.View{Stamp: base}.Remainder()

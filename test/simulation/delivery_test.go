@@ -7,9 +7,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A guest's replies to the requester are lost. The guest must keep running, even after the ready
-// timeout expires and the requester restarts. The requester must not rent a second guest from
-// another bidder.
+// In this test, a guest's replies to the requester get lost for an hour. During that time, the
+// requester restarts and the ready timeout expires. The guest must keep running, and the requester
+// must not rent a second guest from another bidder.
 func TestLostReplyKeepsTheGuest(t *testing.T) {
 	t.Parallel()
 	m := newCase(t, 1, "ines.test")

@@ -13,9 +13,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The requester garbage-collects records that have no ComputeContract. A guest that is requested
-// during a collection must not be affected. The test runs once for each API call that the
-// collection makes. Each run pauses the collection before that call.
+// The requester garbage-collects records that have no ComputeContract. This test pauses the garbage
+// collector just before an API call, and requests a guest in the meantime. The garbage collector
+// must leave that guest alone. The test repeats this for each of the garbage collector's API calls.
 func TestGarbageCollectionKeepsAConcurrentRequest(t *testing.T) {
 	t.Parallel()
 	const calls = 4 // the minimum number of calls in one collection
@@ -51,9 +51,9 @@ func TestGarbageCollectionKeepsAConcurrentRequest(t *testing.T) {
 	}
 }
 
-// An open rfp without a ComputeContract may belong to another installation. The requester therefore
-// waits before it closes the rfp. The wait is long enough that no installation can still be
-// expecting bids.
+// Suppose that the requester finds an open rfp that has no ComputeContract. The rfp may belong to
+// another installation, so the requester must not close it at once. The requester must wait until
+// no installation can still be expecting bids for that rfp.
 func TestAbandonedRequestGetsAGracePeriod(t *testing.T) {
 	t.Parallel()
 	m := newCase(t, 1)

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// modelEffort contains the default flags of the model test. With them, the test takes a few
-// seconds. `make simulation` runs a superset of these schedules. To run even more:
+// modelEffort contains the default flags of TestModel. With these flags, the test takes a few
+// seconds. `make simulation` runs the same schedules and many more. To run even more:
 //
 //	go test ./test/simulation -run TestModel -rapid.checks=20000 -rapid.seed=0
 var modelEffort = map[string]string{"rapid.checks": "100", "rapid.steps": "60", "rapid.seed": "1"}

@@ -29,9 +29,9 @@ type records map[atproto.Key]*atproto.Record
 type account struct {
 	*world
 	did string
-	// homes has one entry for each PDS that has hosted the account. An entry is the repository's
-	// content on that PDS, and the current PDS comes last. Each earlier PDS still serves the
-	// content that it had when the account moved away.
+	// The homes slice holds one copy of the repository for each PDS that the account has used. The
+	// current PDS comes last. Each earlier PDS still serves the content that it had when the
+	// account moved away.
 	homes   []records
 	backups []records
 	// down is true during an outage. downAt and upAt are the start and end of the latest outage.

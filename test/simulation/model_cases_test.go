@@ -14,9 +14,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// newCase returns a model for one handwritten schedule. The requester's account is "alice". The
-// host's account is "hugo", and has the given number of installations. The remaining arguments name
-// additional bidders that the requester accepts.
+// newCase returns a model for one handwritten schedule. The requester's account is "alice", and the
+// host's account is "hugo". The argument "installations" is the number of hugo's installations. The
+// remaining arguments name additional bidders that the requester accepts.
 func newCase(t *testing.T, installations int, others ...string) *model {
 	m := &model{world: newWorld(t.Fatalf), gone: map[string]bool{}}
 	bidders := []string{"did:web:hugo.test"}
@@ -38,9 +38,9 @@ func (m *model) contract(name string, phase v1alpha1.ComputeContractPhase) *cont
 	return c
 }
 
-// Someone writes an award by hand, and the host creates a guest for it. The requester must not
-// release that award. When the requester later chooses the same bid, it must use the existing
-// guest.
+// In this test, someone accepts a bid by writing the award by hand, and the host creates a guest.
+// The requester must not release that award. Later, the requester chooses the same bid itself. It
+// must then use the existing guest.
 func TestForgedAward(t *testing.T) {
 	t.Parallel()
 	m := newCase(t, 1, "ines.test") // ines never bids, so alice keeps waiting.
@@ -72,8 +72,8 @@ func TestForgedAward(t *testing.T) {
 	}
 }
 
-// If two installations of one account see the same award at the same time, only one creates a
-// guest.
+// In this test, two installations share a host's account, and see the same award at the same time.
+// Only one of them may create a guest.
 func TestConcurrentClaimsCreateOneGuest(t *testing.T) {
 	t.Parallel()
 	m := newCase(t, 2)
@@ -112,9 +112,9 @@ func TestConcurrentClaimsCreateOneGuest(t *testing.T) {
 	}
 }
 
-// If the requester is configured to accept any bidder, it also considers bids from unlisted hosts.
-// It discovers those hosts through the event stream. A contract with a Secret still requires a
-// listed bidder.
+// In this test, the requester accepts any bidder, and its configuration lists no host by name. It
+// must discover a host through the event stream, and accept that host's bid. A contract with a
+// Secret must stay Pending, because such a contract requires a listed bidder.
 func TestUnlistedBidderIsAccepted(t *testing.T) {
 	t.Parallel()
 	m := newCase(t, 1)
@@ -127,9 +127,9 @@ func TestUnlistedBidderIsAccepted(t *testing.T) {
 	m.contract(secret, v1alpha1.ComputePending)
 }
 
-// A bidder gives notice that it will end a guest. The bidder is then offline for the whole notice
-// period, so it cannot know whether the requester was reachable. It must therefore give notice
-// again.
+// In this test, the requester is unreachable, so the bidder announces that it will end the guest.
+// The bidder is then offline for the whole notice period. When it returns, it cannot know whether
+// the requester came back in the meantime. It must therefore start a new notice period.
 func TestBidderRenewsNoticeAfterDowntime(t *testing.T) {
 	t.Parallel()
 	m := newCase(t, 1)
@@ -162,8 +162,8 @@ func TestBidderRenewsNoticeAfterDowntime(t *testing.T) {
 	}
 }
 
-// If the publication of an rfp is delayed until its timeout has passed, the timeout starts again
-// when the rfp is published.
+// In this test, a PDS outage delays the publication of an rfp until after the rfp's timeout. The
+// timeout must restart when the rfp is published, so that the first attempt still succeeds.
 func TestRequestPublishedTooLate(t *testing.T) {
 	t.Parallel()
 	m := newCase(t, 1)
@@ -179,8 +179,8 @@ func TestRequestPublishedTooLate(t *testing.T) {
 	}
 }
 
-// This test limits the number of calls that it takes to get from a request to a held guest. Each
-// call is a round trip to the API server, and often to a PDS.
+// This test counts the API calls from a contract's creation until its phase is Held, and enforces a
+// limit. Each call is a round trip to the API server, and often to a PDS.
 func TestCallsPerGuest(t *testing.T) {
 	t.Parallel()
 	m := newCase(t, 1)
@@ -197,8 +197,8 @@ func TestCallsPerGuest(t *testing.T) {
 	}
 }
 
-// All records of an ended guest are eventually deleted. If the guest's contract was deleted by
-// force, the records are deleted only after a user releases the orphan.
+// All records of an ended guest must eventually be deleted. If a contract is deleted by force, its
+// guest becomes an orphan. The orphan's records must remain until a user releases the orphan.
 func TestRecordsOfEndedGuestsAreDeleted(t *testing.T) {
 	t.Parallel()
 	m := newCase(t, 1)

@@ -29,8 +29,8 @@ type host struct {
 	clock       skewed
 	offer       *v1alpha1.ComputeOffer
 	deployments map[string]*v1alpha1.ManagedDeployment
-	// used contains the identities of deleted deployments. No guest is ever created again for these
-	// identities.
+	// The set named "used" contains the identities of deleted deployments. The provider never
+	// creates another guest with one of these identities.
 	used        map[string]bool
 	private     bool
 	controllers [2]*bidderReplica
@@ -113,8 +113,8 @@ func (h *host) keys() []bidder.Key {
 	return out
 }
 
-// put stores a deployment and enqueues it on both replicas. If the gone argument is true, it
-// removes the deployment instead of storing it.
+// put stores a deployment, and enqueues it on both bidder replicas. If the argument "gone" is true,
+// put removes the deployment instead of storing it.
 func (h *host) put(d *v1alpha1.ManagedDeployment, gone bool) {
 	d.ResourceVersion = h.version()
 	if h.deployments[d.Name] = d; gone {
@@ -128,8 +128,8 @@ func (h *host) put(d *v1alpha1.ManagedDeployment, gone bool) {
 	}
 }
 
-// step advances a deployment by one step of the provider. It returns false if there is nothing to
-// do.
+// The step method lets the provider perform its next action for a deployment. It returns false if
+// there is nothing to do.
 func (h *host) step(name string) bool {
 	d := h.deployments[name].DeepCopy()
 	g := h.guestOf(d.Spec.Identity)
@@ -183,7 +183,8 @@ func (h *host) guestOf(identity string) *machine {
 	return nil
 }
 
-// endGuest powers a guest off or, if broken is true, loses its disk.
+// endGuest powers a guest off. If the argument "broken" is true, it simulates the loss of the
+// guest's disk instead.
 func (h *host) endGuest(name string, broken bool) {
 	d := h.deployments[name].DeepCopy()
 	g := h.guestOf(d.Spec.Identity)

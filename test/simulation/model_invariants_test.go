@@ -29,11 +29,11 @@ const canary = "CANARY"
 //	   record, or the record closes a request that has no guest. The requester never releases a
 //	   running orphan, and never overwrites a release. It configures a guest only after it has
 //	   accepted the guest's receipt.
-//	M2 An installation creates at most one guest per award. The same holds for all installations
-//	   of an account together, unless the account's records were edited by hand or restored. No
-//	   two guests run the same contract. A finished contract has no running guest and gets no new
-//	   one. A contract is exempt from that last rule if its status reports an unconfirmed release
-//	   or a divergence from the repository.
+//	M2 An installation creates at most one guest per award. Installations that share an account
+//	   also create at most one in total, unless the account's records were edited by hand or
+//	   restored. No two guests run the same contract. A finished contract has no running guest and
+//	   gets no new one. A contract is exempt from that last rule if its status reports an
+//	   unconfirmed release or a divergence from the repository.
 //	M3 A bidder ends a guest only in these cases:
 //	   - The guest was released, has powered off or is broken.
 //	   - The requester's repository was unreadable for the offer's keepUnreachable period.
@@ -46,24 +46,25 @@ const canary = "CANARY"
 //	M7 After the faults stop, no request is stuck and no guest is leaked. See model.checkRecovery.
 type invariants struct {
 	*world
-	// decidedCIDs contains the CIDs of the records that a contract's status specifies. The
-	// requester may write these records.
+	// A contract's status determines which records the requester may write. decidedCIDs contains
+	// the CIDs of those records.
 	decidedCIDs map[string]bool
 	// seen contains every record that has ever existed, by CID.
 	seen map[string]*atproto.Record
-	// released contains the rfp URIs whose awards were released.
+	// The set named "released" contains the URI of each rfp whose award was released.
 	released map[string]bool
 	// This set contains the keys of the awards that may be released. A release is permitted if a
 	// user has asked for it, or if the contract's status marks the attempt as closed.
 	instructed map[string]bool
 	// ended contains the guests that powered off or broke.
 	ended map[*machine]bool
-	// heardAt records, by rfp URI, when the requester was last reachable. The requester is
-	// reachable while both its heartbeat and the rfp's unreleased award can be read. The field
-	// named "heartbeats" records, by CID, when each heartbeat was written.
+	// Both maps hold timestamps. heardAt maps an rfp's URI to the last time that the requester was
+	// reachable. The requester counts as reachable if its heartbeat and its award can be read, and
+	// the award is not released. The map "heartbeats" maps a heartbeat's CID to the time when the
+	// heartbeat was written.
 	heardAt, heartbeats map[string]time.Time
-	// tampered contains the accounts whose records were edited by hand. The field named "restored"
-	// contains the accounts that were restored from a backup.
+	// The set "tampered" contains the accounts whose records were edited by hand. The set
+	// "restored" contains the accounts that were restored from a backup.
 	tampered, restored map[string]bool
 }
 
@@ -136,12 +137,14 @@ func (l *invariants) checkWrite(a *account, key atproto.Key, r *atproto.Record) 
 	}
 }
 
-// mayLeaveGuest reports whether a finished contract states that its guest may still be running.
+// mayLeaveGuest reports whether a finished contract's guest may still be running, according to the
+// contract's status.
 func mayLeaveGuest(c *contract) bool {
 	return strings.Contains(c.Status.Message, "has not confirmed") || meta.IsStatusConditionTrue(c.Status.Conditions, v1alpha1.ConditionDiverged)
 }
 
-// checkStatus checks a status update, and notes which records the new status specifies.
+// checkStatus checks an update of a contract's status. It also notes which records the new status
+// allows the requester to write.
 func (l *invariants) checkStatus(a *requesterSite, was, is *contract) {
 	records, err := requester.RecordsOf(is)
 	if err != nil {
@@ -207,7 +210,8 @@ func (l *invariants) checkConfiguration(a *requesterSite, c *contract, g *machin
 	}
 }
 
-// hostLostRecords reports whether the records of a guest's host were edited by hand or restored.
+// hostLostRecords looks up the account of a guest's host. It reports whether that account's records
+// were edited by hand or restored.
 func (l *invariants) hostLostRecords(g *machine) bool {
 	return l.tampered[g.host.did] || l.restored[g.host.did]
 }
@@ -235,8 +239,8 @@ func (l *invariants) checkCreation(g *machine) {
 	}
 }
 
-// observeRequesters updates heardAt for each guest. An update requires that the guest's unreleased
-// award and the requester's heartbeat can both be read now. The heartbeat's age does not matter.
+// observeRequesters updates heardAt for each guest whose requester is reachable now. See heardAt
+// for the definition of reachable. The heartbeat's age does not matter.
 func (l *invariants) observeRequesters() {
 	for _, h := range l.hosts {
 		for _, d := range h.deployments {

@@ -100,7 +100,8 @@ func (m *model) finish(r *run, done func(*run)) {
 	done(r)
 }
 
-// dueNow removes the keys that are due from a queue and returns them, up to the limit in m.left.
+// dueNow removes the due keys from a queue, and returns them. The field m.left limits the number of
+// keys.
 func dueNow[K comparable](m *model, q *queue[K], compare func(a, b K) int) []K {
 	var out []K
 	for k, at := range q.due {
@@ -165,8 +166,8 @@ func (m *model) checkRecovery(t *rapid.T) {
 	m.checkIdleWrites()
 }
 
-// checkPromptness checks that a guest is obtained and released in reaction to events alone. No step
-// may wait for a timer.
+// checkPromptness checks that requesting a guest and releasing it each take at most two seconds. To
+// be that fast, the controllers must react to events, and never wait for a timer.
 func (m *model) checkPromptness(t *rapid.T) {
 	if len(m.gone) > 0 || m.hosts[0].private {
 		return
@@ -210,7 +211,8 @@ func (m *model) checkConverged() {
 	}
 }
 
-// held returns the unfinished contract whose attempt has the given record key, or nil.
+// The method "held" looks for an unfinished contract whose current attempt uses the given record
+// key. It returns nil if there is none.
 func (a *requesterSite) held(rkey string) *contract {
 	for _, c := range a.contracts {
 		if !c.Status.Phase.Finished() && c.Status.Attempt != nil && keyOf(c) == rkey {

@@ -86,8 +86,8 @@ func (a *requesterReplica) start() {
 
 func (a *requesterReplica) catchUp() { a.cached = maps.Clone(a.contracts) }
 
-// Contract returns the cached contract if it has no attempt yet, and otherwise reads it from the
-// API.
+// Contract returns a contract from the cache, unless the contract already has an attempt. In that
+// case, Contract reads the contract from the API.
 func (a *requesterReplica) Contract(ctx context.Context, k requester.Key) (*contract, error) {
 	if c := a.cached[k.Name]; c != nil && c.Status.Attempt == nil {
 		return c, nil
@@ -95,8 +95,8 @@ func (a *requesterReplica) Contract(ctx context.Context, k requester.Key) (*cont
 	return a.requesterSite.Contract(ctx, k)
 }
 
-// UpdateStatus writes the status, which enqueues the contract on the other replica. On this
-// replica, the contract is enqueued only if the call returns an error.
+// UpdateStatus writes a contract's status. The write enqueues the contract on the other replica. It
+// enqueues the contract on the writing replica only if the call returns an error.
 func (a *requesterReplica) UpdateStatus(ctx context.Context, c *contract) (*contract, error) {
 	k := requester.Key{Workspace: workspace, Name: c.Name}
 	was, waits := a.queue.due[k]
@@ -109,8 +109,8 @@ func (a *requesterReplica) UpdateStatus(ctx context.Context, c *contract) (*cont
 	return out, err
 }
 
-// announced returns the hosts that have a bid with the given key, as a network-wide event stream
-// would report them.
+// The method "announced" returns the DIDs of all hosts that have published a bid with the given
+// record key. It simulates an event stream that covers the whole network.
 func (a *requesterSite) announced(rkey string) (dids []string) {
 	for _, h := range a.hosts {
 		if h.current()[atproto.Key{Collection: lexicons.MarketBid, RKey: rkey}] != nil {
@@ -148,7 +148,7 @@ func (a *requesterSite) request(spec *v1alpha1.ComputeContractSpec) *v1alpha1.Co
 	return c
 }
 
-// change edits a contract as a user would.
+// The change method applies a user's edit to a contract.
 func (a *requesterSite) change(name string, change func(*v1alpha1.ComputeContract)) {
 	c := a.contracts[name].DeepCopy()
 	change(c)
@@ -166,9 +166,9 @@ func (a *requesterSite) force(name string) {
 	}
 }
 
-// runDeploymentController models the deployment controller. It moves a pending contract to the
-// Released phase if spec.release is set or the contract is being deleted. It also removes deleted
-// contracts that have finished.
+// runDeploymentController models the deployment controller. If a pending contract has spec.release
+// set or is being deleted, the method sets its phase to Released. The method also completes the
+// deletion of finished contracts.
 func (a *requesterSite) runDeploymentController() {
 	for _, name := range slices.Sorted(maps.Keys(a.contracts)) {
 		c := a.contracts[name]
@@ -294,7 +294,8 @@ func (a *requesterSite) SetOrphansCondition(ctx context.Context, _, _ string, co
 	})
 }
 
-// orphanKeys returns the keys of the installation's live awards that have no contract.
+// orphanKeys finds the installation's live awards that have no contract, and returns their record
+// keys.
 func (a *requesterSite) orphanKeys() (keys []string) {
 	for _, award := range recovery.Summarize(a.current().of(lexicons.MarketAward)) {
 		if award.Live() && award.Holder == a.holder && a.held(award.Key) == nil {
@@ -314,8 +315,8 @@ func (a *requesterSite) releaseOrphans() {
 	}
 }
 
-// login returns the guest of a contract. The guest accepts only the SSH key of the request that it
-// was created for.
+// login simulates an SSH login to a contract's guest, and returns that guest. The guest accepts
+// only the SSH key from the request that created the guest.
 func (a *requesterSite) login(c *contract) (*machine, error) {
 	g := a.guestAt(c.Status.Endpoint)
 	switch {

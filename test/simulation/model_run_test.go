@@ -11,7 +11,7 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// errCrash is returned by all calls of a controller that was killed.
+// After a controller has been killed, all of its API calls return errCrash.
 var errCrash = errors.New("crashed")
 
 // outcome is the result that the scheduler chooses for a call.
@@ -23,7 +23,7 @@ const (
 	lost          // The call takes effect, but its response is lost.
 )
 
-// run is one execution of a reconciler. It pauses before each API call.
+// The run type represents one call of Reconcile. A run pauses before each API call.
 type run struct {
 	what    string
 	next    func() (string, bool)
@@ -53,8 +53,9 @@ func begin(what string, reconcile func(context.Context) (time.Time, error)) *run
 	return r
 }
 
-// call wraps every simulated API call. It pauses the reconcile, and then applies the outcome that
-// the scheduler has chosen. The given function must not change anything if it returns an error.
+// The function "call" wraps every simulated API call. It first pauses the reconciler. The scheduler
+// then decides whether the call succeeds, fails or loses its response. If the function "do" returns
+// an error, it must not have changed anything.
 func call(ctx context.Context, what string, do func() error) error {
 	r, scheduled := ctx.Value(runKey{}).(*run)
 	if !scheduled {

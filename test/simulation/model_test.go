@@ -21,7 +21,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// model is a world together with the faults that the property test injects.
+// The model type extends the world type with the faults that TestModel injects.
 type model struct {
 	*world
 	// tampering is true if this run includes manual edits of records.
@@ -74,7 +74,7 @@ func (m *model) actions() map[string]func(*rapid.T) {
 	return out
 }
 
-// user requests a guest, releases it, or deletes its contract.
+// The user action requests a guest, releases a guest, or deletes a contract.
 func (m *model) user(t *rapid.T) {
 	a := pick(t, "asker", m.requesters)
 	names := slices.Sorted(maps.Keys(a.contracts))
@@ -116,8 +116,8 @@ func (m *model) time(t *rapid.T) {
 	m.note("%s later", by)
 }
 
-// pass advances the time in steps of at most an hour. After each step, it notes the requesters
-// whose awards and heartbeats can be read.
+// The pass method advances the time in steps of at most an hour. After each step, it notes which
+// requesters are reachable.
 func (m *model) pass(by time.Duration) {
 	for ; by > 0; by -= time.Hour {
 		m.now = m.now.Add(min(by, time.Hour))
@@ -150,9 +150,9 @@ func (m *model) pds(t *rapid.T) {
 	}
 }
 
-// The provider action advances a deployment or ends its guest. Like the actions below, it calls
-// t.Skip if it has nothing to act on. The rapid library then draws another action, so the skip does
-// not reduce the number of checks.
+// The provider action advances a deployment, or ends the deployment's guest. It calls t.Skip if it
+// has nothing to act on, as the actions below do. The rapid library then picks another action, so
+// skipping does not reduce the number of checks.
 func (m *model) provider(t *rapid.T) {
 	h := pick(t, "host", m.hosts)
 	names := slices.Sorted(maps.Keys(h.deployments))
@@ -202,8 +202,8 @@ func (m *model) record(t *rapid.T, a *account, collection string) (atproto.Key, 
 	return key, a.current()[key]
 }
 
-// copy copies one receipt over another, as a malicious bidder might do to direct a requester to
-// another guest.
+// The copy action overwrites one receipt with another. A malicious bidder might do that to direct a
+// requester to the wrong guest.
 func (m *model) copy(t *rapid.T) {
 	from, to := pick(t, "from", m.hosts).account, pick(t, "to", m.hosts).account
 	a, r := m.record(t, from, lexicons.MarketReceipt)
@@ -222,7 +222,7 @@ func (m *model) copy(t *rapid.T) {
 	to.put(b, value)
 }
 
-// forge writes an award for a bid by hand.
+// The forge action accepts a bid by writing the award directly, without the requester.
 func (m *model) forge(t *rapid.T) {
 	h := pick(t, "host", m.hosts)
 	key, r := m.record(t, h.account, lexicons.MarketBid)
@@ -288,8 +288,8 @@ func (m *model) stepBidder(t *rapid.T) {
 	})
 }
 
-// step starts a reconcile or picks a paused one, and lets it make some or all of its remaining
-// calls.
+// The step method starts a new Reconcile call, or resumes a paused one. It lets the reconciler make
+// some or all of its remaining API calls.
 func (m *model) step(t *rapid.T, runs []*run, begin func() *run) []*run {
 	n := rapid.IntRange(0, 3).Draw(t, "run")
 	if n >= len(runs) {
@@ -318,8 +318,9 @@ func (m *model) step(t *rapid.T, runs []*run, begin func() *run) []*run {
 	return runs
 }
 
-// overtaken pauses a bidder just before a write. During the pause, the requester releases the
-// guest, and may first move its account to another PDS. Random steps rarely produce this race.
+// The action "overtaken" forces a race that random steps rarely produce. It pauses a bidder just
+// before a write. During the pause, the requester releases the guest. In some runs, the requester
+// first moves its account to another PDS.
 func (m *model) overtaken(t *rapid.T) {
 	a, h := pick(t, "asker", m.requesters), pick(t, "host", m.hosts)
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(a.contracts)), func(name string) bool {
@@ -358,7 +359,8 @@ func (m *model) overtaken(t *rapid.T) {
 	m.finish(r, func(*run) {})
 }
 
-// beforeWrite is a special number of calls that runs a reconcile up to its next write.
+// beforeWrite is a special value for the number of API calls in a step. It means that the
+// reconciler runs until just before its next write.
 const beforeWrite = -1
 
 // Users, providers, PDSes and controllers perform random actions. The invariants must hold for any

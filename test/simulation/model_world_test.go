@@ -120,8 +120,8 @@ func (w *world) addHost(name string, skew time.Duration) *host {
 	return h
 }
 
-// changed notifies an account's followers that a record has changed. The zero key announces a gap
-// in the events.
+// The method "changed" notifies an account's followers that a record has changed. If the key is the
+// zero value, the followers learn instead that they may have missed events.
 func (w *world) changed(did string, key atproto.Key) {
 	for _, a := range w.requesters {
 		for _, c := range a.controllers {

@@ -16,8 +16,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// approveScript performs a user's actions on the PDS's authorization pages. It returns the URL and
-// the text of the current page.
+// approveScript is JavaScript that acts as the user on the PDS's authorization pages. It returns
+// the URL and the text of the current page.
 const approveScript = `(password => {
 	const input = document.querySelector('input[type=password]')
 	if (input && !input.value) {

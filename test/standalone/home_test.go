@@ -10,7 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// home is a host behind NAT. It runs a guest named "web", which contains a file.
+// The home type represents a host on a home network, behind NAT. The host runs a guest named "web".
+// A file in that guest shows whether the guest's data has survived.
 type home struct {
 	requester, host *machine
 	// boot identifies the guest's current boot.
@@ -24,8 +25,8 @@ const (
 )
 
 // survivesOrdinaryLife checks that the guest survives the usual disruptions of a machine at home.
-// The test's only repair on the host is to free disk space. Its other scripts on the host only
-// cause disruptions or read state.
+// The host must recover without help, except that the test frees disk space after filling the disk.
+// All other commands on the host only cause disruptions or read state.
 func survivesOrdinaryLife(requester, host *machine) {
 	h := &home{requester, host, requester.run(readBootID)}
 	for _, event := range []struct {
@@ -54,8 +55,8 @@ func (m *machine) renumber() {
 	m.public = subnet + "3"
 }
 
-// pause freezes the machine for two minutes, which is long enough for the relay to drop the
-// machine's connection.
+// pause freezes the host for two minutes. That is long enough for the relay to drop the host's
+// connection.
 func (h *home) pause() {
 	h.host.run("ip link set eth0 down")
 	h.host.signalAll("STOP")
@@ -77,8 +78,8 @@ func (h *home) fillDisk() {
 	h.host.await("cat service.log", "is full, and the service is using its reserve")
 	h.host.run(`kubectl annotate atprotorepo default written=on-a-full-disk`)
 
-	// When the disk filled up, the service freed its reserve of disk space. The service must start
-	// even if another program has also used up that space.
+	// The service keeps some disk space in reserve, and freed that space when the disk filled up.
+	// Now another program uses up the freed space too. The service must still be able to start.
 	h.host.run(`systemctl stop infra-apiserver; cat /dev/zero >>/var/lib/rest || true; systemctl start infra-apiserver`)
 	h.host.await("cat service.log", `reason="HostDiskFull"`)
 
@@ -88,7 +89,8 @@ func (h *home) fillDisk() {
 	h.requester.await(`before=$(date +%s); [ "$(kubectl infra ssh web -- date +%s)" -ge $((before - 5)) ]`, "")
 }
 
-// restartOffline restarts the service while the machine has no network, as at a boot before the router is up.
+// restartOffline restarts the service while the machine has no network. The same happens when a
+// machine boots before its router is up.
 func (h *home) restartOffline() {
 	h.host.run("systemctl stop infra-apiserver; ip link set eth0 down; systemctl start infra-apiserver")
 	h.host.await(condition(offer, "Ready"), `"status":"False"`)

@@ -23,8 +23,7 @@ import (
 type machine struct {
 	*testing.T
 	pid, home string
-	// router performs NAT from the machine's private address to the address in the field named
-	// public.
+	// The router translates the machine's private address to its public address (NAT).
 	router *machine
 	public string
 }
@@ -39,7 +38,8 @@ func (w *world) newMachine(t *testing.T) *machine {
 	m.router.run(fmt.Sprintf(`ip address add %s/24 dev wan; ip link set wan up; ip route add default via 11.0.%d.1
 		ip link add lan type veth peer eth0 netns %s; ip address add 192.168.1.1/24 dev lan; ip link set lan up
 		echo 1 >/proc/sys/net/ipv4/ip_forward; iptables -t nat -A POSTROUTING -o wan -j MASQUERADE`, m.public, n, m.pid))
-	// A link-local IPv6 address would appear seconds later, and Chromium aborts its requests when an address changes.
+	// Disable link-local IPv6 addresses. Such an address would appear a few seconds later, and
+	// Chromium aborts its requests whenever an address changes.
 	m.run(`ip link set eth0 addrgenmode none; ip address add 192.168.1.2/24 dev eth0; ip link set eth0 up; ip route add default via 192.168.1.1`)
 	t.Cleanup(func() {
 		if log, err := os.ReadFile(filepath.Join(m.home, "service.log")); err == nil && t.Failed() {
@@ -65,8 +65,8 @@ func newNamespace(t *testing.T) *machine {
 	return m
 }
 
-// powerOff disconnects the machine from the network, and then kills the machine's processes. In
-// that order, no peer can notice that the connections were closed.
+// powerOff first disconnects the machine from the network, and then kills the machine's processes.
+// Because of this order, peers never learn that the connections were closed.
 func (m *machine) powerOff() {
 	m.run("ip link set eth0 down; rm -f service.log")
 	m.signalAll("KILL")
@@ -79,7 +79,8 @@ func (m *machine) signalAll(signal string) {
 		done`)
 }
 
-// useOwnDisk puts /var/lib on a file system that is just large enough for an offer, and reserves no blocks for root.
+// useOwnDisk mounts a separate file system at /var/lib. The file system is just large enough for a
+// ComputeOffer, and has no blocks reserved for root.
 func (m *machine) useOwnDisk() {
 	m.run(`truncate --size 14G .disk; mkfs.ext4 -q -m 0 .disk; mount -o loop .disk /var/lib; rmdir /var/lib/lost+found`)
 }
@@ -110,7 +111,7 @@ func (m *machine) run(script string) string {
 	return out
 }
 
-// await repeats a script until it succeeds and its output contains a text.
+// await repeats a script until the script succeeds and its output contains the string "want".
 func (m *machine) await(script, want string) {
 	m.Helper()
 	testwait.Within(m, 5*time.Minute, want, func() error {

@@ -54,7 +54,8 @@ func testOAuth(t *testing.T, w *world) {
 	m, carol := w.newMachine(t), w.account("carol")
 	t.Cleanup(testetcd.Stop)
 
-	// A service that uses a public OAuth client can write records, both before and after a restart.
+	// Log in with a public OAuth client. The service must then be able to write records, both
+	// before and after a restart.
 	m.login("infra-apiserver standalone setup carol.test --request --oauth", carol.Password, false)
 	for _, name := range []string{"first", "second"} {
 		m.run("systemctl start infra-apiserver")
@@ -66,7 +67,7 @@ func testOAuth(t *testing.T, w *world) {
 		m.run("systemctl stop infra-apiserver")
 	}
 
-	// Two replicas share the session of a confidential OAuth client.
+	// Log in with a confidential OAuth client. Two replicas then share the resulting session.
 	flags := " --client-id=https://" + siteHost + "/client.json --client-key=client.key"
 	m.run("kubectl infra oauth-client" + flags + " >" + filepath.Join(w.site, "client.json"))
 	m.login("kubectl infra login carol.test --file=oauth"+flags, carol.Password, true)

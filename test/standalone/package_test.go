@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// packageScript runs as root in a Debian virtual machine. The script's guest is a sandbox, because
-// a nested virtual machine would take hours to boot under emulation.
+// packageScript runs as root in a Debian virtual machine. The script starts a guest as a sandboxed
+// process, because a nested virtual machine would take hours to boot under emulation.
 const packageScript = `set -eux
 echo nameserver ` + servers + ` >/etc/resolv.conf # the test image has no resolver
 cp ca.crt /usr/local/share/ca-certificates/test.crt
@@ -47,7 +47,8 @@ check
 echo all checks passed
 `
 
-// testPackage installs, upgrades and purges the Debian package under systemd while a guest runs.
+// testPackage installs the Debian package on a system with systemd, and starts a guest. It then
+// upgrades the package while the guest is running, and finally purges the package.
 func testPackage(t *testing.T, w *world) {
 	m, dave := w.newMachine(t), w.account("dave")
 	w.release(t, "v1.2.4")

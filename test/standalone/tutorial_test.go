@@ -18,8 +18,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// strangersTraffic is the firehose traffic from unrelated accounts on one of Bluesky's PDSes, in
-// bytes per second.
+// strangersTraffic is the rate of firehose traffic that unrelated accounts cause, in bytes per
+// second. The value matches one of Bluesky's PDSes.
 const strangersTraffic = 40_000
 
 // relay is Debian's sshd with its stock configuration.
@@ -29,7 +29,8 @@ type relay struct {
 }
 
 func (r *relay) start() {
-	// A PID namespace makes the sessions end with the server, as in a reboot.
+	// Run sshd in its own PID namespace. Killing sshd then also ends all SSH sessions, as a reboot
+	// would.
 	r.sshd = exec.Command("unshare", "--pid", "--fork", "--kill-child", "/usr/sbin/sshd", "-D", "-o", "ListenAddress="+relayAddress, "-o", "PidFile=none")
 	require.NoError(r, r.sshd.Start())
 	testwait.Until(r, "the relay", func() error {
@@ -131,7 +132,8 @@ func testTutorial(t *testing.T, w *world) {
 	clients["stranger2"].KeepPosting(t, strangersTraffic)
 	survivesOrdinaryLife(alice, bob)
 
-	// While the relay is down, the offer does not bid. Another program then takes the guest's port.
+	// Stop the relay. The host must not bid while the relay is down. Before the relay restarts,
+	// another program takes the guest's port.
 	r.stop()
 	bob.await(condition("computeoffer/standalone", "Ready"), "RelayUnavailable")
 	request("later")
@@ -145,7 +147,8 @@ func testTutorial(t *testing.T, w *world) {
 	alice.await("kubectl get infra later", "Deployed")
 	alice.run("kubectl delete infra later")
 
-	// After a power loss, the relay still holds the port for the old connection.
+	// The host loses power. When the host returns, the relay is still holding the guest's port for
+	// the old connection. The guest must become reachable anyway.
 	bob.powerOff()
 	bob.powerOn()
 	bob.run("systemctl start infra-apiserver")

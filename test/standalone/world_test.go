@@ -64,8 +64,8 @@ var shims = map[string]string{
 esac`,
 }
 
-// world is a simulated internet: a nameserver, a reference PDS and its directory behind TLS, a
-// Jetstream and a website.
+// The world type is a simulated internet. It has a nameserver, a Jetstream, a website, and a
+// reference PDS with its DID directory. The PDS and the directory are served over TLS.
 type world struct {
 	root, dir, site, ca string
 	pds                 *testpds.Server
@@ -74,7 +74,7 @@ type world struct {
 	jetstreamClients sync.Map
 }
 
-// sh runs a script in the namespace of the internet.
+// sh runs a script in the network namespace of the simulated internet.
 func sh(t *testing.T, script string, args ...string) string {
 	t.Helper()
 	out, err := exec.Command("bash", append([]string{"-euo", "pipefail", "-c", script, "sh"}, args...)...).CombinedOutput()
@@ -125,7 +125,8 @@ func (w *world) release(t *testing.T, version string) {
 
 func (w *world) account(name string) testpds.Account { return w.pds.Clients()[name].Account }
 
-// newCertificate returns a certificate for hosts, and saves its authority in w.ca.
+// newCertificate returns a certificate for the given host names. It writes the issuing CA's
+// certificate to the file w.ca.
 func (w *world) newCertificate(t *testing.T, hosts []string) tls.Certificate {
 	begin, end := time.Now().Add(-time.Hour), time.Now().Add(24*time.Hour)
 	ca, err := certpair.Sign(nil, begin, end, x509.Certificate{

@@ -159,8 +159,9 @@ func (n *node) volume() {
 	}
 }
 
-// TestInstall follows docs/deploy.md from an empty cluster to the first object. It then checks a
-// rolling update, the loss of pods, and guests in the cluster.
+// TestInstall runs the commands in docs/deploy.md on an empty cluster, and creates a first object.
+// It then checks that the installation survives a rolling update and the loss of pods. Finally, it
+// runs guests in the cluster.
 func TestInstall(t *testing.T) {
 	n := newNode(t)
 	serveDNS(t, os.Getenv("NODE_ADDRESS"), n.cluster)
