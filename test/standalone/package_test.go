@@ -48,7 +48,7 @@ echo all checks passed
 `
 
 // testPackage installs the Debian package on a system with systemd, and starts a guest. It then
-// upgrades the package while the guest is running, and finally purges the package.
+// upgrades, purges and reinstalls the package. The guest must keep running throughout.
 func testPackage(t *testing.T, w *world) {
 	m, dave := w.newMachine(t), w.account("dave")
 	w.release(t, "v1.2.4")
