@@ -36,8 +36,8 @@ restart_agent() { # with the record of an earlier start
 }
 `
 
-// These scripts are the three ways to apply /test/user-data. The withBoth script imitates a
-// provider's guest, which boots first and receives its user data later.
+// These scripts are the three ways to apply /test/user-data. The withBoth script imitates a real
+// guest: cloud-init runs at boot, and the agent receives the user data later.
 const (
 	withCloudInit = cloudInit + "cp /test/user-data /test/provider/user-data; boot"
 	withAgent     = cloudInit + "/var/lib/cloud/scripts/per-once/image; start_agent; configure"
@@ -191,11 +191,11 @@ runcmd:
 - [sh, -c, 'echo "$@" >>/out/order', sh, {}, [a, {b: 1}]]
 `
 
-// dialect is YAML that only cloud-init's parser accepts.
+// dialect is user data in nonstandard YAML. Only cloud-init's parser accepts it.
 const dialect = "#cloud-config\nbootcmd: [\"echo boot >>\\/out\\/order\"]\nruncmd:\n- |\n  \techo tab >>/out/order\n"
 
-// perOnce is user data that adds a script to the per-once directory. cloud-init has already run
-// that directory's scripts during the first boot.
+// perOnce is user data that adds a script to cloud-init's per-once directory. By then, cloud-init
+// has already run the scripts in that directory, during the first boot.
 const perOnce = `#cloud-config
 bootcmd: [echo boot >>/out/order]
 write_files:
@@ -203,7 +203,8 @@ write_files:
 runcmd: [echo run >>/out/order]
 `
 
-// plainFiles is user data whose files the agent writes itself, even if the image has cloud-init.
+// plainFiles is user data that writes files. The agent writes these files itself, even if the image
+// has cloud-init.
 const plainFiles = `#cloud-config
 bootcmd: ['echo boot >>/out/order; test -e /out/old || install -o nobody /dev/null /out/old']
 write_files:
@@ -213,8 +214,8 @@ write_files:
 runcmd: [echo run >>/out/order]
 `
 
-// User data has the same effect under the agent as under cloud-init. The test compares the effects
-// after the first start and after the second.
+// The agent and cloud-init must produce the same results from the same user data. The test compares
+// the results after the first start, and again after a restart.
 func TestUserDataMatchesCloudInit(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -253,8 +254,8 @@ func TestUserDataMatchesCloudInit(t *testing.T) {
 	}
 }
 
-// When cloud-init runs part of the user data, the agent still reports the exit code and the log,
-// and redacts Secrets.
+// In this test, cloud-init runs part of the user data. The agent must still report the exit code
+// and the log, and must redact Secrets.
 func TestResultsWithCloudInit(t *testing.T) {
 	t.Parallel()
 	const secret = "correct horse"
@@ -282,7 +283,8 @@ func TestResultsWithCloudInit(t *testing.T) {
 			userData: "## template: jinja\n#!/bin/sh\necho {{ v1.distro }}; cat /run/secrets/infra/token; exit 5\n",
 			want:     []string{`"exitCode":5`, "\ndebian\n***"},
 		},
-		// The agent stops while cloud-init waits for the content of the second file.
+		// In this case, the agent is restarted while cloud-init is waiting for the content of the
+		// second file.
 		"interrupted": {
 			userData: "#cloud-config\nwrite_files: [{path: /out/a, content: a, append: true}, {path: /out/b, defer: true, source: {uri: /out/pipe}}]\n" +
 				"runcmd: [cat /out/a /out/b]\n",
@@ -307,7 +309,8 @@ func TestResultsWithCloudInit(t *testing.T) {
 	}
 }
 
-// `cloud-init status` covers all of the user data, including the commands that the agent runs.
+// `cloud-init status` reports the progress of all the user data, including the commands that the
+// agent runs.
 func TestCloudInitStatusWaitsForTheUserData(t *testing.T) {
 	t.Parallel()
 	const (

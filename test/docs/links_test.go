@@ -22,7 +22,8 @@ var (
 	punctuation = regexp.MustCompile(`[^\pL\pN_ -]`)
 )
 
-// TestLinks checks that every relative link names an existing file, and every anchor an existing heading.
+// TestLinks checks that every relative link points to an existing file. It also checks that every
+// anchor points to an existing heading.
 func TestLinks(t *testing.T) {
 	t.Parallel()
 	for _, broken := range brokenLinks(t, os.DirFS("../..")) {
@@ -83,7 +84,8 @@ func readPages(t *testing.T, files fs.FS) map[string]string {
 	return pages
 }
 
-// anchors returns a page's explicit anchors, and the anchors that Git forges derive from its headings.
+// anchors returns the link targets in a page. These are its explicit anchors and the anchors that
+// sites such as GitHub generate for headings.
 func anchors(text string) (names []string) {
 	for _, match := range heading.FindAllStringSubmatch(text, -1) {
 		names = append(names, strings.ReplaceAll(punctuation.ReplaceAllString(strings.ToLower(match[1]), ""), " ", "-"))

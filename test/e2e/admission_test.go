@@ -14,8 +14,9 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// denial is a CEL expression that denies the description "denied" and the phase Degraded. The tests
-// apply it to the Infras of the "admitted" fixture.
+// denial is a CEL expression for an admission policy. It rejects an Infra whose description is
+// "denied", and a status update whose phase is Degraded. The tests apply it to the Infras of the
+// "admitted" fixture.
 const denial = `request.operation == "DELETE" ? oldObject.spec.description != "denied" :
 	request.?subResource.orValue("") == "status" ? object.status.phase != "Degraded" : object.spec.description != "denied"`
 
@@ -40,8 +41,8 @@ func allOperations() admissionregistrationv1.RuleWithOperations {
 	}
 }
 
-// inForce waits until every replica denies a request. The error must contain the given word. Each
-// replica has its own watch on the admission configuration.
+// inForce waits until every replica denies a request with an error that contains word. It checks
+// every replica, because each one learns of the admission configuration through its own watch.
 func (a *admitted) inForce(t *testing.T, word string) {
 	t.Helper()
 	for _, r := range plane.Replicas {
@@ -56,8 +57,8 @@ func (a *admitted) inForce(t *testing.T, word string) {
 	}
 }
 
-// deniesEveryVerb sends a denied and an allowed request for each verb. The denied request must
-// change nothing, and the allowed request must succeed.
+// deniesEveryVerb sends two requests for each verb: one that admission denies and one that it
+// allows. The denied request must change nothing, and the allowed request must succeed.
 func (a *admitted) deniesEveryVerb(t *testing.T, message string) {
 	t.Helper()
 	for _, v := range a.verbs() {

@@ -109,9 +109,9 @@ func (a *admitted) update(ctx context.Context, write func(*v1alpha1.Infra) error
 	})
 }
 
-// The verb type describes one kind of write request. Its function "do" writes the given
-// description. For a status update, the function writes the given phase instead. For a deletion,
-// the description selects the object to delete.
+// A verb is one kind of write request, and its "do" function sends the request. Most verbs write
+// the description argument. A status update writes the phase argument instead. A deletion uses the
+// description to select the object.
 type verb struct {
 	name string
 	do   func(ctx context.Context, description string, phase v1alpha1.DeploymentPhase) error

@@ -16,9 +16,9 @@ import (
 )
 
 // Backup tools restore an object in two steps (vmware-tanzu/velero#1241, #1943). They create the
-// object without its UID and status, and then write the status. Such a restore works whether the
-// object's record was deleted or retained. If the record was retained, the restored object binds to
-// that record.
+// object without its UID and status, and then write the status. This must work both if the object's
+// record was deleted and if the record still exists. An existing record becomes the record of the
+// restored object.
 func TestBackupAndRestore(t *testing.T) {
 	t.Parallel()
 	infras := plane.Admin().Infra.SocialwebV1alpha1().Infras()

@@ -62,9 +62,9 @@ func contentType(method string) string {
 	return "application/json"
 }
 
-// A ResourceQuota counts only namespaced objects, so it does not count this API's kinds
-// (rancher/rancher#52602). A quota may still name this API's kinds. Its limits for other kinds must
-// then remain enforced.
+// A ResourceQuota counts only namespaced objects, so it does not count Infras
+// (rancher/rancher#52602). In this test, a quota has a limit for Infras anyway. The cluster must
+// still enforce the quota's limit for ConfigMaps.
 func TestQuota(t *testing.T) {
 	t.Parallel()
 	k := plane.Kubectl(t)

@@ -20,11 +20,13 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// likeGroup is the API group of the CustomResourceDefinitions that copy this API's schemas.
+// likeGroup is the API group of the test's CustomResourceDefinitions. They have the same schemas as
+// this API's kinds.
 const likeGroup = "like.socialweb.test"
 
-// Each kind behaves like a custom resource with the same schema. The same requests produce the same
-// status codes and the same object, except for fields that the server adds.
+// Each kind must behave like a custom resource with the same schema. The test sends the same
+// requests for the real kind and for the custom resource. The status codes and the resulting
+// objects must match, except for fields that the server adds.
 func TestAsACustomResource(t *testing.T) {
 	t.Parallel()
 	for _, k := range kinds {
@@ -121,8 +123,7 @@ func (r resource) get() map[string]any {
 	return o
 }
 
-// seen returns the fields of the object that the user controls, or nil if the object does not
-// exist.
+// seen returns the object's user-controlled fields, or nil if the object does not exist.
 func (r resource) seen() map[string]any {
 	r.t.Helper()
 	u := unstructured.Unstructured{Object: r.get()}
@@ -144,7 +145,8 @@ func (r resource) seen() map[string]any {
 	return out
 }
 
-// createLike creates a CustomResourceDefinition for a kind from its kcp schema.
+// createLike creates a CustomResourceDefinition in likeGroup. It copies the kcp schema of the given
+// kind.
 func createLike(t *testing.T, k kind) {
 	t.Helper()
 	text, err := os.ReadFile("../../artifacts/kcp/apiresourceschemas/" + k.resource + ".yaml")

@@ -16,16 +16,16 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// A user who may write collections cannot automatically run the contracts in another account's
-// records. Running those contracts requires the RBAC verb "execute". The admin role has that verb,
-// and the edit role does not. The server delegates this check to the cluster.
+// Permission to write collections is not enough to run the contracts in another account's records.
+// The user also needs the RBAC verb "execute". The admin role has that verb, and the edit role does
+// not. The server delegates this check to the cluster.
 func TestFollowNeedsExecute(t *testing.T) {
 	t.Parallel()
 	const editor, owner = harness.Namespace + ":collector", harness.Namespace + ":executor"
 	bindRole(t, "collector", "edit")
 	bindRole(t, "executor", "admin")
-	// Wait until kube-controller-manager has aggregated the roles. The server caches denials. If
-	// the test sent a request too early, that request would be denied and would keep failing.
+	// Wait until kube-controller-manager has aggregated the roles. A request that is sent too early
+	// would be denied. The server would cache that denial, so later requests would fail too.
 	await := func(user, verb string) {
 		t.Helper()
 		harness.Eventually(t, func(ctx context.Context) error {

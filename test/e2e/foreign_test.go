@@ -18,9 +18,9 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// Valid records from other clients are served, even if they contain unknown fields. An invalid
-// record is reported in a condition and is neither hidden nor rewritten. It does not break lists or
-// watches.
+// In this test, another atproto client writes the records. The server must serve a valid record,
+// even if the record has unknown fields. It must report an invalid record in a condition, and must
+// not hide or rewrite that record. Lists and watches must keep working.
 func TestForeignRecords(t *testing.T) {
 	t.Parallel()
 	good := plane.Infra(t)
@@ -133,7 +133,7 @@ func follow(t *testing.T, w watch.Interface, name string, is func(*v1alpha1.Infr
 	}
 }
 
-// decodeErrors returns the number of invalid records that the replicas have counted.
+// decodeErrors returns the number of invalid records, according to the replicas' metrics.
 func decodeErrors(t *testing.T) float64 {
 	t.Helper()
 	sum := 0.0

@@ -14,8 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// The real garbage collector treats Infras like any other owners and dependents. Most cases use an
-// Infra that owns another Infra and a ConfigMap.
+// The cluster's garbage collector must handle an Infra like any other object, both as an owner and
+// as a dependent. In most cases below, one Infra owns a ConfigMap and a second Infra.
 func TestGarbageCollection(t *testing.T) {
 	t.Parallel()
 	t.Run("background", func(t *testing.T) {
@@ -29,7 +29,8 @@ func TestGarbageCollection(t *testing.T) {
 		f := plane.Family(t)
 		f.Hold(t)
 		f.Remove(t, metav1.DeletePropagationForeground)
-		// The dependent Infra is deleted. The ConfigMap has a finalizer, so the owner remains.
+		// The garbage collector deletes the dependent Infra. A finalizer blocks the deletion of the
+		// ConfigMap, so the owner must remain.
 		harness.Eventually(t, func(ctx context.Context) error { return harness.IsGone(f.InfraErr(ctx)) })
 		if o, err := f.Infras().Get(t.Context(), f.Name, metav1.GetOptions{}); err != nil || o.DeletionTimestamp == nil {
 			t.Errorf("owner's deletionTimestamp = %v, error = %v; want it to be terminating while a dependent exists", o.DeletionTimestamp, err)

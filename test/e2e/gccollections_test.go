@@ -16,9 +16,9 @@ import (
 // collected is the name of the account and the AtprotoRepo in TestGarbageCollectionOfCollections.
 const collected = "collected"
 
-// Deleting a collection has the same result whether or not the real garbage collector runs. The
-// children and their records are deleted. With the Orphan policy, the children and their records
-// are kept, and the children lose their owner.
+// The cluster's garbage collector must not change the result of deleting a collection. The
+// collection's children (the Infras that it created) and their records must be deleted. With the
+// Orphan propagation policy, they must be kept, and the children only lose their owner.
 func TestGarbageCollectionOfCollections(t *testing.T) {
 	t.Parallel()
 	a := plane.Account(t, collected)

@@ -16,11 +16,12 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// asMaster contains the headers with which the front proxy identifies an admin.
+// asMaster contains the identity headers that the front proxy would send for an admin.
 var asMaster = []string{"X-Remote-User: admin", "X-Remote-Group: system:masters", "X-Remote-Uid: 1", "X-Remote-Extra-Scopes: all"}
 
-// On the server's own port, identity headers are trusted only with the front proxy's certificate.
-// Other client certificates are trusted only if the cluster CA signed them.
+// The test connects directly to the server's port. The server must trust identity headers only if
+// the client presents the front proxy's certificate. It must trust any other client certificate
+// only if the cluster's CA signed that certificate.
 func TestAuthenticationWithoutAggregator(t *testing.T) {
 	t.Parallel()
 	foreign, err := harness.NewAuthority("cluster") // This CA has the same name as the real one.
@@ -112,8 +113,8 @@ func withToken(token string) *rest.Config {
 	return c
 }
 
-// accountToken returns a token of the default service account, once a controller has created that
-// account.
+// accountToken waits until a controller has created the default service account, and returns a
+// token for that account.
 func accountToken(t *testing.T) (token string) {
 	t.Helper()
 	harness.Eventually(t, func(ctx context.Context) error {

@@ -23,8 +23,8 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// The cluster's FlowSchemas throttle a noisy user with 429 and Retry-After, without affecting other
-// users (kubernetes-sigs/kueue#1430).
+// In this test, one user sends too many requests. The cluster's FlowSchemas must throttle that user
+// with 429 and Retry-After, and must not affect other users (kubernetes-sigs/kueue#1430).
 func TestNoisyUserIsHeldBack(t *testing.T) {
 	t.Parallel()
 	name := harness.Name(t)

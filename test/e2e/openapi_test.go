@@ -44,20 +44,21 @@ func TestOpenAPIIsMerged(t *testing.T) {
 		}
 	}
 	for _, entry := range logProblems(plane.Log(t, "kube-apiserver"), "openapi") {
-		// When the server is not available yet, the OpenAPI v3 aggregator logs this message, which
-		// lacks the status code.
+		// The OpenAPI v3 aggregator logs this message while the server is not available yet. The
+		// message has no status code, so the check for 503 below would not match it.
 		if strings.Contains(entry, "could not get list of group versions for APIService") {
 			continue
 		}
-		// Timeouts of kube-apiserver's requests to itself are unrelated to this server.
+		// Ignore 503 responses, and timeouts of the requests that kube-apiserver sends to itself.
+		// Those timeouts are unrelated to this server.
 		if !strings.Contains(entry, "ResponseCode: 503, Body: service unavailable") && !strings.Contains(entry, plane.URL()+"/openapi") {
 			t.Errorf("kube-apiserver logged an OpenAPI error: %s", entry)
 		}
 	}
 }
 
-// client-go can parse the merged document, even if the cluster defines shared types such as Status
-// differently from the server.
+// client-go must be able to parse the cluster's merged OpenAPI document. This must hold even if the
+// cluster and this server define a shared type, such as Status, differently.
 func TestUnstructuredExtractor(t *testing.T) {
 	t.Parallel()
 	cluster := newCaller(t, plane.Config())
@@ -103,7 +104,8 @@ func awaitMerged(t *testing.T, cluster caller) {
 	})
 }
 
-// renamedReference matches a reference to a shared type that the cluster defines differently.
+// renamedReference matches a reference to a shared type that has a suffix such as "_v2". The
+// aggregator adds that suffix if the cluster and this server define the type differently.
 var renamedReference = regexp.MustCompile(`("#/definitions/io\.k8s\.[\w.]+)_v\d+"`)
 
 // schemas returns this API's schemas from an OpenAPI v2 or v3 document, by name.
@@ -128,7 +130,8 @@ func schemas(t *testing.T, c caller, path string) map[string]any {
 	return out
 }
 
-// logProblems returns the warnings and errors in a log that contain a lowercase substring.
+// logProblems returns the log's warnings and errors that contain the given substring. The search
+// ignores case, but the substring must be in lowercase.
 func logProblems(log, of string) []string {
 	var out []string
 	entry := ""
@@ -172,8 +175,8 @@ func TestExplain(t *testing.T) {
 	}
 }
 
-// Every kind appears with all of its names in aggregated discovery, legacy discovery and kubectl's
-// lists. Other API groups are still listed.
+// Every kind must appear with all of its names in aggregated discovery, in legacy discovery and in
+// kubectl's output. The other API groups must still be listed.
 func TestDiscoveryThroughTheAggregator(t *testing.T) {
 	t.Parallel()
 	k := plane.Kubectl(t)

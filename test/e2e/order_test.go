@@ -19,9 +19,9 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// Clients write to both replicas concurrently. A watch on either replica must see strictly
-// increasing resourceVersions. It must also see every version that a writer received in a response
-// (mckinsey/agents-at-scale-ark#1958).
+// In this test, clients write to both replicas concurrently. A watch on either replica must deliver
+// strictly increasing resourceVersions. It must also deliver every resourceVersion that the server
+// returned to a writer (mckinsey/agents-at-scale-ark#1958).
 func TestCommitOrder(t *testing.T) {
 	t.Parallel()
 	const writers, writes = 16, 5

@@ -17,8 +17,9 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// Every verb also works through the aggregator for the kinds that are stored only in etcd. The test
-// uses plain HTTP requests, because kubectl is slow to start.
+// Some kinds have no record and are stored only in etcd. Every verb must work through the
+// aggregator for these kinds too. The test uses plain HTTP requests, because kubectl is slow to
+// start.
 func TestVerbsOfPlainKinds(t *testing.T) {
 	t.Parallel()
 	for _, kind := range plainKinds {
@@ -49,7 +50,8 @@ func (v plainVerbs) labelled(name, more string) string {
 	return v.manifest(name, fmt.Sprintf(`"labels":{"e2e":%q%s}`, v.name, more))
 }
 
-// want sends a request, and checks the status code and that the body contains each substring.
+// The want method sends a request. It checks that the response has the given status code, and that
+// the body contains each string in words.
 func (v plainVerbs) want(t *testing.T, code int, method, path, kind, body string, words ...string) string {
 	t.Helper()
 	var headers []string
@@ -117,8 +119,8 @@ func (v plainVerbs) change(t *testing.T) {
 	})
 }
 
-// status checks that the main resource ignores the status, and that the status subresource ignores
-// all other fields.
+// The status method checks that a write to the main resource cannot change the status. It also
+// checks that a write to the status subresource changes only the status.
 func (v plainVerbs) status(t *testing.T) {
 	const condition = `"status":{"conditions":[{"type":"E2E","status":"True","reason":"Test","message":"","lastTransitionTime":"2026-01-01T00:00:00Z"}]}`
 	old := v.want(t, 200, http.MethodGet, v.one()+"/status", "", "", `"name":"`+v.name+`"`)

@@ -20,7 +20,7 @@ const (
 	applyPatch = "application/apply-patch+yaml"
 )
 
-// caller sends plain requests as one user.
+// caller sends plain HTTP requests as one user.
 type caller struct{ testhttp.Client }
 
 func newCaller(t *testing.T, c *rest.Config) caller {
@@ -79,8 +79,8 @@ func (c caller) begin(t *testing.T, method, path, body string, headers ...string
 // kind describes one of this API's kinds for table-driven tests.
 type kind struct {
 	name, resource, short string
-	// spec is a valid spec as JSON. The other fields name one field of that spec, and give two more
-	// valid values for that field.
+	// spec is a valid spec in JSON, and "field" is the name of one of its fields. "other" and
+	// "another" are two more valid values for that field.
 	spec           string
 	field          string
 	other, another string
@@ -95,7 +95,7 @@ var kinds = append([]kind{
 }, plainKinds...)
 
 // plainKinds are the kinds that are stored only in etcd. A ComputeContract's spec can change only
-// once.
+// once, so its entry has the same value twice.
 var plainKinds = []kind{
 	{"InfraCollection", "infracollections", "infcol", `{"repoRef":{"name":"none"}}`, "maxItems", "7", "8"},
 	{"EphemeralInfraCollection", "ephemeralinfracollections", "einfcol", `{"repoRef":{"name":"none"}}`, "maxItems", "7", "8"},

@@ -15,8 +15,8 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// permission is a request and the RBAC verb that it requires. None of these requests changes
-// anything.
+// permission is a request and the RBAC verb that it requires. None of the requests below changes
+// any object.
 type permission struct {
 	verb, method, suffix, body, contentType string
 	group                                   string // "read", "write" or "status"
@@ -30,8 +30,8 @@ var permissions = []permission{
 	{"update", http.MethodPut, "/x?dryRun=All", "{}", "application/json", "write"},
 	{"patch", http.MethodPatch, "/x?dryRun=All", "{}", mergePatch, "write"},
 	{"delete", http.MethodDelete, "/x?dryRun=All", "", "", "write"},
-	// The selector deliberately matches nothing. Without it, the request would include the objects
-	// of other tests, and the webhooks of those tests would deny the deletion.
+	// The selector deliberately matches nothing. Without it, the request would also try to delete
+	// the objects of other tests, and their webhooks would deny that.
 	{"deletecollection", http.MethodDelete, "?dryRun=All&labelSelector=is%3Dnowhere", "", "", "write"},
 	{"update", http.MethodPut, "/x/status?dryRun=All", "{}", "application/json", "status"},
 	{"patch", http.MethodPatch, "/x/status?dryRun=All", "{}", mergePatch, "status"},

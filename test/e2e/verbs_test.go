@@ -77,8 +77,8 @@ func (v verbsOf) read(t *testing.T) {
 	}
 }
 
-// watch checks that a watch on one name reports only that object, with a valid AGE column
-// (k/k#49424).
+// The watch method runs `kubectl get -w` for one object. The output must show only that object, and
+// must have a valid AGE column (k/k#49424).
 func (v verbsOf) watch(t *testing.T) {
 	lines := v.k.Follow(t, "get", v.resource, v.name, "-w", "-L", "seen")
 	seen := testkubectl.Expect(t, lines, v.name)
@@ -109,8 +109,8 @@ func (v verbsOf) change(t *testing.T) {
 	if err := v.k.Fails(t, old, "replace", "-f", "-"); !strings.Contains(err, "Conflict") {
 		t.Errorf("a stale replace returned %s, want Conflict", err)
 	}
-	// A PUT of the current object succeeds. Retry, because the server can change the object between
-	// the GET and the PUT when it publishes the status.
+	// A PUT of the current object must succeed. Retry, because the server may publish the status
+	// between the GET and the PUT, which causes a conflict.
 	harness.Eventually(t, func(context.Context) error {
 		r := v.k.Do(t, v.k.Run(t, "get", v.short, v.name, "-o", "json"), "replace", "-f", "-")
 		if r.Code != 0 {
@@ -137,8 +137,8 @@ func (v verbsOf) change(t *testing.T) {
 	}
 }
 
-// status checks that the main resource ignores the status, and that the status subresource ignores
-// all other fields.
+// The status method checks that a write to the main resource cannot change the status. It also
+// checks that a write to the status subresource changes only the status.
 func (v verbsOf) status(t *testing.T) {
 	condition := `{"status":{"conditions":[{"type":"E2E","status":"True","reason":"Test","message":"","lastTransitionTime":"2026-01-01T00:00:00Z"}]}}`
 	path := `.status.conditions[?(@.type=="E2E")].status`

@@ -58,7 +58,8 @@ func TestValidatingWebhookIsCalled(t *testing.T) {
 	w.wasCalled(t, "CREATE", "UPDATE", "UPDATE status", "DELETE")
 }
 
-// A mutating webhook's changes are stored for every verb that sends an object.
+// The server must store a mutating webhook's changes. The test checks this for every verb whose
+// request contains an object.
 func TestMutatingWebhookIsCalled(t *testing.T) {
 	t.Parallel()
 	a := newAdmitted(t)

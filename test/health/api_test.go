@@ -36,8 +36,8 @@ var scheme = func() *runtime.Scheme {
 	return s
 }()
 
-// The api type simulates the API server. It applies the registry's strategies to objects of the
-// versioned API types. It modifies the objects in place and stores nothing.
+// The api type simulates the API server. It takes objects of the versioned API types, and runs the
+// registry's strategies on them. It modifies the objects in place and stores nothing.
 type api struct {
 	t     *testing.T
 	clock *clocktesting.FakeClock
@@ -51,7 +51,8 @@ type unusedStorage struct{ storage.Interface }
 
 func (unusedStorage) ReadinessCheck() error { return nil }
 
-// open returns the REST storages of an object's kind, and the object's internal version.
+// open returns the REST storages for obj's kind. It also returns obj converted to the internal API
+// version.
 func (a api) open(obj runtime.Object) (*registry.REST, *registry.StatusREST, runtime.Object) {
 	kind := map[string]registry.Kind{
 		"Infra": deployment.Infra(), "EphemeralInfra": deployment.EphemeralInfra(),

@@ -20,12 +20,13 @@ const (
 	yes, no                                  = metav1.ConditionTrue, metav1.ConditionFalse
 )
 
-// state is one test case: an object's history and the expected verdicts.
+// state is one test case. It contains an object's history, and the health that kstatus and Argo CD
+// must report afterwards.
 type state struct {
 	name    string
 	history step
 	want    status.Status
-	// cause is a substring of the message that both kstatus and Argo CD show.
+	// cause is text that must appear in the messages of both kstatus and Argo CD.
 	cause string
 	// argo is Argo CD's verdict, if it differs from the kstatus verdict.
 	argo string
@@ -124,7 +125,8 @@ func infraStates() []state {
 		stopping  = then(running, contractEdited(func(c *v1alpha1.Contract) { c.PowerState = v1alpha1.PowerStopped }), reconciled)
 		denied    = then(fresh, refuse(v1alpha1.ReasonDenied), reconciled)
 		observer  = repo(write, write, "", condition(v1alpha1.ConditionExecutor, no, v1alpha1.ReasonOtherExecutor, ""))
-		// The storage advances the generation when it ingests an edit of the record.
+		// When the storage layer applies an edited record to the object, it increments the object's
+		// generation.
 		recordEdited = func(w *world) {
 			w.deployment().Spec.Contracts[0].Image = "other"
 			w.object.(*v1alpha1.Infra).Generation++

@@ -11,7 +11,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// argoHealth maps the verdicts of kstatus to those of Argo CD.
+// argoHealth maps each kstatus result to the corresponding health status in Argo CD.
 var argoHealth = map[status.Status]string{
 	status.CurrentStatus:     "Healthy",
 	status.InProgressStatus:  "Progressing",
@@ -19,8 +19,9 @@ var argoHealth = map[status.Status]string{
 	status.FailedStatus:      "Degraded",
 }
 
-// runArgoCheck runs this project's Argo CD health check for an object. The script gets neither the
-// string library nor the math library. Argo CD omits them too, unless useOpenLibs is set.
+// runArgoCheck runs this project's Argo CD health check, which is a Lua script, on an object. The
+// script cannot use Lua's string and math libraries. Argo CD also omits those libraries, unless
+// useOpenLibs is set.
 func runArgoCheck(t *testing.T, u *unstructured.Unstructured) (health, message string) {
 	t.Helper()
 	manifest, err := os.ReadFile("../../artifacts/argocd/argocd-cm.yaml")

@@ -18,15 +18,16 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// world holds the object under test, and the ComputeContracts of a deployment.
+// world holds the object under test. If that object is a deployment, world also holds its
+// ComputeContracts.
 type world struct {
 	api
 	object runtime.Object
-	// contracts is in the order of creation.
+	// contracts lists the ComputeContracts, oldest first.
 	contracts []*v1alpha1.ComputeContract
 	// repo is the deployment's AtprotoRepo, or nil.
 	repo *v1alpha1.AtprotoRepo
-	// refusal is the reason for which the API refuses to create ComputeContracts, or "".
+	// If refusal is not empty, the API refuses to create ComputeContracts and gives this reason.
 	refusal string
 }
 
@@ -55,8 +56,8 @@ func deleted(w *world) {
 
 func after(d time.Duration) step { return func(w *world) { w.clock.Step(d) } }
 
-// deployment returns the object as a lifecycle.Deployment. Changes to its contracts also change the
-// object.
+// deployment returns the object as a lifecycle.Deployment. The result shares its contracts with the
+// object, so changing them also changes the object.
 func (w *world) deployment() *lifecycle.Deployment {
 	if o, ok := w.object.(*v1alpha1.Infra); ok {
 		return lifecycle.FromInfra(o)
@@ -155,8 +156,8 @@ func (w *world) apply(a *lifecycle.Action) (wrote bool) {
 	return true
 }
 
-// fulfilled returns a step that changes the status of the newest ComputeContract, and lets its
-// deployment react.
+// fulfilled returns a step that changes the status of the newest ComputeContract. If the object
+// under test is a deployment, the step then reconciles it.
 func fulfilled(change func(*world, *v1alpha1.ComputeContract)) step {
 	return func(w *world) {
 		cc := w.contracts[len(w.contracts)-1]
@@ -202,7 +203,7 @@ func condition(kind string, status metav1.ConditionStatus, reason, message strin
 	return metav1.Condition{Type: kind, Status: status, Reason: reason, Message: message, LastTransitionTime: metav1.Now()}
 }
 
-// guestReports sets conditions of the newest ComputeContract.
+// guestReports returns a step that sets the given conditions on the newest ComputeContract.
 func guestReports(conditions ...metav1.Condition) step {
 	return fulfilled(func(_ *world, cc *v1alpha1.ComputeContract) {
 		cc.Status.ObservedGeneration = cc.Generation
@@ -225,9 +226,10 @@ func reports(conditions ...metav1.Condition) step {
 	}
 }
 
-// hosted returns a step that runs the hosting controller's decision function once. If guests are
-// given, the simulated provider also has a ledger. That ledger normally matches the current spec.
-// If the error argument is not nil, the ledger matches the previous spec.
+// hosted returns a step that runs the hosting controller's decision function once. If the caller
+// passes guests, the simulated provider reports those guests and a ledger. The ledger normally
+// matches the current spec. If the "refused" argument is not nil, the ledger matches the previous
+// spec instead.
 func hosted(refused error, guests ...hosting.GuestStatus) step {
 	return func(w *world) {
 		d := w.object.(*hosting.ManagedDeployment)

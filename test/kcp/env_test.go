@@ -16,7 +16,7 @@ import (
 const (
 	// prefix is the path prefix of the shard endpoint.
 	prefix = "/services/infra"
-	// trustedIn is the workspace that is allowed to execute the records of env.trusted.
+	// trustedIn is the name of the workspace that may run the contracts of the account env.trusted.
 	trustedIn = "executes"
 	// accounts is the number of PDS accounts that all tests share.
 	accounts = 44
@@ -46,7 +46,7 @@ func start(t testing.TB) *env {
 // more parallel tests would overload the PDS, and the server's requests would time out.
 var slots = make(chan struct{}, 8)
 
-// parallel runs a test in parallel once a slot is free.
+// parallel marks a test as parallel, and waits for a free slot.
 func parallel(t *testing.T) {
 	t.Helper()
 	t.Parallel()

@@ -11,9 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A shard's certificate is not enough to run the contracts of a read-only account, whatever
-// identity headers the shard sends. Only the server's --kcp-execute-dids flag grants that
-// permission. In this test, the flag allows one account in one workspace.
+// A workspace needs permission to run the contracts of a read-only account. Only the server's
+// --kcp-execute-dids flag grants that permission. A shard's certificate and identity headers must
+// not grant it. In this test, the flag allows one account in one workspace.
 func TestExecution(t *testing.T) {
 	parallel(t)
 	e := start(t)

@@ -19,8 +19,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 )
 
-// The front type simulates the part of kcp that users connect to. Like a shard, it forwards
-// /clusters/<workspace>/… to the server and removes the user's credentials.
+// The front type simulates the kcp endpoint that users connect to. Like a shard, it removes the
+// user's credentials from requests for /clusters/<workspace>/…, and forwards those requests to the
+// server.
 type front struct {
 	*httptest.Server
 	retried atomic.Bool // true if a response had a Retry-After header
@@ -72,8 +73,8 @@ func kubeconfig(t testing.TB, s *front, workspace string) string {
 	return file
 }
 
-// consumer returns a tenant for a workspace that binds the APIExport. The URL in c ends with
-// /clusters/<workspace>.
+// consumer returns a tenant that sends its requests to the URL in c. That URL must end with
+// /clusters/<workspace>, and the workspace must bind the APIExport.
 func consumer(t testing.TB, c *rest.Config, name string, a *testpds.Client) *tenant {
 	t.Helper()
 	u, err := url.Parse(c.Host)
@@ -92,8 +93,8 @@ func consumer(t testing.TB, c *rest.Config, name string, a *testpds.Client) *ten
 	return &tenant{shard: &shard{server: u.Scheme + "://" + u.Host, http: client}, base: u.Path, name: name, account: a, client: clients.SocialwebV1alpha1()}
 }
 
-// TestThroughAFront runs the lifecycle test with an ordinary client and kubeconfig, as with a real
-// kcp.
+// TestThroughAFront runs the lifecycle test through the simulated kcp endpoint. It uses an ordinary
+// client and kubeconfig, as a user of a real kcp would.
 func TestThroughAFront(t *testing.T) {
 	parallel(t)
 	e := start(t)
@@ -120,10 +121,10 @@ func TestKubectl(t *testing.T) {
 			t.Errorf("kubectl printed %q, want %q", got, want)
 		}
 	}
-	// The done helper is like wantOutput, but is meant for commands that client-go may retry, for
-	// example after a slow PDS write. A retry can fail because the first attempt has already
-	// succeeded. The argument named "before" is the expected text of such an error, such as
-	// "already exists". The helper accepts that error only if the request was retried.
+	// The done helper runs a kubectl command and checks its output. client-go may retry the
+	// request, for example after a slow PDS write. The retry can then fail because the first
+	// attempt has already succeeded. The "before" argument is the text of that error, such as
+	// "already exists". The helper accepts the error only if the request was retried.
 	done := func(want, before, stdin string, args ...string) {
 		t.Helper()
 		s.retried.Store(false)

@@ -26,8 +26,8 @@ import (
 
 const (
 	computeContracts = groupPath + "/computecontracts"
-	// secretName is the name of a Secret in the workspace's default namespace. The Secret's label
-	// matches the selector of the permission claim. The Secret stores secretToken under the key
+	// secretName is the name of a Secret in the workspace's default namespace. The Secret has the
+	// label that the APIExport's permission claim selects. It stores secretToken under the key
 	// "token".
 	secretName, secretToken = "web-tls", "of-the-workspace"
 )
@@ -116,7 +116,8 @@ func checkGuestLifecycle(t *testing.T, e *env, w *tenant) {
 	e.noGuests(t)
 }
 
-// guest requests a contract, and returns the path of its ComputeContract once it has a guest.
+// The guest method requests a contract and waits until the contract has a guest. It returns the URL
+// path of the ComputeContract.
 func (w *tenant) guest(t *testing.T, name string) (contract string) {
 	t.Helper()
 	i := newInfra(name, "in "+w.name)

@@ -16,7 +16,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// hanging is a PDS that accepts login requests but does not respond to them until the test ends.
+// The hanging type is a fake PDS. It accepts login requests, but does not respond until the test
+// ends.
 type hanging struct {
 	*httptest.Server
 	end chan struct{}
@@ -50,8 +51,9 @@ func (h *hanging) tried() int {
 	return len(h.logins)
 }
 
-// One workspace has many accounts on a PDS that never responds. There are more of these accounts
-// than the server can check concurrently. An account in another workspace must still become ready.
+// In this test, one workspace has many accounts on a PDS that never responds. Their number exceeds
+// the server's limit on concurrent account checks. An account in another workspace must still
+// become ready.
 func TestAccountsThatHang(t *testing.T) {
 	parallel(t)
 	e := start(t)

@@ -31,8 +31,7 @@ type side struct {
 	leaks   []string // the other side's data that those responses contained
 }
 
-// scan checks a response body, and notes a leak if the body contains any data of the other
-// workspace.
+// scan searches a response body for data from the other workspace. It adds each match to s.leaks.
 func (s *side) scan(what, body string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -68,12 +67,12 @@ func (e *env) sides(t *testing.T, one, two string) [2]*side {
 	return [2]*side{a, b}
 }
 
-// Two workspaces have objects with the same names, and many clients write to them concurrently.
-// Nothing that one workspace returns may reveal anything about the other. The test checks the
-// responses to writes, as well as lists, pages, tables, errors and watch events.
+// In this test, two workspaces have objects with the same names, and many clients write to them
+// concurrently. No response from one workspace may reveal anything about the other. The test checks
+// write responses, lists, pages, tables, errors and watch events.
 //
-// This test does not run in parallel, because sharing the PDS would make writes time out on a slow
-// machine.
+// This test does not run in parallel with others. If it shared the PDS with them, its writes would
+// time out on a slow machine.
 func TestIsolation(t *testing.T) {
 	e := start(t)
 	both := e.sides(t, "tenants-one", "tenants-two")
@@ -118,7 +117,7 @@ func TestIsolation(t *testing.T) {
 				t.Errorf("record %s of %s = %v, want it to be patched or deleted like its object", name, s.name, r)
 			}
 		}
-		// The last watch event of each object must match the list.
+		// For each object, the last watch event must match the object in the list response.
 		last := map[string]string{}
 		s.create(t, "the-end", s.word)
 		watches[i].change(t, "ADDED", "the-end", s.word)
@@ -152,7 +151,7 @@ func TestIsolation(t *testing.T) {
 	}
 }
 
-// write creates and patches one object. Every fifth writer also deletes its object.
+// The write method creates and patches one object. Every fifth writer also deletes its object.
 func (s *side) write(t testing.TB, i int) error {
 	name := fmt.Sprintf("n-%d", i)
 	obj := newInfra(name, s.word+" created")
@@ -186,11 +185,12 @@ func (s *side) write(t testing.TB, i int) error {
 	return nil
 }
 
-// retryable reports whether the server asked for a retry or timed out. Both happen under this load
-// on a slow machine.
+// retryable reports whether the server timed out or asked the client to retry. This test's load can
+// cause both responses on a slow machine.
 func (a response) retryable() bool { return a.later() || a.status == http.StatusGatewayTimeout }
 
-// pages reads the list page by page, and also uses each continue token in the other workspace.
+// The pages method reads the list page by page. It also sends each continue token to the other
+// workspace.
 func (s *side) pages(t *testing.T) {
 	t.Helper()
 	seen, path := map[string]bool{}, infras+"?limit=9"
@@ -202,8 +202,8 @@ func (s *side) pages(t *testing.T) {
 		if page.Continue == "" {
 			break
 		}
-		// A continue token contains a position but no workspace. In another workspace, it must
-		// return only that workspace's objects.
+		// A continue token contains a position but no workspace. If a client uses the token in
+		// another workspace, the response must contain only that workspace's objects.
 		a := s.twin.doAndScan(t, request{path: infras + "?limit=9&continue=" + url.QueryEscape(page.Continue)})
 		if a.status != http.StatusOK && a.status != http.StatusBadRequest && a.status != http.StatusGone {
 			t.Errorf("a token of %s in %s: got %d %s, want 200, 400 or 410", s.name, s.twin.name, a.status, a.body)
@@ -223,7 +223,8 @@ func (s *side) pages(t *testing.T) {
 	}
 }
 
-// forgedTokens checks that a forged continue token cannot read outside its workspace.
+// forgedTokens checks that a client cannot use a forged continue token to read objects outside its
+// workspace.
 func (s *side) forgedTokens(t *testing.T) {
 	t.Helper()
 	token := decode[v1alpha1.InfraList](t, s.read(t, infras+"?limit=1")).Continue
@@ -258,8 +259,8 @@ func (s *side) forgedTokens(t *testing.T) {
 	}
 }
 
-// If an object exists only in another workspace, every response must be exactly the same as for an
-// object that does not exist at all.
+// The test requests objects that exist only in another workspace. The server must respond exactly
+// as it does for objects that do not exist at all.
 func TestOtherWorkspacesAreInvisible(t *testing.T) {
 	parallel(t)
 	e := start(t)
@@ -328,7 +329,8 @@ func TestOtherWorkspacesAreInvisible(t *testing.T) {
 	if a := s.doAndScan(t, request{method: http.MethodPost, path: infras + "?dryRun=All", body: body("mine", `{}`)}); a.status != http.StatusConflict {
 		t.Errorf("dry run of a name that is in use: got %d %s, want 409", a.status, a.body)
 	}
-	// An object cannot bind to a record of the other workspace by specifying the record's URI.
+	// A new object must not be able to bind to the other workspace's record, even if the object
+	// specifies that record's URI.
 	a := s.do(t, request{method: http.MethodPost, path: infras, body: body("followed", `{"record":{"repoRef":{"name":"main"},"uri":"`+other.account.URI(collection, "theirs")+`"}}`)})
 	if a.status != http.StatusUnprocessableEntity {
 		t.Errorf("binding to another workspace's record: got %d %s, want 422", a.status, a.body)

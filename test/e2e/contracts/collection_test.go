@@ -19,7 +19,8 @@ func collections() typed.InfraCollectionInterface {
 	return plane.Admin().Infra.SocialwebV1alpha1().InfraCollections()
 }
 
-// collect creates an InfraCollection for an AtprotoRepo, with the same name.
+// collect creates an InfraCollection that follows the given AtprotoRepo. The collection has the
+// same name as the AtprotoRepo.
 func collect(t *testing.T, repo string) {
 	t.Helper()
 	o := &v1alpha1.InfraCollection{
@@ -31,7 +32,8 @@ func collect(t *testing.T, repo string) {
 	}
 }
 
-// child returns the entry for a URI in a collection's status, or nil.
+// child returns the entry in a collection's status that has the given URI. It returns nil if there
+// is no such entry.
 func child(o *v1alpha1.InfraCollection, uri string) *v1alpha1.CollectionChild {
 	for i, c := range o.Status.Children {
 		if c.URI == uri {
@@ -52,7 +54,7 @@ func awaitChild(t *testing.T, collection, uri string, is func(*v1alpha1.Collecti
 	})
 }
 
-// putRecord writes a record with one contract directly to the PDS.
+// putRecord writes a record directly to the PDS. The record has one contract.
 func putRecord(t *testing.T, a *harness.Account, rkey, state string) {
 	t.Helper()
 	a.Put(t, harness.InfraCollection, rkey, map[string]any{
@@ -61,9 +63,10 @@ func putRecord(t *testing.T, a *harness.Account, rkey, state string) {
 	})
 }
 
-// ACC29-COLLECTION-ENUMERATE: An account has two records. An Infra published the first, and the
-// second was written directly to the PDS. A collection lists both records, but creates an object
-// only for the second. That object has the record's declaration.
+// ACC29-COLLECTION-ENUMERATE: In this test, an account has two records. The first belongs to an
+// existing Infra, and the second was written directly to the PDS. A collection must list both
+// records, but create an object only for the second one. The new object must have the declaration
+// from that record.
 func TestCollectionEnumerate(t *testing.T) {
 	t.Parallel()
 	a := plane.Account(t, enumerated)

@@ -16,9 +16,10 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// Deleting a collection releases its children's contracts, and then deletes the children and their
-// records. With the Orphan policy, the children remain without an owner and still follow their
-// records. The cluster's garbage collector runs concurrently.
+// A collection's children are the Infras that it created. Deleting the collection releases their
+// contracts, and then deletes the children and their records. With the Orphan propagation policy,
+// the children only lose their owner, and still follow their records. The cluster's garbage
+// collector is running during this test.
 func TestCollectionEnds(t *testing.T) {
 	t.Parallel()
 	for how, account := range endings {
@@ -60,8 +61,9 @@ func TestCollectionEnds(t *testing.T) {
 	}
 }
 
-// The contracts in a read-only account's records are shown but not run, and their declarations
-// cannot be changed.
+// In this test, a collection follows an account to which the installation has only read access. The
+// account's contracts must appear in an Infra, but must not run. A change to the Infra's
+// declaration must be rejected.
 func TestForeignRecordsDoNotRun(t *testing.T) {
 	t.Parallel()
 	a := plane.Account(t, foreign)

@@ -27,8 +27,8 @@ func computeContracts() typed.ComputeContractInterface {
 // computeName returns the name of the ComputeContract for an Infra's contract "web".
 func computeName(infra string) string { return "infra-" + infra + "-web" }
 
-// inPhase returns a check for the phase of a deployment and of its contracts, which are given as
-// NAME=PHASE.
+// inPhase returns a function that checks the phases of a deployment and its contracts. Each element
+// of contracts has the form NAME=PHASE.
 func inPhase(phase v1alpha1.DeploymentPhase, contracts ...string) func(*v1alpha1.Infra) error {
 	return func(o *v1alpha1.Infra) error { return phases(&o.Status, phase, contracts...) }
 }
@@ -91,8 +91,8 @@ func (h contractHistory) upToDate(t *testing.T, deployment string) {
 	})
 }
 
-// The "of" method covers every ComputeContract that a deployment has ever had. It returns their
-// last phases, keyed by UID. It also checks the invariants that must hold after every event.
+// The "of" method returns the last phase of each past or present ComputeContract of a deployment,
+// keyed by UID. It also checks the invariants that must hold after every event.
 func (h contractHistory) of(t *testing.T, deployment string) map[types.UID]v1alpha1.ComputeContractPhase {
 	t.Helper()
 	h.upToDate(t, deployment)

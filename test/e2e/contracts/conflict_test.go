@@ -17,9 +17,9 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// ACC29-CONFLICT (a): While access to a repository is withdrawn, a patch is rejected and is not
-// stored. The error states the reason. Meanwhile, the record is edited. When access is restored,
-// the object adopts those edits.
+// ACC29-CONFLICT (a): In this test, the server loses all access to a repository. A patch must
+// then fail with an error that states the reason, and must not be stored. Meanwhile, the record is
+// edited at the PDS. After access is restored, the object must adopt those edits.
 func TestConflictAccessWithdrawn(t *testing.T) {
 	t.Parallel()
 	bob := plane.Account(t, withdrawn)
@@ -86,8 +86,8 @@ func TestConflictRaced(t *testing.T) {
 	plane.NewRepo(t, raced, carol, func(r *v1alpha1.AtprotoRepo) { r.Spec.PDS = proxy.URL() })
 	name := bound(t, raced)
 	// The SyncConflict condition describes only the last change. On a slow machine, the server can
-	// publish a status between the edit and the 409, and the condition then does not show the
-	// conflict. In that case, try again.
+	// publish a status between the record edit and the 409 response. The condition then does not
+	// show the conflict, so the test repeats the race.
 	for attempt := 1; ; attempt++ {
 		o := loseRace(t, carol, proxy, name, fmt.Sprint("the record's ", attempt))
 		err := condition(o.Status.Conditions, v1alpha1.ConditionSyncConflict, metav1.ConditionTrue, v1alpha1.ReasonRecordWon)
@@ -105,7 +105,8 @@ func TestConflictRaced(t *testing.T) {
 	})
 }
 
-// races is the number of attempts to observe the SyncConflict condition.
+// races is the maximum number of times that the test repeats the race to observe the SyncConflict
+// condition.
 const races = 5
 
 // loseRace edits a record while an update of its Infra is in flight. It checks that the Infra has

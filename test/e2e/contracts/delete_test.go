@@ -24,9 +24,10 @@ func deployed(t *testing.T, f *harness.Fulfiller, repo string) string {
 	return name
 }
 
-// ACC29-DELETE-RELEASES: Deleting a deployed Infra releases its contract and waits for the release.
-// The ComputeContract, the record and the Infra are then deleted in that order. The order is the
-// same with foreground and orphan deletion, in which the cluster's garbage collector takes part.
+// ACC29-DELETE-RELEASES: When a deployed Infra is deleted, its contract is released first. After
+// the release, the ComputeContract, the record and the Infra are deleted in that order. Foreground
+// and orphan deletion also involve the cluster's garbage collector, but the order must stay the
+// same.
 func TestDeleteReleases(t *testing.T) {
 	t.Parallel()
 	for _, how := range []string{"background", "foreground", "orphan"} {

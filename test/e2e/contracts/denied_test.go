@@ -15,9 +15,9 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// A cluster policy denies a ComputeContract. The policy's message appears in the Infra's condition
-// and in an Event, but not in the record. Once the policy is removed, the contract is requested
-// automatically.
+// In this test, an admission policy denies the creation of a ComputeContract. The policy's message
+// must appear in the Infra's condition and in an Event, but not in the record. After the policy is
+// removed, the contract must be requested automatically.
 func TestPolicyDeniesContract(t *testing.T) {
 	t.Parallel()
 	alice := plane.Account(t, "alice")

@@ -50,7 +50,8 @@ func settled(t *testing.T, a *harness.Account, name string) *v1alpha1.Infra {
 	})
 }
 
-// record returns an Infra record of an account. The test fails if the record does not exist.
+// record returns an Infra's record from the given account. The test fails if the record does not
+// exist.
 func record(t *testing.T, a *harness.Account, rkey string) *harness.Record {
 	t.Helper()
 	r, err := a.Get(t.Context(), harness.InfraCollection, rkey)
@@ -104,8 +105,8 @@ func contracts(value map[string]any) []string {
 	return out
 }
 
-// hasPhase returns a check for the phase in a record's status and the phases of its contracts,
-// which are given as NAME=PHASE.
+// hasPhase returns a function that checks the phase and the contract phases in a record's status.
+// Each element of contracts has the form NAME=PHASE.
 func hasPhase(phase string, contracts ...string) func(map[string]any) error {
 	return func(value map[string]any) error {
 		status, _ := value["status"].(map[string]any)
@@ -128,7 +129,7 @@ func addContract(value map[string]any, name string) {
 	value["contracts"] = append(list, map[string]any{"name": name, "state": "staged"})
 }
 
-// declared returns an error if the declarations of an object and a record differ.
+// declared returns an error if the object's declaration differs from the record's declaration.
 func declared(o *v1alpha1.Infra, value map[string]any) error {
 	var own []string
 	for _, c := range o.Spec.Contracts {

@@ -17,24 +17,25 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// ttl is the lifetime of the test's EphemeralInfras. A test's first attempt writes the record so
-// that leftAtFirst remains until the deadline.
+// ttl is the lifetime of the test's EphemeralInfras. The tests backdate their records so that the
+// deadline comes sooner. On a test's first attempt, the deadline is leftAtFirst away.
 const (
 	ttl         = 120 * time.Second
 	leftAtFirst = 8 * time.Second
 )
 
-// A test locks controllersUp if it makes the controllers unavailable, or if it needs them to stay
-// available.
+// controllersUp serializes the tests that make the controllers unavailable and the tests that need
+// running controllers.
 var controllersUp sync.Mutex
 
 func ephemeralInfras() typed.EphemeralInfraInterface {
 	return plane.Admin().Infra.SocialwebV1alpha1().EphemeralInfras()
 }
 
-// deployedWithDeadline returns a deployed EphemeralInfra whose deadline is at most the given
-// duration away. It writes the record directly, with a backdated createdAt. If the deadline passes
-// before the contract is Held, it retries with a new record and twice as much time.
+// deployedWithDeadline returns a deployed EphemeralInfra whose deadline is near. It writes the
+// record directly, and backdates createdAt so that the duration "left" remains. If the deadline
+// passes before the contract is Held, the function retries with a new record and twice as much
+// time.
 func deployedWithDeadline(t *testing.T, a *harness.Account, f *harness.Fulfiller, left time.Duration) *v1alpha1.EphemeralInfra {
 	t.Helper()
 	for ; ; left *= 2 {

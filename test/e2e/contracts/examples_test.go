@@ -23,8 +23,8 @@ var exampleAccounts = map[string]string{
 	"did:plc:bbbbbbbbbbbbbbbbbbbbbbbb": theirs,
 }
 
-// The examples cover every kind, and the server accepts them once their placeholder accounts are
-// replaced.
+// There must be an example of every kind. The test replaces the placeholder accounts in the
+// examples, and the server must then accept them all.
 func TestExamples(t *testing.T) {
 	t.Parallel()
 	account := plane.Account(t, mine)

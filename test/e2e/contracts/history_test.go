@@ -26,7 +26,7 @@ type event[T any] struct {
 	object T
 }
 
-// follow starts recording a watch, and stops when the test ends.
+// follow opens a watch and records its events until the test ends.
 func follow[T any](t *testing.T, begin harness.Watch, o metav1.ListOptions) *history[T] {
 	t.Helper()
 	w, err := begin(t.Context(), o)

@@ -22,14 +22,15 @@ const (
 	foreign      = "heidi"
 )
 
-// endings maps each deletion propagation policy in TestCollectionEnds to the account that is used
-// for that policy.
+// TestCollectionEnds uses a separate account for each deletion propagation policy. The endings map
+// contains those accounts, keyed by policy.
 var endings = map[string]string{"background": "ivan", "foreground": "judy", "orphan": "oscar"}
 
 var plane *harness.Plane
 
 func TestMain(m *testing.M) {
-	// These tests mostly wait, so run many in parallel. A command-line flag overrides this.
+	// These tests spend most of their time waiting, so many can run in parallel. A command-line
+	// flag overrides this default.
 	if err := flag.Set("test.parallel", "12"); err != nil {
 		panic(err)
 	}

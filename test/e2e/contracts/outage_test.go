@@ -13,12 +13,13 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// many is a number of contracts that keeps the controller busy long enough to be killed midway.
+// many is the number of contracts to request. It is large enough that the test can kill the
+// controller before the controller has handled them all.
 const many = 12
 
-// The leading controller is killed while it is creating ComputeContracts. It has already recorded
-// those requests in the status. The standby controller continues the work, and every contract is
-// requested exactly once.
+// The test kills the leading controller while that controller is creating ComputeContracts. The
+// requests are already recorded in the Infra's status. The standby controller must continue the
+// work, and must request every contract exactly once.
 func TestStandbyTakesOver(t *testing.T) {
 	t.Parallel()
 	controllersUp.Lock()
@@ -61,8 +62,8 @@ func TestStandbyTakesOver(t *testing.T) {
 	}
 }
 
-// If no controller can reach the API when a deadline passes, the deployment does not change. It
-// ends exactly once after the API is reachable again.
+// In this test, a deployment's deadline passes while no controller can reach the API server. The
+// deployment must stay Deployed during the outage. Afterwards, it must end exactly once.
 func TestDeadlineDuringAPIOutage(t *testing.T) {
 	t.Parallel()
 	controllersUp.Lock()

@@ -32,8 +32,8 @@ func requestedWith(name, cpu string) v1alpha1.Contract {
 	return v1alpha1.Contract{Name: name, State: v1alpha1.ContractRequested, Resources: cpus(cpu)}
 }
 
-// The example policy denies every way of requesting a large guest. Objects that violate the policy
-// can still be edited, released and deleted.
+// The example admission policy denies a large guest, regardless of how the guest is requested.
+// Existing objects that violate the policy can still be edited, released and deleted.
 func TestExamplePolicy(t *testing.T) {
 	t.Parallel()
 	alice, f, k := plane.Account(t, "alice"), plane.Fulfiller(t), plane.Kubectl(t)

@@ -17,8 +17,8 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// ACC29-STAGED-NO-RFP: A staged contract is only declared. It never gets a ComputeContract, and the
-// repository gets no market records except for the executor claim.
+// ACC29-STAGED-NO-RFP: A staged contract is only declared, so it never gets a ComputeContract. The
+// only market record in the repository is the one that names the executor.
 func TestStagedNoRFP(t *testing.T) {
 	t.Parallel()
 	alice := plane.Account(t, "alice")
@@ -39,9 +39,11 @@ func TestStagedNoRFP(t *testing.T) {
 	}
 }
 
-// ACC29-REQUEST-DEPLOY: One patch requests a contract, and the Infra becomes the owner of a new
-// ComputeContract. The fulfiller's progress appears in the Infra and in the record. The Secret's
-// name appears in the ComputeContract, but not in the record.
+// ACC29-REQUEST-DEPLOY: The test requests a contract with one patch. A new ComputeContract must
+// appear, owned by the Infra. The test then imitates the controller that provides the guest (the
+// fulfiller). Each step of that controller must appear in the Infra, and the result must appear in
+// the record. The name of the contract's Secret must appear in the ComputeContract, but not in the
+// record.
 func TestRequestDeploy(t *testing.T) {
 	t.Parallel()
 	alice, f := plane.Account(t, "alice"), plane.Fulfiller(t)
@@ -105,8 +107,8 @@ func events(t *testing.T, infra, uri string) {
 	})
 }
 
-// checkControllerLogs fails the test if a controller logged a missing permission or a panic. It
-// ignores denials by admission policies, because denied_test.go causes such denials.
+// checkControllerLogs fails the test if a controller's log reports a panic or a missing permission.
+// It ignores requests that an admission policy denied, because denied_test.go causes such denials.
 func checkControllerLogs(t *testing.T) {
 	t.Helper()
 	for _, c := range plane.Controllers {

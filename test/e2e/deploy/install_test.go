@@ -31,15 +31,16 @@ import (
 const (
 	servingSecret = "infra-apiserver-serving"
 	etcdName      = "infra-apiserver-etcd"
-	// servingCertificate is the manifest of the Secret in which the server maintains its
-	// certificate.
+	// servingCertificate is the path of a Secret's manifest. The server stores its certificate in
+	// that Secret.
 	servingCertificate = "../../../artifacts/deploy/base/serving-certificate.yaml"
 	// port is the Service's port on loopback.
 	port = 9443
 )
 
-// TestInstall installs the product in an empty cluster and creates an object that has a record. It
-// uses only the objects, command lines and permissions in artifacts/deploy.
+// TestInstall installs the product in an empty cluster, and then creates an Infra that is published
+// as a record. The installation uses only the objects, command lines and permissions in
+// artifacts/deploy.
 func TestInstall(t *testing.T) {
 	root, err := testkubectl.ModuleRoot()
 	if err != nil {
@@ -160,7 +161,7 @@ func startServer(t *testing.T, address, etcd string) corev1.Container {
 	c := pod.container(t, "apiserver")
 	args := append(pod.args(t, c),
 		"--kubeconfig="+pod.kubeconfig(t), "--bind-address="+address, fmt.Sprintf("--secure-port=%d", port),
-		// The PDS and its directory are on loopback.
+		// The PDS and the PLC directory, which resolves DIDs, listen on loopback addresses.
 		"--plc-url="+plane.PDS.PLCURL, "--allow-private-addresses",
 	)
 	plane.Run(t, "server", "infra-apiserver", args...)
@@ -205,7 +206,8 @@ func checkController(t *testing.T, name string) {
 	checkControllerMetrics(t, "http://"+address+"/metrics")
 }
 
-// checkControllerMetrics checks that the controller exposes the metrics that its alerts use.
+// checkControllerMetrics checks that the controller exposes every metric that the controller's
+// alerts use.
 func checkControllerMetrics(t *testing.T, url string) {
 	t.Helper()
 	list, err := os.ReadFile(plane.Manifest("../monitoring/metrics-controller.txt"))
@@ -262,7 +264,8 @@ func endpoints(t *testing.T) {
 	}
 }
 
-// probes checks that each probe path responds to an anonymous client, such as the kubelet.
+// probes checks that the server answers anonymous requests for each probe path, because the kubelet
+// sends no credentials.
 func probes(t *testing.T, c corev1.Container, address string) {
 	t.Helper()
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
@@ -294,8 +297,8 @@ func ownCertificate(t *testing.T, k *testkubectl.Kubectl, dir string) {
 	plane.Available(t, true)
 }
 
-// certificateData returns the contents of the serving certificate's Secret and the APIService's
-// caBundle.
+// certificateData returns two things in one map: the data of the Secret that holds the serving
+// certificate, and the APIService's caBundle.
 func certificateData(t *testing.T) map[string][]byte {
 	t.Helper()
 	out := map[string][]byte{}

@@ -21,7 +21,7 @@ import (
 type kubelet struct {
 	spec    corev1.PodSpec
 	volumes map[string]string // the local directory of each volume
-	// addresses replaces cluster addresses with local ones.
+	// addresses replaces cluster addresses with loopback addresses.
 	addresses *strings.Replacer
 }
 

@@ -122,7 +122,8 @@ func TestControllersRights(t *testing.T) {
 	}
 }
 
-// sorted sorts the verbs in a line of `kubectl auth can-i --list`.
+// sorted takes a line of output from `kubectl auth can-i --list`, and returns the line with its
+// verbs sorted.
 func sorted(line string) string {
 	i := strings.LastIndex(line, "[")
 	verbs := strings.Fields(strings.Trim(strings.TrimSpace(line[i:]), "[]"))
@@ -145,8 +146,8 @@ func TestUsersRights(t *testing.T) {
 		}
 	}
 	users["none"] = harness.Name(t)
-	// The admin role gets its read permission last, because the permission is aggregated from view
-	// into edit, and from edit into admin.
+	// The admin role is the last role to receive the read permission. Aggregation copies that
+	// permission from the view role to the edit role, and then to the admin role.
 	harness.Eventually(t, func(context.Context) error {
 		if !may(t, right{Verb: "create", Group: group, Resource: "atprotorepos"}, users["admin"]) ||
 			!may(t, right{Verb: "create", Group: group, Resource: "infras"}, users["admin"]) ||

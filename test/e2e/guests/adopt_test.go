@@ -11,10 +11,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A user with the cluster's admin role can adopt an orphan into a staged contract of another
-// deployment. A user with the edit role can only list orphans, and neither user can export the
-// recovery key. Admission policies on ComputeContracts also apply to the adopt and undelete
-// operations.
+// Adopting an orphan assigns that guest to a staged contract of another deployment. A user with the
+// cluster's admin role may adopt orphans. A user with the edit role may only list them. Neither
+// user may export the recovery key. Admission policies for ComputeContracts also apply to `kubectl
+// infra adopt` and `kubectl infra undelete`.
 func TestAdoptOrphan(t *testing.T) {
 	t.Parallel()
 	install(t)

@@ -54,9 +54,9 @@ func TestKilledInstallations(t *testing.T) {
 	}
 }
 
-// During an outage of the host's PDS, a guest keeps running and accepts logins. If a contract is
-// requested or released during the outage, that operation completes when the PDS is available
-// again.
+// In this test, the host's PDS is unavailable for a while. An existing guest must keep running and
+// accept logins. Requests and releases that start during the outage must complete after the PDS is
+// available again.
 func TestProviderPDSOutage(t *testing.T) {
 	t.Parallel()
 	install(t)

@@ -18,10 +18,12 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// secret is the name of the Secret that docs/deploy.md allows guests to receive.
+// secret is the name of a Secret that guests may receive. The commands in docs/deploy.md grant that
+// permission.
 const secret = "front-tls"
 
-// requested gives a new Infra the named contracts in the Requested state.
+// requested returns a function that gives a new Infra the named contracts, all in the Requested
+// state.
 func requested(names ...string) func(*v1alpha1.Infra) {
 	return func(o *v1alpha1.Infra) {
 		o.Spec.Contracts = nil

@@ -43,7 +43,8 @@ func deployments() hosting.ManagedDeploymentInterface {
 	return plane.Admin().Hosting.HostingV1alpha1().ManagedDeployments()
 }
 
-// contract waits until check returns nil for the ComputeContract of an Infra's contract.
+// The contract helper finds the ComputeContract for the named contract of an Infra. It waits until
+// check returns nil for that ComputeContract.
 func contract(t *testing.T, infra, name string, check func(*v1alpha1.ComputeContract) error) *v1alpha1.ComputeContract {
 	t.Helper()
 	return harness.Await(t, plane.Admin().Infra.SocialwebV1alpha1().ComputeContracts().Watch, "infra-"+infra+"-"+name, check)
@@ -64,7 +65,7 @@ func inPhase(want v1alpha1.ComputeContractPhase) func(*v1alpha1.ComputeContract)
 	}
 }
 
-// identity returns the name by which the provider identifies a contract's guest.
+// identity returns the provider's name for a contract's guest.
 func identity(c *v1alpha1.ComputeContract) string { return market.BidKey(c.Status.Attempt.RFP.URI) }
 
 // deployment waits until check returns nil for a contract's ManagedDeployment.

@@ -17,8 +17,8 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// ttl is the lifetime of the test's EphemeralInfra. The test's first attempt writes the record so
-// that leftAtFirst remains until the deadline.
+// ttl is the lifetime of the test's EphemeralInfra. The test backdates the record so that the
+// deadline comes sooner. On the first attempt, the deadline is leftAtFirst away.
 const (
 	ttl         = 120 * time.Second
 	leftAtFirst = 30 * time.Second
@@ -28,9 +28,9 @@ func ephemeralInfras() typed.EphemeralInfraInterface {
 	return plane.Admin().Infra.SocialwebV1alpha1().EphemeralInfras()
 }
 
-// ACC29-EPHEMERAL-END: At its deadline, an EphemeralInfra's guest ends, and then the object and its
-// record are deleted. The test writes the record directly, with a backdated createdAt. If the guest
-// is not ready before the deadline, the test retries with more time.
+// ACC29-EPHEMERAL-END: When an EphemeralInfra reaches its deadline, its guest must end. The object
+// and its record must then be deleted. The test writes the record directly, with a backdated
+// createdAt. If the guest is not ready before the deadline, the test retries with more time.
 func TestEphemeralEnd(t *testing.T) {
 	t.Parallel()
 	install(t)
@@ -78,8 +78,8 @@ func late(o *v1alpha1.EphemeralInfra) bool {
 	return o.Status.EndedAt != nil || o.DeletionTimestamp != nil || meta.IsStatusConditionTrue(o.Status.Conditions, v1alpha1.ConditionExpiredAtFirstSight)
 }
 
-// When a guest powers itself off, its contract and its EphemeralInfra complete before the deadline.
-// The guest's log is still readable afterwards.
+// In this test, a guest powers itself off before the deadline. Its contract and its EphemeralInfra
+// must complete early. The guest's log must still be readable afterwards.
 func TestPowerOffCompletes(t *testing.T) {
 	t.Parallel()
 	install(t)

@@ -20,7 +20,7 @@ import (
 
 const chart = "testdata/chart"
 
-// release is a Helm release of the chart. The deployment that the chart creates has the name of the
+// release is a Helm release of the chart. The chart creates a deployment with the same name as the
 // Helm release.
 type release struct {
 	t         *testing.T
@@ -54,8 +54,8 @@ func (r release) succeeds(command string, args ...string) {
 	}
 }
 
-// fails checks that a helm command reports the status Failed with the given cause. A timeout does
-// not count.
+// fails runs a Helm command, and checks that the command reports the status Failed with the given
+// cause. If the command only times out, the test fails.
 func (r release) fails(cause, command string, args ...string) {
 	r.t.Helper()
 	err := r.helm(command, args...)

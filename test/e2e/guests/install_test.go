@@ -48,8 +48,9 @@ func install(t *testing.T) {
 
 func guestsDir() string { return filepath.Join(plane.Dir(), "guests") }
 
-// commands returns a function that runs the first command blocks in a section of docs/deploy.md,
-// unchanged.
+// commands returns a function that runs commands from docs/deploy.md exactly as they are written.
+// The function takes the name of a section and a number n, and runs that section's first n command
+// blocks.
 func commands(t *testing.T) func(section string, blocks int) {
 	t.Helper()
 	doc, err := os.ReadFile("../../../docs/deploy.md")

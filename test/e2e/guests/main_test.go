@@ -18,7 +18,8 @@ const (
 var plane *harness.Plane
 
 func TestMain(m *testing.M) {
-	// These tests mostly wait, so run many in parallel. A command-line flag overrides this.
+	// These tests spend most of their time waiting, so many can run in parallel. A command-line
+	// flag overrides this default.
 	if err := flag.Set("test.parallel", "12"); err != nil {
 		panic(err)
 	}

@@ -10,8 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The first uninstall step in docs/deploy.md ends every guest while the requester is still running.
-// This test must not run in parallel with others.
+// The test runs the first uninstall step of docs/deploy.md, while the requester is still running.
+// That step must end every guest, so this test must not run in parallel with others.
 func TestUninstallReleases(t *testing.T) {
 	install(t)
 	contracts := plane.Admin().Infra.SocialwebV1alpha1().ComputeContracts()

@@ -13,10 +13,10 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// TestInit runs `kcp init` in an empty workspace. Afterwards, other workspaces must be able to bind
-// that workspace's APIExport. Before the command writes anything, it reports each missing
-// prerequisite and how to provide it. A second run changes nothing, and preserves the fields of
-// other field managers.
+// TestInit runs `kcp init` in an empty workspace. If prerequisites are missing, the command must
+// write nothing, and must explain how to provide each one. After a successful run, other workspaces
+// must be able to bind the APIExport. A second run must change nothing, and must preserve the
+// fields of other field managers.
 func TestInit(t *testing.T) {
 	t.Parallel()
 	p := newProvider(t)
@@ -115,7 +115,8 @@ func (p *provider) checkReruns(url string) {
 	p.checkForeignExports(url)
 }
 
-// checkUpgrade checks that an export with schemas from an earlier version gets the new schemas.
+// checkUpgrade gives the APIExport the schemas of an earlier version. It then checks that `kcp
+// init` restores the current schemas.
 func (p *provider) checkUpgrade(url string) {
 	p.Helper()
 	export, err := kcp.Files.ReadFile("apiexport.yaml")
@@ -138,8 +139,8 @@ func (p *provider) checkUpgrade(url string) {
 	}
 }
 
-// checkForeignExports checks that `kcp init` does not modify a conflicting APIExport that already
-// has the requested name.
+// checkForeignExports creates conflicting APIExports, and passes the name of each one to `kcp
+// init`. The command must fail without modifying the APIExport.
 func (p *provider) checkForeignExports(url string) {
 	p.Helper()
 	const export = `{"apiVersion": "apis.kcp.io/v1alpha2", "kind": "APIExport", "metadata": {"name": %q}, "spec": {"resources": [
@@ -177,14 +178,14 @@ func (p *provider) checkShardCertificates(url string) {
 	if out := p.ok(append(shard, "--url="+url)...); strings.Contains(out, "\n? ") {
 		p.Errorf("a check was inconclusive despite a shard certificate:\n%s", out)
 	}
-	// The command detects a wrong path prefix, whether or not it has a shard certificate.
+	// The command must detect a wrong path prefix, both with and without a shard certificate.
 	other := p.baseURL + "/services/other"
 	p.refused(other+" points to a Kubernetes API server that has no shard endpoint there", `--kcp-path-prefix="/services/other"`).with(other)
 	p.refused(`this server recognizes the shard "system:kcp:shard:root", but its shard endpoint is not at `+other, `--kcp-path-prefix="/services/other"`).with(other, shard...)
 }
 
-// certificateFlags issues a client certificate and returns the flags that pass it as the shard
-// certificate.
+// certificateFlags issues a client certificate. It returns the flags that make `kcp init` use this
+// certificate as the shard certificate.
 func (p *provider) certificateFlags(a *harness.Authority, name string) []string {
 	p.Helper()
 	pair, err := a.Client(name, "system:masters")

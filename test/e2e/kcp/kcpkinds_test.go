@@ -13,8 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// permissive is the template of a CustomResourceDefinition that accepts any content for one of
-// kcp's kinds.
+// permissive is the template of a CustomResourceDefinition for one of kcp's kinds. The definition
+// accepts any content.
 const permissive = `apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata: {name: %[1]s.%[2]s}
@@ -53,7 +53,7 @@ const lists = `
       group: {type: string, default: ""}, resource: {type: string}}}}
 `
 
-// define creates CustomResourceDefinitions for kcp's kinds, which are given as
+// define creates CustomResourceDefinitions for kcp's kinds. Each element of kinds has the form
 // PLURAL.GROUP/VERSION=KIND.
 func define(t *testing.T, k *testkubectl.Kubectl, kinds ...string) {
 	t.Helper()

@@ -12,7 +12,7 @@ import (
 
 var plane *harness.Plane
 
-// endpointAuthority signs the serving certificate of the shard endpoint, which is for localhost.
+// endpointAuthority signs the shard endpoint's serving certificate, which is issued for localhost.
 // shardAuthority signs the shards' client certificates.
 var endpointAuthority, shardAuthority *harness.Authority
 

@@ -17,7 +17,7 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// provider is a provider workspace for the test to set up.
+// provider is the kcp workspace that provides this API. The test sets it up with `kcp init`.
 type provider struct {
 	*testing.T
 	k       *testkubectl.Kubectl
@@ -96,8 +96,8 @@ func (p *provider) fails(args ...string) string {
 	return out
 }
 
-// refusal describes a run of the init command that must print the wanted messages and must not
-// write anything.
+// refusal describes a run of `kcp init` that must fail. The run must print the messages in want,
+// and must not write anything.
 type refusal struct {
 	p    *provider
 	want []string

@@ -126,7 +126,8 @@ func examples(t *testing.T) map[string]string {
 			t.Fatal(err)
 		}
 		if text := string(b); strings.Contains(text, "apiVersion: "+v1alpha1.SchemeGroupVersion.String()) {
-			// Both directories have an account and a deployment of the same name.
+			// The examples in both directories use the same names for an account and a deployment,
+			// so add a prefix.
 			text = strings.Replace(text, "\n  name: ", "\n  name: tenants-", 1)
 			out[file] = text
 		}

@@ -28,10 +28,11 @@ spec:
 ---
 `
 
-// If CustomResourceDefinitions already serve the group and version, the server does not modify the
-// APIService. Instead, the server waits and reports the names of the definitions. It reports them
-// even without permission to list them. The server also suggests a fix. After the test applies that
-// fix, the server becomes ready without a restart.
+// In this test, CustomResourceDefinitions already serve the API group and version. The server's
+// APIService would hide their objects, so the server must not modify the APIService. Instead, the
+// server waits, names the definitions and suggests a fix. It names them even if it has no
+// permission to list them. After the test applies the fix, the server must become ready without a
+// restart.
 func TestHiddenCRDs(t *testing.T) {
 	t.Parallel()
 	name := harness.Name(t)

@@ -25,8 +25,9 @@ import (
 func TestCertificateFiles(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	// Replace the files as the kubelet does for a Secret: write a new directory, switch a symlink,
-	// and remove the old directory. The server notices the removal.
+	// Replace the files in the same way that the kubelet updates a mounted Secret. Write a new
+	// directory, switch a symlink to it, and remove the old directory. The removal makes the server
+	// reload the files.
 	exchange := func(name string) []byte {
 		t.Helper()
 		pair, err := plane.ServingAuthority().Serving(harness.ServerName)
@@ -88,8 +89,10 @@ func TestCertificateFiles(t *testing.T) {
 	}
 }
 
-// C39: The server rejects a new front proxy CA until the cluster adds that CA. The server then
-// trusts the CA without a restart. A watch that was opened with the old certificate continues.
+// C39: In this test, a new CA signs the front proxy's certificate. The server must reject that
+// certificate at first. After the CA is added to the cluster's configuration, the server must
+// accept the certificate without a restart. A watch that was opened with the old certificate must
+// continue.
 func TestFrontProxyAuthority(t *testing.T) {
 	t.Parallel()
 	g := plane.Guest(t, harness.GuestOptions{})
@@ -147,7 +150,7 @@ func TestFrontProxyAuthority(t *testing.T) {
 	}
 }
 
-// proxy requests Infras from a server on behalf of an admin, as the front proxy does.
+// proxy imitates the front proxy. It sends requests for Infras to a server, on behalf of an admin.
 type proxy struct {
 	client *http.Client
 	path   string
@@ -174,8 +177,8 @@ func (p proxy) get(ctx context.Context, query string) (*http.Response, error) {
 	return p.client.Do(req)
 }
 
-// proxyStatus returns a function that sends a request as the front proxy, on a new connection. The
-// function returns the status code, or 0 if there is no response.
+// proxyStatus returns a function that imitates the front proxy. The function sends a request on a
+// new connection, and returns the status code. It returns 0 if there is no response.
 func proxyStatus(t *testing.T, g *harness.Guest, pair harness.Pair) func(context.Context) int {
 	t.Helper()
 	return func(ctx context.Context) int {

@@ -53,13 +53,13 @@ func newLoad(t *testing.T, objects int) *load {
 	return l
 }
 
-// maxInFlight limits concurrent requests. On a machine that cannot sustain the rate, further
-// requests are skipped.
+// maxInFlight is the maximum number of concurrent requests. If a slow machine reaches this limit,
+// the test skips further requests.
 const maxInFlight = 20
 
 // The run method generates load until ctx is canceled. It sends the given number of requests per
-// second, and keeps the given number of watches open. Some requests read, some write private
-// fields, and some change a record. The method returns when all requests have finished.
+// second, and keeps the given number of watches open. The requests are a mix of reads, label
+// changes, and spec changes that reach the PDS. The method returns when all requests have finished.
 func (l *load) run(ctx context.Context, rate, watches int) {
 	var wg sync.WaitGroup
 	tick := time.NewTicker(time.Second / time.Duration(rate))
@@ -126,8 +126,8 @@ func (l *load) do(ctx context.Context, method, path, body string) {
 	l.took = append(l.took, time.Since(begin))
 }
 
-// tooSlow reports whether an error response was caused by the PDS, which was either unavailable or
-// did not confirm a write in time.
+// tooSlow reports whether the PDS caused an error response. That is the case if the PDS was
+// unavailable, or if it did not confirm a write in time.
 func tooSlow(body string) bool {
 	return strings.Contains(body, atproto.ErrUnavailable.Error()) ||
 		strings.Contains(body, atproto.ErrUnknownOutcome.Error()) && strings.Contains(body, context.DeadlineExceeded.Error())

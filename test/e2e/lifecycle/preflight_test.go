@@ -17,10 +17,10 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// C38: If the server's service account has no permissions, the server waits. Both its log and
-// /readyz name each missing object, with a command to create that object. The test runs those
-// commands, and the server becomes ready without a restart. If the server cannot determine whether
-// it has a permission, it only logs one warning.
+// C38: In this test, the server's service account has no permissions, so the server must wait. The
+// log and /readyz must name each missing RBAC object, and give a command that creates it. After the
+// test runs those commands, the server must become ready without a restart. If the server cannot
+// determine whether it has a permission, it logs one warning and does not wait.
 func TestMissingRightsAreNamed(t *testing.T) {
 	t.Parallel()
 	name := harness.Name(t)
@@ -55,7 +55,8 @@ func TestMissingRightsAreNamed(t *testing.T) {
 		t.Errorf("API response while waiting = %d %s %v, want a 503 that names the missing binding", status, body, err)
 	}
 	for i, command := range remedies(readyz) {
-		// The harness's replicas already use objects with these names.
+		// Rename the objects in the command, because the harness's replicas already use the
+		// original names.
 		plane.Shell(t, strings.ReplaceAll(command, "infra-apiserver", name))
 		if i == 0 {
 			waitsFor(t, g, "kube-apiserver", want[1:]...)
@@ -67,8 +68,8 @@ func TestMissingRightsAreNamed(t *testing.T) {
 	}
 }
 
-// waitsFor waits until /readyz reports a failure of the given check, and the response contains all
-// the texts. It returns the response.
+// waitsFor waits until /readyz reports that the named check has failed. The response must also
+// contain every string in texts. waitsFor returns that response.
 func waitsFor(t *testing.T, g *harness.Guest, need string, texts ...string) string {
 	t.Helper()
 	var readyz string
@@ -88,9 +89,11 @@ func waitsFor(t *testing.T, g *harness.Guest, need string, texts ...string) stri
 	return readyz
 }
 
-// remedies extracts the suggested command line for each fault from a /readyz response.
+// remedies parses a /readyz response, and returns the command line that the response suggests for
+// each fault.
 func remedies(readyz string) []string {
-	// "; " separates both the faults and the commands within one remedy.
+	// The response uses "; " between faults, but also between the commands that fix one fault. Put
+	// each fault on its own line.
 	readyz = strings.ReplaceAll(readyz, "; Role", ";\nRole")
 	readyz = strings.ReplaceAll(readyz, "; ClusterRole", ";\nClusterRole")
 	var out []string

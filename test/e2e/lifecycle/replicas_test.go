@@ -58,8 +58,9 @@ func TestReplicasShareResourceVersions(t *testing.T) {
 	}
 }
 
-// A watch gets 410 if its starting resourceVersion is older than the server's history. The client
-// can then list again, and watch successfully from the list's resourceVersion.
+// If a watch starts at a resourceVersion that is older than the server's history, the server
+// returns 410. The client can then send a new list request, and start a working watch at the list's
+// resourceVersion.
 func TestTooOldOnce(t *testing.T) {
 	t.Parallel()
 	for i, c := range direct(t) {

@@ -56,9 +56,9 @@ func TestRollingRestart(t *testing.T) {
 	if err != nil {
 		t.Errorf("not every watch resumed: %s", err)
 	}
-	// No object of quietKind has changed, so the watches of that kind should be able to resume
-	// without a 410. They may all get a 410 if etcd was too slow, in which case the request
-	// latencies are also high.
+	// No object of quietKind has changed, so watches on that kind should resume without a 410. The
+	// exception is a slow etcd, which can make all of them get a 410. High request latencies
+	// indicate that case.
 	if n := l.expired[quietKind]; n > 2*rounds && !(l.late && l.took[len(l.took)-1] >= historyTimeout/2) {
 		t.Errorf("got %d 410 errors on watches of %s, want at most two per round", n, quietKind)
 	}
@@ -90,7 +90,7 @@ func settled(t *testing.T, name string) {
 	})
 }
 
-// versions returns an object's resourceVersion and UID from each replica's cache.
+// versions reads an object from each replica's cache, and returns its resourceVersion and UID.
 func versions(t *testing.T, name string) map[string]string {
 	t.Helper()
 	out := map[string]string{}

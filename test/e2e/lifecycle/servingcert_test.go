@@ -51,10 +51,9 @@ func (k *certFixture) restore() {
 	k.reached(false)
 }
 
-// reached waits until the aggregator routes requests to the expected servers. If the argument is
-// true, it expects the two test servers. Otherwise it expects the harness's replicas. It checks by
-// sending requests, because the Available condition can be stale while the aggregator's watches
-// catch up.
+// reached waits until the aggregator routes requests to the expected servers. If theirs is true,
+// these are the two test servers. Otherwise they are the harness's replicas. The method sends real
+// requests, because the Available condition can be stale while the aggregator's watches catch up.
 func (k *certFixture) reached(theirs bool) {
 	k.t.Helper()
 	harness.Eventually(k.t, func(ctx context.Context) error {
@@ -69,7 +68,8 @@ func (k *certFixture) reached(theirs bool) {
 	})
 }
 
-// newCertFixture starts the two servers and points the APIService at them with an empty caBundle.
+// newCertFixture starts the two servers. It then points the APIService at them and clears the
+// APIService's caBundle.
 func newCertFixture(t *testing.T) *certFixture {
 	t.Helper()
 	k := plane.Kubectl(t)
@@ -142,9 +142,9 @@ func (k *certFixture) trusted() (string, int) {
 	return string(bundle), len(certs)
 }
 
-// settled waits until the Secret's leaf certificate differs from the given one, and returns the new
-// certificate. Before it returns, both servers must serve the new certificate, and the APIService
-// must trust the Secret's CAs.
+// settled waits until the Secret has a leaf certificate other than the "before" argument, and
+// returns that certificate. It also waits until both servers use the new certificate and the
+// APIService trusts the Secret's CAs.
 func (k *certFixture) settled(before string, authorities int) string {
 	k.t.Helper()
 	var leaf string
@@ -182,9 +182,9 @@ func (k *certFixture) works(when string) {
 	k.awaitEvent(when, name)
 }
 
-// comesBack is like the method named "works", but retries. Use it after the CA was replaced. At
-// that point, requests fail until the aggregator sees the new caBundle, and the Available condition
-// can be stale.
+// comesBack makes the same checks as the "works" method, but retries the request. Use it after
+// replacing the CA, because requests fail until the aggregator sees the new caBundle. The Available
+// condition can be stale during that time.
 func (k *certFixture) comesBack(when string) {
 	k.t.Helper()
 	name := k.next()
@@ -209,7 +209,7 @@ func (k *certFixture) create(ctx context.Context, name string) error {
 	return err
 }
 
-// awaitEvent reads every watch until it delivers the named Infra.
+// awaitEvent waits until every open watch has delivered an event for the named Infra.
 func (k *certFixture) awaitEvent(when, name string) {
 	k.t.Helper()
 	for i, w := range k.watches {
@@ -247,9 +247,9 @@ func (k *certFixture) watch() {
 	}
 }
 
-// C39: Two servers run with the manifests' Secret and permissions. They share one certificate, and
-// put its CA into the APIService. They switch to each new certificate without restarting, dropping
-// a watch or failing a request.
+// C39: Two servers use the Secret and the permissions from the production manifests. They share one
+// certificate, and put its CA into the APIService. When the certificate is replaced, they must
+// switch to the new one without a restart. No watch may end, and no request may fail.
 func TestOwnServingCertificate(t *testing.T) {
 	k := newCertFixture(t)
 	defer k.restore()
@@ -265,15 +265,16 @@ func TestOwnServingCertificate(t *testing.T) {
 		t.Error("nothing was written")
 	}
 
-	// A new CA is trusted alongside the old one, but does not sign anything yet.
+	// Removing the CA's key makes the servers create a new CA. The APIService must trust both CAs,
+	// but the new CA must not sign anything yet.
 	k.patchSecret(`{"data": {"ca.key": null}}`)
 	if leaf := k.settled("", 2); leaf != second {
 		t.Error("the new CA signed a leaf certificate before clients could trust it")
 	}
 	k.works("with another authority")
 
-	// This is the recovery procedure for a stolen key. The server has no permission to create the
-	// Secret.
+	// Delete and recreate the Secret, as an administrator would after a key was stolen. The server
+	// has no permission to create the Secret itself.
 	plane.Shell(t, "kubectl -n "+harness.Namespace+" delete secret "+certSecret+" && kubectl apply -f "+plane.Manifest("base/serving-certificate.yaml"))
 	k.settled(second, 1)
 	k.comesBack("after recreating the Secret")

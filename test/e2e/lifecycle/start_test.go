@@ -61,7 +61,8 @@ func TestStartOrder(t *testing.T) {
 	}
 }
 
-// A server that is waiting for its dependencies exits immediately and cleanly on SIGTERM.
+// In this test, the server receives SIGTERM while it is still waiting for its dependencies. It must
+// exit immediately and cleanly.
 func TestEndWhileWaiting(t *testing.T) {
 	t.Parallel()
 	etcd := harness.NewLane(t, plane.EtcdURL())

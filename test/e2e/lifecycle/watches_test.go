@@ -20,7 +20,8 @@ import (
 // quietKind is a resource whose objects never change during the test.
 const quietKind = "ephemeralinfras"
 
-// watched returns the resource of the i-th watch. Every second watch is on quietKind.
+// watched returns the resource that the i-th watch observes. Watches with an odd index observe
+// quietKind.
 func watched(i int) string { return []string{"infras", quietKind}[i%2] }
 
 // watch keeps the i-th watch open until ctx is canceled, as an informer does.
@@ -65,8 +66,8 @@ func reopen(ctx context.Context, objects dynamic.ResourceInterface, rv string) (
 	return w, begin, end, err
 }
 
-// historyTimeout is how long the server waits for etcd's history before it returns 410 to a watch.
-// See historyBounds in repostore.
+// historyTimeout is how long the server waits to read past events from etcd for a watch. After that
+// time, the server returns 410. See historyBounds in repostore.
 const historyTimeout = time.Second
 
 // follow reads the i-th watch until it ends. It returns the resourceVersion to resume from, or ""
@@ -101,7 +102,7 @@ func (l *load) count(change func()) {
 	change()
 }
 
-// saw stores that the i-th watch has seen the named object.
+// saw records that the i-th watch has delivered the named object.
 func (l *load) saw(i int, name string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -18,7 +18,7 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// events returns the matching events in an audit log.
+// events reads an audit log, and returns the events for which match returns true.
 func events(t *testing.T, log string, match func(auditv1.Event) bool) (out []auditv1.Event) {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join(plane.Dir(), log))
@@ -44,8 +44,8 @@ func stages(all []auditv1.Event) (out []auditv1.Stage) {
 	return out
 }
 
-// A request through kube-apiserver produces one event per stage in both audit logs. The events have
-// the same user, verb, object and audit ID.
+// In this test, a request goes through kube-apiserver to this server. Each of the two servers must
+// log one audit event per stage. The events must have the same user, verb, object and audit ID.
 func TestAuditOfOneRequest(t *testing.T) {
 	t.Parallel()
 	user := "auditor-" + harness.Name(t)
@@ -75,7 +75,8 @@ func TestAuditOfOneRequest(t *testing.T) {
 	}
 }
 
-// A direct request appears only in the server's own audit log, with the generated name.
+// In this test, a request bypasses kube-apiserver, so it must appear only in this server's audit
+// log. The audit event must contain the object's generated name.
 func TestAuditOfADirectRequest(t *testing.T) {
 	t.Parallel()
 	user := "direct-" + harness.Name(t)

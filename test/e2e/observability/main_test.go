@@ -17,7 +17,8 @@ var (
 	collector *testotlp.Collector
 )
 
-// policy is the audit policy of both servers. It logs every stage of every request for this API.
+// policy is the audit policy of both kube-apiserver and this server. It logs every stage of every
+// request for this API.
 const policy = `apiVersion: audit.k8s.io/v1
 kind: Policy
 rules:
@@ -28,7 +29,8 @@ rules:
 `
 
 func TestMain(m *testing.M) {
-	// Make all processes export spans promptly, and not drop any while the collector is slow.
+	// These variables make all processes export their spans promptly. They also prevent the loss of
+	// spans while the collector is slow.
 	for name, value := range map[string]string{"OTEL_BSP_SCHEDULE_DELAY": "200", "OTEL_BSP_MAX_QUEUE_SIZE": "100000"} {
 		if err := os.Setenv(name, value); err != nil {
 			fmt.Fprintln(os.Stderr, err)

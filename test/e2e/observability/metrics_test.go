@@ -62,7 +62,8 @@ func TestPrometheusReadsMetrics(t *testing.T) {
 		}
 		return nil
 	})
-	// These metrics depend on a PDS's rate limits, workspace limits, PostgreSQL or an OAuth login.
+	// These metrics may be absent. Each one requires a PDS with rate limits, a workspace limit,
+	// PostgreSQL or an OAuth login.
 	optional := []string{"infra_apiserver_pds_write_points_left", "infra_apiserver_workspace_limit", "infra_apiserver_workspace_refused_total", "infra_apiserver_database_bytes", "infra_apiserver_database_rows", "infra_apiserver_oauth_session_expiration_timestamp_seconds"}
 	harness.Eventually(t, func(ctx context.Context) error { // Some metrics appear only after the first poll or the first published status.
 		status, body, err := get(ctx, as(prometheus), "/metrics")

@@ -14,9 +14,9 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// A kubectl patch produces a single trace. The trace has spans for kube-apiserver and for its call
-// to this server. It also has spans for this server's handler, the storage steps and the call to
-// the PDS.
+// One `kubectl patch` command must produce a single trace. The trace must have spans for
+// kube-apiserver and for its call to this server. It must also have spans for this server's
+// handler, the storage steps and the call to the PDS.
 func TestOneTraceOfAPatch(t *testing.T) {
 	t.Parallel()
 	name := plane.Infra(t)

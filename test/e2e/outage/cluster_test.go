@@ -58,9 +58,9 @@ func waitNamespace(t *testing.T, name string, check func(*corev1.Namespace) erro
 	})
 }
 
-// staleDependent creates a ConfigMap with a stale owner reference. The reference has the name of
-// the family's owner, but a different UID. The garbage collector must look up the owner before it
-// can delete the ConfigMap.
+// staleDependent creates a ConfigMap with a stale owner reference. The reference names an existing
+// Infra (the owner in f), but has a different UID. The garbage collector must look up that Infra
+// before it can delete the ConfigMap.
 func staleDependent(t *testing.T, f *harness.Family) (name, ownerUID string) {
 	t.Helper()
 	ref := f.Ref

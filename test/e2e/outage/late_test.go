@@ -21,9 +21,10 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// A client caches discovery before the APIService exists. The client must still find this API
-// later, without a restart. Deleting the APIService deletes no objects, and namespace deletion does
-// not wait for this API group (argoproj/argo-cd#28289, vmware-tanzu/velero#4027).
+// The test deletes the APIService, lets a client cache the discovery data, and then recreates the
+// APIService. The client must find this API without a restart, and the API's objects must still
+// exist. While the APIService is missing, the deletion of a namespace must not wait for this API
+// group (argoproj/argo-cd#28289, vmware-tanzu/velero#4027).
 func TestLateRegistration(t *testing.T) {
 	f := plane.Family(t)
 	services := plane.Admin().Dynamic.Resource(harness.APIServices)

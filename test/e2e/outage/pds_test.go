@@ -23,9 +23,9 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// During a PDS outage, the server still serves discovery, cached reads, watches and private writes.
-// Other requests get a 503 with the reason, never a 404 or an empty list. The APIService stays
-// Available, so the rest of the cluster is unaffected.
+// During a PDS outage, the server still serves discovery, cached reads and watches. It also accepts
+// writes that do not change a record. Other requests get a 503 with the reason, never a 404 or an
+// empty list. The APIService stays Available, so the rest of the cluster is unaffected.
 func TestWithoutPDS(t *testing.T) {
 	f := plane.Family(t)
 	ns := namespaceWithContent(t)
@@ -98,7 +98,7 @@ func TestWithoutPDS(t *testing.T) {
 	}
 }
 
-// checkUnavailable checks that every request that requires the PDS returns 503.
+// checkUnavailable sends the requests that require the PDS, and checks that each one returns 503.
 func checkUnavailable(t *testing.T, f *harness.Family) {
 	t.Helper()
 	const infras = "/apis/socialweb.computer/v1alpha1/infras"

@@ -47,9 +47,9 @@ func TestWithoutReplicas(t *testing.T) {
 	})
 	t.Run("quota", func(t *testing.T) { quotaWorks(t) })
 
-	// kube-controller-manager does not remove a namespace while any API group is missing from
-	// discovery. It still deletes the namespace's content, and names the missing group in a
-	// condition.
+	// While any API group is missing from discovery, kube-controller-manager does not finish
+	// deleting a namespace. It still deletes the namespace's content, and names the missing group
+	// in a condition.
 	deleteNamespace(t, ns)
 	waitNamespace(t, ns, func(n *corev1.Namespace) error {
 		for _, c := range n.Status.Conditions {
@@ -66,7 +66,8 @@ func TestWithoutReplicas(t *testing.T) {
 		t.Errorf("the namespace's content: got %v, want NotFound", err)
 	}
 
-	// The garbage collector has failed to look up the stale dependent's owner.
+	// Wait until the garbage collector has tried and failed to look up the stale ConfigMap's owner.
+	// It must not have deleted either ConfigMap.
 	collectorTried(t, mark, staleUID)
 	if err := errors.Join(f.ConfigMapErr(t.Context()), configMapErr(t.Context(), stale)); err != nil {
 		t.Errorf("a dependent was garbage collected during the outage: %v", err)

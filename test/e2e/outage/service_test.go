@@ -19,8 +19,8 @@ func TestServiceFollowsReplicas(t *testing.T) {
 	infras := plane.Admin().Infra.SocialwebV1alpha1().Infras()
 	for _, r := range plane.Replicas {
 		r.Kill(t)
-		// Retry, because a request fails if the aggregator sends it on the connection that is
-		// breaking.
+		// Retry, because the aggregator may still send a request on its connection to the killed
+		// replica. Such a request fails.
 		harness.Eventually(t, func(ctx context.Context) error {
 			if _, err := infras.Get(ctx, name, metav1.GetOptions{}); err != nil {
 				return fmt.Errorf("without %s: %w", r.Name, harness.Explain(err))

@@ -14,9 +14,10 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// A client that never reads from its watch eventually falls too far behind. The server then closes
-// the watch, but skips no event before that point. Other watches are unaffected
-// (mckinsey/agents-at-scale-ark#2683). Package soak has a larger version of this test.
+// In this test, a client never reads from its watch, so the watch eventually falls too far behind.
+// The server must then close that watch, without skipping any earlier event. Other watches must be
+// unaffected (mckinsey/agents-at-scale-ark#2683). The soak package has a larger version of this
+// test.
 func TestSlowWatcher(t *testing.T) {
 	o := harness.LoadOptions{Objects: 4, Watches: 100, Writes: 400, Payload: 32 << 10}
 	f := plane.Load(t, o)
@@ -29,7 +30,7 @@ func TestSlowWatcher(t *testing.T) {
 	}
 }
 
-// The number of PDS requests per change does not grow with the number of watches.
+// Opening more watches must not increase the number of PDS requests that each change causes.
 func TestRequestsPerChange(t *testing.T) {
 	const writes = 10
 	name := plane.Infra(t)
@@ -77,8 +78,8 @@ func TestRequestsPerChange(t *testing.T) {
 	}
 }
 
-// pdsCalls counts the PDS requests for records. It excludes requests for the repository's head,
-// which the server sends at a separate rate.
+// pdsCalls returns the number of PDS requests that read or write records. It excludes requests for
+// the repository's latest commit, because the server sends those at a separate rate.
 func pdsCalls() int {
 	sum := 0
 	for _, method := range []string{

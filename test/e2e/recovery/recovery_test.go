@@ -18,8 +18,9 @@ import (
 
 const countRuns = "echo ran >> $HOME/runs\n"
 
-// A guest keeps its disk through three events: a restore of the PDS, a restore of the store, and
-// the loss of the store. Afterwards, deleting the deployment's record still releases the guest.
+// The test restores the PDS from a backup, then restores the store from a backup, and then deletes
+// the store. The guest must keep its disk throughout. Afterwards, deleting the deployment's record
+// must still release the guest.
 func TestGuestSurvivesRestoresAndLoss(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -83,12 +84,12 @@ func TestGuestSurvivesRestoresAndLoss(t *testing.T) {
 	require.Equal(t, 1, w.guestsCreated())
 }
 
-// The PDS is restored from a backup while the server is down. The repository then gets another
-// commit, so the server never sees the rev decrease. The server must still detect the rollback,
-// because an award is missing.
+// In this test, the PDS is restored from a backup while the server is down. The repository then
+// gets a new commit, so the server never sees the repository's revision decrease. The server must
+// still detect the rollback, because an award is missing.
 //
-// The same account also has a second installation, which later takes over as the executor. That
-// installation must not rent any guest, either before or after the takeover.
+// The test then starts a second installation for the same account, and later makes it the executor.
+// That installation must not rent any guest, either before or after the takeover.
 func TestUnobservedRollbackAndSecondInstallation(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

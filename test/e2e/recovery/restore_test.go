@@ -19,8 +19,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// export returns objects in the form in which Velero restores them: without status, owner
-// references or server-set metadata.
+// export returns objects as Velero would restore them. They have no status, no owner references and
+// no metadata that the server sets.
 func (i *installation) export(args ...string) (objects []string) {
 	i.t.Helper()
 	decoded, _, err := unstructured.UnstructuredJSONScheme.Decode([]byte(i.Run(i.t, append([]string{"get", "-o", "json"}, args...)...)), nil, nil)
@@ -54,7 +54,8 @@ func front(userData string) string {
 	return fmt.Sprintf(`{"name": "front", "state": "Requested", "replace": "OnChange", "userData": %q}`, "#!/bin/sh\n"+userData)
 }
 
-// The objects of a requester and of its host are restored into empty clusters. No guest is created or deleted.
+// The test restores a requester's objects and its host's objects into empty clusters. The restore
+// must not create or delete any guest.
 func TestRestoredObjectsRentNoSecondGuest(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

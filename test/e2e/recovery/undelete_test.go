@@ -38,9 +38,10 @@ spec:
     userData: "#!/bin/sh\necho ran >> $HOME/runs\n"
 `
 
-// A guest's disk can be recovered after each of three mistakes: renaming the contract, powering the
-// guest off and deleting the record. An attacker who has only the account's password can neither
-// log in to the guest nor shorten the disk's retention period.
+// The test makes three mistakes that end a guest: it renames the contract, powers the guest off,
+// and deletes the record. After each mistake, the guest's disk must be recoverable. The test also
+// simulates an attacker who has only the account's password. The attacker must not be able to log
+// in to the guest or to shorten the disk's retention period.
 func TestMistakesCanBeUndone(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -82,9 +83,10 @@ func TestMistakesCanBeUndone(t *testing.T) {
 	require.Equal(t, "true Stop", k.Run(t, "get", "infra", "web", "-o", "jsonpath={.spec.private} {.spec.contracts[0].onPowerOff}"))
 }
 
-// misuseKeptDisk acts as the attacker. By writing records directly, it undeletes a kept disk and
-// then releases the guest. The attacker's rfp asks for a different key and an additional port. It
-// also asks the host not to keep the disk.
+// misuseKeptDisk acts as the attacker against the disk that the host keeps after a release. It
+// writes records directly to undelete the guest, and then releases the guest again. The attacker's
+// rfp asks for a different SSH key and an additional port. It also asks the host not to keep the
+// disk.
 func (w *world) misuseKeptDisk(award string) {
 	t, account := w.t, w.account()
 	ended, endedRef := w.awaitReceipt(award, market.ReceiptReleased)
@@ -130,7 +132,8 @@ func (w *world) awaitReceipt(award, state string) (*socialweb.MarketReceipt, *ma
 	return receipt, ref
 }
 
-// awaitHostRecord waits until the host's bid or receipt for an award has a field with the wanted value.
+// awaitHostRecord reads the host's record for an award, which is a bid or a receipt. It waits until
+// the given field of that record has the wanted value.
 func (w *world) awaitHostRecord(collection, award, field, want string) (record *atproto.Record, ref *market.Ref) {
 	w.t.Helper()
 	host, rkey := w.hostPDS.Clients()["bob"], market.BidKey(w.account().URI(lexicons.MarketRFP, award))

@@ -26,7 +26,7 @@ import (
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
-// installation is an API server with an embedded etcd, and a controller process.
+// installation consists of two parts: an API server that embeds etcd, and a controller process.
 type installation struct {
 	*testkubectl.Kubectl
 	t           *testing.T
@@ -104,7 +104,7 @@ func (i *installation) follow(section string) string {
 	return string(out)
 }
 
-// await waits until a JSONPath expression over an object has the wanted value.
+// await evaluates a JSONPath expression on an object, and waits until the result equals want.
 func (i *installation) await(object, path, want string) {
 	i.t.Helper()
 	testwait.Until(i.t, object+" "+path+" is "+want, func() error {
@@ -126,7 +126,8 @@ func (i *installation) request(name, userData string) {
 		"spec": {"contracts": [{"name": "front", "state": "Requested", "replace": "OnChange", "userData": %q}]}}`, name, "#!/bin/sh\n"+userData), "create", "-f", "-")
 }
 
-// world is a requester and a host, each with an account at its own reference PDS.
+// world consists of a requester and a host. Each has an account on a separate instance of the
+// reference PDS.
 type world struct {
 	t                     *testing.T
 	requester, host       *installation
@@ -164,7 +165,7 @@ func (w *world) pdsOffline(change func()) {
 	w.startPDS(w.requesterPDS.DataDir)
 }
 
-// account is an atproto client of the requester's account.
+// account returns an atproto client for the requester's account.
 func (w *world) account() *testpds.Client { return w.requesterPDS.Clients()["alice"] }
 
 // guestsCreated returns the number of guests that the host has ever created. It counts the host's
@@ -176,7 +177,8 @@ func (w *world) guestsCreated() int {
 	return len(page.Records)
 }
 
-// backUp copies a directory that is not being written, and returns a function that restores it.
+// backUp copies a directory, and returns a function that restores the directory from that copy. No
+// process may write to the directory during the copy.
 func backUp(t *testing.T, dir string) (restore func()) {
 	backup := filepath.Join(t.TempDir(), "backup")
 	require.NoError(t, exec.Command("cp", "-a", dir, backup).Run())

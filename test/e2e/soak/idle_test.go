@@ -112,7 +112,7 @@ func rss(t *testing.T) float64 {
 	return float64(sum) / (1 << 20)
 }
 
-// series returns the number of series of each metric, summed over the replicas.
+// The series helper counts the time series of each metric, summed over the replicas.
 func series(t *testing.T) map[string]int {
 	t.Helper()
 	n := map[string]int{}

@@ -8,10 +8,11 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// TestLoad makes 100 writes per second while 1,000 watches receive the events. One more watch is
-// never read. That stalled watch must not slow the others (mckinsey/agents-at-scale-ark#2683).
+// TestLoad makes 100 writes per second while 1,000 watches receive the events. The test also opens
+// one watch that it never reads. That stalled watch must not slow the others
+// (mckinsey/agents-at-scale-ark#2683).
 //
-// Memory use must not exceed the cost of the watches plus the history in the watch caches. The
+// Only the open watches and the event history in the watch caches may increase memory use. The
 // history covers 75 seconds, and its capacity is at most twice the number of writes in that time.
 // If a slow machine sends the writes in bursts, the capacity can be four times that number.
 func TestLoad(t *testing.T) {

@@ -23,7 +23,8 @@ var (
 )
 
 func TestMain(m *testing.M) {
-	// The harness requests a heap profile to force a garbage collection before it measures memory.
+	// Enable profiling. Before the harness measures memory, it forces a garbage collection by
+	// requesting a heap profile.
 	harness.Main(m, &plane, harness.Options{APIServerFlags: []string{"--profiling=true"}})
 }
 

@@ -15,9 +15,9 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// The test creates a quota after several minutes without any writes. The quota must still become
-// usable. For that, the quota monitors in kube-controller-manager need watches that still work and
-// receive bookmarks (projectcalico/calico#11114, kubernetes/kubernetes#135796).
+// The test makes no writes for several minutes, and then creates a quota. The quota must still
+// become usable. This requires that the watches of kube-controller-manager's quota monitors keep
+// working and receive bookmarks (projectcalico/calico#11114, kubernetes/kubernetes#135796).
 func TestQuotaAfterSilence(t *testing.T) {
 	plane.Infra(t)
 	bookmarks := countBookmarks(t, *quiet)
@@ -41,7 +41,8 @@ func TestQuotaAfterSilence(t *testing.T) {
 	}
 }
 
-// countBookmarks watches for the duration d and returns the number of bookmarks.
+// countBookmarks keeps a watch on Infras open for the duration d, and returns the number of
+// bookmarks that it received.
 func countBookmarks(t *testing.T, d time.Duration) int {
 	t.Helper()
 	client, err := rest.HTTPClientFor(plane.Config())
