@@ -27,7 +27,7 @@ func TestNames(t *testing.T) {
 	if ContractName(a, "c") != ContractName(b, "b-c") || HashedName(a, "c") == HashedName(b, "b-c") {
 		t.Error("the plain names must collide, and the hashed names must not")
 	}
-	// A truncated name is valid even if the cut is next to a dot or a dash.
+	// A truncated name must be valid even if the truncation happens next to a dot or a dash.
 	for n := 150; n <= 253; n++ {
 		d.Name = strings.Repeat("ab.", n)[:n-1] + "c"
 		for _, name := range []string{ContractName(d, "front-1"), HashedName(d, "front-1")} {
@@ -89,8 +89,8 @@ func TestGate(t *testing.T) {
 	}
 }
 
-// If Gate does not allow requests, no new request starts. Requests that have already started are
-// not affected.
+// While the Gate field forbids requests, no new request for a guest starts. Requests that have
+// already started are not affected.
 func TestGateHolds(t *testing.T) {
 	shut := Verdict{Reason: "ObserveOnly", Message: "AtprotoRepo r has execution ObserveOnly"}
 	d := infra(requested)

@@ -21,7 +21,8 @@ const (
 	releasedRecipient          = "sha256:dfb80c905e38ffd033c9c5b85869fd41f6fb6e190aa7429fd8c7143a309cc6a3"
 )
 
-// withEveryField returns a deployment whose contract has a Secret and a guest on hostA.
+// withEveryField returns a deployment with one contract. The contract has a Secret, and its guest
+// runs on hostA.
 func withEveryField(t *testing.T) (*Observed, *v1alpha1.Contract, *v1alpha1.ComputeContract) {
 	t.Helper()
 	d := infra(requested).withEntry("infra-web-front/7").withPhase(v1alpha1.ContractPhaseDeployed)
@@ -41,7 +42,8 @@ func withEveryField(t *testing.T) (*Observed, *v1alpha1.Contract, *v1alpha1.Comp
 	return &Observed{Deployment: d, Now: now, Gate: Verdict{Allowed: true}, Found: map[string]*v1alpha1.ComputeContract{"front": cc}}, c, cc
 }
 
-// adoptInto gives a ComputeContract the spec that an adoption rebuilds from the rfp.
+// adoptInto makes a ComputeContract look as if it had been created to adopt an orphan. The spec
+// keeps only the fields that can be rebuilt from the rfp.
 func adoptInto(cc *v1alpha1.ComputeContract, annotations map[string]string) {
 	s := cc.Spec
 	cc.Spec = v1alpha1.ComputeContractSpec{BidderDIDs: s.BidderDIDs, Image: s.Image, Ports: s.Ports, Resources: s.Resources, OnPowerOff: s.OnPowerOff}
@@ -57,8 +59,8 @@ func adoptionAnnotations(t *testing.T, d *Deployment) map[string]string {
 	return object.Annotations
 }
 
-// startsReplacement calls Decide, stores any baseline as the controller does, and reports whether a
-// second guest is requested.
+// startsReplacement calls Decide and reports whether Decide requests a second guest. Like the
+// controller, it applies each SetBaseline action to the ComputeContract.
 func startsReplacement(o *Observed) bool {
 	got := Decide(o)
 	for _, a := range got.Actions {
@@ -150,9 +152,9 @@ func TestAnotherSecretReplacesOnlyARequestedGuest(t *testing.T) {
 	}
 }
 
-// While the installation is stopped for an upgrade, a user adds fields to the record. The old
-// version has stored no baseline for the guest. After the upgrade, the guest must be replaced only
-// if the new fields rule out its current host.
+// In this test, the installation is stopped for an upgrade, and a user adds fields to the record.
+// The old version did not store the guest's baseline annotation. After the upgrade, the guest must
+// be replaced only if the new fields exclude its current host.
 func TestFieldAddedBeforeTheBaselineWasStored(t *testing.T) {
 	for denied, want := range map[string]bool{hostC: false, hostA: true} {
 		o, c, cc := withEveryField(t)

@@ -20,9 +20,9 @@ func describeWorkspaceBound(conditions []metav1.Condition) string {
 	return ""
 }
 
-// contractWorkspaceCondition returns a ComputeContract's updated WorkspaceBound condition, and
-// reports whether the update requires a write. If the update drops another condition or is not
-// idempotent, the function appends an error message to the result.
+// contractWorkspaceCondition updates the conditions of a ComputeContract. It returns the
+// WorkspaceBound condition as a string, and reports whether the update requires a write. If the
+// update drops another condition or is not idempotent, the string ends with an error message.
 func contractWorkspaceCondition(before []metav1.Condition, sees Workspace) (condition string, written bool) {
 	cc := contract("7:Held")
 	cc.Status.Conditions = append(slices.Clone(before), metav1.Condition{Type: "Other", Status: metav1.ConditionTrue, Reason: "Other"})
@@ -38,8 +38,9 @@ func contractWorkspaceCondition(before []metav1.Condition, sees Workspace) (cond
 	return condition, written
 }
 
-// When a workspace is gone, the WorkspaceBound condition is written once. Requests stay blocked if
-// the workspace's state later becomes unknown, and are allowed when the workspace is bound again.
+// When a workspace is gone, the WorkspaceBound condition is written once, and requests for guests
+// are blocked. They stay blocked if the workspace's state later becomes unknown. They are allowed
+// when the workspace is bound again.
 func TestWorkspaceBoundCondition(t *testing.T) {
 	for _, c := range []struct {
 		name   string

@@ -1,6 +1,6 @@
 package market
 
-// OpenStreams returns the number of PDSes whose events are followed.
+// OpenStreams returns the number of PDSes to which the Network subscribes for events.
 func (n *Network) OpenStreams() int {
 	n.mu.Lock()
 	defer n.mu.Unlock()

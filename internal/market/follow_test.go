@@ -17,7 +17,8 @@ import (
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
-// followAlice follows an account with a clock that moves only if the test steps it.
+// followAlice subscribes to the events of the first account on the PDS. It returns a channel of
+// record keys, and the fake clock that the subscription uses.
 func followAlice(t *testing.T, pds *testpds.Server, dialer pdsnet.Dialer) (chan atproto.Key, *testingclock.FakeClock) {
 	t.Helper()
 	there, clock, keys := &home{}, testingclock.NewFakeClock(time.Now()), make(chan atproto.Key, 100)

@@ -13,10 +13,9 @@ import (
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
-// TestSubscriptionOutlivesItsLastKey checks that a subscription stays open for a while after the
-// last work queue key has stopped following the account. The next key must reuse that subscription.
-// A new subscription would start with a Gap event, which enqueues every key that follows the
-// account.
+// In this test, the last work queue key stops following an account. The subscription to the account
+// must stay open for a while, so that the next key can reuse it. A new subscription would start
+// with a Gap event, which enqueues every key that follows the account.
 func TestSubscriptionOutlivesItsLastKey(t *testing.T) {
 	n, alice, _, clock := onePDS(t)
 	enqueued := make(chan string, 100)

@@ -15,8 +15,8 @@ import (
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
-// TestEverybodysBids checks that a Jetstream delivers a bid even if nothing follows the bidder's
-// account individually. The key that waits for the bid must be enqueued.
+// In this test, a work queue key waits for bids from any account, and has no subscription to the
+// bidder's account. When Jetstream delivers the bid, the key must be enqueued.
 func TestEverybodysBids(t *testing.T) {
 	const bidder = "did:plc:aaaaaaaaaaaaaaaaaaaaaaaa"
 	jetstream := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

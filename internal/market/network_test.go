@@ -20,7 +20,7 @@ import (
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
-// home is an IdentitySource that resolves all accounts at one test PDS.
+// home is an IdentitySource that resolves every account to the same test PDS.
 type home struct {
 	pds atomic.Pointer[testpds.Server]
 }
@@ -84,8 +84,8 @@ func TestNetwork(t *testing.T) {
 	}
 	clock.Step(time.Minute)
 
-	// ReadEach omits an unavailable account, and later reads fail without a request during the
-	// backoff.
+	// ReadEach omits an account whose PDS is unavailable. The failure starts a backoff. During the
+	// backoff, reads fail without sending a request.
 	sent.down.Store(true)
 	if each := n.ReadEach(t.Context(), []string{alice.DID}, key); len(each) > 0 {
 		t.Errorf("ReadEach during an outage = %v, want no results", each)
@@ -101,8 +101,9 @@ func TestNetwork(t *testing.T) {
 	}
 }
 
-// TestReadAfterAnOutage checks that a read succeeds after an event has arrived, even if the PDS was
-// recently unavailable. An event is delivered only once, so it must clear the backoff.
+// In this test, a read fails during a PDS outage and starts a backoff. The PDS then recovers and
+// sends an event. The event must clear the backoff, so that the next read succeeds. This matters
+// because an event is delivered only once.
 func TestReadAfterAnOutage(t *testing.T) {
 	n, alice, sent, _ := onePDS(t)
 	ctx, end := context.WithCancel(t.Context())

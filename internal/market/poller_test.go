@@ -7,7 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// polls returns the offsets of all polls of a key, if each poll is followed by a reconcile.
+// polls returns the time of each poll of the key k, as an offset from the start time. It calls
+// Requeue after each poll, as a reconcile would.
 func polls(p *Poller[int], k int, since time.Time) (offsets []time.Duration) {
 	for at := p.Requeue(k, since, time.Time{}); !at.IsZero(); at = p.Requeue(k, at, time.Time{}) {
 		offsets = append(offsets, at.Sub(since))
@@ -37,8 +38,8 @@ func TestBurstIsNotPolled(t *testing.T) {
 	}
 	require.Empty(t, polls(&p, 0, now))
 
-	// A key whose last poll has passed no longer counts toward maxPolled, even if Stop was never
-	// called for it.
+	// After its last scheduled poll, a key no longer counts toward maxPolled. This is true even if
+	// Stop was never called for the key.
 	now = now.Add(time.Minute)
 	p.Start(0, AwaitBid, now, now)
 	require.Len(t, polls(&p, 0, now), len(AwaitBid))

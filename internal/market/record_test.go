@@ -24,8 +24,8 @@ func TestURIs(t *testing.T) {
 	}
 }
 
-// TestBidKey checks the key that the lexicon defines, because other implementations use it to find
-// a bid and its receipt.
+// TestBidKey checks that a bid's record key matches the definition in the lexicon. Other
+// implementations use that key to find the bid and its receipt.
 func TestBidKey(t *testing.T) {
 	if got := market.BidKey("at://did:web:alice.test/computer.socialweb.market.rfp/x-1"); got != "5df3d760f32d310f8c97b9357f94cd77" {
 		t.Errorf("BidKey = %s, want the key that the lexicon defines", got)

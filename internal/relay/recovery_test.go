@@ -106,9 +106,9 @@ func TestTheTunnelFollowsTheRelaysName(t *testing.T) {
 	<-conns
 }
 
-// The relay's sshd can still hold a port for a lost session. It frees the port after a timeout, but
-// each connection to the port restarts that timeout. The tunnel must therefore connect at most
-// once.
+// After a session is lost, the relay's sshd can keep the session's port open. It frees the port
+// after a timeout, but each connection to the port restarts that timeout. The tunnel must therefore
+// connect to the port at most once.
 func TestAHeldPortIsContactedAtMostOnce(t *testing.T) {
 	for _, c := range []struct {
 		name    string

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// The tests with OpenSSH's server are in test/standalone.
+// The tests that use a real OpenSSH server are in test/standalone.
 
 func TestParseServer(t *testing.T) {
 	for text, want := range map[string]string{

@@ -85,8 +85,8 @@ func (w *world) inventory(p *Provider, r provider.Ref) map[string]bool {
 	return out
 }
 
-// checkConfigMaps returns an error unless the deployment's only ConfigMaps are its anchor and, if
-// it has guests, one root.
+// checkConfigMaps checks the number of the deployment's ConfigMaps. It always expects the anchor
+// ConfigMap. If the deployment has guests, it also expects one root ConfigMap.
 func (w *world) checkConfigMaps(r provider.Ref, guests bool) error {
 	list, err := w.cluster.CoreV1().ConfigMaps(w.namespace).List(w.Context(), metav1.ListOptions{LabelSelector: labelDeployment + "=" + anchorName(r)})
 	want := 1
@@ -138,9 +138,9 @@ func deletes(w *world, p *Provider, r provider.Ref, token int64) error {
 	return p.Delete(w.Context(), r, token)
 }
 
-// pause blocks the stale call before its nth request, and lets it continue when the newer call has
-// finished. The result is the set of objects that exist after the newer call. It is nil if the
-// stale call makes fewer than n requests.
+// pause blocks the stale call before its nth request, runs the newer call, and then resumes the
+// stale call. It returns the objects that existed after the newer call. It returns nil if the stale
+// call makes fewer than n requests.
 func (c *fencingCase) pause(w *world, r provider.Ref, n int) map[string]bool {
 	w.Helper()
 	if c.before > 0 {

@@ -25,8 +25,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// reconcile waits until a deployment's only guest reaches a phase. Like the hosting controller, it
-// calls Apply again while the guest is down.
+// reconcile waits until a deployment's only guest reaches the given phase. Like the hosting
+// controller, it calls Apply again while the guest is down.
 func (w *world) reconcile(p *Provider, d *provider.Deployment, token int64, phase v1alpha1.GuestPhase) provider.Guest {
 	w.Helper()
 	var g provider.Guest
@@ -47,7 +47,7 @@ func (w *world) reconcile(p *Provider, d *provider.Deployment, token int64, phas
 	return g
 }
 
-// await waits until a deployment's only guest reaches a phase.
+// await waits until a deployment's only guest reaches the given phase.
 func (w *world) await(p *Provider, r provider.Ref, phase v1alpha1.GuestPhase) provider.Guest {
 	w.Helper()
 	var g provider.Guest
@@ -88,9 +88,12 @@ func (w *world) run(g *provider.Guest, key ssh.Signer, id, userData string) stri
 	return log.String()
 }
 
-// TestGuest checks that a guest keeps its files when its pod is deleted, receives the Secrets that
-// its tenant may use, and stays off after it powers itself off. The test does not run in parallel,
-// because an emulated machine needs a whole CPU core to boot.
+// TestGuest checks three properties of a guest:
+//   - It keeps its files when its pod is deleted.
+//   - It receives the Secrets that its tenant may use.
+//   - It stays off after it powers itself off.
+//
+// The test does not run in parallel, because an emulated machine needs a whole CPU core to boot.
 func TestGuest(t *testing.T) {
 	t.Run("pod", func(t *testing.T) {
 		t.Parallel()

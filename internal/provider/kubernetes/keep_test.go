@@ -25,7 +25,8 @@ func (w *world) keep(p *Provider, d *provider.Deployment, token int64) error {
 	return p.Keep(w.Context(), d.Ref, token, time.Now().Add(time.Hour))
 }
 
-// successorOf returns a deployment with the same spec that undeletes the disk of d.
+// successorOf returns a new deployment that undeletes the disk of d. The rest of its spec is copied
+// from d.
 func successorOf(d *provider.Deployment, identity string) *provider.Deployment {
 	successor := large(identity, 1)
 	successor.Spec = d.Spec.DeepCopy()
@@ -64,8 +65,8 @@ func TestAnUndeletedGuestHasItsFiles(t *testing.T) {
 
 // The test pauses a provider call before one of its requests, and repeats this for every request.
 // During the pause, newer calls delete the guest and keep its disk. In some cases, they also
-// undelete the disk into another deployment. When the paused call resumes, it must harm neither the
-// claim nor the claim's Secret.
+// undelete the disk into another deployment. When the paused call resumes, it must not harm the
+// disk's PersistentVolumeClaim or Secret.
 func TestAStaleCallNeverHarmsAKeptDisk(t *testing.T) {
 	t.Parallel()
 	for _, call := range []string{"Apply", "Keep", "Undelete"} {

@@ -12,7 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// machine returns the workload of a minimal virtual machine. test/node/disk.sh builds its image.
+// machine returns the workload of a minimal virtual machine. The script test/node/disk.sh builds
+// the machine's image.
 func machine() v1alpha1.Workload {
 	return v1alpha1.Workload{
 		Name: "main", Image: "containerdisk://localhost/machine:node",
@@ -20,8 +21,9 @@ func machine() v1alpha1.Workload {
 	}
 }
 
-// retryingProvider repeats Apply when a guest is down and starting, as the hosting controller does.
-// A virtual machine requires two calls, because the first call only creates its disk.
+// retryingProvider calls Apply again while a guest is down and in the Starting phase. The hosting
+// controller does the same. A virtual machine requires two Apply calls, because the first call only
+// creates its disk.
 type retryingProvider struct {
 	provider.Provider
 	lastApply func() error

@@ -27,8 +27,8 @@ func TestMachines(t *testing.T) {
 	})
 }
 
-// TestCloudImage checks that a cloud image with systemd and cloud-init runs as a guest. A shutdown
-// by KubeVirt must not end the guest, but a power-off from inside must.
+// TestCloudImage checks that a cloud image with systemd and cloud-init runs as a guest. If KubeVirt
+// shuts the machine down, the guest must not end. If the guest powers itself off, it must end.
 func TestCloudImage(t *testing.T) {
 	w, key := newWorld(t), testguest.NewKey(t)
 	w.startTimeout = 10 * time.Minute // An emulated machine takes about two minutes to start.

@@ -8,8 +8,8 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 )
 
-// allows reports whether an egress rule lets a guest reach an address and port, as a network plugin
-// would evaluate it.
+// allows reports whether an egress rule lets a guest reach an address and port. It evaluates the
+// rule as a network plugin would.
 func allows(r *networkingv1.NetworkPolicyEgressRule, address netip.Addr, port int) bool {
 	within := func(cidr string) bool { return netip.MustParsePrefix(cidr).Contains(address) }
 	return slices.ContainsFunc(r.To, func(p networkingv1.NetworkPolicyPeer) bool {

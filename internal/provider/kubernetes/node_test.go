@@ -38,7 +38,7 @@ func newWorld(t testing.TB) *world {
 	return newWorldAt(t, "baseline")
 }
 
-// newWorldAt creates a world that enforces a level of the Pod Security Standards.
+// newWorldAt creates a test namespace that enforces the given level of the Pod Security Standards.
 func newWorldAt(t testing.TB, level string) *world {
 	t.Helper()
 	file := os.Getenv("KUBECONFIG")
@@ -80,7 +80,8 @@ func newWorldAt(t testing.TB, level string) *world {
 // hostingUser is the user that the providers impersonate.
 const hostingUser = "infra-controller"
 
-// grant gives hostingUser the role from artifacts/deploy in the namespace.
+// grant gives hostingUser its permissions in the test namespace. They come from the role in
+// artifacts/deploy.
 func (w *world) grant() {
 	w.Helper()
 	manifests, err := os.ReadFile("../../../artifacts/deploy/base/controller-rbac.yaml")
@@ -123,7 +124,7 @@ func (w *world) provider(change ...func(*rest.Config)) *Provider {
 	return p
 }
 
-// stop deletes a guest's pod, as the loss of its node would.
+// stop deletes a guest's pod to simulate the loss of the pod's node.
 func (w *world) stop(r provider.Ref, guest string) {
 	w.Helper()
 	api, now := w.cluster.CoreV1().Pods(w.namespace), int64(1)

@@ -33,7 +33,8 @@ func newProvider(t *testing.T, change func(*Config)) (*Provider, error) {
 	return New(c)
 }
 
-// podInPhase returns a pod in the given phase, with a status like the kubelet's.
+// podInPhase returns a pod in the given phase. Its status imitates the status that the kubelet
+// writes.
 func podInPhase(phase corev1.PodPhase, change func(*corev1.Pod)) *corev1.Pod {
 	p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(created), Annotations: map[string]string{}}, Status: corev1.PodStatus{Phase: phase}}
 	if change != nil {
@@ -64,8 +65,8 @@ func diskMaker(p *corev1.Pod) {
 	ready(p)
 }
 
-// machineInPhase returns a VirtualMachineInstance in the given phase, with a status like
-// KubeVirt's.
+// machineInPhase returns a VirtualMachineInstance in the given phase. Its status imitates the
+// status that KubeVirt writes.
 func machineInPhase(phase kubevirt.VirtualMachineInstancePhase, ready corev1.ConditionStatus) *kubevirt.VirtualMachineInstance {
 	return &kubevirt.VirtualMachineInstance{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(created)}, Status: kubevirt.VirtualMachineInstanceStatus{
 		Phase: phase, NodeName: "node", Conditions: []kubevirt.VirtualMachineInstanceCondition{{Type: kubevirt.VirtualMachineInstanceReady, Status: ready}},
@@ -168,8 +169,8 @@ func TestObserveGuest(t *testing.T) {
 	}
 }
 
-// TestRestartBackoff checks that the delay before a restart doubles each time that a guest exits
-// soon after it starts.
+// In this test, a guest repeatedly exits soon after it starts. The delay before the restart must
+// double each time.
 func TestRestartBackoff(t *testing.T) {
 	s := &start{guest: planned}
 	for _, want := range []time.Duration{0, time.Second, 2 * time.Second, 4 * time.Second} {
@@ -192,8 +193,8 @@ func TestRestartBackoff(t *testing.T) {
 	}
 }
 
-// TestPoweredOff checks that a machine counts as powered off only if nothing else can have stopped
-// it.
+// TestPoweredOff checks when a stopped machine counts as having powered itself off. Every other
+// cause, such as a crash or a node drain, must be ruled out.
 func TestPoweredOff(t *testing.T) {
 	ended := machineInPhase(kubevirt.Succeeded, corev1.ConditionFalse)
 	gone := ended.DeepCopy()
@@ -218,8 +219,9 @@ func TestPoweredOff(t *testing.T) {
 	}
 }
 
-// A machine stops while a provider call is in progress. The call must not restart the machine. Only
-// the console shows whether the guest powered itself off, and the console has not been read yet.
+// In this test, a machine stops while a provider call is in progress. Only the console shows
+// whether the guest powered itself off. The call must not restart the machine until the console has
+// been read.
 func TestMachineThatStopsDuringACallIsKept(t *testing.T) {
 	p, err := newProvider(t, nil)
 	if err != nil {
@@ -236,8 +238,8 @@ func TestMachineThatStopsDuringACallIsKept(t *testing.T) {
 	}
 }
 
-// TestLastEnd checks that a termination status on the console is ignored if the agent started again
-// after writing it.
+// The agent writes a termination status to the console when the guest ends. If the agent starts
+// again later, lastEnd must ignore that status.
 func TestLastEnd(t *testing.T) {
 	const starts, ends = "login: \r\n" + `{"hostKey":"k"}` + "\r\n", `{"end":{"reason":"poweroff"}}` + "\r\n"
 	for console, want := range map[string]bool{
@@ -249,8 +251,8 @@ func TestLastEnd(t *testing.T) {
 	}
 }
 
-// TestNoKubeVirt checks that without KubeVirt, a virtual machine is refused before any of its
-// objects are created.
+// In this test, the cluster has no KubeVirt. The provider must refuse a virtual machine before it
+// creates any of the machine's objects.
 func TestNoKubeVirt(t *testing.T) {
 	p, err := newProvider(t, func(c *Config) { c.Image = "containerdisk://image" })
 	if err != nil {

@@ -11,9 +11,9 @@ import (
 )
 
 // TestRestricted runs a guest under the restricted Pod Security level. Every user in the guest must
-// have user ID 0, and no capability except NET_BIND_SERVICE. The guest must still be able to write
-// to paths that the image's file permissions protect. The script test/node/run.sh builds that
-// image.
+// have user ID 0, and no capability except NET_BIND_SERVICE. Some paths in the image have
+// restrictive file permissions, but the guest must still be able to write to them. The script
+// test/node/run.sh builds the image.
 func TestRestricted(t *testing.T) {
 	t.Parallel()
 	w, key := newWorldAt(t, "restricted"), testguest.NewKey(t)

@@ -19,8 +19,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// stalling returns an image whose server stalls after 2 of 8 MiB, and a counter of the server's
-// requests.
+// stalling starts an image server that stalls after sending 2 of 8 MiB. It returns the image and a
+// counter of the requests that the server receives.
 func stalling(t *testing.T) (*image, *atomic.Int32) {
 	t.Helper()
 	requests := &atomic.Int32{}

@@ -19,7 +19,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// pauseTime is how long a machine stays paused, which is also how far its clock falls behind.
+// pauseTime is how long a machine stays paused. The machine's clock falls behind by the same
+// amount.
 const pauseTime = 20 * time.Second
 
 // smallDisk returns a directory on a file system that a test can fill.
@@ -40,7 +41,8 @@ func TestTheClockIsCorrectedAfterAPause(t *testing.T) {
 	checkClockAfterPause(t, dir, p, r, &g)
 }
 
-// checkClockAfterPause pauses a machine by filling the file system at dir.
+// checkClockAfterPause pauses a machine by filling the file system at dir. It then frees the space,
+// and checks that the guest corrects its clock.
 func checkClockAfterPause(t *testing.T, dir string, p *supervisor.Provider, r *rented, g *provider.Guest) {
 	t.Helper()
 	filler := filepath.Join(dir, "filler")

@@ -20,7 +20,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider/providertest"
 )
 
-// bin returns the path of a file that `make build` or `make bin/machine/initrd` creates.
+// bin returns the path of a build output. The file comes from `make build` or `make
+// bin/machine/initrd`.
 func bin(t *testing.T, name string) string {
 	t.Helper()
 	path, err := filepath.Abs("../../../bin/" + name)
@@ -67,7 +68,7 @@ func names(t *testing.T, pattern string) []string {
 	return out
 }
 
-// machines returns the /proc paths of the infra-vm processes that run the guests in a directory.
+// machines returns the /proc path of each infra-vm process whose guest is stored in dir.
 func machines(t *testing.T, dir string) []string {
 	t.Helper()
 	var out []string

@@ -25,9 +25,9 @@ ip address flush dev enp0s2
 ifup --interfaces /tmp/eni/etc/network/interfaces.d/50-cloud-init* enp0s2
 `
 
-// inScope is a script in which a fake controller unit starts a fake infra-vm. The script then stops
-// the unit, and prints the cgroup limits of the surviving process. The unit runs /tmp/controller,
-// which contains the provider's command.
+// inScope is a script that starts a systemd unit as a fake controller. The unit runs
+// /tmp/controller, which uses the provider's command to start a fake infra-vm. The script then
+// stops the unit. The fake infra-vm must survive, and the script prints its cgroup limits.
 const inScope = `set -e
 cat > /tmp/vm <<'END'
 trap 'echo machine received SIGTERM > /dev/kmsg; exit' TERM
@@ -42,7 +42,8 @@ dmesg --console-level info
 cat memory.max cpu.max pids.max
 `
 
-// The checks share one boot of Debian 13 with GRUB, which takes minutes without KVM.
+// TestDebian boots Debian 13 with GRUB once, and runs all of its checks in that guest. A boot takes
+// minutes without KVM.
 func TestDebian(t *testing.T) {
 	image, dir := bin(t, "machine/cloud.qcow2"), t.TempDir()
 	mock, allowed := private(t)

@@ -1,4 +1,4 @@
 package qemu
 
-// Scope lets a test run the command under a real systemd.
+// Scope exports scope, so that a test can run the resulting command under a real systemd.
 var Scope = scope

@@ -25,7 +25,7 @@ func qcow2(t *testing.T, path string, args ...string) string {
 	return digest(t, "sha256", path)
 }
 
-// digest returns the checksum of a file as sha256sum or sha512sum prints it.
+// digest returns the checksum of a file in the format that sha256sum or sha512sum prints.
 func digest(t *testing.T, algorithm, path string) string {
 	t.Helper()
 	output, err := exec.CommandContext(t.Context(), algorithm+"sum", path).Output()

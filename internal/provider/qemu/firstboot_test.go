@@ -15,8 +15,9 @@ write_files:
 runcmd: [sleep 3, echo run >>/root/order]
 `
 
-// User data usually arrives while cloud-init is still running the first boot. `cloud-init status
-// --wait` must then also wait for the user data. The test reuses the same boot to check the clock.
+// User data usually arrives during the first boot, while cloud-init is still running. In that case,
+// `cloud-init status --wait` must not return until the user data has run. The test also uses this
+// guest to check the clock after a pause.
 func TestDebianReceivesUserDataWhileItBoots(t *testing.T) {
 	image, dir := bin(t, "machine/cloud.qcow2"), smallDisk(t, "900m")
 	r, p := rent(t, dir, "web", v1alpha1.Workload{Image: "file://" + image + "#sha256=" + digest(t, "sha256", image)}), start(t, dir)

@@ -19,8 +19,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// settle forces the next availability check of an image, and returns the image's problem after that
-// check.
+// settle makes the cache check an image's availability now, and waits for the result. It returns
+// the problem that the check found, if any.
 func settle(c *cache, i *image) provider.Problem {
 	c.running.Wait()
 	c.availabilityOf(i).next = time.Time{}
@@ -55,8 +55,8 @@ func TestAnImageIsCheckedBeforeAGuestNeedsIt(t *testing.T) {
 	}
 	require.Equal(t, [2]int32{3, 0}, [2]int32{requests.Load(), downloads.Load()}, "requests and downloads")
 
-	// After a download fails with a wrong checksum, the next check must download the image again. A
-	// probe could not show whether the problem has been fixed.
+	// This download fails because of a wrong checksum. The next availability check must download
+	// the whole image again. A probe request could not show whether the checksum is now correct.
 	require.Error(t, c.ensure(i))
 	require.Contains(t, settle(c, i).Message, "has sha256")
 	require.EqualValues(t, 2, downloads.Load())

@@ -64,7 +64,8 @@ func (r *rented) shell(g *provider.Guest, script string) (string, error) {
 	return string(output), err
 }
 
-// expect runs a script that must succeed and print want.
+// expect runs a script in the guest. It fails the test unless the script succeeds with the expected
+// output.
 func (r *rented) expect(g *provider.Guest, script, want string) {
 	r.t.Helper()
 	if got, err := r.shell(g, script); err != nil || !strings.Contains(got, want) {
@@ -84,8 +85,8 @@ func (r *rented) await(p *supervisor.Provider, what string, ok func(*provider.Gu
 	})
 }
 
-// read appends the suffix to the path of the guest's directory, and returns the content of that
-// file. If reading fails, it returns the text of the error.
+// read returns the content of the file at r.dir + suffix. If reading fails, it returns the text of
+// the error.
 func (r *rented) read(suffix string) string {
 	content, err := os.ReadFile(r.dir + suffix)
 	if err != nil {
@@ -94,7 +95,7 @@ func (r *rented) read(suffix string) string {
 	return string(content)
 }
 
-// processes returns the IDs of the guest's infra-vm and QEMU.
+// processes returns the IDs of the guest's infra-vm process and QEMU process.
 func (r *rented) processes() (vm, emulator int) {
 	r.t.Helper()
 	proc := filepath.Dir(machines(r.t, r.dir)[0])
@@ -156,7 +157,7 @@ func TestMachinesShareAHost(t *testing.T) {
 	defer other.Close() //nolint:errcheck // nothing was accepted
 	front.expect(&f, "busybox timeout 20 wget -O - http://"+other.Addr().String()+"/; true", "refused")
 
-	// When the host shuts down, systemd signals every process.
+	// Simulate a shutdown of the host, in which systemd sends SIGTERM to every process.
 	back.expect(&b, "echo unsynced > /root/file", "")
 	vm, emulator := back.processes()
 	must(t, syscall.Kill(emulator, syscall.SIGTERM))
@@ -226,7 +227,8 @@ func TestAFullDisk(t *testing.T) {
 	}
 }
 
-// The firmware starts the boot loader of an image that has only an EFI system partition.
+// In this test, the image has only an EFI system partition. The firmware must start the boot loader
+// from that partition.
 func TestAnImageForUEFI(t *testing.T) {
 	image := filepath.Join(t.TempDir(), "image")
 	script := `set -e

@@ -20,8 +20,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// The test creates a machine from the provider's default image. That image is later deleted, and
-// the provider no longer has a default. It must still be possible to undelete the machine.
+// The test creates a machine from the provider's default image, and then keeps the machine's disk.
+// It deletes the image, and starts a provider that has no default image. It must still be possible
+// to undelete the machine.
 func TestAKeptMachineOutlivesItsImage(t *testing.T) {
 	dir, image, w := t.TempDir(), filepath.Join(t.TempDir(), "image"), workload(t)
 	require.NoError(t, os.Symlink(bin(t, "machine"), image))
@@ -39,9 +40,9 @@ func TestAKeptMachineOutlivesItsImage(t *testing.T) {
 	r.expect(&g, "cat /root/file", "unsynced")
 }
 
-// Kept disks are evicted when the host's file system fills up. In this test, the file system is
-// already full when Keep is called. Keep must preserve the new disk, and evict a previously kept
-// disk instead.
+// A kept disk is the disk of a guest that has ended. The provider evicts kept disks when the host's
+// file system fills up. In this test, the file system is already full when Keep is called. Keep
+// must preserve the new disk, and evict an older kept disk instead.
 func TestKeptDisksOnAFullDisk(t *testing.T) {
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=512m"); err != nil {

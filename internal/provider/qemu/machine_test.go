@@ -76,8 +76,8 @@ func TestMachine(t *testing.T) {
 	}
 }
 
-// private starts an HTTP server on a non-loopback address of the host, and returns its URL and that
-// address.
+// private starts an HTTP server on a non-loopback address of the host. It returns the server's URL
+// and address.
 func private(t *testing.T) (url string, at netip.Prefix) {
 	t.Helper()
 	own, err := net.InterfaceAddrs()
@@ -104,7 +104,7 @@ func private(t *testing.T) (url string, at netip.Prefix) {
 	return "", at
 }
 
-// run calls Apply repeatedly until the deployment's guest reaches a phase.
+// run calls Apply repeatedly until the deployment's guest reaches the given phase.
 func run(t *testing.T, p *supervisor.Provider, d *provider.Deployment, token int64, phase v1alpha1.GuestPhase) provider.Guest {
 	t.Helper()
 	plan, err := p.Plan(d)

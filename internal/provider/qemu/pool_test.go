@@ -18,7 +18,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// poolFor returns a pool with one guest for a deployment.
+// poolFor returns a pool that contains one guest. That guest matches the given deployment.
 func poolFor(r *rented) *provider.Pool {
 	return &provider.Pool{
 		PoolRef: provider.PoolRef{Workspace: r.Workspace, Name: "offer"},
@@ -37,9 +37,9 @@ func fill(t *testing.T, p *supervisor.Provider, pool *provider.Pool) {
 	})
 }
 
-// checkHandOver takes a guest from a pool, configures it and restarts it. The parameters serve and
-// identity are scripts. The serve script must start a web server on port 8080. The identity script
-// must print the same output before and after the restart.
+// checkHandOver takes a guest from a pool, configures it and restarts it. The "serve" argument is a
+// script that must start a web server on port 8080. The "identity" argument is a script that must
+// print the same output before and after the restart.
 func checkHandOver(t *testing.T, w v1alpha1.Workload, serve, identity string) {
 	t.Helper()
 	dir := t.TempDir()

@@ -14,8 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// TestCloudImage checks that a cloud image runs as a guest, and that a power-off from inside ends
-// the guest.
+// TestCloudImage checks that a cloud image runs as a guest, and that the guest ends when it powers
+// itself off.
 func TestCloudImage(t *testing.T) {
 	path := bin(t, "machine/cloud.qcow2")
 	key := testguest.NewKey(t)

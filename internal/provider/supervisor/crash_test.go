@@ -10,7 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider/providertest"
 )
 
-// crashAt makes a provider call that crashes after the first step with the given name.
+// crashAt runs a provider call, and simulates a crash when the call has first completed the named
+// step.
 func (w world) crashAt(name string, call func(*Provider) error) {
 	w.Helper()
 	crash, run := providertest.CrashAfter(0)

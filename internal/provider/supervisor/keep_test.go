@@ -25,7 +25,8 @@ func named(name string, change ...func(*v1alpha1.ManagedDeploymentSpec)) *provid
 	return d
 }
 
-// keep creates a guest with a file of the given size, and keeps its disk.
+// keep creates a guest that contains a file of the given size. It then ends the guest and keeps the
+// guest's disk.
 func (w world) keep(p *Provider, d *provider.Deployment, bytes int) {
 	w.Helper()
 	require.NoError(w, apply(w, p, d, 1))

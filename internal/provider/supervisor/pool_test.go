@@ -43,7 +43,7 @@ func (w world) warmProvider(change ...func(*Config)) *Provider {
 	return p
 }
 
-// pids returns the processes of all guests, including those whose directory has moved.
+// pids returns the process IDs of all guests. It also finds a guest whose directory has moved.
 func (w world) pids() (pids []string) {
 	paths, _ := filepath.Glob("/proc/[0-9]*/cmdline")
 	for _, path := range paths {

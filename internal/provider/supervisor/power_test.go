@@ -74,8 +74,9 @@ func TestDeclaredPortBelongsToOneGuest(t *testing.T) {
 	require.Empty(t, declare("other", free, 1))
 }
 
-// The version at commit cfa564e deletes every guest whose state directory contains a power-off
-// report.
+// An earlier version (commit cfa564e) deletes every guest whose state directory contains a
+// power-off report. The provider must therefore remove the report of a stopped guest. Otherwise a
+// downgrade would delete that guest.
 func TestAStoppedGuestLeavesNoReportThatEndsItAfterADowngrade(t *testing.T) {
 	w := newWorld(t)
 	p := w.provider(stopping)

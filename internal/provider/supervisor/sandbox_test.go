@@ -5,6 +5,6 @@ import (
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 )
 
-// The tests supervise real sandboxes from package local. That package imports this one, so only
-// this external test file can import it.
+// The tests supervise real sandboxes from package local. Package local imports package supervisor,
+// so an internal test file cannot import it without a cycle.
 func init() { supervisor.NewSandbox = local.NewKind }

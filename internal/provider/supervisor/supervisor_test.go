@@ -15,8 +15,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// A new provider takes over the guests that the previous provider left running. Guests that were
-// stopped with their provider are restarted with the same endpoints and host keys.
+// A new provider takes over the guests that the previous provider left running. If the previous
+// provider stopped its guests, the new provider restarts them with the same endpoints and host
+// keys.
 func TestNextProviderTakesOverGuests(t *testing.T) {
 	w := newWorld(t)
 	first := w.provider()
@@ -53,8 +54,10 @@ func TestNextProviderTakesOverGuests(t *testing.T) {
 	}
 }
 
-// A call must not change anything if its fencing token is too low, if it is for another deployment,
-// or if its identity is invalid.
+// A provider call must not change anything in these cases:
+//   - Its fencing token is too low.
+//   - It uses the identity of another deployment.
+//   - It uses an invalid identity.
 func TestStaleAndForeignCallsAreRefused(t *testing.T) {
 	w := newWorld(t)
 	p := w.provider(stopping)
@@ -178,8 +181,8 @@ func TestRestartBackoff(t *testing.T) {
 	}
 }
 
-// TestNoSandbox checks that Apply starts nothing and returns SandboxUnavailable if the kernel
-// refuses a sandbox.
+// In this test, the kernel refuses to create a sandbox. Apply must start nothing and return
+// SandboxUnavailable.
 func TestNoSandbox(t *testing.T) {
 	w := newWorld(t)
 	w.agent = filepath.Join(w.dir, "agent")
@@ -194,8 +197,8 @@ func TestNoSandbox(t *testing.T) {
 	}
 }
 
-// A symbolic link in a guest's state directory must not expose a file of the host, and an invalid
-// report must not block Apply or Delete.
+// A guest controls the files in its state directory. A symbolic link there must not expose a file
+// of the host. An invalid report must not block Apply or Delete.
 func TestGuestStateFilesAreUntrusted(t *testing.T) {
 	w := newWorld(t)
 	p := w.provider(stopping)

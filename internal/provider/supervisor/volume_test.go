@@ -12,9 +12,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// If the volume is mounted late, Notify must report the deployments on it, so that orphans are
-// found. After the volume is unmounted again, Delete must fail instead of writing a ledger to the
-// mount point.
+// In this test, the volume with the guests is mounted after the provider has started. Notify must
+// report the deployments on the volume, so that orphans are found. The volume is then unmounted
+// again. Delete must fail instead of writing a ledger to the mount point.
 func TestVolumeAppearsAndDisappears(t *testing.T) {
 	w := newWorld(t)
 	first := w.provider(stopping)

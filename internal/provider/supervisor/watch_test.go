@@ -12,7 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// The agent of a cloud image answers at once only if the client identifies itself first.
+// The probe must send its SSH version string first. Otherwise the agent in a cloud image does not
+// answer immediately.
 func TestProbeSSHIdentifiesItself(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -14,7 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// world is a directory of guests that successive providers share.
+// world is a test directory that stores guests. A test can start several providers on it, one after
+// another.
 type world struct {
 	testing.TB
 	dir, agent string
@@ -33,10 +34,10 @@ func newWorld(t testing.TB) world {
 	return w
 }
 
-// NewSandbox is local.NewKind. sandbox_test.go sets it.
+// NewSandbox is set to local.NewKind in sandbox_test.go.
 var NewSandbox func(agent string, tenants ...string) Kind
 
-// provider returns a provider that the test must close.
+// provider returns a new provider. The test must close it.
 func (w world) provider(change ...func(*Config)) *Provider {
 	w.Helper()
 	c := Config{Dir: w.dir, Agent: w.agent}
@@ -117,7 +118,7 @@ func (w world) observe(p *Provider) *provider.Observed {
 	return o
 }
 
-// await waits until the first guest reaches a phase.
+// await waits until the first guest reaches the given phase.
 func (w world) await(p *Provider, phase v1alpha1.GuestPhase) provider.Guest {
 	w.Helper()
 	var g provider.Guest

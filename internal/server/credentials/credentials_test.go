@@ -52,7 +52,8 @@ func TestProviders(t *testing.T) {
 					t.Errorf("%v: %v, want ErrNotFound", id, err)
 				}
 			}
-			// None of these may reach another workspace's credentials.
+			// These pairs of workspace and name must not give access to another workspace's
+			// credentials.
 			for _, id := range [][2]string{{"w1", "../w2/bob"}, {"w1/../w2", "bob"}, {"..", "w2"}, {"", "alice"}, {"w1", ""}, {"w1.alice", "x"}} {
 				if _, err := p.Get(t.Context(), id[0], id[1]); err == nil {
 					t.Errorf("%v was accepted", id)
@@ -73,8 +74,8 @@ func TestProviders(t *testing.T) {
 	}
 }
 
-// An error from the host cluster's API becomes ErrUnavailable, so that its status code does not
-// reach this server's clients.
+// In this test, the Kubernetes API denies the request for the Secret. Get must return
+// ErrUnavailable, so that the API's status code does not reach this server's clients.
 func TestSecretsUnavailable(t *testing.T) {
 	client := fake.NewClientset()
 	client.PrependReactor("get", "secrets", func(clienttesting.Action) (bool, runtime.Object, error) {

@@ -37,8 +37,8 @@ func inKCP(t *testing.T) (*testkcp.KCP, *Workspaces, *testclock.FakeClock) {
 	return k, NewWorkspaces(client, "infra", clock), clock
 }
 
-// secretsAsked returns a string with one letter for each Secret request since the previous call.
-// The letter identifies the shard that received the request.
+// secretsAsked returns one letter for each Secret request that kcp has received since the previous
+// call. The letter identifies the shard that received the request.
 func secretsAsked(k *testkcp.KCP) string {
 	var out strings.Builder
 	for _, p := range k.Requests() {
@@ -49,7 +49,8 @@ func secretsAsked(k *testkcp.KCP) string {
 	return out.String()
 }
 
-// A Secret is found on whichever shard has its workspace, and that shard is cached.
+// Get searches the shards for the Secret's workspace. It caches the shard on which it finds the
+// workspace.
 func TestWorkspacesFindTheirShard(t *testing.T) {
 	k, w, clock := inKCP(t)
 	get := func(ws, shards string) {
@@ -71,13 +72,13 @@ func TestWorkspacesFindTheirShard(t *testing.T) {
 	k.Shard(0).PutSecret("w2", "infra", "alice", true, alice)
 	get("w2", "ba")
 	get("w2", "a")
-	// A shard that receives its first workspace is discovered immediately.
+	// When a shard receives its first workspace, Get must discover that shard immediately.
 	clock.Step(shardURLsTTL)
 	get("w1", "a")
 	k.Shard(1).Bind("w3", true)
 	k.Shard(1).PutSecret("w3", "infra", "alice", true, alice)
 	get("w3", "ab")
-	// The cached URLs remain in use while the APIExport's workspace is unavailable.
+	// Get keeps using the cached shard URLs while the APIExport's workspace is unavailable.
 	clock.Step(2 * shardURLsTTL)
 	k.Fail(func(rw http.ResponseWriter, r *http.Request) bool {
 		if !strings.Contains(r.URL.Path, "apiexportendpointslices") {
@@ -173,7 +174,8 @@ func TestWorkspacesErrors(t *testing.T) {
 	}
 }
 
-// The server's own workspace uses the Own provider, and all other workspaces use kcp.
+// The Own provider supplies the credentials of the server's own workspace. The credentials of all
+// other workspaces come from kcp.
 func TestSplit(t *testing.T) {
 	k, w, _ := inKCP(t)
 	s := Split{Default: "w1", Own: None{}, Others: w}

@@ -17,9 +17,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// A certificate from the shard CA cannot grant the group system:masters. A front proxy may use such
-// a certificate, and can still forward requests from members of that group. Certificates from other
-// CAs can still grant the group.
+// A client certificate from the shard CA must not make its holder a member of system:masters. A
+// front proxy with such a certificate can still forward requests from members of that group.
+// Certificates from other CAs can still grant membership.
 func TestShardCACannotGrantMasters(t *testing.T) {
 	ca, other := newAuthority(t, "kcp"), newAuthority(t, "other")
 	plain := func(c *x509.Certificate) { c.Subject.Organization = nil }
@@ -75,7 +75,7 @@ func TestAuditHasTheWorkspace(t *testing.T) {
 	}
 }
 
-// An authentication failure on a workspace path is rejected and logged with its reason.
+// If authentication fails on a workspace path, the request is rejected and the reason is logged.
 func TestUnauthenticatedRequestsAreLogged(t *testing.T) {
 	alice := &authenticator.Response{User: &user.DefaultInfo{Name: "alice"}}
 	for name, c := range map[string]struct {
@@ -102,7 +102,8 @@ func TestUnauthenticatedRequestsAreLogged(t *testing.T) {
 		if missing := lacks(log.String(), want); len(missing) > 0 || len(want) == 0 && log.Len() > 0 {
 			t.Errorf("%s: the log lacks %q: %s", name, missing, log)
 		}
-		// Without a workspace path, the inner authenticator's result is returned unchanged.
+		// If the request path contains no workspace, the inner authenticator's result is returned
+		// unchanged.
 		r = httptest.NewRequestWithContext(ctx, http.MethodGet, "/apis", nil)
 		if _, ok, err := (Authenticator{inner}).AuthenticateRequest(r); ok != (c.resp != nil) || !errors.Is(err, c.err) {
 			t.Errorf("%s without a workspace path: got %t, %v; want the inner result", name, ok, err)

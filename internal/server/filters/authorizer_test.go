@@ -14,7 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// rule is an authorizer that allows all resource requests, and one verb on one path.
+// rule is an authorizer that allows all resource requests. For non-resource requests, it allows
+// only one verb on one path.
 type rule struct {
 	verb, path string
 	err        error
@@ -40,7 +41,8 @@ func (r rule) EvaluateConditions(context.Context, authorizer.ConditionsAwareDeci
 	return authorizer.DecisionNoOpinion, "", errors.New("no conditions")
 }
 
-// decided calls both authorization methods, and checks that they agree.
+// decided calls Authorize and ConditionsAwareAuthorize, and checks that they make the same
+// decision.
 func decided(t *testing.T, ctx context.Context, a Authorizer, attrs authorizer.Attributes) (authorizer.Decision, string, error) {
 	t.Helper()
 	got, reason, err := a.Authorize(ctx, attrs)
@@ -93,7 +95,8 @@ func TestAccess(t *testing.T) {
 	}
 }
 
-// A shard's request needs no further authorization if it is a kind of request that kcp sends.
+// A shard is allowed to send the kinds of requests that kcp normally sends. The inner authorizer
+// cannot deny those requests.
 func TestRequestsOfShards(t *testing.T) {
 	inner := authorizerfactory.NewAlwaysDenyAuthorizer()
 	resource := func(verb, g, r string) authorizer.AttributesRecord {
@@ -148,8 +151,8 @@ func TestRequestsOfShards(t *testing.T) {
 	}
 }
 
-// A denied permission check is not logged as a rejection, unless it is for the request itself or
-// for impersonation.
+// The server can make several permission checks for one request. A denial is logged as a rejection
+// only if the check was for the request itself or for impersonation.
 func TestPermissionChecksAreNotLoggedAsRejections(t *testing.T) {
 	for verb, want := range map[string]int{"list": 1, "get": 0, "impersonate": 1, "impersonate:user-info": 1} {
 		ctx, log := logged(t.Context())

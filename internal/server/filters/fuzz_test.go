@@ -19,12 +19,12 @@ var (
 	label         = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]*[a-z0-9])?$`)
 )
 
-// FuzzDoors checks the requests that are admitted. If the path names a workspace, the request must
-// be assigned to exactly that workspace. The rest of the path must have no dot segments or empty
-// segments, and must not change if it is decoded again.
+// FuzzDoors checks properties of every request that the handler admits. If the path names a
+// workspace, the request must be assigned to exactly that workspace. The rest of the path must have
+// no dot segments or empty segments. Decoding it a second time must not change it.
 //
-// If the path names no workspace, the request must not be from a shard. It must keep its path and
-// be assigned to the default workspace.
+// If the path names no workspace, the request must not be from a shard. The request must keep its
+// path and be assigned to the default workspace.
 func FuzzDoors(f *testing.F) {
 	for _, p := range []string{
 		"/services/infra/clusters/w1/apis/socialweb.computer/v1alpha1/infras/a/status?watch=1", "/clusters/w1/apis", "/clusters/%2A/apis", "/clusters/*/openapi/v3",

@@ -91,8 +91,8 @@ func TestInvalidWorkspacePaths(t *testing.T) {
 	}
 }
 
-// Unless Authorizer.Open is set, only the server itself may use workspace paths. Setting Open does
-// not allow anything that the inner authorizer denies.
+// Unless Authorizer.Open is set, only the server itself may use workspace paths. Even if Open is
+// set, the inner authorizer can still deny a request.
 func TestWorkspacePathsAreClosedByDefault(t *testing.T) {
 	server := &user.DefaultInfo{Name: user.APIServerUser, Groups: []string{user.SystemPrivilegedGroup}}
 	for name, c := range map[string]struct {

@@ -27,7 +27,8 @@ func newLimitedHandler(t *testing.T, o LimitConfig, c *testclock.FakeClock, next
 	return &limitedHandler{t, l, l.Handler(next, resolver, Codecs)}
 }
 
-// send sends a request in a workspace. If shard is empty, the request does not come from a shard.
+// send sends a request to a workspace. If the shard argument is empty, the request does not come
+// from a shard.
 func (d *limitedHandler) send(method, path, workspace, shard string) *httptest.ResponseRecorder {
 	d.Helper()
 	w := httptest.NewRecorder()
@@ -53,8 +54,8 @@ func tooMany(t *testing.T, what string, w *httptest.ResponseRecorder) string {
 	return w.Header().Get("Retry-After")
 }
 
-// TestWriteRate checks that a workspace gets a burst of writes and then a fixed rate. Reads and
-// other workspaces' writes do not count.
+// TestWriteRate checks that a workspace may send a burst of writes, and is then limited to a fixed
+// rate. Reads do not count toward the limit, and neither do writes in other workspaces.
 func TestWriteRate(t *testing.T) {
 	t.Parallel()
 	clock := testclock.NewFakeClock(time.Now())
@@ -69,7 +70,8 @@ func TestWriteRate(t *testing.T) {
 			t.Errorf("%s: Retry-After = %q, want 1", method, after)
 		}
 	}
-	// A DELETE counts even with dryRun in its query, because its body can override the query.
+	// A DELETE request counts as a write even if its query sets dryRun. The reason is that the
+	// request's body can override the query.
 	tooMany(t, "a deletion that says it is a dry run", d.send(http.MethodDelete, infras+"/a?dryRun=All", "one", shardName))
 	for name, w := range map[string]*httptest.ResponseRecorder{
 		"a read":            d.send(http.MethodGet, infras, "one", shardName),
@@ -97,8 +99,8 @@ func TestWriteRate(t *testing.T) {
 	}
 }
 
-// TestSlowWriteRate checks that the minimum burst is ten, and that a rejected write does not delay
-// the next one.
+// Even at a very low write rate, a workspace may send a burst of ten writes. A rejected write must
+// not increase the delay before the next write is allowed.
 func TestSlowWriteRate(t *testing.T) {
 	t.Parallel()
 	clock := testclock.NewFakeClock(time.Now())
@@ -117,8 +119,8 @@ func TestSlowWriteRate(t *testing.T) {
 	}
 }
 
-// TestConcurrencyLimits checks that a workspace's requests and watches have separate limits, which
-// do not affect other workspaces or wildcard requests.
+// Each workspace has one concurrency limit for watches and another for other requests. Reaching a
+// limit must not affect other workspaces or wildcard requests.
 func TestConcurrencyLimits(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

@@ -80,7 +80,8 @@ func shardsTrusting(cas ...*certpair.Pair) *Shards {
 	return &Shards{prefix: kcpPrefix + ClustersPrefix, names: shardNames, authorities: func() (x509.VerifyOptions, bool) { return o, true }}
 }
 
-// over returns the state of a TLS connection with the given client certificate chain, leaf first.
+// over returns the state of a TLS connection with the given client certificate chain. The chain
+// starts with the leaf certificate.
 func over(chain ...*certpair.Pair) *tls.ConnectionState {
 	s := &tls.ConnectionState{}
 	for _, p := range chain {
@@ -115,9 +116,9 @@ func refusals(t testing.TB) map[string]int {
 	return out
 }
 
-// send passes a request to h, and returns the response and the log. It checks that the request is
-// rejected for the given reason, and that the rejection is logged and counted once. If the reason
-// is empty, it checks that no rejection is recorded.
+// send passes a request to h, and returns the response and the log. If a reason is given, the
+// request must be rejected for that reason. The rejection must be logged once and counted once. If
+// the reason is empty, no rejection may be recorded.
 func send(t *testing.T, h http.Handler, r *http.Request, reason metrics.RejectionReason) (*httptest.ResponseRecorder, string) {
 	t.Helper()
 	before := refusals(t)

@@ -14,7 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// A client's certificate determines whether it is a shard, and which paths it may use.
+// The client certificate determines whether the client is a shard, and which paths the client may
+// use.
 func TestWhoIsAShard(t *testing.T) {
 	ca, other := newAuthority(t, "kcp"), newAuthority(t, "kcp")
 	now := time.Now()
@@ -178,7 +179,8 @@ func TestPathsOfShards(t *testing.T) {
 	}
 }
 
-// The log of a rejection truncates untrusted input, stays on one line and contains no headers.
+// The log entry for a rejection must be a single line without request headers. Untrusted input in
+// the entry must be truncated.
 func TestLogOfRefusals(t *testing.T) {
 	name := "x" + strings.Repeat("n", 400)
 	stranger := certificate(t, nil, name+"\nE1130 forged", nil)
@@ -196,8 +198,8 @@ func TestLogOfRefusals(t *testing.T) {
 	}
 }
 
-// With HTTP/2, a rejection closes the connection if the client is unknown. A shard's connection
-// stays open.
+// When the server rejects an HTTP/2 request from an unknown client, it closes the connection. When
+// it rejects a request from a shard, the connection stays open.
 func TestRejectionClosesUnknownConnections(t *testing.T) {
 	ca := newAuthority(t, "kcp")
 	for chain, want := range map[*certpair.Pair]string{certificate(t, nil, shardName, nil): "close", certificate(t, ca, shardName, nil): ""} {
@@ -211,7 +213,7 @@ func TestRejectionClosesUnknownConnections(t *testing.T) {
 	}
 }
 
-// The context of a shard's request contains the workspace from its path.
+// For a request from a shard, the workspace in the path is stored in the request's context.
 func TestWorkspaceOfShards(t *testing.T) {
 	ca := newAuthority(t, "kcp")
 	for path, want := range map[string]string{"/clusters/w1": "w1", "/clusters/%2A": "*", "/clusters/w-2": "w-2"} {

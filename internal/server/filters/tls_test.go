@@ -36,8 +36,8 @@ type site struct {
 	log testbinary.Buffer
 }
 
-// newSite starts a site that trusts one CA file for both shards and ordinary clients. The groups
-// "admins" and "system:masters" may do everything.
+// newSite starts a site that uses the same CA file to verify shards and ordinary clients. The
+// groups "admins" and "system:masters" may do everything.
 func newSite(t *testing.T, ca *certpair.Pair) *site {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "ca.crt")
@@ -94,7 +94,8 @@ func writeAuthorities(t *testing.T, file string, cas ...*certpair.Pair) {
 	}
 }
 
-// as returns a client that presents the certificate p, or none if p is nil.
+// as returns a client that presents the certificate p. If p is nil, the client presents no
+// certificate.
 func (s *site) as(t *testing.T, p *certpair.Pair) *http.Client {
 	t.Helper()
 	transport := s.Client().Transport.(*http.Transport).Clone()
@@ -141,7 +142,8 @@ func (s *site) get(t *testing.T, c *http.Client, path string, headers ...string)
 }
 
 // In this test, shards and ordinary clients share a CA. A shard's certificate must never identify a
-// user, and no certificate may grant system:masters. Other clients must work as usual.
+// user, and no certificate may grant membership in system:masters. Other clients must work as
+// usual.
 func TestOneAuthorityForAll(t *testing.T) {
 	ca := newAuthority(t, "everybody's")
 	s := newSite(t, ca)

@@ -11,7 +11,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// The headers of a shard's request determine its user, but cannot grant a system name or group.
+// In a request from a shard, the headers determine the user. They cannot select a privileged
+// identity, such as a service account or the group system:masters.
 func TestUsersOfShards(t *testing.T) {
 	ca := newAuthority(t, "kcp")
 	shard := certificate(t, ca, shardName, nil)
@@ -70,8 +71,8 @@ func TestSeveralUsers(t *testing.T) {
 	}
 }
 
-// Requests that are not from a shard keep their identity headers, because the upstream
-// authenticators decide whether to trust them.
+// If a request is not from a shard, the filter keeps its identity headers. The upstream
+// authenticators decide whether to trust those headers.
 func TestHeadersOfOthers(t *testing.T) {
 	ca := newAuthority(t, "kcp")
 	for _, path := range []string{infras, "/clusters/w1" + infras} {

@@ -16,8 +16,8 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 )
 
-// Exactly maxConcurrentReviews access reviews run in parallel. The fake control plane responds only
-// when that number of reviews is waiting.
+// TestReviewsRunConcurrently checks that exactly maxConcurrentReviews access reviews run in
+// parallel. The fake control plane does not respond until it has received that many.
 func TestReviewsRunConcurrently(t *testing.T) {
 	var mu sync.Mutex // guards waiting and most
 	var waiting, most int
@@ -63,7 +63,7 @@ func TestReviewsRunConcurrently(t *testing.T) {
 	}
 }
 
-// One failed access review fails the whole check.
+// If one access review fails, the whole check fails.
 func TestReviewThatFails(t *testing.T) {
 	c, broken := newCluster(t), errors.New("connection reset")
 	reviews := 0

@@ -102,8 +102,8 @@ func TestHealthyCluster(t *testing.T) {
 	}
 }
 
-// Each missing permission is reported with the RBAC object that should grant it, the account and
-// the command that fixes it.
+// The finding for a missing permission names the account, and the RBAC object that should grant the
+// permission. It also contains a command that fixes the problem.
 func TestMissingRights(t *testing.T) {
 	for forbidden, want := range map[string][2]string{
 		"get configmaps": {
@@ -128,9 +128,9 @@ func TestMissingRights(t *testing.T) {
 	}
 }
 
-// The server may lack the permission to get all Secrets in the credentials namespace. The check
-// reports that only as a warning. A Role that names each Secret would be sufficient, and the check
-// cannot detect such a Role.
+// In this test, the server lacks the permission to get all Secrets in the credentials namespace.
+// The check must report only a warning. A Role that names each Secret would be sufficient, and the
+// check cannot detect such a Role.
 func TestCredentialsByNameAreEnough(t *testing.T) {
 	c := newCluster(t)
 	c.forbidden = []string{"get secrets in creds"}
@@ -145,8 +145,8 @@ func TestCredentialsByNameAreEnough(t *testing.T) {
 	}
 }
 
-// The permission to create TokenReviews or SubjectAccessReviews is checked only if the server uses
-// Config.Client to send those reviews.
+// If the server sends TokenReviews or SubjectAccessReviews with Config.Client, the preflight check
+// requires the permission to create them. Otherwise it does not require that permission.
 func TestReviewsOfAnotherIdentity(t *testing.T) {
 	c := newCluster(t)
 	c.forbidden = []string{"create "}
@@ -167,7 +167,8 @@ func TestReviewsOfAnotherIdentity(t *testing.T) {
 	}
 }
 
-// APIs that the cluster does not serve are reported as unsupported, and need no permissions.
+// If the cluster does not serve an API, the check reports the API as unsupported. It requires no
+// permissions for that API.
 func TestOldCluster(t *testing.T) {
 	c := newCluster(t)
 	c.client.Resources = nil
@@ -201,8 +202,8 @@ func TestFrontProxy(t *testing.T) {
 	}
 }
 
-// Conflicting CRDs are reported by name. Without permission to list CRDs, they are found through
-// discovery.
+// Conflicting CRDs are reported by name. If the server is not allowed to list CRDs, the check finds
+// them through discovery.
 func TestCRDs(t *testing.T) {
 	version := func(name string, served bool) any { return map[string]any{"name": name, "served": served} }
 	crdOf := func(plural, group string, versions ...any) runtime.Object {
@@ -246,7 +247,7 @@ func TestCRDs(t *testing.T) {
 	}
 }
 
-// An unreachable cluster causes an error instead of a finding.
+// If the cluster is unreachable, the check returns an error instead of a finding.
 func TestUnreachable(t *testing.T) {
 	for _, c := range []struct {
 		err          error

@@ -14,9 +14,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// An AtprotoRepo's spec may name an event source that cannot be created. The conditions for that
-// generation then report the error. If the repository was already mounted with an earlier spec, it
-// stays mounted.
+// In this test, an AtprotoRepo's spec names an event source that cannot be created. The conditions
+// for that generation must report the error. If the repository was already mounted with an earlier
+// spec, it must stay mounted.
 func TestSpecThatCantBeApplied(t *testing.T) {
 	const did, pds = "did:plc:alicealicealicealicealic", "https://pds.example"
 	boom := errors.New("no Jetstream anywhere")

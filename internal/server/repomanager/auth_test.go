@@ -103,7 +103,7 @@ func TestCredentialsRotate(t *testing.T) {
 	}
 }
 
-// Calling Renew with a generation that belongs to an earlier session has no effect.
+// Renew must have no effect if its generation argument belongs to an earlier session.
 func TestSessionGenerationsDoNotCollide(t *testing.T) {
 	p := &provider{password: "right"}
 	r := newRotating(p)

@@ -22,7 +22,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/fake"
 )
 
-// collectionHub is a fake hub that records calls about collections and returns fixed members.
+// collectionHub is a fake hub. It records the calls that concern collections, and returns a fixed
+// list of members.
 type collectionHub struct {
 	recordingHub
 	members repostore.Members
@@ -71,8 +72,8 @@ func aCollection(name string) (*v1alpha1.InfraCollection, *v1alpha1.Infra) {
 	return c, child
 }
 
-// newCollectionManager returns a manager whose caches match a fake API that contains the given
-// objects.
+// newCollectionManager returns a manager and a fake client. The client contains the given objects,
+// and the manager's caches are already filled.
 func newCollectionManager(t *testing.T, hub *collectionHub, clk *testclock.FakeClock, c *v1alpha1.InfraCollection, more ...*v1alpha1.Infra) (*Manager, *fake.Clientset) {
 	t.Helper()
 	client := fake.NewClientset(c.DeepCopy(), named("ws", "a"))
@@ -93,8 +94,8 @@ func newCollectionManager(t *testing.T, hub *collectionHub, clk *testclock.FakeC
 	return m, client
 }
 
-// reconcileLatest applies the changes to the collection in the API, reconciles it, and returns the
-// result.
+// reconcileLatest reads a collection from the API, updates it with the given changes, and
+// reconciles it. It returns the resulting collection.
 func reconcileLatest(t *testing.T, m *Manager, client versioned.Interface, name string, change ...func(*v1alpha1.InfraCollection)) (*v1alpha1.InfraCollection, error) {
 	t.Helper()
 	get := func() *v1alpha1.InfraCollection {
@@ -123,9 +124,9 @@ func deleted(finalizers ...string) func(*v1alpha1.InfraCollection) {
 	}
 }
 
-// When a collection is deleted with the orphan policy, the manager first saves the policy in the
-// status. Only then does it change the children. The manager must still orphan the children after a
-// garbage collector has removed the orphan finalizer.
+// In this test, a collection is deleted with the orphan policy. The manager must save the policy in
+// the status before it changes any child. A garbage collector then removes the orphan finalizer.
+// The manager must still orphan the children.
 func TestOrphaningIsRemembered(t *testing.T) {
 	hub := &collectionHub{}
 	c, child := aCollection("col")
@@ -153,8 +154,8 @@ func TestOrphaningIsRemembered(t *testing.T) {
 	}
 }
 
-// If a garbage collector orphans the children before the manager sees the deletion, the manager
-// only removes their collection label.
+// In this test, a garbage collector orphans the children before the manager sees that the
+// collection was deleted. The manager must only remove the collection label from the children.
 func TestOrphanedBeforeItWasSeen(t *testing.T) {
 	c, child := aCollection("col")
 	child.OwnerReferences = child.OwnerReferences[1:]
@@ -214,7 +215,8 @@ func TestNewLeaderContinuesDeletion(t *testing.T) {
 	}
 }
 
-// No child is deleted until the collection has been closed.
+// In this test, the hub fails to close a deleted collection. The manager must not delete any child
+// while the collection is still open.
 func TestCollectionThatCantBeClosed(t *testing.T) {
 	hub := &collectionHub{closing: errors.New("etcd is unavailable")}
 	c, child := aCollection("col")
@@ -227,8 +229,8 @@ func TestCollectionThatCantBeClosed(t *testing.T) {
 	}
 }
 
-// The delay between status writes grows with the number of children, because each write sends the
-// list of all children to every watcher.
+// The delay between status writes grows with the number of children. The reason is that each write
+// sends the list of all children to every watcher.
 func TestStatusOfALargeCollection(t *testing.T) {
 	hub := &collectionHub{members: repostore.Members{Compared: true}}
 	add := func(n int) {
@@ -257,8 +259,8 @@ func TestStatusOfALargeCollection(t *testing.T) {
 	}
 }
 
-// A change to the set of children is written promptly. Changes to only CIDs or messages are written
-// every ten seconds.
+// The status is written promptly when a child is added or removed. If only CIDs or messages change,
+// the status is written every ten seconds.
 func TestCollectionStatusIsThrottled(t *testing.T) {
 	hub := &collectionHub{members: repostore.Members{Compared: true, Items: []repostore.Member{{URI: "at://d/c/one", Name: "one", CID: "a", Child: true}}}}
 	clk := testclock.NewFakeClock(time.Unix(3000, 0))
@@ -299,9 +301,9 @@ func TestCollectionStatusIsThrottled(t *testing.T) {
 	}
 }
 
-// Two collections can refer to the same records, but only one collection serves the records. If
-// both were created in the same second, the collection that already serves the records continues to
-// do so. A terminating collection continues to serve the records until it is gone.
+// Two collections can refer to the same records, but only one collection serves the records. If the
+// collections were created in the same second, the current one keeps serving them. A terminating
+// collection keeps serving the records until the collection is gone.
 func TestSlotHolder(t *testing.T) {
 	hub := &collectionHub{}
 	c, _ := aCollection("z")

@@ -137,9 +137,10 @@ func (w *world) infras(t *testing.T) map[string]*v1alpha1.Infra {
 	return out
 }
 
-// A collection of a read-only repository creates its children once its AtprotoRepo exists, and
-// enforces maxItems. A second collection cannot serve the same records. Deleting the collection
-// deletes the children, but leaves the children's records.
+// In this test, a collection follows a read-only repository. The collection must create its
+// children as soon as the AtprotoRepo exists, and must respect maxItems. A second collection must
+// not serve the same records. Deleting the first collection must delete its children, but not their
+// records.
 func TestCollectionOfAReadRepo(t *testing.T) {
 	w := start(t)
 	bob := w.directClient(t, w.pds.Accounts[1])
@@ -188,8 +189,8 @@ func TestCollectionOfAReadRepo(t *testing.T) {
 	})
 }
 
-// Deleting a collection of a writable repository also deletes its children's records, unless the
-// children are orphaned.
+// In this test, a collection belongs to a writable repository. Deleting the collection must also
+// delete its children's records, unless the deletion uses the orphan policy.
 func TestCollectionOfAWrittenRepo(t *testing.T) {
 	w := start(t)
 	account := w.pds.Accounts[1]
@@ -237,8 +238,9 @@ func TestCollectionOfAWrittenRepo(t *testing.T) {
 	}
 }
 
-// If a collection belongs to a read-only default repository, deleting the collection orphans its
-// children. The reason is that their records appear as objects even without the collection.
+// In this test, a collection belongs to the default repository, which is read-only. Deleting the
+// collection must orphan its children instead of deleting them. The reason is that the default
+// repository's records appear as objects even without a collection.
 func TestCollectionOfAReadDefaultRepo(t *testing.T) {
 	w := start(t)
 	eventually(t, func() string {

@@ -13,7 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// recordingHub is a fake hub that records calls about repositories.
+// recordingHub is a fake hub. It records the calls that concern repositories.
 type recordingHub struct {
 	Hub
 	notes []string
@@ -28,9 +28,9 @@ func (s *recordingHub) ExpectRepo(r repostore.ExpectedRepo) {
 	s.notes = append(s.notes, strings.Join([]string{"expect", r.Name, r.DID, map[bool]string{true: "served ", false: ""}[r.Served] + r.Reason}, " "))
 }
 
-// If a repository cannot be mounted, the manager registers a placeholder in the hub. The
-// placeholder contains the reason. The manager must register it before reporting that all mounts
-// are loaded. The placeholder is removed when the repository is mounted or deleted.
+// If a repository cannot be mounted, the manager registers a placeholder with the reason in the
+// hub. The manager must do that before it reports that all mounts are loaded. The placeholder is
+// removed when the repository is mounted or deleted.
 func TestPlaceholdersForUnmountableRepos(t *testing.T) {
 	const did = "did:plc:alicealicealicealicealic"
 	boom := errors.New("no such source")

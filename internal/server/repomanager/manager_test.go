@@ -26,7 +26,8 @@ import (
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 )
 
-// world is a server and a PDS with three accounts. The default AtprotoRepo uses the first account.
+// world is a test fixture with a server and a PDS. The PDS has three accounts, and the default
+// AtprotoRepo uses the first one.
 type world struct {
 	*testdev.Dev
 	pds   *testpds.Server
@@ -82,7 +83,8 @@ func (w *world) until(t *testing.T, name string, ok func(*v1alpha1.AtprotoRepo) 
 	return r
 }
 
-// has returns a predicate that matches a condition's status and reason at the current generation.
+// has returns a predicate for an AtprotoRepo. The predicate is true if the condition has the given
+// status and reason, and refers to the current generation.
 func has(kind string, status metav1.ConditionStatus, reason string) func(*v1alpha1.AtprotoRepo) bool {
 	return func(r *v1alpha1.AtprotoRepo) bool {
 		c := meta.FindStatusCondition(r.Status.Conditions, kind)
@@ -90,7 +92,7 @@ func has(kind string, status metav1.ConditionStatus, reason string) func(*v1alph
 	}
 }
 
-// An AtprotoRepo's access follows changes to its credentials.
+// When an AtprotoRepo's credentials change, the access level in its status changes accordingly.
 func TestAccessFollowsCredentials(t *testing.T) {
 	w := start(t)
 	bob := w.pds.Accounts[1]
@@ -153,7 +155,8 @@ func TestAccessFollowsCredentials(t *testing.T) {
 	w.until(t, "bob", has(v1alpha1.ConditionReady, metav1.ConditionFalse, "AccessWithdrawn"))
 }
 
-// A PDS that ignores swapRecord is mounted read-only, and the probe leaves no record behind.
+// The manager writes a probe record to find out whether a PDS honors swapRecord. If the PDS ignores
+// it, the repository must be mounted read-only. The probe record must be deleted afterwards.
 func TestPDSThatIgnoresTheSwap(t *testing.T) {
 	w := start(t)
 	carol := w.pds.Accounts[2]
@@ -178,7 +181,8 @@ func TestPDSThatIgnoresTheSwap(t *testing.T) {
 	}
 }
 
-// ignoringSwap starts a proxy for pds that removes swapRecord from every put.
+// ignoringSwap starts a proxy for the PDS. The proxy removes swapRecord from every putRecord
+// request.
 func ignoringSwap(t *testing.T, pds string) string {
 	t.Helper()
 	target, err := url.Parse(pds)
@@ -207,7 +211,8 @@ func ignoringSwap(t *testing.T, pds string) string {
 	return s.URL
 }
 
-// A deleted AtprotoRepo remains while objects are bound to it, and its status lists them.
+// A deleted AtprotoRepo continues to exist while objects are bound to it. Its status lists those
+// objects.
 func TestAtprotoRepoInUse(t *testing.T) {
 	w := start(t)
 	infras := w.Client.SocialwebV1alpha1().Infras()
@@ -245,8 +250,8 @@ func TestAtprotoRepoInUse(t *testing.T) {
 	t.Error("the AtprotoRepo still exists after its objects were deleted")
 }
 
-// An account that cannot be resolved is reported in the status, and does not block reads in its
-// workspace.
+// If an AtprotoRepo's account cannot be resolved, the status reports the problem. Read requests in
+// the workspace must still succeed.
 func TestAccountThatCantBeFound(t *testing.T) {
 	w := start(t)
 	w.create(t, "lost", v1alpha1.AtprotoRepoSpec{DID: "did:plc:ewvi7nxzyoun6zhxrhs64oiz"})

@@ -10,8 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A status is recomputed after any of its inputs changes. While the repository is failing or
-// lagging, the status is recomputed every time.
+// An AtprotoRepo's status is recomputed after any of its inputs changes. While the repository is
+// failing or lagging, the status is recomputed even if nothing has changed.
 func TestSnapshotDetectsChanges(t *testing.T) {
 	t.Parallel()
 	obj := &v1alpha1.AtprotoRepo{}

@@ -32,7 +32,7 @@ type listener struct {
 	*httptest.Server
 	mu       sync.Mutex // guards the fields below
 	requests []string
-	// revoked makes the PDS reject every token.
+	// If revoked is true, the PDS rejects every token.
 	revoked bool
 }
 
@@ -131,8 +131,8 @@ func dial(t *testing.T, ids Identities, v credentials.Provider, did, pds string)
 	return conn
 }
 
-// The author of an AtprotoRepo cannot make the server send a password to a PDS that the
-// credentials' owner has not chosen.
+// The owner of the credentials chooses which PDS may receive the password. The author of an
+// AtprotoRepo must not be able to redirect the password to another PDS.
 func TestPasswordIsSentOnlyToOwnersPDS(t *testing.T) {
 	honest, evil := listen(t, victim), listen(t, victim)
 	proxy := listen(t, victim)
@@ -189,7 +189,7 @@ func TestPasswordIsSentOnlyToOwnersPDS(t *testing.T) {
 	}
 }
 
-// A change to the credentials applies from the next login, without a restart.
+// A change to the credentials takes effect at the next login, without a restart.
 func TestPermitChanges(t *testing.T) {
 	proxy := listen(t, victim)
 	docs, v := &plc{pds: map[string]string{victim: "https://pds.example"}}, holds(victim, "")
@@ -197,7 +197,7 @@ func TestPermitChanges(t *testing.T) {
 	if err := conn.client.CheckAuth(t.Context()); !errors.Is(err, atproto.ErrUnauthorized) || proxy.logins() != 0 {
 		t.Errorf("unpinned PDS: error = %v with %d logins, want ErrUnauthorized and none", err, proxy.logins())
 	}
-	// The password is not sent while the directory is unavailable either.
+	// The password must not be sent while the DID directory is unavailable.
 	docs.outage = atproto.ErrUnavailable
 	if err := conn.client.CheckAuth(t.Context()); !errors.Is(err, atproto.ErrUnavailable) || proxy.logins() != 0 {
 		t.Errorf("without a directory: error = %v with %d logins, want ErrUnavailable and none", err, proxy.logins())

@@ -12,8 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The Truncated condition reports how many records exceed the workspace's quota, and becomes False
-// when none do. It is absent if the repository has never been truncated.
+// The Truncated condition reports how many records exceed the workspace's quota. The condition
+// becomes False when all records fit again. It is absent if the quota has never been exceeded.
 func TestAtprotoRepoInAFullWorkspace(t *testing.T) {
 	t.Parallel()
 	var list []metav1.Condition

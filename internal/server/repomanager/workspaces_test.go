@@ -11,8 +11,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The WorkspaceBound condition is unchanged while the workspace's state is unknown. It is absent if
-// the workspace has never been gone.
+// The WorkspaceBound condition keeps its value while the workspace's state is unknown. The
+// condition is absent until the workspace is first reported as gone.
 func TestWorkspaceBound(t *testing.T) {
 	t.Parallel()
 	is := bindings.Unknown

@@ -9,8 +9,8 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// Every response closes its connection, in HTTP/1 and HTTP/2, so that no client stays on this
-// handler after the port is handed over.
+// The startup handler must close the connection after every response, in both HTTP/1 and HTTP/2.
+// Otherwise a client would keep using this handler after the real server has taken over the port.
 func TestResponsesCloseConnections(t *testing.T) {
 	for _, http2 := range []bool{false, true} {
 		server := httptest.NewUnstartedServer(NewGate(clock.RealClock{}).Handler(codecs()))

@@ -161,15 +161,15 @@ func TestGateEndsWithItsContext(t *testing.T) {
 }
 
 // closedByShutdown reports whether err means that net/http closed the connection during shutdown.
-// net/http closes a connection if a request arrives on it during shutdown, or if the client has
-// sent nothing for five seconds.
+// That happens if a request arrives during shutdown, or if the client has sent nothing for five
+// seconds.
 func closedByShutdown(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) ||
 		err != nil && strings.Contains(err.Error(), "server closed idle connection")
 }
 
-// TestPortHandover checks that no connection is refused while one server replaces another, and that
-// the port closes with the last server.
+// TestPortHandover checks that no connection is refused while one server replaces another. The port
+// must close when the last server stops.
 func TestPortHandover(t *testing.T) {
 	l, err := testport.Listen() // No other process takes this port after it is closed.
 	if err != nil {

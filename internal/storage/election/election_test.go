@@ -13,7 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// A canceled election returns even while etcd is unavailable.
+// When its context is canceled, the election must return, even if etcd is unavailable.
 func TestElectionEndsWithoutEtcd(t *testing.T) {
 	t.Parallel()
 	etcd, err := clientv3.New(clientv3.Config{Endpoints: []string{"unix://" + filepath.Join(t.TempDir(), "nobody")}, Logger: zap.NewNop()})

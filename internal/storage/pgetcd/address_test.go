@@ -17,7 +17,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testpostgres"
 )
 
-// Addresses that work with psql also work here, and the server's errors never quote a password.
+// A database address that works with psql must also work with pgetcd. The server's errors must
+// never contain the password.
 func TestAddressesOfPsql(t *testing.T) {
 	db := testpostgres.New(t)
 	cert, key, err := certutil.GenerateSelfSignedCertKey("localhost", nil, nil)

@@ -32,9 +32,9 @@ func TestPooler(t *testing.T) {
 	}
 }
 
-// TestLeastRights connects over verified TLS, and checks that a database role needs only permission
-// to read and write the tables. The role's password file can change while the server runs. Until
-// the tables exist, Check and Start return ErrRights.
+// TestLeastRights checks that the database role needs only the permission to read and write the
+// tables. Until the tables exist, Check and Start must return ErrRights. The test also connects
+// over verified TLS, and changes the role's password while the server runs.
 func TestLeastRights(t *testing.T) {
 	db := testpostgres.New(t)
 	cert, key, err := certutil.GenerateSelfSignedCertKey("localhost", []net.IP{net.IPv4(127, 0, 0, 1)}, nil)

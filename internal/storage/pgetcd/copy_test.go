@@ -13,8 +13,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testetcd"
 )
 
-// TestCopy checks that Copy preserves values, versions and revisions. Later writes must get
-// revisions that are higher than etcd's last revision. If Copy fails, the store must stay empty.
+// TestCopy checks that Copy preserves values, versions and revisions when it copies etcd to
+// PostgreSQL. Later writes must get higher revisions than etcd's last revision. If Copy fails, the
+// destination must stay empty.
 func TestCopy(t *testing.T) {
 	etcd, store := connect(t, testetcd.Embedded(t)), newStore(t)
 	const keys = 1200 // more than a page

@@ -20,8 +20,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// writers is a group of goroutines that each write to their own key until stop is set, and record
-// the acknowledged writes.
+// writers is a group of goroutines that write until stop is set. Each goroutine has its own key,
+// and records which writes were acknowledged.
 type writers struct {
 	running sync.WaitGroup
 	stop    atomic.Bool
@@ -59,8 +59,8 @@ func (w *writers) more(t *testing.T, n int64) {
 	})
 }
 
-// check stops the writers, and checks that a watch from the first revision has seen every
-// acknowledged write.
+// check stops the writers. It then checks that the watch, which started at the first revision, has
+// delivered every acknowledged write.
 func (w *writers) check(t *testing.T, c *clientv3.Client, seen clientv3.WatchChan) {
 	t.Helper()
 	w.stop.Store(true)
@@ -119,8 +119,8 @@ func TestCrashes(t *testing.T) {
 	}
 }
 
-// addressFile is a file that contains a database's address. A test rewrites the file to simulate
-// the DNS change that happens when a managed database fails over.
+// addressFile is a file that contains a database's address. When a managed database fails over, its
+// DNS record changes. A test simulates that by rewriting the file.
 type addressFile string
 
 func newAddress(t *testing.T, db *testpostgres.Server) addressFile {
@@ -160,8 +160,8 @@ func TestFailover(t *testing.T) {
 }
 
 // TestLossyFailover promotes a standby that lacks the last commits. The server must report the
-// missing revision and stop, and no other server may start. After the loss is accepted, no revision
-// may be reused.
+// missing revision and stop, and no other server may start. The test then accepts the loss, as an
+// administrator would. New writes must not reuse the lost revisions.
 func TestLossyFailover(t *testing.T) {
 	primary := testpostgres.New(t)
 	address := newAddress(t, primary)

@@ -32,8 +32,8 @@ func TestDumpUnderLoad(t *testing.T) {
 	if got := value(t, restored, "before"); got != "1" {
 		t.Errorf("value written before the dump = %q, want 1", got)
 	}
-	// The restored server skipped revisions at startup, so the dump's revision is the highest
-	// revision of any key.
+	// The restored server skipped revisions at startup, so its current revision is not the dump's
+	// revision. Use the highest revision of any key instead.
 	all := must[*clientv3.GetResponse](t)(restored.Get(t.Context(), "", clientv3.WithPrefix()))
 	at := before
 	for _, kv := range all.Kvs {

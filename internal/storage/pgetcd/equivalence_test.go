@@ -15,7 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testetcd"
 )
 
-// requests generates random requests for a few keys below a prefix.
+// requests is a generator of random requests. It uses a few keys that share a prefix.
 type requests struct {
 	*rand.Rand
 	prefix   string
@@ -73,8 +73,8 @@ func (r *requests) put() *pb.PutRequest {
 }
 
 // delete returns a random delete request. Within a transaction, the request's range is always
-// bounded. If an unbounded range overlapped the key of a put request, the two servers would respond
-// differently. etcd fails to detect that overlap, whereas pgetcd rejects the transaction.
+// bounded, because an unbounded range could include the key of a put request. The two servers
+// handle that overlap differently: etcd fails to detect it, and pgetcd rejects the transaction.
 func (r *requests) delete(nested bool) *pb.DeleteRangeRequest {
 	q := &pb.DeleteRangeRequest{PrevKv: true}
 	if q.Key, q.RangeEnd = r.keys(); nested && len(q.RangeEnd) == 1 {
@@ -213,8 +213,8 @@ func sameRevision(t *testing.T, clients [2]*clientv3.Client) int64 {
 	return revisions[0]
 }
 
-// eventsOf returns a prefix's events as text, starting at a revision or at the last compaction if
-// that is later.
+// eventsOf returns the events under a prefix as text. It starts at the given revision or at the
+// last compaction, whichever is later.
 func eventsOf(t *testing.T, c *clientv3.Client, prefix string, from int64) (seen []string) {
 	t.Helper()
 	last := put(t, c, prefix+"end", "")

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// IsListening reports whether the listener has connected, which it does in the background.
+// IsListening reports whether the listener has connected. The listener connects in the background.
 func (s *Server) IsListening() bool { return s.since.Load() != nil }
 
 // ConnectedFor pretends that the listener has been connected for the duration d. If the listener
@@ -20,7 +20,7 @@ func (s *Server) ConnectedFor(d time.Duration) {
 // MaxHistory is the approximate number of bytes of history that a server keeps.
 const MaxHistory = maxHistory
 
-// RevisionGap is the number of revisions that each start skips.
+// RevisionGap is the number of revisions that a server skips each time it starts.
 const RevisionGap = revisionGap
 
 // Formats is the newest store format that this program supports.

@@ -16,7 +16,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// An unresponsive connection that holds a lock does not block another server for long.
+// In this test, a server's database connection stops responding while it holds a lock. The lock
+// must not block another server for long.
 func TestSilentConnection(t *testing.T) {
 	t.Parallel()
 	const parse, query, endOfRequest = 'P', 'Q', 'S'
@@ -75,7 +76,8 @@ func TestSilentConnection(t *testing.T) {
 	})
 }
 
-// onLog makes PostgreSQL run a statement for each row that is inserted into or deleted from the log.
+// onLog returns SQL that installs a trigger on the log table. The trigger runs the statement for
+// each row that is affected by the event (INSERT or DELETE).
 func onLog(event, statement string) string {
 	return "CREATE FUNCTION infra.fault() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN " + statement + "; RETURN NULL; END$$;" +
 		"CREATE TRIGGER fault AFTER " + event + " ON infra.log FOR EACH ROW EXECUTE FUNCTION infra.fault()"
@@ -114,15 +116,16 @@ func TestNamedCauses(t *testing.T) {
 	})
 }
 
-// When a compaction is canceled, the error states the cause and the progress is kept. The next
-// compaction finishes the work.
+// In this test, PostgreSQL cancels a compaction partway. The error must state the cause, and the
+// rows that were already deleted must stay deleted. The next compaction must finish the work.
 func TestCompactionInBatches(t *testing.T) {
 	db := testpostgres.New(t)
 	store := pgetcd.Config{Database: db.DSN()}
 	if err := pgetcd.Migrate(t.Context(), store); err != nil {
 		t.Fatal(err)
 	}
-	// One key is created at each even revision and deleted at each odd one.
+	// Fill the log with the history of a single key. The key is created at each even revision and
+	// deleted at each odd revision.
 	db.Exec(t, "INSERT INTO infra.log SELECT r, 0, 'a', 'v', r, 1 - r % 2, 0, (r - 1) * (r % 2), r FROM generate_series(2, 5000) r")
 	c := client(t, start(t, store))
 	db.Exec(t, onLog("DELETE", "IF OLD.revision = 3456 THEN PERFORM pg_cancel_backend(pg_backend_pid()), pg_sleep(60); END IF"))

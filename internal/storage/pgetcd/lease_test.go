@@ -14,13 +14,12 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// hour is a lease TTL, in seconds, that outlasts every test.
+// hour is a lease TTL in seconds. It is longer than any test.
 const hour = 3600
 
 // TestLeasesUseDatabaseClock checks that a lease expires according to PostgreSQL's clock. The lease
-// must not expire until the server's connection to PostgreSQL has lasted for a whole TTL. The
-// reason is that the holder may have been unable to renew the lease while the server was
-// disconnected.
+// must not expire until the server has been connected to PostgreSQL for a whole TTL. While the
+// server was disconnected, the holder may have been unable to renew the lease.
 func TestLeasesUseDatabaseClock(t *testing.T) {
 	store := newStore(t)
 	s := start(t, store)
@@ -52,7 +51,7 @@ func TestLeasesUseDatabaseClock(t *testing.T) {
 	}
 }
 
-// TestLeases checks the calls TimeToLive, KeepAlive, Leases and Revoke.
+// TestLeases checks the TimeToLive, KeepAlive, Leases and Revoke methods.
 func TestLeases(t *testing.T) {
 	c := dial(t, start(t, newStore(t)))
 	lease := must[*clientv3.LeaseGrantResponse](t)(c.Grant(t.Context(), hour)).ID

@@ -99,7 +99,8 @@ func connect(t testing.TB, endpoint string) *clientv3.Client {
 	return c
 }
 
-// must returns a function that passes a value through, and fails the test on an error.
+// must returns a function that takes a value and an error. The function fails the test if the error
+// is not nil, and otherwise returns the value.
 func must[T any](t testing.TB) func(T, error) T {
 	return func(v T, err error) T {
 		t.Helper()

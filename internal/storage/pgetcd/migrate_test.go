@@ -51,8 +51,8 @@ func TestConcurrentMigrationsRunOnce(t *testing.T) {
 	}
 }
 
-// A store that a newer version has migrated is rejected with ErrFormat, even by a running server,
-// and is left unchanged.
+// In this test, a newer version of the program has migrated the store. This version must reject the
+// store with ErrFormat, and must not change it. That includes a server that is already running.
 func TestNewerSchemaIsRefused(t *testing.T) {
 	store := newStore(t)
 	s := start(t, store)

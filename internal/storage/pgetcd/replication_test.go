@@ -40,8 +40,9 @@ func awaitSQL(t *testing.T, db *testpostgres.Server, condition string) {
 const waitingForStandby = " FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
 
 // A write must not be acknowledged before it has reached the standby. Until then, no server may
-// expose the write or depend on it. The test ends PostgreSQL's wait for the standby in several
-// ways. The key represents a fencing token, which would be issued twice if the write were lost.
+// expose the write or depend on it. In each case, PostgreSQL waits for the standby, and the wait
+// ends in a different way. The key represents a fencing token. If an acknowledged write were lost,
+// the same token would be issued twice.
 func TestUnreplicatedWrite(t *testing.T) {
 	t.Parallel()
 	type scenario struct {

@@ -63,8 +63,8 @@ func TestTwoServers(t *testing.T) {
 	}
 }
 
-// TestRestart checks that data and history survive a restart, and that the restart skips revisions
-// that may have been lost.
+// TestRestart checks that data and history survive a restart. The restarted server must also skip
+// ahead, so that it does not reuse revisions that may have been lost.
 func TestRestart(t *testing.T) {
 	store := newStore(t)
 	first, err := pgetcd.Start(t.Context(), store)

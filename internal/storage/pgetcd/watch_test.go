@@ -58,8 +58,8 @@ func TestWatchOptions(t *testing.T) {
 	}
 }
 
-// TestWatchesComeAndGo creates and cancels many watches on one busy stream. It checks that the
-// client and the server do not deadlock when they send to each other at the same time.
+// TestWatchesComeAndGo creates and cancels many watches on one busy stream. The client and the
+// server then send messages to each other at the same time. They must not deadlock.
 func TestWatchesComeAndGo(t *testing.T) {
 	const callers, each = 16, 40
 	c := client(t, start(t, newStore(t)))

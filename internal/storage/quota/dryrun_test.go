@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// TestDryRun checks that a dry run is rejected like the real write, and reserves no quota.
+// A dry run must be rejected if the real write would exceed the quota. A dry run must never reserve
+// quota.
 func TestDryRun(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Limits{Objects: 2, Bytes: 100}, nil)

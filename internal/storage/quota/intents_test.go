@@ -5,9 +5,9 @@ import (
 	"testing"
 )
 
-// An open intent counts against the quota as one object. The count stays at one if the object or
-// the write's reservation also exists. The tombstone of a dropped intent counts against the byte
-// quota until the tombstone is deleted.
+// An unfinished write has an intent in etcd, which counts as one object against the quota. If the
+// same object is also stored or has a reservation, it still counts only once. A dropped intent
+// leaves a tombstone. The tombstone counts against the byte quota until it is deleted.
 func TestIntents(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Limits{Objects: 4, Bytes: 1000}, nil)

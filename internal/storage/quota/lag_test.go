@@ -8,8 +8,9 @@ import (
 	testclock "k8s.io/utils/clock/testing"
 )
 
-// TestGrowthOfUnobservedObject checks that growth is measured from this process's last write, even
-// if the tracker has not observed that write.
+// In this test, the process creates an object, and the tracker does not observe that write. The
+// process then tries to enlarge the object. The quota check must still count the bytes of the first
+// write.
 func TestGrowthOfUnobservedObject(t *testing.T) {
 	t.Parallel()
 	clock := testclock.NewFakeClock(time.Now())
@@ -58,8 +59,9 @@ func TestShrunkMeanwhile(t *testing.T) {
 	}
 }
 
-// TestExpiredReservationsReleaseAccount checks that the tracker discards a workspace's usage entry
-// once its reservations have expired. These reservations belong to writes whose outcome is unknown.
+// If the outcome of a write is unknown, its reservation remains until it expires. In this test, a
+// workspace has nothing but such reservations. When they expire, the tracker must discard the
+// workspace's usage entry.
 func TestExpiredReservationsReleaseAccount(t *testing.T) {
 	t.Parallel()
 	clock := testclock.NewFakeClock(time.Now())

@@ -26,7 +26,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// world is a tracker with its own prefix in etcd.
+// world is a test fixture that contains a tracker. Each world has its own key prefix in etcd.
 type world struct {
 	testing.TB
 	*Tracker
@@ -35,15 +35,16 @@ type world struct {
 
 var worlds atomic.Int64
 
-// longTimerClock is a real clock whose timers all last testTimeout, so that writes do not time out
-// on a busy machine.
+// longTimerClock is a real clock, except that every timer lasts for testTimeout. This prevents
+// writes from timing out on a busy machine.
 type longTimerClock struct{ clock.RealClock }
 
 // NewTimer implements clock.Clock.
 func (c longTimerClock) NewTimer(time.Duration) clock.Timer { return c.RealClock.NewTimer(testTimeout) }
 
-// newWorld creates a tracker for the resources infras and atprotorepos. Only infras are stored as
-// views. newWorld does not start the tracker. The clock defaults to a longTimerClock.
+// newWorld creates a tracker for the resources "infras" and "atprotorepos", but does not start it.
+// Only infras are stored under the prefix for views. If c is nil, the tracker uses a
+// longTimerClock.
 func newWorld(t testing.TB, l Limits, c clock.WithTicker) *world {
 	t.Helper()
 	w := &world{TB: t, prefix: fmt.Sprintf("/test-%d", worlds.Add(1))}
@@ -61,7 +62,8 @@ func (w *world) resetTracker(l Limits, c clock.WithTicker) {
 	w.Add("infras") // Adding a resource again has no effect.
 }
 
-// start runs the tracker until stop is called or the test ends, and waits for the initial count.
+// start starts the tracker and waits until it has counted the existing objects. The tracker runs
+// until stop is called or the test ends.
 func (w *world) start() (stop func()) {
 	w.Helper()
 	ctx, cancel := contextOf(w.TB)
@@ -97,7 +99,7 @@ func (w *world) until(what string, ok func() bool) {
 	}
 }
 
-// put writes a value of size bytes.
+// put writes a value with the given size in bytes.
 func (w *world) put(key string, size int) (revision int64) {
 	w.Helper()
 	resp, err := testetcd.Client(w).Put(w.Context(), w.prefix+key, string(make([]byte, size)))

@@ -23,8 +23,8 @@ func heap() float64 {
 	return float64(m.HeapAlloc)
 }
 
-// TestBoundIsExact checks that concurrent creates fill the quota exactly, however far the tracker
-// lags.
+// TestBoundIsExact sends concurrent create requests. They must fill the quota exactly, no matter
+// how far the tracker lags behind etcd.
 func TestBoundIsExact(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Limits{Objects: 10}, nil)
@@ -61,7 +61,8 @@ func TestBoundIsExact(t *testing.T) {
 	if r, err := w.Create(t.Context(), "/infras/default/a", 10); r != nil || err != nil {
 		t.Errorf("Create in the exempt workspace = %v, %v; want nil, nil", r, err)
 	}
-	// An existing object needs no quota, because the storage rejects the create.
+	// A create request for an existing object needs no quota, because the storage will reject the
+	// request.
 	if r, err := w.Create(t.Context(), "/atprotorepos/one/main", 10); err != nil {
 		t.Errorf("Create of an existing object = %v, want success", err)
 	} else {
@@ -74,8 +75,8 @@ func TestBoundIsExact(t *testing.T) {
 	}
 }
 
-// TestDeletedIsFree checks that a deletion frees quota for this process's next create, even if the
-// tracker lags.
+// In this test, the process deletes an object and immediately creates another one. The new object
+// must be able to use the freed quota, even if the tracker has not observed the deletion yet.
 func TestDeletedIsFree(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Limits{Objects: 1}, nil)
@@ -176,8 +177,8 @@ func TestBytes(t *testing.T) {
 	}
 }
 
-// TestNotReady checks that writes wait for the initial count, and fail with ErrNotReady if it takes
-// too long.
+// TestNotReady checks that a write waits until the tracker has counted the existing objects. If
+// counting takes too long, the write fails with ErrNotReady.
 func TestNotReady(t *testing.T) {
 	t.Parallel()
 	clock := testclock.NewFakeClock(time.Now())
@@ -221,7 +222,8 @@ func TestNotReady(t *testing.T) {
 	}
 }
 
-// TestIngestSharesQuota checks that ingests and API requests share one quota.
+// Objects are created by API requests or ingested from records. TestIngestSharesQuota checks that
+// both kinds count against the same quota.
 func TestIngestSharesQuota(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Limits{Objects: 4, Bytes: 1000}, nil)
@@ -239,7 +241,8 @@ func TestIngestSharesQuota(t *testing.T) {
 		t.Fatal(err)
 	}
 	free(2, 200)
-	// Ingesting the record of a pending create needs no additional quota.
+	// The pending create request has already reserved quota for this object. Ingesting the object's
+	// record needs no additional quota.
 	done, ok, err := w.Take(t.Context(), "/infras/one/b", 100)
 	if !ok || err != nil {
 		t.Fatal(err)

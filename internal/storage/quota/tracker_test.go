@@ -14,8 +14,8 @@ func contextOf(t testing.TB) (context.Context, context.CancelFunc) {
 	return context.WithCancel(context.WithoutCancel(t.Context()))
 }
 
-// TestCounts checks that objects are counted under every tracked prefix and that other keys are
-// not. A restarted tracker finds the changes that it missed.
+// TestCounts checks that the tracker counts the objects under every tracked prefix, and ignores
+// other keys. After a restart, the tracker must find the changes that it missed.
 func TestCounts(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Limits{}, nil)
@@ -50,9 +50,8 @@ func TestCounts(t *testing.T) {
 	}
 }
 
-// TestCompacted checks that the tracker lists again after its watch fails with the compaction
-// error. The test does not run in parallel, because it compacts the etcd history that all tests
-// share.
+// If the tracker's watch fails with the compaction error, the tracker must list all objects again.
+// The test does not run in parallel, because it compacts the etcd history that all tests share.
 func TestCompacted(t *testing.T) {
 	w := newWorld(t, Limits{}, nil)
 	p := w.places[0]
@@ -86,7 +85,8 @@ func TestManyPages(t *testing.T) {
 	}
 }
 
-// BenchmarkTracker10000 measures the initial count of 10,000 objects of 2 KiB in 1,000 workspaces.
+// BenchmarkTracker10000 measures how long the tracker takes to count 10,000 objects at startup.
+// Each object has 2 KiB, and the objects are spread over 1,000 workspaces.
 func BenchmarkTracker10000(b *testing.B) {
 	w := newWorld(b, Limits{}, nil)
 	for i := range 10_000 {

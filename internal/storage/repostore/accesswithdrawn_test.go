@@ -7,9 +7,10 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// After access to a repository is withdrawn, the PDS is not contacted, even to finish an open
-// intent. The intent is dropped when it expires. When access is granted again, the view is updated
-// from the record.
+// In this test, a write times out and leaves its intent in etcd. Access to the repository is then
+// withdrawn. The server must not contact the PDS, even to finish that write. It must drop the
+// intent when the intent expires. When access is granted again, the stored object must be updated
+// from its record.
 func TestWithdrawnAccessUnderAnOpenIntent(t *testing.T) {
 	for name, f := range map[string]memFault{"the put was committed": {lost: true}, "the put arrives late": {late: true}} {
 		t.Run(name, func(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 )
 
 // warnings collects a request's warnings. Like the API server's recorder, it drops duplicates. A
-// duplicate occurs when a list request falls back from the cache to the storage, because the
-// barrier then runs twice.
+// list request can try the cache first and then fall back to the storage. The read barrier then
+// runs twice, and adds the same warning twice.
 type warnings struct {
 	mu  sync.Mutex
 	all []string
@@ -69,7 +69,7 @@ func TestStaleReads(t *testing.T) {
 	}
 }
 
-// Consistent reads and creates fail until every AtprotoRepo is loaded.
+// Consistent reads and create requests fail until every AtprotoRepo is loaded.
 func TestMountsNotLoaded(t *testing.T) {
 	w := newWorld(t)
 	r := w.prepareLive("A")

@@ -18,8 +18,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 )
 
-// An external edit is visible in the next GET and the next LIST, whether its event is prompt, late
-// or missing. TestImmediate checks the same through the API, 1,000 times.
+// An external edit must be visible in the next GET and the next LIST. It does not matter whether
+// the edit's event is prompt, late or missing. TestImmediate checks this property 1,000 times
+// through the API.
 func TestConsistentReadsShowEveryExternalEdit(t *testing.T) {
 	t.Parallel()
 	edits := 300
@@ -56,8 +57,8 @@ func TestConsistentReadsShowEveryExternalEdit(t *testing.T) {
 	}
 }
 
-// checkShows checks that GET and LIST return the text. If getFirst is true, a GET also precedes the
-// LIST.
+// checkShows checks that a LIST and then a GET return the object with the given text. If getFirst
+// is true, it also sends a GET before the LIST.
 func checkShows(t *testing.T, r *replica, name, text string, getFirst bool) {
 	t.Helper()
 	get := func() {
@@ -169,8 +170,8 @@ var outages = map[string]struct {
 	"rate limited":  {&atproto.RateLimitError{Host: "memory.test", RetryAfter: 7 * time.Second}, apierrors.IsTooManyRequests},
 }
 
-// A PDS failure never appears as NotFound. An operation keeps working if it does not need the PDS.
-// Other workspaces are unaffected, and reads recover after the outage.
+// During a PDS outage, a request must never fail with NotFound. Operations that do not need the PDS
+// must keep working, and other workspaces must be unaffected. Reads must recover after the outage.
 func TestUnavailableRepository(t *testing.T) {
 	for name, o := range outages {
 		t.Run(name, func(t *testing.T) {
@@ -251,8 +252,8 @@ func checkUnaffectedByOutage(t *testing.T, r *replica, since int64) {
 	}
 }
 
-// eventObject returns the object of a watch event. The Cacher wraps each object so that it is
-// encoded only once for all watchers, and eventObject removes that wrapper.
+// eventObject returns the unwrapped object of a watch event. The Cacher wraps each object, so that
+// the object is encoded only once for all watchers.
 func eventObject(e watch.Event) runtime.Object {
 	if c, ok := e.Object.(runtime.CacheableObject); ok {
 		return c.GetObject()

@@ -10,7 +10,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// following returns an object that binds to an existing record.
+// following returns an object that refers to an existing record by its URI.
 func following(name, repo, uri string) *widget {
 	w := aWidget(name, "ignored")
 	w.Spec.Record = widgetBinding{Repo: repo, URI: uri}
@@ -61,8 +61,8 @@ func TestFollow(t *testing.T) {
 	}
 }
 
-// Binding a private object publishes its record. Nothing is lost if the process crashes during the
-// write.
+// When a private object is bound to a repository, its record is published. The object must keep its
+// UID and labels, even if the process crashes during the write.
 func TestBindPrivateObject(t *testing.T) {
 	for _, crash := range []bool{false, true} {
 		r := newReplicaWithObject(t)
@@ -144,7 +144,8 @@ func TestAccess(t *testing.T) {
 	}
 }
 
-// Reads and writes of an object whose repository is unmounted return 503, not NotFound.
+// If an object's repository is not mounted, reading or writing the object fails with 503 instead of
+// NotFound.
 func TestUnmounted(t *testing.T) {
 	r := newReplicaWithObject(t)
 	r.hub.RemoveRepo(r.ws, testRepo)

@@ -9,12 +9,12 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// bulk is the number of records in the tests of bulk external edits. It is several times the number
-// of concurrent ingests.
+// bulk is the number of records that the tests in this file edit at once. It is several times the
+// number of records that are ingested concurrently.
 const bulk = 8 * parallel
 
-// manyRecords creates many records (see the constant bulk) and their views. Afterwards, the PDS
-// answers each request for a record's proof with a delay of 2 ms.
+// manyRecords returns a replica with many records (see the constant bulk) and their stored objects.
+// It also makes the PDS delay each request for a record's proof by 2 ms.
 func manyRecords(t *testing.T) *replica {
 	t.Helper()
 	r := newWorld(t).replica("A")
@@ -35,9 +35,9 @@ func manyRecords(t *testing.T) *replica {
 	return r
 }
 
-// Many records are deleted externally. The deletion of one record must not restart the ingest of
-// another record. If it did, hundreds of deletions would cause constant restarts, and every
-// consistent read would fail.
+// In this test, another client deletes many records. Processing one deletion must not restart the
+// ingest of another record. Otherwise, hundreds of deletions would cause constant restarts, and
+// every consistent read would fail.
 func TestManyDeletedElsewhere(t *testing.T) {
 	r := manyRecords(t)
 	for i := range bulk {
@@ -51,8 +51,9 @@ func TestManyDeletedElsewhere(t *testing.T) {
 	}
 }
 
-// Many records are changed and then reverted. Ingesting one record raises the watermark. The other
-// records must benefit from that watermark, so that they do not need two proofs each.
+// In this test, another client changes many records and then reverts them. Processing one record
+// raises the repository's watermark (the rev below which records are ignored). The server must
+// reuse that watermark for the other records, instead of fetching two proofs for each.
 func TestManyChangedBack(t *testing.T) {
 	r := manyRecords(t)
 	for _, text := range []string{"y", "x"} {
@@ -69,8 +70,8 @@ func TestManyChangedBack(t *testing.T) {
 	}
 }
 
-// When many records are created externally, their views are built from one export, without a
-// request per record.
+// In this test, another client creates many records. The server must build the objects from one
+// export of the repository, instead of requesting each record.
 func TestManyAppear(t *testing.T) {
 	r := newReplicaWithObject(t)
 	for i := range smallRepo + 100 {

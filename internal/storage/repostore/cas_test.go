@@ -18,8 +18,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 )
 
-// casIn and casOut describe one operation on a record's text for the porcupine linearizability
-// checker.
+// casIn and casOut are the input and output of one operation on a record's text. The porcupine
+// linearizability checker uses them.
 type casIn struct {
 	record   string
 	write    bool
@@ -33,9 +33,11 @@ type casOut struct {
 }
 
 // casModel models each record as a register. Each write is based on an earlier value, and succeeds
-// only if the register still has that value. A refused write changes nothing. A write with an
-// unknown outcome may apply at any later time, or never. It can no longer apply once another write
-// has changed the register, because every written value is unique.
+// only if the register still has that value. A refused write changes nothing.
+//
+// A write with an unknown outcome may take effect at any later time, or never. It cannot take
+// effect after another write has changed the register. Every written value is unique, so the
+// earlier value never returns.
 var casModel = porcupine.Model{
 	Partition: func(history []porcupine.Operation) [][]porcupine.Operation {
 		by := map[string][]porcupine.Operation{}
@@ -63,7 +65,8 @@ var casModel = porcupine.Model{
 	DescribeOperation: func(input, output any) string { return fmt.Sprintf("%+v → %+v", input, output) },
 }
 
-// casRun is a race of API writers and direct writers on the same records.
+// casRun is one test run in which several writers race on the same records. Some writers use the
+// API, and others call the PDS directly.
 type casRun struct {
 	t        *testing.T
 	replicas []*replica
@@ -136,8 +139,8 @@ func (r *casRun) loop(id string, actions ...func(ctx context.Context, on *replic
 	}
 }
 
-// keepGoing returns true for 3 seconds, and then until there are 50 operations or a minute has
-// passed.
+// keepGoing reports whether the writers should continue. They always run for 3 seconds. After that,
+// they continue until 50 operations have a known outcome or a minute has passed.
 func (r *casRun) keepGoing() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -145,7 +148,8 @@ func (r *casRun) keepGoing() bool {
 	return since < 3*time.Second || since < time.Minute && len(r.history)-r.unknown < 50
 }
 
-// note adds an operation that has just ended to the history. begun is the operation's start time.
+// note adds a finished operation to the history. The argument "begun" is the operation's start
+// time.
 func (r *casRun) note(client int, begun time.Time, in casIn, out casOut) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -188,8 +192,8 @@ func (r *casRun) apiWrite(ctx context.Context, on *replica, record, id string) {
 		r.t.Errorf("update with a resourceVersion: %v", err)
 		return
 	}
-	// A 504 means that so many writes followed the put that the writer could not find its nonce in
-	// the view.
+	// A 504 means that the outcome is unknown. A writer confirms its write by finding its nonce in
+	// the stored object. If many other writes follow, the writer may no longer find the nonce.
 	r.note(1, begun, casIn{record: record, write: true, from: obj.Spec.Text, to: id}, casOut{ok: err == nil, unknown: apierrors.IsTimeout(err)})
 }
 

@@ -17,8 +17,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// This file contains the operations of an API client on one replica. They increment the generation
-// themselves, as the registry's strategy does in a real server.
+// This file contains helpers that act as an API client of one replica. The helpers increment an
+// object's generation themselves. In a real server, the registry's strategy does that.
 
 // api returns the storage that the registry would use.
 func (r *replica) api() storage.Interface {
@@ -113,7 +113,8 @@ func (r *replica) list(ctx context.Context) (map[string]*widget, error) {
 	return byName, err
 }
 
-// storedView reads a view directly from etcd. The object is nil if there is no view.
+// storedView reads a stored object (view) directly from etcd. It returns a nil object if none is
+// stored.
 func (r *replica) storedView(name string) (*widget, objectdb.Stamp) {
 	r.t.Helper()
 	sn, err := r.store.db.Read(context.Background(), r.ref(name))
@@ -126,7 +127,8 @@ func (r *replica) storedView(name string) (*widget, objectdb.Stamp) {
 	return sn.Obj.(*widget), sn.Stamp
 }
 
-// deliverAll delivers all queued events and ingests them, as the mount's goroutine would.
+// deliverAll delivers all queued events and processes them. In a real server, the mounted
+// repository's goroutine does this.
 func (r *replica) deliverAll() {
 	r.t.Helper()
 	r.deliverAllAs(r.ctx())

@@ -35,7 +35,8 @@ func write(t *testing.T, path, content string) {
 	}
 }
 
-// TestCloudSeed checks that each start writes a new seed disk that mtools and dosfstools accept.
+// TestCloudSeed checks that each start of a machine writes a new cloud-init seed disk. The disk
+// must be valid according to mtools and dosfstools.
 func TestCloudSeed(t *testing.T) {
 	dir := t.TempDir()
 	agent, seed := filepath.Join(dir, "agent"), filepath.Join(dir, seedDisk)
@@ -99,9 +100,9 @@ func TestOnlyImagesWithoutBIOSBootCodeGetUEFI(t *testing.T) {
 	}
 }
 
-// A disk's size is the requested size or the image's size, whichever is larger. The disk keeps its
-// base image when the workload's image changes, even if an earlier version of infra-vm created the
-// disk.
+// A disk's size is the requested size or the image's size, whichever is larger. When the workload's
+// image changes, the disk must keep its original base image. This includes a disk that an earlier
+// version of infra-vm created.
 func TestOverlay(t *testing.T) {
 	image := filepath.Join(t.TempDir(), "image")
 	tool(t, "", "qemu-img", "create", "-f", "qcow2", image, "8M")

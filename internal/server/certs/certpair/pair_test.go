@@ -33,8 +33,8 @@ func leaf(t *testing.T, ca *Pair, end time.Time) *Pair {
 	return sign(t, ca, end, x509.Certificate{DNSNames: []string{"localhost"}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}})
 }
 
-// TestSign checks that a client that trusts the CA accepts the leaf, but only during its validity
-// period and for its names.
+// In this test, a client trusts the CA. The client must accept the leaf certificate only during its
+// validity period, and only for the names in the certificate.
 func TestSign(t *testing.T) {
 	ca, other := authority(t, "ca"), authority(t, "ca")
 	p := leaf(t, ca, end.Add(-time.Minute))
@@ -74,8 +74,8 @@ func TestLeafExpiresWithItsCA(t *testing.T) {
 	}
 }
 
-// TestParse checks that Parse reads the output of Encode, and rejects incomplete or mismatched
-// pairs.
+// TestParse checks that Parse accepts the output of Encode. Parse must reject an incomplete or
+// mismatched pair of certificate and key.
 func TestParse(t *testing.T) {
 	ca := authority(t, "ca")
 	p, other := leaf(t, ca, end), leaf(t, ca, end)

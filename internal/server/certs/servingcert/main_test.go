@@ -26,7 +26,7 @@ func mustPlan(t *testing.T, s state, now time.Time, names []string, published bo
 	return next, changes
 }
 
-// fresh returns the state that is planned for an empty Secret.
+// fresh returns the state that the plan function produces from an empty Secret.
 func fresh(t *testing.T, now time.Time) state {
 	t.Helper()
 	s, changes := mustPlan(t, state{}, now, names, false)

@@ -41,7 +41,8 @@ func TestPlan(t *testing.T) {
 	}
 }
 
-// A valid leaf is reissued by a new CA only after that CA has been trusted for the overlap period.
+// In this test, a new CA is added while the leaf certificate is still valid. The new CA must not
+// issue a leaf until it has been trusted for the overlap period.
 func TestAuthorityOverlaps(t *testing.T) {
 	s := fresh(t, epoch)
 	now := epoch.Add(authorityLifetime - authorityRenewal - day)
@@ -69,8 +70,8 @@ func TestAuthorityOverlaps(t *testing.T) {
 	}
 }
 
-// TestLeavesStayTrusted simulates twenty years in random steps. It checks that the bundle contains
-// the CA of every unexpired leaf, and that there is always a leaf to serve.
+// TestLeavesStayTrusted simulates twenty years in random steps. After each step, the CA bundle must
+// contain the CA of every unexpired leaf certificate. There must also always be a leaf to serve.
 func TestLeavesStayTrusted(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
@@ -105,9 +106,9 @@ func TestLeavesStayTrusted(t *testing.T) {
 	}
 }
 
-// While a leaf is valid, new names are added to its existing names. Replicas with different flags
-// therefore do not remove each other's names. The next renewal drops the names that are no longer
-// configured.
+// In this test, two replicas are configured with different DNS names. The second replica must add
+// its names to the valid leaf certificate, so that the replicas do not remove each other's names.
+// The next renewal drops the names that are no longer configured.
 func TestNames(t *testing.T) {
 	s := fresh(t, epoch)
 	other := []string{"other.infra.svc"}
@@ -175,7 +176,7 @@ func TestBrokenSecret(t *testing.T) {
 	}
 }
 
-// verify returns an error unless a client that trusts the bundle of s accepts leaf.
+// verify checks the leaf certificate against the CA bundle of s, as a client would.
 func verify(s state, leaf *certpair.Pair, now time.Time) error {
 	roots := x509.NewCertPool()
 	for _, ca := range s.trusted {

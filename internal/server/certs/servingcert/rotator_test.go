@@ -83,8 +83,8 @@ func newCluster(t *testing.T, apiServices ...runtime.Object) *cluster {
 }
 
 // syncWatch waits until the informer watches the Secret. It then updates the Secret, so that the
-// informer receives an event. This is needed because the fake client, unlike a real server, loses
-// events between listing and watching.
+// informer receives an event. This is needed because the fake client loses events that occur
+// between a list request and a watch request.
 func (c *cluster) syncWatch(t *testing.T) {
 	t.Helper()
 	<-c.watched
@@ -95,8 +95,8 @@ func (c *cluster) syncWatch(t *testing.T) {
 	}
 }
 
-// newAPIService returns an APIService that refers to a Service. Labels can mark it as belonging to
-// CRDs.
+// newAPIService returns an APIService that refers to a Service. A test can pass labels that mark
+// the APIService as belonging to CRDs.
 func newAPIService(labels map[string]string) *unstructured.Unstructured {
 	u := &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": "apiregistration.k8s.io/v1", "kind": "APIService",
@@ -149,8 +149,8 @@ func (c *cluster) bundle(t *testing.T) string {
 }
 
 // settled waits until every replica serves the Secret's certificate and the APIService trusts that
-// certificate. The argument named before is the previous certificate, and the served certificate
-// must differ from it.
+// certificate. The certificate must also differ from the previous one, which is passed in the
+// "before" argument.
 func (c *cluster) settled(t *testing.T, before string, replicas ...*Rotator) (served string) {
 	t.Helper()
 	eventually(t, func() (ok bool) {
@@ -175,8 +175,8 @@ func (c *cluster) renewed(t *testing.T, before string, d time.Duration, replicas
 	return served
 }
 
-// served returns the Secret's certificate, and reports whether the conditions that
-// [cluster.settled] waits for are met.
+// served returns the Secret's certificate. It also reports whether the replicas have settled, as
+// [cluster.settled] defines it.
 func (c *cluster) served(t *testing.T, before string, replicas []*Rotator) (string, bool) {
 	t.Helper()
 	s, err := c.client.CoreV1().Secrets("infra").Get(t.Context(), "serving", metav1.GetOptions{})
@@ -230,7 +230,8 @@ func TestReplicasShareOneSecret(t *testing.T) {
 	}
 }
 
-// A caBundle that was reset is restored. A deleted Secret is recreated with a new CA.
+// The Rotator restores the APIService's caBundle after it is reset. If the Secret is deleted, the
+// Rotator recreates it with a new CA.
 func TestBundleAndSecretAreRestored(t *testing.T) {
 	c := newCluster(t, newAPIService(nil))
 	r, _ := c.replica(t)
@@ -247,8 +248,8 @@ func TestBundleAndSecretAreRestored(t *testing.T) {
 	c.settled(t, first, r) // The watch triggers this reconcile.
 }
 
-// While the APIService cannot be patched, a new certificate is untrusted. A replica must switch to
-// such a certificate only if it has no other valid certificate.
+// In this test, the APIService cannot be patched, so it does not trust the certificate from a new
+// CA. A replica may serve that certificate only if it has no other valid certificate.
 func TestTrustComesFirst(t *testing.T) {
 	c := newCluster(t, newAPIService(nil))
 	var forbidden atomic.Bool

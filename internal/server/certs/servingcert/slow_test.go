@@ -14,8 +14,9 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 )
 
-// Another replica may rotate the CA between any two reads of a slow replica. The slow replica must
-// not restore the old CAs. After one reconcile, the caBundle must contain the new CAs.
+// In this test, a slow replica reads the Secret and the APIService. After one of these reads,
+// another replica rotates the CA. The slow replica must not restore the old CAs. After one
+// reconcile, the caBundle must contain the new CAs.
 func TestSlowReplicaDoesNotRestoreOldCAs(t *testing.T) {
 	old := fresh(t, epoch)
 	lost := old
@@ -74,7 +75,7 @@ func TestSlowReplicaDoesNotRestoreOldCAs(t *testing.T) {
 	}
 }
 
-// stored returns a Secret that contains s.
+// stored returns a Secret that contains the state s.
 func stored(t *testing.T, s state, version string) *corev1.Secret {
 	t.Helper()
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "infra", Name: "serving", ResourceVersion: version}, Type: corev1.SecretTypeTLS}
@@ -84,7 +85,7 @@ func stored(t *testing.T, s state, version string) *corev1.Secret {
 	return secret
 }
 
-// trusting returns an APIService that trusts the CAs of s.
+// trusting returns an APIService that trusts the CAs in the state s.
 func trusting(t *testing.T, s state, version string) *unstructured.Unstructured {
 	t.Helper()
 	bundle, err := s.bundle()

@@ -7,8 +7,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/events"
 )
 
-// A gap is closed only when a resync finishes, and that resync must have started after the gap
-// opened. During a gap, events do not advance the known rev. A late event does not open a gap.
+// A gap means that events may have been missed, so a resync is needed. TestGaps checks three rules:
+//   - A resync closes a gap only if it started after the gap opened.
+//   - During a gap, events do not advance the known rev.
+//   - An event that arrives out of order does not open a gap.
 func TestGaps(t *testing.T) {
 	const r1, r2, r3 = "3k22222222223", "3k22222222224", "3k22222222225"
 	all := func(string) bool { return true }

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// An object counts as waiting from its first change until it is published, and only while this
-// replica is the publisher.
+// An object counts as waiting from its first change until it is published. Objects are counted only
+// while this replica is the publisher.
 func TestUnpublished(t *testing.T) {
 	t.Parallel()
 	var u Unpublished[string]

@@ -10,8 +10,9 @@ import (
 
 func recordNamed(name string) atproto.Key { return atproto.Key{Collection: "c", RKey: name} }
 
-// If a record is added or removed during a resync, that change takes precedence over the resync's
-// older result. At most WaitingBound keys are stored.
+// In this test, records are added to and removed from the waiting set during a resync. The resync's
+// result is older, so it must not undo those changes. The set must also store at most WaitingBound
+// keys.
 func TestWaiting(t *testing.T) {
 	keys := func(names ...string) []atproto.Key {
 		var out []atproto.Key

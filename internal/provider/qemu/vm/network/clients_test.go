@@ -13,7 +13,8 @@ import (
 	"gvisor.dev/gvisor/pkg/tcpip/network/ipv4"
 )
 
-// disguised is a listener that takes the remote address of each connection from a channel.
+// disguised is a listener whose connections report fake remote addresses. It reads those addresses
+// from a channel.
 type disguised struct {
 	net.Listener
 	clients chan netip.Addr
@@ -48,7 +49,7 @@ func TestTheMachineSeesTheAddressesOfClients(t *testing.T) {
 	require.NoError(t, err)
 
 	// seen connects as a client, and returns the source address that the machine sees. The client
-	// sends data that imitates the output of AnnounceClient.
+	// tries to forge another address by sending the output of AnnounceClient as its data.
 	seen := func(l net.Listener, client string) netip.Addr {
 		conn, err := net.Dial(l.Addr().Network(), l.Addr().String())
 		require.NoError(t, err)

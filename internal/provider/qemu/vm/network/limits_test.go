@@ -23,7 +23,8 @@ var anywhere = netip.MustParseAddrPort("192.0.2.1:7")
 
 func allow(_ string, to netip.AddrPort) (netip.AddrPort, bool) { return to, true }
 
-// counted is a connection that updates counters of writes and of open connections.
+// counted is a connection that updates two counters: the number of writes and the number of open
+// connections.
 type counted struct {
 	net.Conn
 	open, writes *atomic.Int32
@@ -112,8 +113,8 @@ func TestAOneWayFlowLastsUntilItIsIdle(t *testing.T) {
 	})
 }
 
-// The fake clock of synctest advances only while the limiter waits, so the elapsed time measures
-// the limiter alone.
+// The fake clock of synctest advances only while the limiter waits. The elapsed time is therefore
+// exactly the delay that the limiter adds.
 func TestBandwidthIsLimited(t *testing.T) {
 	n, err := New(Config{Bandwidth: 100_000})
 	if err != nil {

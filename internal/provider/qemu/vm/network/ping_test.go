@@ -17,7 +17,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// internet is a fake ping socket. Every destination replies, except the address that is named
+// internet is a fake ping socket. Every destination replies, except the address in the constant
 // "gone".
 type internet struct {
 	net.PacketConn
