@@ -24,8 +24,8 @@ import (
 // Go types of the other two kinds would require an extra module.
 var untyped = []string{"InfraEndpointSlice", "Workspace", "WorkspaceType"}
 
-// decoder returns a strict decoder for every kind in the manifests, except for the kinds in the
-// variable untyped.
+// decoder returns a strict decoder for the manifests. It does not support the kinds that are listed
+// in the variable untyped.
 func decoder(t *testing.T) runtime.Decoder {
 	t.Helper()
 	scheme := runtime.NewScheme()
@@ -104,8 +104,8 @@ func only[T runtime.Object](t *testing.T) T {
 	return all[0]
 }
 
-// TestProvider checks that Provider returns every manifest except the examples, and that each
-// object comes after the objects that it refers to.
+// TestProvider checks that the function Provider returns every manifest except the examples. If one
+// object refers to another, the referenced object must come first.
 func TestProvider(t *testing.T) {
 	objects, err := kcp.Provider()
 	if err != nil {
@@ -192,8 +192,9 @@ func TestReferences(t *testing.T) {
 	}
 }
 
-// TestPolicy checks the maximal permission policy. Tenants must have full access to the kinds that
-// they create. They must also be able to read ComputeContracts and status subresources.
+// TestPolicy checks the APIExport's maximal permission policy, which limits what kcp's tenants may
+// do. Tenants must have read-only access to ComputeContracts and status subresources. They must
+// have full access to all other kinds.
 func TestPolicy(t *testing.T) {
 	var rules []rbacv1.PolicyRule
 	for _, r := range decoded[*rbacv1.ClusterRole](t) {

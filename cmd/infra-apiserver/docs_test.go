@@ -13,12 +13,13 @@ import (
 	controllercommand "socialweb.computer/infra-apiserver/internal/cmd/controller"
 )
 
-// otherProgramsFlags matches the flags in the docs that belong to other programs: kcp, kube-apiserver, etcd
-// and its tools, and kubectl.
+// otherProgramsFlags matches the documented flags of other programs. Those programs are kcp,
+// kube-apiserver, kubectl, etcd and etcd's tools.
 var otherProgramsFlags = regexp.MustCompile(`^(shard-|cache-kubeconfig$|proxy-client-cert-file$|quota-backend-bytes$|cascade$|watch$|prefix$|ephemeral$|set$|exit-code$|url$|help$)`)
 
-// TestDocumentedFlagsExist checks that every flag in the operators' docs exists, unless it belongs to
-// another program. It skips code blocks, which mostly run other programs.
+// TestDocumentedFlagsExist checks that the docs for operators mention only flags that exist. It
+// ignores the flags of other programs. It also skips code blocks, because most of them run other
+// programs.
 func TestDocumentedFlagsExist(t *testing.T) {
 	known := map[string]bool{}
 	add := func(flags *pflag.FlagSet) { flags.VisitAll(func(f *pflag.Flag) { known[f.Name] = true }) }

@@ -9,8 +9,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/release"
 )
 
-// A workspace can be missing from kcp's list of bound workspaces. It must then be shown as unbound
-// only if the list was read without an error.
+// In this test, the workspace "there" is missing from kcp's list of bound workspaces. Its BINDS
+// column must show "no" if the list was read successfully, and "unknown" if reading the list
+// failed.
 func TestPrintWorkspaces(t *testing.T) {
 	all := []release.Workspace{
 		{Name: "default", Reporting: 1, Objects: map[string]int{"infras": 1}},

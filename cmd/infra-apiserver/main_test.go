@@ -86,14 +86,15 @@ func did(t *testing.T, dir string) string {
 	return info.DID
 }
 
-// shutdownErrors matches two harmless errors that libraries log only during a shutdown. One reports
-// that connections did not close in time. The other reports that a check of etcd's compaction was
-// canceled. That check runs one second after startup.
+// shutdownErrors matches two harmless errors that libraries log only during a shutdown. The first
+// error reports that connections did not close in time. The second reports that the shutdown
+// canceled a read of etcd's compaction revision. The server makes that read one second after
+// startup.
 var shutdownErrors = regexp.MustCompile(`Failed to shutdown server: context deadline exceeded$|` +
 	`get "compact_rev_key" failed: context canceled$|"retrying of unary invoker failed",.*desc = context canceled"}$`)
 
-// TestDevAsAProcess checks that dev exits with code 0 after SIGINT or SIGTERM, and that it keeps
-// its account across restarts, even after SIGKILL.
+// TestDevAsAProcess checks that the dev command exits with code 0 after SIGINT or SIGTERM. The
+// command must also keep its account across restarts, even after SIGKILL.
 func TestDevAsAProcess(t *testing.T) {
 	dir := t.TempDir()
 	p := startDev(t, dir)

@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// refusal is a command line that is refused before anything starts.
+// refusal is a test case with an invalid command line. The program must reject it before starting
+// anything.
 type refusal struct {
 	args []string
 	want []string // The error must contain each string: usually the flag, its value and a remedy.
@@ -53,8 +54,8 @@ func file(t *testing.T, dir, name, content string) string {
 	return path
 }
 
-// usedPort returns a port on which the test listens until it ends, so that the server cannot listen
-// there.
+// usedPort returns a port that the server cannot use. The test itself listens on that port until
+// the test ends.
 func usedPort(t *testing.T) string {
 	t.Helper()
 	var config net.ListenConfig
@@ -130,8 +131,8 @@ func TestRefusalsOfServe(t *testing.T) {
 	}
 }
 
-// TestRefusalsOfDev checks the errors for the invalid flags of dev, and that a failed start creates
-// no etcd data.
+// TestRefusalsOfDev checks the errors that the dev command returns for invalid flags. A failed
+// start must not create any etcd data.
 func TestRefusalsOfDev(t *testing.T) {
 	files := t.TempDir()
 	some, empty, none, port := file(t, files, "some", "hunter2"), file(t, files, "empty", " \n"), filepath.Join(files, "none"), usedPort(t)

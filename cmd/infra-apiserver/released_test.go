@@ -16,9 +16,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/cmd/kubectlinfra"
 )
 
-// TestReleasedFlags checks that every flag and subcommand of each published version still exists.
-// The file flags.txt has a section for each command. The section lists the flags and subcommands
-// from that command's help.
+// TestReleasedFlags checks that the flags and subcommands of all published versions still exist.
+// Each version has a file flags.txt with one section per command. A section lists the flags and
+// subcommands that appeared in the command's help text.
 func TestReleasedFlags(t *testing.T) {
 	files, err := filepath.Glob("../../test/released/*/flags.txt")
 	if err != nil || len(files) == 0 {

@@ -71,7 +71,8 @@ func fakeKCP(w http.ResponseWriter, r *http.Request) {
 	answer(http.StatusCreated, o)
 }
 
-// pki is a directory with the certificates that kcp's operator mounts.
+// pki is a directory of certificates. It imitates the certificates that kcp's operator mounts into
+// the server's pod.
 type pki struct {
 	dir string
 	cas map[string]*certpair.Pair
@@ -109,14 +110,14 @@ func newPKI(t *testing.T) pki {
 	}
 	p.sign(t, "server", "server-ca", x509.Certificate{ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, DNSNames: []string{"localhost"}, IPAddresses: []net.IP{loopback()}})
 	p.sign(t, "vw", "client-ca", x509.Certificate{Subject: pkix.Name{CommonName: "infra-virtual-workspace", Organization: []string{"system:masters"}}, ExtKeyUsage: client})
-	// kcp's operator puts a similar name and group in a shard's certificate. Shards have no CA of
-	// their own, so the common client CA signs this certificate.
+	// This certificate imitates the one that kcp's operator issues to a shard. Shards have no CA of
+	// their own, so the common client CA signs it.
 	p.sign(t, "shard", "client-ca", x509.Certificate{Subject: pkix.Name{CommonName: "shard-theseus", Organization: []string{"system:masters"}}, ExtKeyUsage: client})
 	return p
 }
 
-// kubeconfig writes a kubeconfig for kcp that uses the VirtualWorkspace's own client certificate,
-// and returns its path.
+// kubeconfig writes a kubeconfig file for connecting to kcp, and returns the file's path. The file
+// uses the VirtualWorkspace's own client certificate.
 func (p pki) kubeconfig(t *testing.T, kcp *httptest.Server) string {
 	t.Helper()
 	c := clientcmdapi.NewConfig()
@@ -165,9 +166,9 @@ func ownAddress(ctx context.Context, t *testing.T) *net.TCPAddr {
 	return l.Addr().(*net.TCPAddr)
 }
 
-// TestVirtualWorkspace starts the program as kcp's operator does, against a fake kcp. It checks
-// that a shard can access the objects of a workspace and nothing else. Another client in the group
-// system:masters must be refused.
+// TestVirtualWorkspace runs the program against a fake kcp, with the command line that kcp's
+// operator uses. A kcp shard must be able to access the objects of a workspace, and nothing else. A
+// client that is not a shard must be refused, even if it is in the group system:masters.
 func TestVirtualWorkspace(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
@@ -263,8 +264,8 @@ func send(ctx context.Context, t *testing.T, c *http.Client, method, url, body s
 	return a.Status, string(a.Body)
 }
 
-// TestOperatorFlags checks the flags that kcp's operator passes. They must exist only if the
-// program is started under the name virtual-workspaces, and they must be hidden from the help.
+// TestOperatorFlags checks the flags that kcp's operator passes to the program. These flags must
+// exist only if the executable is named virtual-workspaces. They must be hidden from the help text.
 func TestOperatorFlags(t *testing.T) {
 	for started, want := range map[string]bool{"/virtual-workspaces": true, "virtual-workspaces": true, "/infra-apiserver": false, "/virtual-workspaces/infra-apiserver": false} {
 		cmd := newCommand(t.Context(), started)

@@ -7,7 +7,8 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// The command must enable contextual logging, so that each log line names its object.
+// The command must enable contextual logging, so that each log line names the object being
+// reconciled.
 func TestContextualLoggingIsEnabled(t *testing.T) {
 	logs.InitLogs()
 	newRoot(t.Context()).PersistentPreRun(nil, nil)

@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// The plugin must not import the storage layer. The linter checks only direct imports, so this test
-// checks the indirect ones. An import of etcd or of k8s.io/apiserver/pkg/storage counts as an
-// import of the storage layer.
+// The plugin must not import the storage layer, which includes etcd and
+// k8s.io/apiserver/pkg/storage. The linter checks only direct imports, so this test checks the
+// indirect ones.
 func TestPluginDoesNotImportStorage(t *testing.T) {
 	out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", ".").CombinedOutput()
 	if err != nil {

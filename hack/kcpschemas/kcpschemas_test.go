@@ -58,7 +58,7 @@ func TestNameFollowsContent(t *testing.T) {
 	}
 }
 
-// A schema that cannot be converted without loss causes an error.
+// The conversion of a schema must fail if it would lose information.
 func TestLossyConversionFails(t *testing.T) {
 	minimum := 1.0
 	for name, s := range map[string]spec.SchemaProps{

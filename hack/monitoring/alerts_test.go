@@ -14,21 +14,22 @@ import (
 	"github.com/prometheus/prometheus/template"
 )
 
-// alerting evaluates an alert rule as Prometheus does. Each result of the rule's expression creates
-// a pending alert. The alert fires after the result has persisted for the rule's duration.
+// alerting evaluates an alert rule as Prometheus does. Each series that the rule's expression
+// returns creates a pending alert. The alert fires once its series has been present for the rule's
+// "for" duration.
 type alerting struct {
 	rulefmt.Rule
 	active map[string]*alert // by labels
 }
 
-// alert is the alert for one element of the expression's result.
+// alert is the pending or firing state of one series that a rule's expression returned.
 type alert struct {
 	labels, annotations map[string]string
 	since               time.Time
 	firing              bool
 }
 
-// query evaluates an expression at one time.
+// query evaluates a PromQL expression at the given time.
 func query(ctx context.Context, m memory, expr string, at time.Time) (promql.Vector, error) {
 	q, err := engine.NewInstantQuery(ctx, m, nil, expr, at)
 	if err != nil {
@@ -46,7 +47,7 @@ func query(ctx context.Context, m memory, expr string, at time.Time) (promql.Vec
 	}
 }
 
-// eval evaluates the rule at one time.
+// eval evaluates the rule at the given time.
 func (r *alerting) eval(t *testing.T, m memory, at time.Time) {
 	t.Helper()
 	vector, err := query(t.Context(), m, r.Expr, at)

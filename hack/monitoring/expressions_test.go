@@ -22,8 +22,8 @@ type metric struct {
 // targetLabels are the labels that Prometheus adds when it scrapes a target.
 var targetLabels = []string{"job", "instance", "namespace", "pod"}
 
-// known returns the metrics of the server and the controller. The map's keys are the series names
-// that appear in expressions.
+// known returns the metrics that the server and the controller export, by series name. A histogram
+// has three entries, with the suffixes _sum, _count and _bucket.
 func known(t *testing.T) map[string]metric {
 	t.Helper()
 	out := map[string]metric{"up": {kind: "gauge"}}
@@ -113,15 +113,16 @@ type panel struct {
 	Targets     []struct{ Expr, LegendFormat, RefID string }
 }
 
-// variables replaces Grafana's variables with sample values.
+// variables replaces the Grafana variables in an expression with sample values.
 var variables = strings.NewReplacer("$__rate_interval", "5m", "$__range", "1h", "$__interval", "1m", "$job", "infra-apiserver", "$workspace", ".*", "$instance", ".*")
 
-// variableQuery is the query of a dashboard's variable: label_values(metric, label).
+// variableQuery matches the query of a dashboard variable, which has the form label_values(metric,
+// label).
 var variableQuery = regexp.MustCompile(`^label_values\((.*), *[a-z_]+\)$`)
 
-// TestExpressions checks that every expression in the rules and the dashboard can be parsed, and
-// refers only to existing metrics and labels. It also checks that every infra_apiserver metric
-// appears in some expression.
+// TestExpressions checks the PromQL expressions in the rules and the dashboard. Each expression
+// must be valid, and must use only existing metrics and labels. Every infra_apiserver metric must
+// appear in at least one expression.
 func TestExpressions(t *testing.T) {
 	metrics, used := known(t), map[string]bool{}
 	var faults []string
@@ -179,8 +180,9 @@ func TestExpressions(t *testing.T) {
 	}
 }
 
-// asCounters marks every metric as a counter. It is used to check the queries of dashboard
-// variables. Those queries select series rather than values, so a metric's real type is irrelevant.
+// asCounters returns a copy of the metrics in which every metric is a counter. The test uses the
+// copy to check the queries of dashboard variables. Those queries read only labels, so a metric's
+// real type is irrelevant.
 func asCounters(all map[string]metric) map[string]metric {
 	out := map[string]metric{}
 	for name, m := range all {

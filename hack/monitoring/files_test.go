@@ -51,8 +51,8 @@ func TestPrometheusRule(t *testing.T) {
 	}
 }
 
-// TestRunbooks checks that each alert has a severity, a summary and a description, and links to its
-// row in docs/troubleshooting.md.
+// TestRunbooks checks that each alert has a severity, a summary and a description. Each alert must
+// also link to its row in docs/troubleshooting.md.
 func TestRunbooks(t *testing.T) {
 	doc, err := os.ReadFile("../../docs/troubleshooting.md")
 	if err != nil {

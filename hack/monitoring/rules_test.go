@@ -28,7 +28,8 @@ var (
 	})
 )
 
-// testFile is the subset of promtool's rule test format that rules_test.yaml uses.
+// testFile is a file of rule tests in promtool's format. It has only the fields that
+// rules_test.yaml uses.
 type testFile struct {
 	RuleFiles          []string       `json:"rule_files"`
 	EvaluationInterval model.Duration `json:"evaluation_interval"`
@@ -87,9 +88,9 @@ func alertRules(t *testing.T) []rulefmt.Rule {
 	return out
 }
 
-// TestRules runs the test cases in rules_test.yaml. The cases check when each rule fires, and which
-// labels and annotations its alert has. Every rule must fire in one case and stay silent in
-// another.
+// TestRules runs the test cases in rules_test.yaml. Each case specifies which alerts fire at a
+// given time, with their labels and annotations. Every rule needs one case in which it fires and
+// one case in which it does not.
 func TestRules(t *testing.T) {
 	var file testFile
 	unmarshal(t, "rules_test.yaml", &file)

@@ -14,10 +14,11 @@ import (
 	"github.com/prometheus/prometheus/util/annotations"
 )
 
-// memory is a storage that holds the series of a test.
+// memory is an in-memory Prometheus storage that holds the time series of a test.
 type memory []storage.Series
 
-// load reads series in the notation of promtool: 'name{label="x"}' and '0+1x5 _ 7'.
+// load parses time series that are written in promtool's notation. For example, a series is
+// 'name{label="x"}' and its values are '0+1x5 _ 7'.
 func load(t *testing.T, interval time.Duration, input []inputSeries) memory {
 	t.Helper()
 	var out memory

@@ -8,8 +8,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/internal/cartest"
 )
 
-// BenchmarkExport measures the client's work for an export of 10,000 records. The client reads the
-// CAR file, verifies the hashes, the signature and the tree, and decodes the records.
+// BenchmarkExport measures how long the client takes to export a repository of 10,000 records. The
+// client reads the CAR file and decodes the records. It also verifies the hashes, the signature and
+// the Merkle search tree.
 func BenchmarkExport(b *testing.B) {
 	r := cartest.Repo{DID: testDID, Records: map[string]map[string]any{}}
 	for i := range 10_000 {

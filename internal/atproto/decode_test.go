@@ -37,8 +37,8 @@ func TestDecodeRecord(t *testing.T) {
 	}
 }
 
-// TestDeepRecordsAreNotDecoded checks that the client does not spend time on decoding a deeply
-// nested record. The record must be returned without a value.
+// The client must not decode a deeply nested record, because decoding would waste time. It must
+// return the record with a nil Value.
 func TestDeepRecordsAreNotDecoded(t *testing.T) {
 	deep := slices.Concat([]byte{0xa1, 0x61, 'a'}, bytes.Repeat([]byte{0x81}, 900_000), []byte{0x80})
 	if rec := decodeBlock("cid", deep); rec.Value != nil || rec.CID != "cid" {
@@ -56,7 +56,7 @@ func TestDeepRecordsAreNotDecoded(t *testing.T) {
 			t.Errorf("shallowJSON(%.40s) = %v, want %v", text, !want, want)
 		}
 	}
-	// A record with the maximum depth that CheckRecord allows can be decoded.
+	// A record must still be decoded if it has the maximum depth that CheckRecord allows.
 	v := testValue("A")
 	inner := v
 	for range maxDepth - 1 {

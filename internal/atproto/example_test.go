@@ -9,8 +9,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/budget"
 )
 
-// This example updates a record only if it has not changed since it was read, and handles the other
-// outcomes.
+// This example reads a record, and then updates it only if it has not changed in the meantime. It
+// also shows how to handle a failed update.
 func Example() {
 	ctx := context.Background()
 	budgets := budget.NewRegistry(budget.Options{})

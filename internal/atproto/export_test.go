@@ -106,8 +106,8 @@ func TestExportDownloadsTheRepositoryOnlyIfItIsMostlyOurs(t *testing.T) {
 	require.Zero(t, downloads(), "downloads with posts")
 }
 
-// createRecords creates n Infra records in one commit. Each key is "r" followed by a number,
-// starting at first.
+// createRecords creates n Infra records in one commit. Each key is "r" followed by a number. The
+// argument first is the lowest number.
 func createRecords(t *testing.T, account *testpds.Client, first, n int) {
 	t.Helper()
 	var writes []any

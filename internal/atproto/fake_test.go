@@ -79,7 +79,7 @@ func xrpcError(name, message string) map[string]any {
 	return map[string]any{"error": name, "message": message}
 }
 
-// config returns the configuration for a client of f. Its timeouts are long enough for an
+// config returns a client configuration for this fake PDS. The timeouts are long enough for an
 // overloaded test machine.
 func (f *fakePDS) config(t testing.TB) Config {
 	t.Helper()
@@ -103,7 +103,7 @@ func (f *fakePDS) client(t testing.TB, change func(*Config)) *Client {
 	return c
 }
 
-// staticAuth is a token that can't be renewed.
+// staticAuth is an Auth with a fixed token that cannot be renewed.
 type staticAuth string
 
 func (s staticAuth) Authorize(_ context.Context, req *http.Request) (uint64, error) {

@@ -13,7 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/recordcid"
 )
 
-// FuzzDecodeRecord checks that decodeJSON accepts a record only if it matches its CID.
+// FuzzDecodeRecord checks that decodeJSON accepts a record only if the record's content matches the
+// given CID (content hash).
 func FuzzDecodeRecord(f *testing.F) {
 	for _, s := range []string{
 		`{"$type":"a.b.c","description":"A"}`, `{"$type":"a.b.c","n":9007199254740991}`, `{"x":1.5}`, `{"x":1e400}`, `[]`, `null`, ``,
@@ -31,8 +32,8 @@ func FuzzDecodeRecord(f *testing.F) {
 		if json.Unmarshal(b, &v) != nil {
 			return
 		}
-		// Every valid record must have a CID, because the storage computes the CID before it
-		// writes.
+		// Computing the CID must succeed for every valid record, because the storage layer computes
+		// it before writing the record.
 		if CheckRecord(v) == nil {
 			if _, err := recordcid.Of(v); err != nil {
 				t.Errorf("failed to compute the CID of the valid record %s: %v", b, err)
@@ -41,8 +42,8 @@ func FuzzDecodeRecord(f *testing.F) {
 	})
 }
 
-// FuzzRecordBlock checks that decoding never panics, and that a decoded record that passes
-// CheckRecord can be encoded again.
+// FuzzRecordBlock checks that decoding never panics. If a decoded record passes CheckRecord,
+// encoding it again must succeed.
 func FuzzRecordBlock(f *testing.F) {
 	for _, v := range []map[string]any{testValue("A"), {"$type": "a.b.c", "x": []any{int64(-1), nil, true, atdata.Bytes{1}, map[string]any{}}}} {
 		b, err := atdata.MarshalCBOR(v)
@@ -66,8 +67,8 @@ func FuzzRecordBlock(f *testing.F) {
 	})
 }
 
-// FuzzAnswer checks that a read or a write succeeds only if the PDS's response has a success status
-// and valid content.
+// FuzzAnswer sends arbitrary PDS responses to the client. A read or write call may succeed only if
+// the response has a success status and valid content.
 func FuzzAnswer(f *testing.F) {
 	f.Add(200, []byte(`{"cid":"`+someCID+`","rev":"3kabcdefghi22"}`), "", "")
 	f.Add(400, []byte(`{"error":"InvalidSwap","message":"Record was at x"}`), "", "")

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestGetRecordWithoutAProofTerminates uses a PDS that returns RecordNotFound whenever a proof is
-// requested. GetRecord must return an error instead of sending requests forever.
+// In this test, the PDS answers every request for a record's Merkle proof with RecordNotFound.
+// GetRecord must return an error instead of retrying forever.
 func TestGetRecordWithoutAProofTerminates(t *testing.T) {
 	for name, c := range map[string]struct {
 		status int

@@ -12,8 +12,8 @@ import (
 	"github.com/bluesky-social/indigo/atproto/syntax"
 )
 
-// fakeIdentities has two accounts that claim the handle alice.example.com, and a third account
-// whose lookup hangs.
+// fakeIdentities resolves three accounts. Two of them claim the same handle, alice.example.com. The
+// lookup of the third account hangs.
 type fakeIdentities struct {
 	lookups atomic.Int32
 	release chan struct{}

@@ -17,7 +17,7 @@ import (
 	testclock "k8s.io/utils/clock/testing"
 )
 
-// identities is an IdentitySource whose result the test sets.
+// identities is a fake IdentitySource. The test sets the key or error that it returns.
 type identities struct {
 	mu      sync.Mutex
 	lookups int

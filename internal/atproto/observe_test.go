@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestKindOfErrors checks that each sentinel error has a unique name. A wrapped sentinel must get
-// the same name, and no name may contain text from the PDS.
+// Kind must return a unique name for each sentinel error, even if the error is wrapped. The name
+// must never contain text from the PDS's response.
 func TestKindOfErrors(t *testing.T) {
 	seen := map[string]bool{}
 	for _, k := range kinds {

@@ -24,7 +24,8 @@ type sessionPDS struct {
 	mu              sync.Mutex
 	n               int
 	access, refresh string
-	// passwordWrong and refreshWrong make the PDS reject logins and refreshes.
+	// If passwordWrong is true, the PDS rejects logins. If refreshWrong is true, it rejects token
+	// refreshes.
 	passwordWrong, refreshWrong bool
 }
 
@@ -96,8 +97,8 @@ func (s *sessionPDS) client(t *testing.T, clk clock.WithTicker) *Client {
 	return c
 }
 
-// TestRefreshIsSingleFlight checks that concurrent callers with an expired token share one refresh,
-// and that all of them succeed.
+// In this test, several concurrent calls find that the token has expired. They must share one token
+// refresh, and all of them must succeed.
 func TestRefreshIsSingleFlight(t *testing.T) {
 	s := newSessionPDS(t)
 	c := s.client(t, nil)
@@ -118,8 +119,9 @@ func TestRefreshIsSingleFlight(t *testing.T) {
 	}
 }
 
-// TestEachGenerationIsRenewed calls Renew concurrently for an outdated generation and for the
-// current generation. The current generation must still be renewed.
+// Each token has a generation number, and a caller passes that number to Renew. In this test, two
+// callers call Renew concurrently, one for an outdated token and one for the current token. The
+// first call has nothing to do, but the second call must still renew the token.
 func TestEachGenerationIsRenewed(t *testing.T) {
 	s := newSessionPDS(t)
 	c := s.client(t, nil)
@@ -180,8 +182,8 @@ func TestRefusedRefreshLogsInAgain(t *testing.T) {
 	}
 }
 
-// TestRefusedLoginHoldsOff checks that a rejected login is not retried immediately, because a PDS
-// limits logins.
+// After the PDS rejects a login, the client must wait before it tries again, because a PDS
+// rate-limits logins.
 func TestRefusedLoginHoldsOff(t *testing.T) {
 	s := newSessionPDS(t)
 	clk := &testsleep.Clock{WithTicker: testclock.NewFakeClock(time.Unix(1_800_000_000, 0))}
@@ -202,8 +204,8 @@ func TestRefusedLoginHoldsOff(t *testing.T) {
 	}
 }
 
-// TestWrongPasswordDoesNotExhaustDailyLogins checks that retries with a wrong password use only a
-// small part of the daily login limit.
+// In this test, the client retries with a wrong password for a whole day. The retries must use only
+// a small part of the PDS's daily login limit.
 func TestWrongPasswordDoesNotExhaustDailyLogins(t *testing.T) {
 	s := newSessionPDS(t)
 	clk := testclock.NewFakeClock(time.Unix(1_800_000_000, 0))
@@ -232,8 +234,8 @@ func TestSessionOfAnotherAccount(t *testing.T) {
 	}
 }
 
-// TestSessionServiceDown checks that a write whose token refresh fails is reported as not applied,
-// and causes no new login.
+// In this test, a write needs a new token, but the token refresh fails. The error must show that
+// the write was not applied. The client must not fall back to a new login.
 func TestSessionServiceDown(t *testing.T) {
 	s := newSessionPDS(t)
 	c := s.client(t, nil)

@@ -17,7 +17,8 @@ func TestProbeSwap(t *testing.T) {
 			t.Errorf("ProbeSwap = %v, %v; want %v, %v", got, err, want, wantErr)
 		}
 	}
-	// This PDS enforces swaps as the lexicon specifies. The probe must delete its record.
+	// This fake PDS implements compare-and-swap as the lexicon specifies. ProbeSwap detects this by
+	// writing a temporary record, which it must delete afterwards.
 	written := false
 	f.on(putMethod, func(w http.ResponseWriter, r *http.Request) {
 		var in putRecordInput

@@ -42,8 +42,8 @@ func TestProofsAreVerified(t *testing.T) {
 	}
 }
 
-// TestIncompleteCARsAreFetchedAgain checks that the client retries an incomplete response, which
-// the reference PDS can send during a concurrent write.
+// The reference PDS can send an incomplete CAR file during a concurrent write. The client must then
+// repeat its request.
 func TestIncompleteCARsAreFetchedAgain(t *testing.T) {
 	p := newRepoPDS(t, one("A"))
 	c := p.client(t)

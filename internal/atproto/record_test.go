@@ -65,7 +65,8 @@ func TestGetRecordChecksTheCID(t *testing.T) {
 	if err != nil || rec.Value["description"] != "A" || p.count(proveMethod) != 0 {
 		t.Fatalf("GetRecord = %+v, %v; want record A without reading a proof", rec, err)
 	}
-	// If the value does not match the CID, the client reads the record from its proof.
+	// The PDS now returns a value that does not match the record's CID. The client must then
+	// request the record's Merkle proof, which contains the correct value.
 	p.respond(getMethod, 200, output(t, testKey, testValue("forged"), rec.CID))
 	rec, err = c.GetRecord(t.Context(), testKey)
 	if err != nil || rec.Value["description"] != "A" {
@@ -109,7 +110,8 @@ func TestCouldNotLocateIsExplained(t *testing.T) {
 	c := p.client(t)
 	p.respond(getMethod, 400, xrpcError("InvalidRequest", "Could not locate record: at://x"))
 	p.respond(listMethod, 400, xrpcError("InvalidRequest", "Could not find repo: x"))
-	// If the repository is active, the proof shows whether the record exists.
+	// These errors suggest that the repository is inactive or missing, but it is active. The client
+	// must then use a Merkle proof to find out whether the record exists.
 	if rec, err := c.GetRecord(t.Context(), testKey); err != nil || rec.Value["description"] != "A" {
 		t.Errorf("GetRecord = %+v, %v; want record A", rec, err)
 	}
@@ -152,7 +154,7 @@ func TestListPages(t *testing.T) {
 	if query["limit"][0] != "7" || query["cursor"][0] != "z" || query["repo"][0] != testDID {
 		t.Errorf("query = %v, want limit 7, cursor z and the account's DID", query)
 	}
-	// An empty page ends the list, even if it has a cursor.
+	// An empty page must end the listing, even if that page includes a cursor.
 	answer = map[string]any{"cursor": "a", "records": []any{}}
 	if page, next, err := c.ListRecords(t.Context(), testKey.Collection, "", 1000); err != nil || next != "" || len(page) != 0 {
 		t.Errorf("ListRecords = %+v, %q, %v; want no records and no cursor", page, next, err)

@@ -105,8 +105,8 @@ func TestRefusedConnectionIsUnavailable(t *testing.T) {
 	}
 }
 
-// TestTimeouts checks that a write that times out has an unknown outcome, and that a read that
-// times out is not retried.
+// If a write times out, the client must report that its outcome is unknown. If a read times out,
+// the client must not retry it.
 func TestTimeouts(t *testing.T) {
 	if _, err := timeOut(t, putMethod, put); !errors.Is(err, ErrUnknownOutcome) || !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("write: got %v, want ErrUnknownOutcome and DeadlineExceeded", err)
@@ -121,8 +121,8 @@ func TestTimeouts(t *testing.T) {
 }
 
 // timeOut makes a call to a server that never responds. If the call times out before it reaches the
-// server, timeOut retries with twice the timeout. It returns the number of requests that the server
-// received, and the call's error.
+// server, timeOut retries with twice the timeout. The results are the number of requests that
+// reached the server, and the call's error.
 func timeOut(t *testing.T, method string, do func(*Client) error) (sent int, err error) {
 	t.Helper()
 	for timeout := 50 * time.Millisecond; timeout < time.Minute; timeout *= 2 {
@@ -200,8 +200,8 @@ func TestOversizedResponseIsBadData(t *testing.T) {
 	}
 }
 
-// TestRedirectsAreNotFollowed checks that the client never follows a redirect, which could apply a
-// write twice or on another host.
+// The client must never follow a redirect. Following one could apply a write twice, or send it to
+// another server.
 func TestRedirectsAreNotFollowed(t *testing.T) {
 	other := newFakePDS(t)
 	f := newFakePDS(t)
@@ -258,8 +258,7 @@ func TestErrorsHoldNoSecrets(t *testing.T) {
 	}
 }
 
-// TestClientPausesAfter429 checks that the client sends no requests after a 429 until the limit
-// resets.
+// After a response with status 429, the client must send no requests until the rate limit resets.
 func TestClientPausesAfter429(t *testing.T) {
 	f := newFakePDS(t)
 	f.on(latestMethod, func(w http.ResponseWriter, _ *http.Request) {

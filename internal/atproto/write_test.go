@@ -11,8 +11,8 @@ import (
 
 const someCID = "bafyreidfayvfuwqa7qlnopdjiqrxzs6blmoeu4rujcjtnci5beludirz2a"
 
-// TestSwapInTheBody checks that swapRecord is null, absent or a CID, depending on the swap
-// condition.
+// TestSwapInTheBody checks the request field swapRecord. Depending on the write's precondition,
+// that field must be null, absent or a CID.
 func TestSwapInTheBody(t *testing.T) {
 	f := newFakePDS(t)
 	var body map[string]json.RawMessage
@@ -61,8 +61,8 @@ func TestSwapInTheBody(t *testing.T) {
 	}
 }
 
-// TestBodyIsNotEscapedForHTML checks that <, > and & in a record are not escaped, which would
-// enlarge scripts.
+// The request body must not escape the characters <, > and & in a record. Escaping them would make
+// records that contain scripts larger.
 func TestBodyIsNotEscapedForHTML(t *testing.T) {
 	f := newFakePDS(t)
 	var body string
@@ -132,8 +132,8 @@ func TestBadWritesAreNotSent(t *testing.T) {
 	}
 }
 
-// TestBadWriteResponseIsUnknownOutcome checks that a successful response with an invalid CID or
-// commit yields ErrUnknownOutcome.
+// In this test, the PDS answers a write with status 200, but the response contains an invalid CID
+// or commit. The client must return ErrUnknownOutcome.
 func TestBadWriteResponseIsUnknownOutcome(t *testing.T) {
 	f := newFakePDS(t)
 	c := f.client(t, nil)

@@ -19,8 +19,8 @@ func TestClassify(t *testing.T) {
 		{400, "InvalidSwap", "Record was at bafy", ErrInvalidSwap, ErrInvalidSwap},
 		{400, "RecordNotFound", "", ErrRecordNotFound, ErrRecordNotFound},
 		{404, "RecordNotFound", "", ErrRecordNotFound, ErrRecordNotFound},
-		// A 404 without a known XRPC error comes from a server that is not a PDS, so it does not
-		// mean that the record is missing.
+		// If a 404 response has no known XRPC error name, it did not come from a PDS. The client
+		// must not conclude that the record is missing.
 		{404, "", "", ErrUnavailable, ErrUnavailable},
 		{404, "NotFound", "no such page", ErrUnavailable, ErrUnavailable},
 		{400, "RepoNotFound", "", ErrRepoNotFound, ErrRepoNotFound},
@@ -45,7 +45,8 @@ func TestClassify(t *testing.T) {
 		{429, "", "", ErrRateLimited, ErrRateLimited},
 		{408, "", "", ErrUnavailable, ErrUnknownOutcome},
 		{500, "InternalServerError", "", ErrUnavailable, ErrUnknownOutcome},
-		// The error name is ignored in a server error, because the write may have been applied.
+		// With a 5xx status, the write may have been applied. The client must therefore ignore the
+		// error name in the response.
 		{500, "InvalidSwap", "", ErrUnavailable, ErrUnknownOutcome},
 		{502, "", "", ErrUnavailable, ErrUnknownOutcome},
 		{503, "", "", ErrUnavailable, ErrUnknownOutcome},

@@ -58,7 +58,7 @@ func set(values Values, name string, value any) Values {
 	return values
 }
 
-// The generated files match the chart, and no obsolete generated file remains.
+// The generated files must match the chart, and no obsolete generated file may remain.
 func TestFilesAreUpToDate(t *testing.T) {
 	files, err := Files(deployed)
 	if err != nil {
@@ -86,8 +86,8 @@ func TestFilesAreUpToDate(t *testing.T) {
 	}
 }
 
-// Kustomize and Helm produce the same objects, except for the Namespace, which Helm creates outside
-// the chart.
+// Kustomize and Helm must produce the same objects. The Namespace is an exception, because Helm
+// creates it outside the chart.
 func TestSameObjects(t *testing.T) {
 	for _, v := range variants {
 		t.Run(v.name, func(t *testing.T) {
@@ -108,8 +108,8 @@ func kustomize(t *testing.T, components ...string) map[string]any {
 	return kustomizeText(t, "resources: ["+dir+"base]\ncomponents: ["+dir+"components/"+strings.Join(components, ", "+dir+"components/")+"]\n")
 }
 
-// kustomizeText builds the kustomization with the given text. Relative paths in the text must
-// assume that the file is two directories below the root of a checkout.
+// kustomizeText writes text to a kustomization.yaml file and builds it. That file is two
+// directories below the root of a simulated checkout, so "../.." in the text refers to the root.
 func kustomizeText(t *testing.T, text string) map[string]any {
 	t.Helper()
 	memory := filesys.MakeFsInMemory()
@@ -149,7 +149,7 @@ func build(t *testing.T, fs filesys.FileSystem, dir string) map[string]any {
 	return split(t, string(text))
 }
 
-// helm renders the chart, after its schema has accepted the values.
+// helm validates the values against the chart's schema, and then renders the chart.
 func helm(t *testing.T, values Values) map[string]any {
 	t.Helper()
 	rendered, err := Render(deployed, Namespace, values)

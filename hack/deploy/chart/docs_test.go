@@ -10,7 +10,8 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// Each kustomization in docs/deploy.md builds, and has its documented effect.
+// Each kustomization in docs/deploy.md must build without errors, and must have its documented
+// effect.
 func TestKustomizationsOfTheDocs(t *testing.T) {
 	doc, err := os.ReadFile("../../../docs/deploy.md")
 	if err != nil {
@@ -18,7 +19,8 @@ func TestKustomizationsOfTheDocs(t *testing.T) {
 	}
 	wants := []string{"registry.example.com/infra-apiserver@sha256:", "--audit-policy-file=/etc/audit/policy.yaml", "cert-manager.io/v1 Certificate", "https://etcd-1.example.com:2379", "--database=/etc/infra-apiserver/database/uri"}
 	blocks := regexp.MustCompile("(?s)```yaml\n(.*?)```|<<EOF\n(resources:.*?)EOF\n").FindAllSubmatch(doc, -1)
-	// Simulate the shell's expansion of the image name that `make push` prints.
+	// The docs use shell expressions to split the image name that `make push` prints. Replace those
+	// expressions with sample results.
 	pushed := strings.NewReplacer("${IMAGE%@*}", "registry.example.com/infra-apiserver", "${IMAGE#*@}", "sha256:"+strings.Repeat("0", 64))
 	for i, b := range blocks {
 		text := string(b[1]) + string(b[2])
@@ -60,8 +62,8 @@ func TestHelmInAnotherNamespace(t *testing.T) {
 	}
 }
 
-// The Helm values in artifacts/kcp must configure both the server and the controller. If a flag of
-// either program refers to a file, that file must be mounted.
+// The Helm values in artifacts/kcp must configure both the server and the controller. If a
+// command-line flag names a file, that file must be mounted in the container.
 func TestValuesForKCP(t *testing.T) {
 	text, err := os.ReadFile("../../../artifacts/kcp/host/values.yaml")
 	if err != nil {

@@ -19,9 +19,9 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// These are the names of the objects, and the label that distinguishes their pods. The APIService's
-// name is fixed, so a cluster can have only one installation. The names therefore do not depend on
-// the name of the Helm release.
+// These constants are the names of the chart's workloads, and the label that distinguishes their
+// pods. The names do not include the name of the Helm release, because a cluster can have only one
+// installation. A second installation would need the same APIService name.
 const (
 	server, controller, etcd = "infra-apiserver", "infra-controller", "infra-apiserver-etcd"
 	componentLabel           = "app.kubernetes.io/component"
@@ -80,8 +80,8 @@ func containers(pod corev1.PodSpec) []corev1.Container {
 	return slices.Concat(pod.InitContainers, pod.Containers)
 }
 
-// Both APIServices verify the server's certificate, leave the caBundle to be injected, and refer to
-// an existing Service.
+// Both APIServices must verify the server's certificate and refer to an existing Service. Their
+// caBundle must be empty, because it is injected at run time.
 func TestAPIServicesVerifyTheServer(t *testing.T) {
 	all := find[*apiregistrationv1.APIService](t)
 	if all["v1alpha1.socialweb.computer"] == nil || all["v1alpha1.hosting.socialweb.computer"] == nil || len(all) != 2 {
@@ -98,8 +98,8 @@ func TestAPIServicesVerifyTheServer(t *testing.T) {
 	}
 }
 
-// All pods meet the restricted Pod Security Standard, and also have a read-only root file system
-// and resource limits.
+// All pods must meet the "restricted" Pod Security Standard. They must also have resource limits
+// and a read-only root file system.
 func TestPodsAreUnprivileged(t *testing.T) {
 	for name, p := range pods(t) {
 		s := p.Spec.SecurityContext
@@ -124,9 +124,13 @@ func TestPodsAreUnprivileged(t *testing.T) {
 	}
 }
 
-// Every reference between objects must be valid. Selectors must match pods, ports must exist on
-// containers, mounts must have volumes, and variables must be set. Every path in a flag must be
-// inside a mount.
+// Every reference in the rendered objects must be valid:
+//
+//   - Each selector matches a pod.
+//   - Each referenced port exists in the container.
+//   - Each volume mount refers to an existing volume.
+//   - Each environment variable in an argument is defined.
+//   - Each file path in an argument is inside a mounted volume.
 func TestReferencesResolve(t *testing.T) {
 	variable := regexp.MustCompile(`\$\(([A-Z_]+)\)`)
 	for name, p := range pods(t) {
@@ -195,8 +199,8 @@ func selects(selector, labels map[string]string) bool {
 	return len(selector) > 0
 }
 
-// The pods of the different components must have different component labels, so that one
-// component's selector never matches another component's pods.
+// Each component's pods must have a distinct component label. Otherwise, one component's selector
+// could match the pods of another component.
 func TestSelectorsAreDisjoint(t *testing.T) {
 	components := map[string]string{server: "apiserver", etcd: "etcd", controller: "controller"}
 	for name, p := range pods(t) {
@@ -208,7 +212,7 @@ func TestSelectorsAreDisjoint(t *testing.T) {
 	}
 }
 
-// --secure-port matches the container's port.
+// The value of --secure-port must match the container's port.
 func TestSecurePort(t *testing.T) {
 	c := pods(t)[server].Spec.Containers[0]
 	if got := flagOf(c, "secure-port"); got != strconv.Itoa(int(c.Ports[0].ContainerPort)) {
@@ -229,8 +233,8 @@ func flagOf(c corev1.Container, name string) string {
 // begins.
 const watchGrace, requestTimeout = 10 * time.Second, 60 * time.Second
 
-// The termination grace period covers a full graceful shutdown, and a rolling update keeps all
-// replicas available.
+// The termination grace period must be long enough for a full graceful shutdown. A rolling update
+// must not reduce the number of available replicas.
 func TestGracefulShutdown(t *testing.T) {
 	d := find[*appsv1.Deployment](t)[server]
 	delay, err := time.ParseDuration(flagOf(d.Spec.Template.Spec.Containers[0], "shutdown-delay-duration"))

@@ -55,9 +55,9 @@ func rules(t *testing.T, account string) map[string][]rbacv1.PolicyRule {
 	return out
 }
 
-// No rule has a wildcard or grants cluster-wide access to Secrets (case C37 in test/cases). Outside
-// the credentials namespace, a rule must list resource names if it applies to Secrets or allows
-// writes.
+// No RBAC rule may contain a wildcard or grant cluster-wide access to Secrets (case C37 in
+// test/cases). A rule that allows writes or reads Secrets must be limited to named resources. The
+// Secrets in the credentials namespace are an exception.
 func TestLeastPrivilege(t *testing.T) {
 	for _, account := range []string{server, etcd} {
 		for namespace, rules := range rules(t, account) {
@@ -89,8 +89,8 @@ func TestLeastPrivilege(t *testing.T) {
 	}
 }
 
-// The server and etcd manage their own certificates. Some of their RBAC rules list resource names.
-// Those rules must cover exactly the Secrets and APIServices below.
+// The server and etcd manage their own certificates, so they need access to specific Secrets and
+// APIServices. The resourceNames in their RBAC rules must list exactly those objects.
 func TestCertificatePermissions(t *testing.T) {
 	var got []string
 	for _, account := range []string{server, etcd} {
@@ -159,8 +159,9 @@ func TestServerPermissions(t *testing.T) {
 	})
 }
 
-// The controller has exactly these permissions. It cannot read Secrets, cannot write AtprotoRepos
-// or collections, and cannot delete Infras. It can update only its own Lease.
+// The controller must have exactly the permissions that are listed below. It must not be able to
+// read Secrets, write AtprotoRepos or collections, or delete Infras. The only Lease that it may
+// update is its own.
 func TestControllerPermissions(t *testing.T) {
 	exactly(t, controller, []string{
 		"/ atprotorepos.socialweb.computer get,list,watch",
@@ -210,8 +211,8 @@ func TestMarketRoles(t *testing.T) {
 	}
 }
 
-// The chart's view, edit and admin roles are aggregated into the built-in roles of the same names,
-// and each adds only the intended permissions.
+// The chart's view, edit and admin roles must be aggregated into the matching built-in roles of
+// Kubernetes. Each role must add only the intended permissions.
 func TestUserRoles(t *testing.T) {
 	seen := 0
 	const group, hosting = "socialweb.computer", "hosting.socialweb.computer"

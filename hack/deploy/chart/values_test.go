@@ -67,7 +67,7 @@ func TestEveryValueChangesTheOutput(t *testing.T) {
 	}
 }
 
-// namesIn returns the names of all values. A nested value has the form group.key.
+// namesIn returns the names of all Helm values. The name of a nested value has the form group.key.
 func namesIn(defaults map[string]any) []string {
 	var out []string
 	for name, v := range defaults {

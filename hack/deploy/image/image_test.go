@@ -22,7 +22,8 @@ import (
 
 var at = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
-// options builds empty programs, and returns the Options for an image that contains them.
+// options builds placeholder programs that do nothing. It returns the Options for an image that
+// contains those programs.
 func options(t *testing.T) Options {
 	t.Helper()
 	dir := t.TempDir()
@@ -97,7 +98,7 @@ func contents(t *testing.T, dir string) map[string]string {
 	return out
 }
 
-// The layout is valid, and contains the expected image for each platform.
+// The OCI image layout must be valid, and must contain the expected image for each platform.
 func TestLayout(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "image")
 	digest, err := Write(dir, options(t))
@@ -259,7 +260,7 @@ func TestRefusedPrograms(t *testing.T) {
 	}
 }
 
-// A dynamically linked program is rejected, because the image has no loader.
+// A dynamically linked program must be rejected, because the image contains no dynamic loader.
 func TestDynamicProgramIsRefused(t *testing.T) {
 	shell, err := os.ReadFile("/bin/sh")
 	if err != nil {

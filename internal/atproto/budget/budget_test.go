@@ -82,8 +82,8 @@ func TestBudgetWaitsShortly(t *testing.T) {
 	}
 }
 
-// TestReadLimitPausesTheHost checks that a 429 for a read pauses all requests to the host until the
-// limit resets.
+// In this test, a server answers a read request with status 429. All requests to that server must
+// then be refused until its rate limit resets.
 func TestReadLimitPausesTheHost(t *testing.T) {
 	clk := testclock.NewFakeClock(start)
 	budgets := NewRegistry(Options{Clock: clk})
@@ -108,8 +108,8 @@ func TestReadLimitPausesTheHost(t *testing.T) {
 	}
 }
 
-// TestWriteLimitPausesTheAccountsWrites checks that a 429 for a write does not pause reads or other
-// accounts.
+// In this test, a server answers one account's write request with status 429. Only that account's
+// writes must be paused. Reads and the writes of other accounts must continue.
 func TestWriteLimitPausesTheAccountsWrites(t *testing.T) {
 	clk := testclock.NewFakeClock(start)
 	b := New("h", Options{Clock: clk})
@@ -148,8 +148,8 @@ func TestWritePoints(t *testing.T) {
 	}
 }
 
-// TestWritePointsOfUnusedAccountsAreEvicted checks that a full cache keeps the recently used
-// accounts and evicts the others.
+// The budget caches each account's write points, which are its remaining write quota. When the
+// cache is full, it must keep the recently used accounts and evict the others.
 func TestWritePointsOfUnusedAccountsAreEvicted(t *testing.T) {
 	t.Parallel()
 	b := New("h", Options{Clock: testclock.NewFakeClock(start)})

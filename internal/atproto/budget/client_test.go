@@ -17,9 +17,9 @@ import (
 
 const testDID = "did:plc:test"
 
-// TestEachCallIsQueuedInItsTenantsFlow checks that each kind of call joins the correct flow of the
-// fair queue. Even the client's automatic calls, such as logins, must join the tenant's flow.
-// Housekeeping calls must join a separate flow.
+// The budget's fair queue groups requests into flows, which take turns. This test checks which flow
+// each kind of client call joins. Most calls must join the tenant's flow, including automatic calls
+// such as logins. Housekeeping calls must join a separate flow.
 func TestEachCallIsQueuedInItsTenantsFlow(t *testing.T) {
 	t.Parallel()
 	b, clk := budget.Emptied(budget.Options{Rate: 0.001, MaxWait: 24 * time.Hour})
@@ -126,7 +126,7 @@ func logins(t *testing.T) (url string) {
 	return s.URL
 }
 
-// token is an Auth that sends no requests.
+// token is a fake Auth that never sends a request to the PDS.
 type token struct{}
 
 func (token) Authorize(context.Context, *http.Request) (uint64, error) { return 1, nil }

@@ -8,8 +8,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// queue is a fairQueue that names each request after its account. The name of a prerequisite
-// request ends with an apostrophe.
+// queue wraps a fairQueue and gives each request a name for use in assertions. The name is the
+// request's account, followed by an apostrophe if the request has the class prerequisite.
 type queue struct {
 	fairQueue
 	names map[*waiter]string
@@ -99,11 +99,11 @@ func TestFlowsAreServedRoundRobin(t *testing.T) {
 	}
 }
 
-// TestTurnsAreFair checks these invariants under random arrivals and removals:
+// TestTurnsAreFair randomly adds and removes requests, and checks these invariants:
 //
 //   - Two busy flows get the same number of turns, give or take one.
 //   - Each request is served at the position that aheadOf predicts.
-//   - An idle flow is kept for at most one round.
+//   - The queue forgets an idle flow after at most one round of turns.
 func TestTurnsAreFair(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

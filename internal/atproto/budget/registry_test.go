@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// TestUnusedBudgetsAreCollected checks that the registry drops a host's budget when nothing
-// references it. Until then, the registry must return the same budget for that host.
+// The registry must return the same budget for a server as long as a caller still references that
+// budget. After the last reference is gone, the registry must drop the budget.
 func TestUnusedBudgetsAreCollected(t *testing.T) {
 	t.Parallel()
 	r := NewRegistry(Options{})

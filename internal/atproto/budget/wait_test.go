@@ -13,7 +13,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// emptied returns a budget whose burst is exhausted, and its fake clock.
+// emptied returns a budget and its fake clock. The budget has used up its burst, so the next
+// request must wait.
 func emptied(o Options) (*Budget, *testclock.FakeClock) {
 	clk := testclock.NewFakeClock(start)
 	o.Clock = clk
@@ -22,8 +23,9 @@ func emptied(o Options) (*Budget, *testclock.FakeClock) {
 	return b, clk
 }
 
-// state dispatches the requests that are due, and then describes w. The result is "waits" if w is
-// queued, "goes" if w can be sent, and w's error in all other cases.
+// state dispatches the requests that are due, and then returns the state of the waiter w. It
+// returns "waits" if w is still queued, and "goes" if w can be sent. If w has failed, it returns
+// the error message.
 func (b *Budget) state(w *waiter) string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -70,7 +72,8 @@ func TestBusyAccountDelaysOnlyItself(t *testing.T) {
 			t.Errorf("request %d with the next turn: got %q, want it to be served", i, got)
 		}
 	}
-	// The other accounts used three turns, so the busy account's last three requests time out.
+	// The other accounts used three turns. As a result, the busy account's last three requests
+	// exceed MaxWait and are refused.
 	clk.SetTime(start.Add(10 * time.Second))
 	went := 0
 	for i, w := range greedy {
@@ -86,8 +89,9 @@ func TestBusyAccountDelaysOnlyItself(t *testing.T) {
 	}
 }
 
-// TestHousekeepingSharesOneFlow checks that the housekeeping requests of all accounts share one
-// flow. That flow must take turns with a tenant's flow.
+// The budget's fair queue groups requests into flows, which take turns. In this test, five accounts
+// each queue one housekeeping request, and one account queues five ordinary requests. The
+// housekeeping requests must share one flow, so each round must serve one request of each kind.
 func TestHousekeepingSharesOneFlow(t *testing.T) {
 	t.Parallel()
 	b, clk := emptied(Options{Rate: 10, MaxWait: time.Second})
@@ -114,8 +118,8 @@ func TestHousekeepingSharesOneFlow(t *testing.T) {
 	}
 }
 
-// TestTenantsAccountsShareOneFlow checks that a tenant with queued requests for 40 accounts delays
-// other flows by only one turn per round.
+// In this test, one tenant queues requests for 40 accounts. Those requests must share one flow of
+// the fair queue, so the tenant gets only one turn per round.
 func TestTenantsAccountsShareOneFlow(t *testing.T) {
 	t.Parallel()
 	b, clk := emptied(Options{Rate: 10, MaxWait: 4 * time.Second})
@@ -142,12 +146,13 @@ func TestTenantsAccountsShareOneFlow(t *testing.T) {
 	}
 }
 
-// TestBudgetInvariants checks these invariants while accounts randomly queue and cancel requests:
+// TestBudgetInvariants lets accounts queue and cancel requests at random, and checks these
+// invariants:
 //
-//   - Requests never exceed the rate.
+//   - The budget never serves requests faster than the configured rate.
 //   - No request waits longer than MaxWait.
-//   - The request of a new flow is served no later than predicted.
-//   - The idle budget keeps no state.
+//   - The first request of a new flow is served no later than the queue predicted.
+//   - When the queue is empty, the budget keeps no state.
 func TestBudgetInvariants(t *testing.T) {
 	t.Parallel()
 	ended, cancel := context.WithCancel(t.Context())
@@ -228,7 +233,8 @@ func TestBudgetInvariants(t *testing.T) {
 	})
 }
 
-// waiting blocks until n requests are queued and one of the waiters has started the dispatch timer.
+// waiting blocks until the queue holds n requests. If n is not zero, it also waits for the dispatch
+// timer to start.
 func waiting(t *testing.T, b *Budget, clk *testclock.FakeClock, n int) {
 	t.Helper()
 	for end := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
@@ -244,8 +250,8 @@ func waiting(t *testing.T, b *Budget, clk *testclock.FakeClock, n int) {
 	}
 }
 
-// TestOneWaiterLeads checks that only one waiter runs a timer, and that another waiter takes over
-// if the leader is canceled.
+// When several requests are waiting, only one of them (the leader) may run the dispatch timer. If
+// the leader is canceled, another waiting request must take over the timer.
 func TestOneWaiterLeads(t *testing.T) {
 	t.Parallel()
 	b, clk := emptied(Options{Rate: 10, Burst: 1, MaxWait: 10 * time.Second})
@@ -280,8 +286,9 @@ func TestOneWaiterLeads(t *testing.T) {
 	}
 }
 
-// TestCanceledWaitReturnsItsReservation checks that canceled requests neither consume nor create
-// capacity.
+// In this test, three requests are queued and then canceled. When the next turn is due, exactly one
+// new request must be able to use it. The cancellations must neither waste that turn nor add extra
+// turns.
 func TestCanceledWaitReturnsItsReservation(t *testing.T) {
 	t.Parallel()
 	b, clk := emptied(Options{Rate: 10, Burst: 1, MaxWait: time.Second})
@@ -305,7 +312,8 @@ func TestCanceledWaitReturnsItsReservation(t *testing.T) {
 	}
 }
 
-// TestPauseEndsTheWait checks that a queued request is rejected if a 429 arrives while it waits.
+// In this test, the server returns status 429 while another request is waiting in the queue. The
+// waiting request must be rejected.
 func TestPauseEndsTheWait(t *testing.T) {
 	t.Parallel()
 	b, clk := emptied(Options{Rate: 10, Burst: 1})

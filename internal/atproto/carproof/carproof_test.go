@@ -15,7 +15,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/internal/cartest"
 )
 
-// records makes n records whose keys are spread over several heights.
+// records returns n records. Their keys are spread over several levels of the Merkle search tree
+// (MST).
 func records(n int) map[string]map[string]any {
 	out := map[string]map[string]any{}
 	for i := range n {
@@ -141,7 +142,7 @@ func (m tree) put(nd mst.NodeData) *cid.Cid {
 	return c
 }
 
-// keyOf returns a key with this prefix and this MST height.
+// keyOf returns a key that has the given prefix and the given height in a Merkle search tree.
 func keyOf(prefix string, height int) []byte {
 	for i := 0; ; i++ {
 		if k := []byte(fmt.Sprintf("a.b.c/%s%d", prefix, i)); mst.HeightForKey(k) == height {

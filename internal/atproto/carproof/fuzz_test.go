@@ -10,8 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/internal/cartest"
 )
 
-// FuzzCAR checks that no CAR file makes Read or Walk panic or hang, and that Lookup and Select
-// agree with Walk.
+// FuzzCAR checks that Read and Walk never panic or hang, whatever the CAR file contains. Lookup and
+// Select must find the same records as Walk.
 func FuzzCAR(f *testing.F) {
 	built := cartest.Repo{Records: records(20)}.Build(f)
 	whole := built.CAR(f, nil)

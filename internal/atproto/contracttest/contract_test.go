@@ -21,8 +21,8 @@ func TestReferencePDS(t *testing.T) { Run(t, testpds.StartReference) }
 // TestEmbeddedPDS runs the suite against package devpds.
 func TestEmbeddedPDS(t *testing.T) { Run(t, testpds.StartDev) }
 
-// TestOtherPDS runs the suite against a PDS that differs from the reference PDS wherever the
-// lexicons allow it.
+// TestOtherPDS runs the suite against a deliberately unusual PDS. That PDS behaves differently from
+// the reference PDS wherever the lexicons allow a difference.
 func TestOtherPDS(t *testing.T) { Run(t, testpds.StartOther) }
 
 // The reference PDS has no adjustable clock. This test therefore reads the PDS's JWT secret from

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// BenchmarkPut measures a put with a swap condition.
+// BenchmarkPut measures a putRecord call that uses compare-and-swap (swapRecord).
 func BenchmarkPut(b *testing.B) {
 	each(b, func(b *testing.B, c *caller) {
 		last := c.put("bench", object{"n": -1}).text("cid")
@@ -42,8 +42,8 @@ func BenchmarkProof(b *testing.B) {
 	})
 }
 
-// each runs f against three servers that have 1,000 records. The first server is called directly,
-// the second is called over loopback, and the third stores its data on disk.
+// each runs f against three servers, each with 1,000 records. The three variants are direct calls
+// to the HTTP handler, requests over loopback, and storage on disk.
 func each(b *testing.B, f func(b *testing.B, c *caller)) {
 	for name, config := range map[string]Config{
 		"handler":  {},

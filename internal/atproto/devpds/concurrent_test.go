@@ -12,8 +12,8 @@ import (
 	"github.com/ipfs/go-cid"
 )
 
-// TestCounters has concurrent writers increment a counter in a record with compare-and-swap. No
-// update may be lost, and the loser of a race must get InvalidSwap.
+// In this test, concurrent writers use compare-and-swap to increment a counter in one record. No
+// increment may be lost. A writer that loses a race must get the error InvalidSwap.
 func TestCounters(t *testing.T) {
 	s, c := memory(t, Config{})
 	c.put("n", object{"n": 0}).want(t, 200, "")
@@ -44,8 +44,8 @@ func TestCounters(t *testing.T) {
 	verifyEvents(t, s, c.did)
 }
 
-// TestExportWhileWriting checks that exports and lists are consistent snapshots during concurrent
-// writes.
+// TestExportWhileWriting exports a repository and lists its records during concurrent writes. Each
+// result must be a consistent snapshot.
 func TestExportWhileWriting(t *testing.T) {
 	_, c := memory(t, Config{})
 	for i := range 50 {

@@ -17,8 +17,8 @@ import (
 // process.
 const crashDir = "DEVPDS_CRASH_DIR"
 
-// runCrashChild implements the child process. It writes continuously and prints each acknowledged
-// write until it is killed.
+// runCrashChild is the main function of the child process. It writes records until the process is
+// killed, and prints each write that the server has acknowledged.
 func runCrashChild() bool {
 	dir := os.Getenv(crashDir)
 	if dir == "" {
@@ -40,7 +40,7 @@ func runCrashChild() bool {
 	}
 }
 
-// childT is a testing.TB whose Fatalf exits the child process.
+// childT is a testing.TB for the child process. Its Fatalf method terminates the process.
 type childT struct{ testing.TB }
 
 func (*childT) Helper()                  {}
@@ -52,8 +52,9 @@ func (*childT) Fatalf(format string, args ...any) {
 
 var crashAccounts = []AccountConfig{{Handle: "alice.test", Password: "a-password"}}
 
-// TestCrash repeatedly kills a server during writes, and reopens its data. Each time, all
-// acknowledged writes must be present, and the repository and the event stream must be complete.
+// TestCrash repeatedly kills a server during writes, and then reopens the server's data. Each time,
+// all acknowledged writes must be present. The repository and the event stream must also be
+// complete.
 func TestCrash(t *testing.T) {
 	dir := t.TempDir()
 	for round := range 4 {
@@ -71,7 +72,8 @@ func TestCrash(t *testing.T) {
 		for _, rec := range records(snap) {
 			model[rec.Path] = rec.CID.String()
 		}
-		// The child may have committed one more write without printing it.
+		// The child may have been killed after it committed a write but before it printed that
+		// write. Compare the records only if the revisions show that this did not happen.
 		if snap.Rev == acked.rev {
 			for path, id := range acked.records {
 				if model[path] != id {

@@ -8,9 +8,9 @@ import (
 	"github.com/ipfs/go-cid"
 )
 
-// TestEmptiedRepository deletes the last record of a repository and then writes to the repository
-// again. The resulting Merkle search tree must be canonical, whatever the height of the deleted key
-// was.
+// TestEmptiedRepository deletes the only record of a repository, and then writes a new record. The
+// resulting Merkle search tree must equal a tree that is built from the new record alone. The test
+// repeats these steps with deleted keys of different heights.
 func TestEmptiedRepository(t *testing.T) {
 	for _, reopened := range []bool{false, true} {
 		dir := t.TempDir()
@@ -53,7 +53,7 @@ func onDisk(t *testing.T, dir string) (*Server, *caller) {
 	return s, (&caller{t: t, h: s.Handler(), base: s.URL()}).login(s.Accounts()[0])
 }
 
-// keyOfHeight returns a record key with the given MST height.
+// keyOfHeight returns a record key that has the given height in a Merkle search tree.
 func keyOfHeight(height int) string {
 	for i := 0; ; i++ {
 		if rkey := fmt.Sprint("r", i); mst.HeightForKey([]byte(pathOf(collection, rkey))) == height {

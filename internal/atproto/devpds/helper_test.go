@@ -26,7 +26,8 @@ func TestMain(m *testing.M) {
 
 const collection = "computer.socialweb.infra"
 
-// caller sends raw XRPC requests, over HTTP or to a handler.
+// caller is a test client that sends raw XRPC requests. It either uses HTTP or calls a handler
+// directly.
 type caller struct {
 	t     testing.TB
 	h     http.Handler // if nil, requests are sent over HTTP
@@ -105,7 +106,7 @@ func (c *caller) do(method, nsid string, query url.Values, body any) xrpcRespons
 	return out
 }
 
-// testClient keeps no connection alive, so that nothing leaks.
+// testClient disables keep-alives, so that no idle connection outlives a test.
 var testClient = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 
 func (c *caller) get(nsid string, query ...string) xrpcResponse {
@@ -178,8 +179,8 @@ func open(t testing.TB, c Config) *Server {
 	return s
 }
 
-// memory starts an in-memory server and logs in to its first account. The server listens only if c
-// has a ListenAddr.
+// memory starts an in-memory server and logs in to its first account. The server opens a port only
+// if c.ListenAddr is set.
 func memory(t testing.TB, c Config) (*Server, *caller) {
 	t.Helper()
 	c.Memory = true

@@ -17,8 +17,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testport"
 )
 
-// TestReopen checks that the server's state survives a restart. The state includes accounts, their
-// status, keys, sessions, records, events, takedowns and the listen address.
+// TestReopen checks that the server's state survives a restart. The state includes accounts,
+// account statuses, keys, sessions, records, events, takedowns and the listen address.
 func TestReopen(t *testing.T) {
 	dir := t.TempDir()
 	free, err := testport.Free() // another process could take an ordinary ephemeral port during the restart
@@ -120,8 +120,8 @@ func TestNewPassword(t *testing.T) {
 	}
 }
 
-// TestIdentityResolves uses this server as the did:plc directory for indigo. indigo must be able to
-// resolve an account's handle, key and PDS.
+// TestIdentityResolves configures the indigo library to use this server as its did:plc directory.
+// The library must be able to resolve an account's handle, key and PDS.
 func TestIdentityResolves(t *testing.T) {
 	s, _ := memory(t, Config{ListenAddr: "127.0.0.1:0"})
 	a := s.Accounts()[0]
@@ -150,7 +150,7 @@ func TestIdentityResolves(t *testing.T) {
 	}
 }
 
-// brokenStore fails to write while broken is set.
+// brokenStore is a store whose writes fail while the field broken is true.
 type brokenStore struct {
 	store
 	broken bool
@@ -163,7 +163,7 @@ func (b *brokenStore) apply(c change) error {
 	return b.store.apply(c)
 }
 
-// TestFailedWrite checks that a write that cannot be persisted has no effect on reads, later
+// In this test, the server fails to persist a write. The failed write must not affect reads, later
 // commits or events.
 func TestFailedWrite(t *testing.T) {
 	s, c := memory(t, Config{})
@@ -186,8 +186,9 @@ func TestFailedWrite(t *testing.T) {
 	verifyEvents(t, s, c.did)
 }
 
-// TestForgetsOldEvents checks that events are deleted from disk once they are older than the
-// backfill window. A subscriber whose cursor precedes that window must get an #info message.
+// The server must delete events from disk once they are older than Config.Backfill. If a
+// subscriber's cursor refers to a deleted event, the server must send that subscriber an #info
+// message.
 func TestForgetsOldEvents(t *testing.T) {
 	dir, now := t.TempDir(), newFakeClock()
 	config := Config{Dir: dir, Backfill: time.Hour, Clock: now}

@@ -14,10 +14,10 @@ import (
 	"github.com/ipld/go-car"
 )
 
-// TestRandomWrites makes thousands of random commits, and verifies each commit's event with indigo.
-// The signature and the records must be valid. If the event's operations are undone, the resulting
-// tree must match prevData. The test also checks the chain of revs, and compares the repository
-// with a model.
+// TestRandomWrites makes thousands of random commits, and verifies each commit's event with the
+// indigo library. The signature and the records must be valid. Undoing the event's operations must
+// produce the previous tree, which the field prevData identifies. Each event must also refer to the
+// revision of the previous commit. Finally, the repository must match an in-memory model.
 func TestRandomWrites(t *testing.T) {
 	commits := 5000
 	if testing.Short() {
@@ -94,7 +94,7 @@ func randomBatch(t *testing.T, c *caller, rnd *rand.Rand, model map[string]strin
 	}
 }
 
-// verifyEvents verifies every commit event of an account, from the first.
+// verifyEvents replays an account's events from the beginning, and verifies every commit event.
 func verifyEvents(t *testing.T, s *Server, did string) {
 	t.Helper()
 	a := s.findAccount(did)

@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// TestLimitWindows checks that writes fail when the points are exhausted. Rejected calls must also
-// cost points, and the limit must reset after its window.
+// Each write costs points, and an account has a limited number of points per hour and per day.
+// Writes must fail when the points are used up, and must succeed again in the next hour or day. A
+// rejected write must also cost points.
 func TestLimitWindows(t *testing.T) {
 	now := newFakeClock()
 	_, c := memory(t, Config{Clock: now, AccessTTL: 48 * time.Hour, Limits: Limits{Enabled: true, WriteHour: 10, WriteDay: 25}})
@@ -34,7 +35,7 @@ func TestLimitWindows(t *testing.T) {
 	c.put("a", object{"n": 2}).want(t, 200, "")
 }
 
-// TestLimitsPerAccount checks that each account has its own write points.
+// TestLimitsPerAccount checks that each account has its own rate limit for writes.
 func TestLimitsPerAccount(t *testing.T) {
 	s, c := memory(t, Config{
 		Accounts: []AccountConfig{{Handle: "alice.test"}, {Handle: "bob.test"}},

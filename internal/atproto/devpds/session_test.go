@@ -22,8 +22,8 @@ func TestTokensExpire(t *testing.T) {
 	c.token = next.text("accessJwt")
 	c.put("a", object{}).want(t, 200, "")
 
-	// During the grace period, using a refresh token again returns a new token with the same ID as
-	// the first time.
+	// A used refresh token stays valid for a grace period. Using it again must return a token with
+	// the same ID as the token that the first refresh returned.
 	again := refresh.post("com.atproto.server.refreshSession", nil).want(t, 200, "")
 	if tokenID(t, s, again) != tokenID(t, s, next) {
 		t.Error("a used refresh token gave another successor")
@@ -35,8 +35,8 @@ func TestTokensExpire(t *testing.T) {
 	refresh.post("com.atproto.server.deleteSession", nil).want(t, 200, "")
 }
 
-// TestRefreshRotates checks that a used refresh token is revoked after the grace period, and that
-// its successor still works.
+// In this test, a refresh token is exchanged for a new one. After the grace period, the old token
+// must be revoked, and the new token must still work.
 func TestRefreshRotates(t *testing.T) {
 	now := newFakeClock()
 	s, c := memory(t, Config{Clock: now})

@@ -43,7 +43,8 @@ type subscription struct {
 
 func subscribeAt(cursor uint64) string { return fmt.Sprint("?cursor=", cursor) }
 
-// subscribe opens the firehose; query is "" or "?cursor=…".
+// subscribe connects to the server's firehose. The argument query is either empty or has the form
+// "?cursor=…".
 func subscribe(t *testing.T, s *Server, query string) *subscription {
 	t.Helper()
 	target := "ws" + strings.TrimPrefix(s.URL(), "http") + "/xrpc/com.atproto.sync.subscribeRepos" + query
@@ -56,8 +57,8 @@ func subscribe(t *testing.T, s *Server, query string) *subscription {
 	return &subscription{t, conn}
 }
 
-// next returns the type and the body of the next message. The type is empty for an error frame, and
-// "closed" after the connection closes.
+// next returns the type and the body of the next message. For an error frame, the type is empty. If
+// the connection has closed, the type is "closed".
 func (s *subscription) next() (string, []byte) {
 	s.t.Helper()
 	if err := s.conn.SetReadDeadline(time.Now().Add(2 * time.Minute)); err != nil {
@@ -94,8 +95,8 @@ func (s *subscription) commit() *comatproto.SyncSubscribeRepos_Commit {
 	return &m
 }
 
-// TestBackfillContinuesWithLiveEvents connects subscribers with a cursor while writes are in
-// progress. Each subscriber must receive every event once and in order.
+// In this test, subscribers connect with a cursor while writes are in progress. Each subscriber
+// must receive every event exactly once and in order.
 func TestBackfillContinuesWithLiveEvents(t *testing.T) {
 	for name, config := range map[string]Config{
 		"memory": {Memory: true},
@@ -144,8 +145,8 @@ func TestBackfillContinuesWithLiveEvents(t *testing.T) {
 	}
 }
 
-// TestSlowSubscriber checks that a subscriber that stops reading gets ConsumerTooSlow and does not
-// block other subscribers.
+// In this test, one subscriber stops reading. It must get the error ConsumerTooSlow, and it must
+// not block other subscribers.
 func TestSlowSubscriber(t *testing.T) {
 	s, c := memory(t, Config{ListenAddr: "127.0.0.1:0", MaxBuffer: 10})
 	slow, fast := subscribe(t, s, ""), subscribe(t, s, "")
@@ -197,8 +198,7 @@ func TestCloseEndsSubscriptions(t *testing.T) {
 	}
 }
 
-// TestCloseEndsBlockedSubscription checks that Close does not wait for a subscriber that has
-// stopped reading.
+// In this test, a subscriber has stopped reading. Close must not wait for that subscriber.
 func TestCloseEndsBlockedSubscription(t *testing.T) {
 	s, c := memory(t, Config{ListenAddr: "127.0.0.1:0", MaxBuffer: 1000})
 	subscribe(t, s, "")

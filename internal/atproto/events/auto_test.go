@@ -25,10 +25,10 @@ import (
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
-// network is a dialer that connects only to loopback, and counts the bytes that its connections
-// read.
+// network is a dialer that connects only to loopback addresses. It counts the bytes that are read
+// from its connections.
 type network struct {
-	// remote, if set, is the address that every connection reports for its peer.
+	// If remote is set, every connection reports it as the peer's address.
 	remote net.IP
 	// While down is true, new connections are refused.
 	down atomic.Bool
@@ -84,8 +84,8 @@ func (c countedConn) RemoteAddr() net.Addr {
 	return c.Conn.RemoteAddr()
 }
 
-// autoEnv is an Auto with a subscription to the account alice. Its clock moves only if a test
-// advances it.
+// autoEnv is a test environment for the event source Auto. The source has one subscription, for the
+// account alice. The source's clock moves only if the test advances it.
 type autoEnv struct {
 	*events.Auto
 	network
@@ -147,7 +147,8 @@ func (e *autoEnv) nextPolled(t *testing.T) events.Event {
 	return <-e.events
 }
 
-// flood makes the firehose busy, and waits for the first poll.
+// flood publishes posts from another account until the source switches from the firehose to
+// polling. It then waits for the Gap event that follows the switch.
 func (e *autoEnv) flood(t *testing.T) {
 	t.Helper()
 	waitFor(t, "polling", func() bool {

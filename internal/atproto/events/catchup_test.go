@@ -24,15 +24,16 @@ func TestCatchUp(t *testing.T) {
 	}
 	h.want(t, Commit, a.Rev)
 	h.want(t, Commit, b.Rev)
-	// The main connection receives the same two commits later. They must not be delivered again.
-	// The next commit must be delivered as usual.
+	// The main connection lags behind, and now receives the same two commits. The subscriber must
+	// not get them again, but it must get the next commit as usual.
 	h.sendCommit(t, main, a)
 	h.sendCommit(t, main, b)
 	d := h.acct.commit(8, "d", "D")
 	h.sendCommit(t, main, d)
 	h.want(t, Commit, d.Rev)
 
-	// CatchUp also returns if the main connection receives the commit first.
+	// CatchUp must also return if the awaited commit arrives on the main connection instead of the
+	// second one.
 	e := h.acct.commit(9, "e", "E")
 	go func() { done <- h.CatchUp(context.Background(), testDID, e.Rev) }()
 	h.stream.next(t)
@@ -42,8 +43,8 @@ func TestCatchUp(t *testing.T) {
 	}
 	h.want(t, Commit, e.Rev)
 
-	// CatchUp fails when its context is done, and returns immediately if the rev was already
-	// processed.
+	// CatchUp must fail if its context ends before the awaited revision arrives. If that revision
+	// was already processed, CatchUp must succeed immediately.
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
 	if err := h.CatchUp(ctx, testDID, "3zzzzzzzzzz22"); err == nil {

@@ -34,7 +34,8 @@ type conn struct {
 	query string
 }
 
-// fakeStream is a websocket server whose connections the test handles in turn.
+// fakeStream is a websocket server. It passes each new connection to the test, which sends the
+// messages.
 type fakeStream struct {
 	*httptest.Server
 	conns chan *conn
@@ -123,8 +124,8 @@ func (r *recorder) want(t *testing.T, kind Kind, rev string) Event {
 	return e
 }
 
-// none checks that no event is pending. It does not wait, so call it only when no event can be in
-// flight.
+// none fails the test if an event is pending. It does not wait for events, so call it only when no
+// event can be in flight.
 func (r *recorder) none(t *testing.T) {
 	t.Helper()
 	select {
@@ -134,7 +135,7 @@ func (r *recorder) none(t *testing.T) {
 	}
 }
 
-// start runs a source until the test ends or stop is called.
+// start runs an event source until the test ends or the caller calls the returned function.
 func start(t *testing.T, s Source) (stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -150,7 +151,7 @@ func start(t *testing.T, s Source) (stop func()) {
 	return stop
 }
 
-// account builds the commit events of a repository, as a PDS sends them.
+// account builds the commit events that a PDS would send for one repository.
 type account struct {
 	t    testing.TB
 	key  atcrypto.PrivateKey
@@ -183,7 +184,8 @@ func (a *account) build() *cartest.Built {
 	return a.prev
 }
 
-// commit returns an event that writes the record rkey, or deletes it if text is empty.
+// commit returns a commit event for the record with the key rkey. The commit deletes the record if
+// text is empty, and writes the record otherwise.
 func (a *account) commit(seq int64, rkey, text string) *comatproto.SyncSubscribeRepos_Commit {
 	a.t.Helper()
 	path := testCollection + "/" + rkey

@@ -11,7 +11,7 @@ import (
 	testclock "k8s.io/utils/clock/testing"
 )
 
-// firehose is a Firehose against a fake stream, with one subscriber.
+// firehose is a Firehose that is connected to a fake stream and has one subscriber.
 type firehose struct {
 	*Firehose
 	*recorder
@@ -20,8 +20,8 @@ type firehose struct {
 	stop   func()
 }
 
-// noSecondGapClock never fires the timer for secondGapDelay. Otherwise a slow test could receive an
-// unexpected second Gap.
+// noSecondGapClock is a real clock, except that timers with the duration secondGapDelay never fire.
+// With an ordinary clock, a slow test could receive an unexpected second Gap event.
 type noSecondGapClock struct{ clock.RealClock }
 
 // NewTimer implements clock.Clock.
@@ -164,8 +164,8 @@ func TestFirehoseOtherMessages(t *testing.T) {
 	}
 }
 
-// TestFirehoseClosesAHungConnection checks that the firehose closes a silent connection after the
-// read timeout, and keeps a connection that responds to pings.
+// The Firehose must close a connection that stays silent for the read timeout. It must keep a
+// connection open if the server responds to pings.
 func TestFirehoseClosesAHungConnection(t *testing.T) {
 	h := newFirehose(t, 5, func(o *FirehoseOptions) {
 		o.PingEvery, o.ReadTimeout = 10*time.Millisecond, time.Second
@@ -217,9 +217,10 @@ func (c *conn) answerPings() <-chan struct{} {
 	return left
 }
 
-// TestSecondGapFollowsAConnectionWithoutCursor checks that the firehose sends a second Gap shortly
-// after it connects without a cursor. The PDS may subscribe to its own events only some time after
-// the handshake. The second Gap covers the writes in that interval.
+// In this test, the Firehose connects without a cursor. It must send one Gap event immediately, and
+// a second one after a short delay. A PDS may start streaming only some time after the handshake,
+// so writes in that interval could be missed. The second Gap makes subscribers read those writes
+// from the repository.
 func TestSecondGapFollowsAConnectionWithoutCursor(t *testing.T) {
 	clk := testclock.NewFakeClock(time.Unix(1_800_000_000, 0))
 	h := newFirehose(t, 0, func(o *FirehoseOptions) { o.Clock = clk })
@@ -238,8 +239,8 @@ func TestNewFirehoseRefusesABadURL(t *testing.T) {
 	}
 }
 
-// TestFirehoseDropsUnsubscribedRepositories checks that the firehose drops a repository's rev after
-// its subscription ends, even if the repository has no further events.
+// The Firehose remembers the latest revision of each subscribed repository. After a subscription
+// ends, the Firehose must forget that revision, even if the repository has no further events.
 func TestFirehoseDropsUnsubscribedRepositories(t *testing.T) {
 	t.Parallel()
 	f, err := NewFirehose(FirehoseOptions{Stream: Stream{URL: "https://pds.example"}})

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// FuzzFrame checks that no frame makes the firehose panic, and that a subscriber receives only its
-// own account's events.
+// FuzzFrame checks that the Firehose never panics, whatever a frame contains. A subscriber must
+// receive only the events of the account to which it subscribed.
 func FuzzFrame(f *testing.F) {
 	a := newAccount(f)
 	f.Add(frame(f, "#commit", a.commit(1, "a", "A")))

@@ -18,7 +18,8 @@ func TestSubscriptionBeginsWithAGap(t *testing.T) {
 	u.setConnected(true)
 	before.none(t) // a reconnect alone does not cause a Gap
 
-	// An event that arrives before setConnected is also preceded by a Gap.
+	// Suppose that an event arrives before setConnected(true) is called. A new subscriber must
+	// still receive a Gap before that event.
 	early := newRecorder()
 	u.setConnected(false)
 	u.subscribe("did:b", early.handle)
@@ -56,8 +57,9 @@ func TestEventsReachOnlyTheirSubscribers(t *testing.T) {
 	}
 }
 
-// TestDIDsClearsTheChangeSignal checks that dids() clears the pending change signal. Otherwise a
-// source would reconnect for a change that it has already seen.
+// The hub signals a change whenever the set of subscribed DIDs changes. Reading the set with dids()
+// must clear that signal. Otherwise, an event source would reconnect although it already uses the
+// current set.
 func TestDIDsClearsTheChangeSignal(t *testing.T) {
 	u := newHub()
 	signaled := func() bool {
@@ -78,7 +80,8 @@ func TestDIDsClearsTheChangeSignal(t *testing.T) {
 	}
 }
 
-// TestCancelWaitsForTheHandler checks that the handler never runs after cancel has returned.
+// After a subscription's cancel function has returned, the subscription's handler must not be
+// running and must never run again.
 func TestCancelWaitsForTheHandler(t *testing.T) {
 	u := newHub()
 	u.setConnected(true)

@@ -72,14 +72,16 @@ func TestJetstreamDelivers(t *testing.T) {
 	c.sendJSON(t, `{"did":`)
 	r.want(t, Gap, "")
 
-	// The source reconnects with a cursor shortly before the last event, and sends no Gap.
+	// When the connection closes, the source must reconnect without sending a Gap event. Its new
+	// cursor must be slightly earlier than the last event that it received.
 	_ = c.Close()
 	c = f.next(t)
 	wantQuery(t, c, []string{testDID}, "18000000")
 	c.sendJSON(t, "%s", commitJSON(24_000_000, "3", testCollection))
 	r.want(t, Commit, "3")
 
-	// A new DID causes a reconnect with a new filter. Only the new subscriber receives a Gap.
+	// Subscribing to a new DID must make the source reconnect with an updated DID filter. Only the
+	// new subscriber must receive a Gap event.
 	r2 := newRecorder()
 	cancel := j.Subscribe("did:zzz", r2.handle)
 	c = f.next(t)
@@ -131,8 +133,8 @@ func TestJetstreamSleepIsAGap(t *testing.T) {
 	r.want(t, Gap, "")
 }
 
-// TestJetstreamSendsALongFilter checks that a filter that is too long for the URL is sent in a
-// message.
+// If the DID filter is too long for the URL, the source must send the filter in a websocket message
+// instead.
 func TestJetstreamSendsALongFilter(t *testing.T) {
 	j, f := newJetstream(t, nil)
 	var dids []string
@@ -171,8 +173,8 @@ func TestJetstreamOmitsAnOversizedFilter(t *testing.T) {
 	}
 }
 
-// TestJetstreamSubscribesToEverybody checks that a subscription to Everybody has no DID filter and
-// replays recent events.
+// Everybody is the wildcard for all accounts. When a caller subscribes to it, the source must
+// connect without a DID filter and replay recent events.
 func TestJetstreamSubscribesToEverybody(t *testing.T) {
 	clk := testclock.NewFakeClock(time.Unix(10_000, 0))
 	j, f := newJetstream(t, clk)

@@ -8,7 +8,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testleak"
 )
 
-// TestMain checks that no source leaves a goroutine behind.
+// TestMain checks that no test leaves a goroutine behind.
 func TestMain(m *testing.M) {
 	// A dependency of indigo starts this goroutine during initialization.
 	testleak.Main(m, goleak.IgnoreTopFunction("github.com/ipfs/go-log/writer.(*MirrorWriter).logRoutine"))

@@ -11,7 +11,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// fakeLatest returns the revs and errors that the test sets.
+// fakeLatest fakes the lookup of a repository's latest commit. The test sets the revision or error
+// that each lookup returns.
 type fakeLatest struct {
 	mu    sync.Mutex
 	revs  map[string]string
@@ -56,8 +57,8 @@ func round(t *testing.T, p *Poll, clk *testclock.FakeClock) {
 	p.pass(t.Context())
 }
 
-// until waits for the Gap with this rev. It skips Gaps without a rev, which a new connection
-// causes. Any other event fails the test.
+// until waits for a Gap event that has the given revision. It skips Gap events without a revision,
+// because every new connection causes such an event. Any other event fails the test.
 func (r *recorder) until(t *testing.T, rev string) {
 	t.Helper()
 	for {
@@ -70,7 +71,8 @@ func (r *recorder) until(t *testing.T, rev string) {
 	}
 }
 
-// nextWithRev advances the clock until an event with a rev arrives, and returns that event.
+// nextWithRev advances the clock until the recorder receives an event that has a revision. It
+// returns that event.
 func (r *recorder) nextWithRev(t *testing.T, clk *testclock.FakeClock) Event {
 	t.Helper()
 	for end := time.Now().Add(waitTimeout); time.Now().Before(end); {
@@ -87,7 +89,7 @@ func (r *recorder) nextWithRev(t *testing.T, clk *testclock.FakeClock) Event {
 	return Event{}
 }
 
-// pass polls each repository whose poll is due, and returns the time until the next poll.
+// pass runs all polls that are due, and returns the time until the next poll.
 func (p *Poll) pass(ctx context.Context) time.Duration {
 	p.syncSubscriptions()
 	next := p.startDuePolls(ctx)
@@ -155,8 +157,8 @@ func TestPollKeepsToItsInterval(t *testing.T) {
 	}
 }
 
-// TestPollStandsBy checks that only the leader polls. When a standby replica becomes the leader, it
-// must report the changes that occurred while it was not polling.
+// Only the leader among the replicas may poll. When a standby replica becomes the leader, it must
+// report the changes that it missed on standby.
 func TestPollStandsBy(t *testing.T) {
 	p, f, clk := newPoll(t)
 	leading := false

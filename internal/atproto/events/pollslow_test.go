@@ -31,7 +31,7 @@ func (h *hanging) note(did string, n int) int {
 	return h.polls[did]
 }
 
-// latest returns a new rev on each call.
+// latest returns a different revision on each call.
 func (h *hanging) latest(ctx context.Context, did string) (atproto.Commit, error) {
 	rev := h.note(did, 1)
 	defer h.note(did, -1)
@@ -49,7 +49,8 @@ func (h *hanging) latest(ctx context.Context, did string) (atproto.Commit, error
 	return atproto.Commit{Rev: fmt.Sprint(rev)}, ctx.Err()
 }
 
-// waitBlocked waits for n blocked polls and returns their channels.
+// waitBlocked waits until n polls are blocked. It returns one channel per poll, and closing a
+// channel unblocks its poll.
 func (h *hanging) waitBlocked(t *testing.T, n int) (out []chan struct{}) {
 	t.Helper()
 	for len(out) < n {
@@ -87,8 +88,8 @@ func (r *recorder) waitPolls(t *testing.T, n int) {
 	}
 }
 
-// hangingPoll starts a Poll for a hanging PDS. Call it in a synctest bubble, where polls that do
-// not block take no time.
+// hangingPoll starts a Poll source that polls the fake PDS of type hanging. Call it inside a
+// synctest bubble, so that only blocked polls take any time.
 func hangingPoll(t *testing.T) (h *hanging, p *Poll, stop func()) {
 	t.Helper()
 	h = &hanging{began: make(chan chan struct{}), polls: map[string]int{}}
@@ -114,7 +115,8 @@ func TestHangingAccountsDoNotDelayOthers(t *testing.T) {
 		release(first)
 		one.until(t, "1")
 
-		// New accounts are not yet known to be slow, so their first polls can use all slots.
+		// The source does not yet know that the new accounts are slow. Their first polls can
+		// therefore use all maxPolls concurrency slots.
 		const batches = 3
 		for i := range batches * maxPolls {
 			p.Subscribe(fmt.Sprint("did:hangs-", i), func(Event) {})
@@ -124,7 +126,8 @@ func TestHangingAccountsDoNotDelayOthers(t *testing.T) {
 			time.Sleep(slowPollThreshold)
 			release(batch)
 		}
-		// The accounts are now marked as slow, and use at most maxSlowPolls slots.
+		// The source has now marked these accounts as slow, so their polls must use at most
+		// maxSlowPolls slots.
 		for range 3 {
 			batch := h.waitBlocked(t, maxSlowPolls)
 			other.waitPolls(t, 5)
@@ -140,8 +143,8 @@ func TestHangingAccountsDoNotDelayOthers(t *testing.T) {
 	})
 }
 
-// TestUnsubscribeCancelsAHangingPoll checks that canceling the last subscription cancels a blocked
-// poll and releases its slot.
+// In this test, a poll is blocked when the account's only subscription is canceled. The source must
+// abort the poll and free its concurrency slot.
 func TestUnsubscribeCancelsAHangingPoll(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

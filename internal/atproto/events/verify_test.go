@@ -53,7 +53,8 @@ func TestFirehoseGaps(t *testing.T) {
 			if e := h.want(t, Gap, b.Rev); !strings.Contains(e.Reason, tc.reason) {
 				t.Errorf("reason = %q, want it to contain %q", e.Reason, tc.reason)
 			}
-			// A commit that follows the Gap's rev is delivered normally.
+			// The invalid commit was reported as a Gap. The next valid commit must be delivered
+			// normally.
 			d := h.acct.commit(3, "d", "D")
 			h.sendCommit(t, c, d)
 			h.want(t, Commit, d.Rev)

@@ -64,8 +64,8 @@ func TestLexiconsLintClean(t *testing.T) {
 	}
 }
 
-// TestEnumsAreOpen checks that every enumeration uses knownValues instead of enum, so that indigo
-// accepts values from newer clients.
+// Every enumeration in the lexicons must use "knownValues" instead of "enum". With "enum", the
+// indigo library would reject values that newer clients add.
 func TestEnumsAreOpen(t *testing.T) {
 	open := 0
 	for path := range schemaFiles(t) {

@@ -78,7 +78,7 @@ func TestValidRecords(t *testing.T) {
 	}
 }
 
-// Each of the invalidCases makes one field invalid.
+// invalidCases lists test cases that each make one field of a record invalid.
 var invalidCases = map[string]struct {
 	record func() map[string]any
 	change func(map[string]any)

@@ -24,7 +24,8 @@ import (
 
 const did = "did:web:alice.example.com"
 
-// fakePDS rotates tokens as the reference PDS does. test/standalone uses the reference PDS itself.
+// fakePDS rotates tokens in the same way as the reference PDS. The tests in test/standalone use the
+// real reference PDS instead.
 type fakePDS struct {
 	sync.Mutex
 	refreshes              int
@@ -72,7 +73,8 @@ func (p *fakePDS) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// memoryStore stores a single value. failures is the number of upcoming Swap calls that fail.
+// memoryStore stores a single value in memory. The field failures sets how many of the next Swap
+// calls fail.
 type memoryStore struct {
 	sync.Mutex
 	value    []byte
@@ -122,7 +124,8 @@ func newWorld(t *testing.T) *world {
 	return w
 }
 
-// replica returns a function that makes one authorized call.
+// replica simulates a server replica by creating a new client that shares the session store. The
+// returned function makes one authenticated call with that client.
 func (w *world) replica() func() error {
 	w.Helper()
 	auth, err := NewAuth(w.session, w.store, w.http)

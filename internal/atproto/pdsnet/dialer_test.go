@@ -12,8 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 )
 
-// TestPrivateAddressesAreRefused checks that neither a host name nor an unusual spelling of an
-// address bypasses the dialer's check.
+// The dialer must refuse to connect to a private address. It must also refuse if the address is
+// hidden behind a host name or has an unusual spelling.
 func TestPrivateAddressesAreRefused(t *testing.T) {
 	var reached bool
 	s := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { reached = true }))

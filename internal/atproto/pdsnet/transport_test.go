@@ -15,8 +15,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 )
 
-// TestConnectionsAreBounded checks that concurrent requests use at most MaxConns connections to a
-// host, and that all of them complete.
+// Concurrent requests to one server must use at most MaxConns connections, and every request must
+// still complete.
 func TestConnectionsAreBounded(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -87,7 +87,7 @@ func piped(t *testing.T, handler http.HandlerFunc) (client *http.Client, dialed 
 	return &http.Client{Transport: transport}, dialed
 }
 
-// pipes is a listener whose connections are within the process.
+// pipes is a net.Listener whose connections are in-memory pipes.
 type pipes struct {
 	conns  chan net.Conn
 	closed chan struct{}

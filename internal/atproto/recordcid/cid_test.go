@@ -6,8 +6,8 @@ import (
 	"github.com/bluesky-social/indigo/atproto/atdata"
 )
 
-// TestOf checks that the empty map has its known CID. The order of map keys must not affect a CID,
-// but an added null field must change it.
+// TestOf checks that Of returns the well-known CID for the empty map. Reordering a map's keys must
+// not change the CID, but adding a null field must change it.
 func TestOf(t *testing.T) {
 	empty, err := Of(map[string]any{})
 	if err != nil || empty != "bafyreigbtj4x7ip5legnfznufuopl4sg4knzc2cof6duas4b3q2fy6swua" {

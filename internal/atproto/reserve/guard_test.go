@@ -20,8 +20,8 @@ import (
 
 type value = map[string]any
 
-// account is a fake repository with several rate limits. It reports only the limit with the fewest
-// remaining points.
+// account is a fake repository with several rate limits, each of which allows a number of write
+// points. The repository reports only the limit that has the fewest points left.
 type account struct {
 	atproto.Repo
 	t       *testing.T
@@ -89,8 +89,10 @@ func bidderWrites(n int) []Write {
 	return []Write{put(lexicons.MarketBid, n, value{}), receipt("claimed"), receipt("held"), receipt("released")}
 }
 
-// TestStartedDealsFinish checks that a published rfp or bid leaves enough write points for all
-// later records of its deal. This must hold even with two replicas, restarts and competing writes.
+// An rfp or a bid starts a deal, which later needs more records. The guard must allow a new deal
+// only if the rate limit leaves room for those records. In this test, two replicas start deals
+// until the guard refuses. Every started deal must then finish, despite restarts and competing
+// writes.
 func TestStartedDealsFinish(t *testing.T) {
 	for side, writes := range map[string]func(int) []Write{"requester": requesterWrites, "bidder": bidderWrites} {
 		for _, windows := range [][]Window{{{5000, 400}, {35000, 9000}}, {{5000, 5000}, {35000, 400}}, {{3000, 380}, {5000, 400}}} {
@@ -127,9 +129,9 @@ func TestStartedDealsFinish(t *testing.T) {
 	}
 }
 
-// TestLargeFleet uses an account with many guests. The account has so many records that one write
-// cannot scan them all. The following writes must continue the scan. After the rate limit resets,
-// the account must be able to write again.
+// Before it allows a write, the guard scans the account's records to find the unfinished deals. In
+// this test, the account has too many records to scan during one write. Later writes must continue
+// the scan. After the rate limit resets, the account must be able to write again.
 func TestLargeFleet(t *testing.T) {
 	a := newAccount(t, Window{5000, 3000})
 	for n := range 2000 {

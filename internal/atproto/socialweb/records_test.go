@@ -32,8 +32,8 @@ const ephemeralJSON = `{
   "status": {"phase": "ending", "expiresAt": "2026-11-30T03:02:00Z"}
 }`
 
-// sameBytes checks that the typed and the untyped form of a JSON record have the same DAG-CBOR
-// bytes, and therefore the same CID.
+// sameBytes encodes a JSON record as DAG-CBOR twice, once from its Go struct and once from a
+// generic map. The two encodings must be identical, so that they have the same CID.
 func sameBytes(t *testing.T, raw string, typed any, encode func(*bytes.Buffer) error) {
 	t.Helper()
 	if err := json.Unmarshal([]byte(raw), typed); err != nil {

@@ -41,7 +41,8 @@ func TestNeedsAKubeconfig(t *testing.T) {
 	}
 }
 
-// The lease is held while the controllers run, and released after they have stopped.
+// The process must hold the leader election Lease while the controllers run, and must release it
+// after they have stopped.
 func TestLeaseIsReleased(t *testing.T) {
 	cluster := fake.NewClientset()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -82,7 +83,8 @@ func TestLostLease(t *testing.T) {
 	}
 }
 
-// A replica that is canceled before it is elected returns no error.
+// If a replica's context is canceled before the replica becomes the leader, lead() must return no
+// error.
 func TestNeverElected(t *testing.T) {
 	cluster := fake.NewClientset()
 	ctx, cancel := context.WithCancel(t.Context())

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Each error in a provider's settings names the responsible flag.
+// If a provider's setting is invalid, the error must name the flag that caused the problem.
 func TestFlagsOfProviders(t *testing.T) {
 	const whole = "--controllers=hosting --kubernetes-guests-namespace=guests --kubernetes-guests-for=* --kubernetes-guests-agent-image=image"
 	for flags, want := range map[string]string{

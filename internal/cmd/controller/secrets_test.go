@@ -14,9 +14,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A guest in a kcp workspace receives only the Secrets that the workspace shares. For any other
-// Secret, the error explains why the Secret is unavailable. An account's password is never
-// delivered to a guest. Otherwise any user who can edit deployments could read the password.
+// A guest in a kcp workspace must receive only the Secrets that the workspace shares with the
+// installation. A request for any other Secret must fail with an explanation. A Secret that holds
+// an account's password must never reach a guest. Otherwise, any user who can edit deployments
+// could read the password.
 func TestSecretsOfWorkspaces(t *testing.T) {
 	k := testkcp.Start(t, 1)
 	k.Shard(0).Bind("shop", true)

@@ -18,8 +18,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// commits is a counter of an account's commits, which it reads from the firehose of the account's
-// PDS.
+// commits counts an account's commits by reading the firehose of the account's PDS.
 type commits struct {
 	mu      sync.Mutex
 	revs    []string // the revs received after counted
@@ -62,9 +61,9 @@ func watchCommits(t *testing.T, d *testdev.Dev) *commits {
 	return c
 }
 
-// since() returns how many commits the repository has received after the previous call. The PDS
-// serves a commit before the commit's event arrives. The method therefore first waits until the
-// firehose has delivered the latest commit.
+// since() returns the number of new commits in the repository, counted from the previous call. The
+// firehose can lag behind the repository, so the method first waits for the event of the latest
+// commit.
 func (c *commits) since(t *testing.T, d *testdev.Dev) (n int) {
 	t.Helper()
 	eventually(t, "the head commit on the firehose", func(ctx context.Context) (bool, error) {
@@ -87,8 +86,8 @@ func (c *commits) since(t *testing.T, d *testdev.Dev) (n int) {
 	return n
 }
 
-// inRecord returns the phases of the deployment named "web" and of its contract, as published in
-// the record.
+// inRecord reads the record of the deployment named "web". It returns the deployment's phase and
+// its contract's phase, separated by a space.
 func inRecord(ctx context.Context, d *testdev.Dev) (string, error) {
 	r, err := d.Repo.GetRecord(ctx, atproto.Key{Collection: "computer.socialweb.infra", RKey: "web"})
 	if err != nil {

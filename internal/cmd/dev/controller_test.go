@@ -32,9 +32,9 @@ func eventually(t *testing.T, what string, is func(ctx context.Context) (bool, e
 	})
 }
 
-// soon() is like eventually(), but it advances the controller's clock slightly at each poll. The
-// controller's retries depend on that clock. The steps are too small to reach a deployment's
-// deadline.
+// soon() is like eventually(), but it also advances the controller's fake clock slightly at each
+// poll. Without those steps, the controller would never retry. The steps are too small to reach a
+// deployment's deadline.
 func soon(t *testing.T, clk *testclock.FakeClock, what string, is func(ctx context.Context) (bool, error)) {
 	t.Helper()
 	eventually(t, what, func(ctx context.Context) (bool, error) {
@@ -43,8 +43,8 @@ func soon(t *testing.T, clk *testclock.FakeClock, what string, is func(ctx conte
 	})
 }
 
-// lifecycle moves an Infra through its phases on the dev server. The test fulfills the
-// ComputeContracts itself, in place of a requester.
+// lifecycle is a helper that moves an Infra through its phases on the dev server. No requester
+// controller runs, so the test updates the status of the ComputeContracts itself.
 type lifecycle struct {
 	*testing.T
 	api typed.SocialwebV1alpha1Interface
@@ -140,9 +140,9 @@ func TestLifecycle(t *testing.T) {
 	}
 }
 
-// While the AtprotoRepo's execution policy is ObserveOnly, no guest is requested for a contract in
-// the Requested state. When the policy changes, the controller must reconcile the deployment again.
-// Setting the policy back to ObserveOnly must not release an existing request.
+// In this test, a contract is Requested while the AtprotoRepo's execution policy is ObserveOnly.
+// The controller must not request a guest until that policy is removed. Setting the policy to
+// ObserveOnly again must not release the existing request.
 func TestExecutionWaits(t *testing.T) {
 	data := t.TempDir()
 	d := testdev.Start(t, testdev.Options{DataDir: data})
@@ -182,8 +182,9 @@ func TestExecutionWaits(t *testing.T) {
 	}
 }
 
-// An EphemeralInfra is deleted when the controller's clock reaches the deadline. In this test, no
-// controller has claimed the deployment's ComputeContract, so the contract is released immediately.
+// An EphemeralInfra must be deleted when the controller's clock reaches the deadline. In this test,
+// no requester has started work on the deployment's ComputeContract, so the release completes
+// immediately.
 func TestEphemeralDeadline(t *testing.T) {
 	clk := testclock.NewFakeClock(time.Now())
 	d := testdev.Start(t, testdev.Options{Controller: true, Deadlines: clk})

@@ -18,12 +18,13 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// cached makes a Get request read from the watch cache, without contacting the PDS.
+// cached holds the options for a Get request that reads from the watch cache and does not contact
+// the PDS.
 var cached = metav1.GetOptions{ResourceVersion: "0"}
 
-// If an EphemeralInfra reaches its deadline during a PDS outage, the controller immediately stores
-// the end time and releases the contract. The stored end time does not change later. The object and
-// its record are deleted when the PDS recovers.
+// In this test, an EphemeralInfra reaches its deadline during a PDS outage. The controller must
+// immediately set status.endedAt and release the contract. That timestamp must not change later.
+// When the PDS recovers, the object and its record must be deleted.
 func TestDeadlineDuringPDSOutage(t *testing.T) {
 	clk := testclock.NewFakeClock(time.Now())
 	proxy, d := behindProxy(t, testdev.Options{Controller: true, Deadlines: clk})
@@ -96,7 +97,8 @@ func behindProxy(t *testing.T, o testdev.Options) (*testproxy.Proxy, *testdev.De
 	return proxy, testdev.Start(t, o)
 }
 
-// Unbinding a deployment from its record leaves the record unchanged and keeps the guest running.
+// In this test, a user removes spec.record from a deployment, which detaches the deployment from
+// its record. The record must stay unchanged, and the guest must keep running.
 func TestUnboundDeploymentKeepsItsGuest(t *testing.T) {
 	d := testdev.Start(t, testdev.Options{Controller: true})
 	l := lifecycle{t, d.Client.SocialwebV1alpha1()}

@@ -12,10 +12,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 )
 
-// A collection refers to an AtprotoRepo by name. If the collection may run contracts, it keeps that
-// permission when the AtprotoRepo is recreated. The new AtprotoRepo could point to another account.
-// A user therefore needs the "execute" permission to create an AtprotoRepo with that name. A
-// request through a workspace endpoint never has that permission.
+// In this test, a collection may run contracts, but the AtprotoRepo that it names does not exist. A
+// user who creates that AtprotoRepo chooses the account whose contracts will run. Creating it must
+// therefore require the "execute" permission. Requests through a workspace endpoint never have that
+// permission.
 func TestGrantedCollectionsGetNoOtherRepo(t *testing.T) {
 	d := testdev.Start(t, testdev.Options{Workspaces: true})
 	workspace := rest.CopyConfig(d.Config)

@@ -18,9 +18,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The installation becomes the account's executor even if it runs no requester controller. If a
-// record's status shows that other software already runs the guest, the installation must not
-// request a second guest.
+// The installation must become the account's executor, even without a requester controller. In this
+// test, a record's status shows that other software already runs the record's guest. The
+// installation must not request a second guest for that record.
 func TestExecutorClaimAndForeignStatus(t *testing.T) {
 	d := testdev.Start(t, testdev.Options{Controller: true})
 	ctx, api := t.Context(), d.Client.SocialwebV1alpha1()

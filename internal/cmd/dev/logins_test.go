@@ -19,8 +19,8 @@ func TestRestartDoesNotLogIn(t *testing.T) {
 	require.NoError(t, err)
 	defer proxy.Close() //nolint:errcheck // the test is over
 	pds.URL = proxy.URL()
-	// Setting PDSUnavailable keeps the test helper from logging in, so only the server's logins are
-	// counted.
+	// The option PDSUnavailable stops the test helper from logging in to the PDS. The test
+	// therefore counts only the server's logins.
 	o := testdev.Options{DataDir: t.TempDir(), PDS: &pds, PDSUnavailable: true}
 	startAndWrite := func(name string) (logins int) {
 		d := testdev.Start(t, o)

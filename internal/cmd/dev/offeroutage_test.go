@@ -25,7 +25,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// fillingProvider is a provider that reports a full disk while its "full" field is true.
+// fillingProvider is a provider whose disk can fill up. It reports a full disk while the field full
+// is true.
 type fillingProvider struct {
 	provider.Provider
 	full atomic.Bool

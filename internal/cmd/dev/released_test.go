@@ -75,8 +75,8 @@ func testRelease(t *testing.T, from string, postgres bool) {
 	}
 }
 
-// wantObject checks that an object still has its stored identity and spec. It ignores most of the
-// status, which may change.
+// wantObject checks that the server still returns an object with the same identity and spec as the
+// old copy in the argument was. It ignores most of the status, which may change.
 func wantObject(t *testing.T, client dynamic.Interface, was *unstructured.Unstructured) {
 	t.Helper()
 	resource := map[string]string{
@@ -108,8 +108,8 @@ func wantObject(t *testing.T, client dynamic.Interface, was *unstructured.Unstru
 	}
 }
 
-// wantWithin checks that every field of the old value has the same value in the new one. A later
-// version may add fields.
+// wantWithin compares a value from a published version (was) with the current value (is). Every old
+// field must be unchanged, but the current value may have additional fields.
 func wantWithin(t *testing.T, at string, was, is any) {
 	t.Helper()
 	switch was := was.(type) {

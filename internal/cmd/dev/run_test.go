@@ -161,8 +161,8 @@ func TestStartupErrors(t *testing.T) {
 	})
 }
 
-// The dev server works with an external PDS. Once the account's DID is recorded, the server also
-// starts during an outage of that PDS.
+// The dev server must work with an external PDS. The first start saves the account's DID. After
+// that, the server must be able to start even while the PDS is down.
 func TestExternalPDS(t *testing.T) {
 	data := t.TempDir()
 	pds := testpds.StartDev(t, testpds.Options{DataDir: t.TempDir()})
@@ -193,7 +193,8 @@ func TestExternalPDS(t *testing.T) {
 	if err != nil || again.UID != made.UID {
 		t.Errorf("cached read = %v, %v, want the original object", again, err)
 	}
-	// Disable the client's retries, which the Retry-After header would trigger.
+	// Use MaxRetries(0), because the client would otherwise retry after a response with a
+	// Retry-After header.
 	raw := d.Client.SocialwebV1alpha1().RESTClient()
 	if err := raw.Get().Resource("infras").Name("a").MaxRetries(0).Do(t.Context()).Error(); !apierrors.IsServiceUnavailable(err) {
 		t.Errorf("consistent read: got %v, want 503", err)

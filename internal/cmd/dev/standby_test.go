@@ -18,8 +18,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testpostgres"
 )
 
-// While PostgreSQL's synchronous standby is down, writing any sort of object fails with status 504,
-// and reads still succeed.
+// In this test, PostgreSQL's synchronous standby is down. Every write must fail with status 504,
+// but reads must still succeed.
 func TestWritesWithoutTheStandby(t *testing.T) {
 	primary, o := testpostgres.New(t), dev.NewOptions()
 	standby := primary.Standby(t, true)

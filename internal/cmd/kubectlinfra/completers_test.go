@@ -13,8 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// completions returns the completions for a command line. It retries if completion reaches its timeout,
-// because the result can then be incomplete.
+// completions returns the shell completions for a command line. If the plugin reaches
+// completionTimeout, its result may be incomplete, so this helper tries again.
 func (p plugin) completions(t *testing.T, args ...string) (out []string) {
 	t.Helper()
 	testwait.Until(t, "a completion within the timeout", func() error {
@@ -73,8 +73,7 @@ func testCompletion(t *testing.T, p plugin) {
 	}
 }
 
-// TestTargetAcceptsEveryNameOfAKind checks that the plugin accepts the same names for a kind as
-// kubectl does.
+// The plugin must accept every name that kubectl accepts for a kind.
 func TestTargetAcceptsEveryNameOfAKind(t *testing.T) {
 	f := &factory{}
 	for arg, want := range map[string]client.Target{

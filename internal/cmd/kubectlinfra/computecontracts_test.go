@@ -14,8 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// testComputeContractGuests connects to guests by the names of their ComputeContracts. It requires
-// the Infra named "web" that TestGuests creates.
+// testComputeContractGuests connects to guests, and identifies each guest by the name of its
+// ComputeContract. It requires TestGuests to have created the Infra named "web".
 func testComputeContractGuests(t *testing.T, p plugin) {
 	api := p.Client.SocialwebV1alpha1()
 	_, err := api.ComputeContracts().Create(t.Context(), &v1alpha1.ComputeContract{

@@ -65,7 +65,8 @@ func testStateCommands(t *testing.T, p plugin) {
 	}
 }
 
-// afterRead stores the HTTP method of every request. Just before the first PATCH, it calls do().
+// afterRead is a RoundTripper that records the HTTP method of every request. It calls do() just
+// before the first PATCH, so that a test can change the object after the command has read it.
 type afterRead struct {
 	http.RoundTripper
 	once sync.Once
@@ -81,8 +82,8 @@ func (a *afterRead) RoundTrip(r *http.Request) (*http.Response, error) {
 	return a.RoundTripper.RoundTrip(r)
 }
 
-// testConflictRetry checks that a command retries after a concurrent change, and preserves that
-// change.
+// In this test, another client changes the Infra between the command's GET and PATCH requests. The
+// command must retry, and must preserve the other client's change.
 func testConflictRetry(t *testing.T, p plugin) {
 	p.create(t, "contested", contracts("a", "b")...)
 	between := &afterRead{do: func() {
@@ -99,7 +100,8 @@ func testConflictRetry(t *testing.T, p plugin) {
 	if err := m.run(t.Context(), &client.Client{API: api}, client.Target{Kind: client.Infras, Name: "contested"}, nil); err != nil {
 		t.Fatal(err)
 	}
-	// There are at least two attempts. The server's own status update can cause more.
+	// Each attempt is one GET and one PATCH. The test's conflict causes a second attempt, and the
+	// server's own status updates can cause more.
 	tries := len(between.sent) / 2
 	if got, sent := states(p.get(t, "contested")), strings.Join(between.sent, " "); got != "b=Requested c=Requested" || tries < 2 || sent != strings.TrimSpace(strings.Repeat("GET PATCH ", tries)) {
 		t.Errorf("got %s after the requests %s, want b and c Requested after a retry\n%s", got, sent, &out)

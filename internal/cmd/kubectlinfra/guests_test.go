@@ -61,7 +61,8 @@ func TestGuests(t *testing.T) {
 		t.Errorf("log = %q, want the line working", log)
 	}
 
-	// A request for an image that no bidder offers fails with that reason.
+	// The contract "large" requests an image that no bidder offers. It must fail, and the output of
+	// `tree` must name the missing image.
 	p.run(t, "wait", "web", "--for=contract/large=Failed")
 	if tree := p.run(t, "tree", "web"); !strings.Contains(tree, `it has no image "debian-13"; it offers this-machine`) || !strings.Contains(tree, ", accepted") {
 		t.Errorf("the tree lacks the missing image or the accepted bid:\n%s", tree)

@@ -37,8 +37,8 @@ func TestHelpGroupsTheCommands(t *testing.T) {
 	}
 }
 
-// Only the `options` command lists the global flags. Every command accepts the global flags, and no
-// command declares its own flag with the same name.
+// Every command must accept the global flags, but only the `options` command may list them in its
+// help. No command may declare its own flag with the name of a global flag.
 func TestGlobalFlags(t *testing.T) {
 	root := newRoot(Streams{Out: io.Discard, Err: io.Discard})
 	options := runOffline(t, "options").out
@@ -69,8 +69,8 @@ func TestOAuthClientAcceptsBothNamesOfTheKeyFlag(t *testing.T) {
 	require.Equal(t, current, runOffline(t, "oauth-client", id, "--client-key", key))
 }
 
-// The flag --client-key can specify either the OAuth key or the TLS key. The key files in these
-// cases do not exist. The error message therefore shows which key the plugin tried to read.
+// Depending on the other flags, --client-key specifies either the OAuth key or the TLS key. The key
+// files in this test do not exist, so the error message shows which key the plugin tried to read.
 func TestLoginClientKey(t *testing.T) {
 	pds := testpds.StartDev(t, testpds.Options{Accounts: []string{"alice"}})
 	cluster := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))

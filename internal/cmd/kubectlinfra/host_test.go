@@ -18,9 +18,9 @@ import (
 	hostingv1alpha1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// A host wins an award, but the host's API server rejects the guest that the rfp describes. The
-// receipt must report a permanent failure. It must name the invalid field without quoting the value
-// that the requester sent.
+// In this test, a host wins the award for an rfp that has an invalid field. The host's API server
+// therefore rejects the guest. The host's receipt must report a permanent failure. The receipt must
+// name the invalid field, but must not quote the requester's value.
 func TestHostFailsAnInvalidRFP(t *testing.T) {
 	w, ctx := newHostWorld(t), t.Context()
 	now := time.Now().UTC().Format(time.RFC3339)
@@ -40,7 +40,8 @@ func TestHostFailsAnInvalidRFP(t *testing.T) {
 	}
 }
 
-// If a contract specifies no resources, the quota counts it as a guest of the default size.
+// If a contract specifies no resources, its guest must count against the tenant's quota with the
+// default size.
 func TestHostCountsDefaultsAgainstQuota(t *testing.T) {
 	w := newHostWorld(t)
 	q := &hostingv1alpha1.TenantQuota{ObjectMeta: metav1.ObjectMeta{Name: w.Repo.DID()}}
@@ -53,8 +54,8 @@ func TestHostCountsDefaultsAgainstQuota(t *testing.T) {
 	}
 }
 
-// Deleting an offer's AtprotoRepo must not take effect while the offer has guests. The AtprotoRepo
-// must remain until the host has confirmed the last guest's release.
+// In this test, the host deletes the AtprotoRepo that its ComputeOffer uses, while a guest is still
+// rented. The AtprotoRepo must remain until the host has confirmed the release of that guest.
 func TestHostKeepsItsAccountForItsGuests(t *testing.T) {
 	w, ctx := newHostWorld(t), t.Context()
 	w.rent()

@@ -16,8 +16,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testkubectl"
 )
 
-// k9sEntry describes one plugin in the k9s plugin file. It has only those fields of k9s 0.50 that
-// the file may use.
+// k9sEntry describes one plugin in the k9s plugin file. Its fields are a subset of those in k9s
+// 0.50, and the file must not use any others.
 type k9sEntry struct {
 	ShortCut    string   `json:"shortCut"`
 	Description string   `json:"description"`
@@ -29,15 +29,15 @@ type k9sEntry struct {
 	Dangerous   bool     `json:"dangerous"`
 }
 
-// k9s runs the entries of the plugin file as k9s does.
+// k9s simulates the program k9s by running the entries of the plugin file.
 type k9s struct {
 	*workstation
 	entries             map[string]k9sEntry
 	kubeconfig, context string
 }
 
-// newK9s returns a simulated k9s. It uses a list of two kubeconfig files, and selects a context
-// other than the current context.
+// newK9s returns a simulated k9s that is configured with two kubeconfig files. The selected context
+// deliberately differs from the current-context in those files.
 func newK9s(t *testing.T, kubeconfig string) *k9s {
 	t.Helper()
 	root, err := testkubectl.ModuleRoot()
@@ -92,8 +92,8 @@ func (k *k9s) press(t *testing.T, key, resource, name, input string) string {
 	return ""
 }
 
-// testK9s requires the Infra named "web" that TestGuests creates, and the objects that
-// testComputeContractGuests creates.
+// testK9s depends on objects from earlier tests. TestGuests creates the Infra named "web", and
+// testComputeContractGuests creates the other objects.
 func testK9s(t *testing.T, p plugin) {
 	const pause = "\nPress Enter to return to k9s."
 	k := newK9s(t, p.Kubeconfig)

@@ -18,13 +18,14 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// follower is a running `logs -f`.
+// follower is a `logs -f` command that runs in the background.
 type follower struct {
 	out, err testbinary.Buffer
 	code     chan int
 }
 
-// follow starts `logs -f` for a deployment's only contract, and returns once the command is waiting.
+// follow starts `logs -f` for a deployment's only contract. It returns once the command reports
+// that it is waiting for the guest.
 func (p plugin) follow(t *testing.T, name string) *follower {
 	t.Helper()
 	f := &follower{code: make(chan int, 1)}
@@ -44,7 +45,8 @@ func TestLogsFollowWaitsForTheGuest(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	p := plugin{testdev.Start(t, testdev.Options{DataDir: dir, Controller: true, Guests: testguest.Program(t)})}
-	// A missing Secret delays the guest until the test creates the Secret.
+	// delayed creates an Infra whose guest cannot start, because it needs a missing Secret. The
+	// returned function creates that Secret.
 	delayed := func(t *testing.T, name string, c v1alpha1.Contract) (proceed func()) {
 		t.Helper()
 		o := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: name}}
@@ -72,7 +74,8 @@ func TestLogsFollowWaitsForTheGuest(t *testing.T) {
 		assert.Equal(t, 0, <-f.code, f.err.String())
 		assert.Equal(t, "first\nlast\n", f.out.String())
 
-		// The guest powers off after the command has read the status, but before it connects.
+		// Simulate a guest that powers off just before the command connects to it. To do so, pass
+		// printLiveLog an outdated deployment in which the guest is still running.
 		p.run(t, "wait", "slow", "--for=contract/job=Released")
 		var out testbinary.Buffer
 		c := &client.Client{API: p.Client.SocialwebV1alpha1()}
@@ -105,8 +108,9 @@ func TestLogsFollowWaitsForTheGuest(t *testing.T) {
 	})
 }
 
-// testFollowCanceledRequest checks the error that `logs -f` prints for a canceled request. The
-// request's ComputeContract no longer exists, but the deployment's status still lists it.
+// In this test, a contract's request is canceled while `logs -f` waits for the guest. The
+// ComputeContract does not exist, but the deployment's status still lists it. The command must
+// report that the request was canceled.
 func testFollowCanceledRequest(t *testing.T, p plugin) {
 	p.create(t, "withdrawn", v1alpha1.Contract{Name: "job", State: v1alpha1.ContractRequested})
 	p.observe(t, "withdrawn", func(s *v1alpha1.InfraStatus) {

@@ -34,7 +34,7 @@ type result struct {
 	code     int
 }
 
-// plugin runs command lines against one server.
+// plugin runs kubectl-infra commands against one dev server.
 type plugin struct{ *testdev.Dev }
 
 // do runs the plugin in this process.

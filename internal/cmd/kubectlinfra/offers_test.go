@@ -18,8 +18,8 @@ import (
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
-// serveDirectory starts a fake directory that returns one account per page. Every page has a
-// cursor, so the list never ends.
+// serveDirectory starts a fake service that lists the accounts of bidders, one account per page.
+// Every page includes a cursor to a next page, so the list never ends.
 func serveDirectory(t *testing.T, dids ...string) string {
 	t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -19,7 +19,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// deployWeb starts a server with guests, and deploys the contracts in an Infra named "web".
+// deployWeb starts a dev server that can run guests. It then deploys an Infra named "web" that has
+// the given contracts.
 func deployWeb(t *testing.T, contracts ...v1alpha1.Contract) plugin {
 	t.Helper()
 	p := plugin{testdev.Start(t, testdev.Options{Controller: true, Guests: testguest.Program(t)})}
@@ -65,9 +66,9 @@ func TestPowerCommandsKeepTheDisk(t *testing.T) {
 		_, err := deployments.Patch(t.Context(), before.Items[0].Name, types.MergePatchType, []byte(`{"spec":{"suspension":`+suspension+`}}`), metav1.PatchOptions{})
 		require.NoError(t, err)
 	}
-	// expectNewBoot creates a directory that is named after the start time of the guest's PID 1. If
-	// the guest has not booted since the previous call, that directory already exists and mkdir
-	// fails.
+	// expectNewBoot checks that the guest has booted since the previous call. It runs mkdir in the
+	// guest, with a directory name that contains the start time of PID 1. Without a new boot, that
+	// directory already exists, so mkdir fails.
 	expectNewBoot := func() {
 		t.Helper()
 		require.Equal(t, "once\n", p.run(t, "ssh", "web", "front", "--", `mkdir boot-$(cut -d" " -f22 /proc/1/stat) && cat kept`))
@@ -137,8 +138,9 @@ func TestGuestsFindTheirPeers(t *testing.T) {
 	connect := `set -- $(grep "^back ssh " /etc/infra/peers); bash -c "head -c 4 </dev/tcp/$3/$4"`
 	require.Equal(t, "SSH-", p.run(t, "ssh", "web", "front", "--", connect))
 
-	// Local guests share the host's ports, and the old guest still holds the port that its
-	// replacement needs. The replacement is therefore refused, and the old guest stays.
+	// This change requests a replacement guest. Local guests share the host's ports, and the old
+	// guest still holds the port that the new guest needs. The replacement must therefore fail, and
+	// the old guest must remain.
 	p.patchWeb(t, `{"name":"back","vmName":"next"}`)
 	expectPeers("ReplacementFailed")
 	require.Contains(t, p.run(t, "tree", "web"), "PortTaken")

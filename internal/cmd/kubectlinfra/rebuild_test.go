@@ -49,7 +49,7 @@ func (w *hostWorld) offline(change func()) {
 	w.Dev = testdev.Start(w.t, w.options)
 }
 
-// lose removes all objects of a resource from the store.
+// lose simulates data loss by removing all objects of one resource type from the store.
 func (w *hostWorld) lose(resource string) {
 	r, err := w.Store(w.t).Delete(w.t.Context(), "/registry/socialweb.computer/"+resource+"/", clientv3.WithPrefix())
 	if err != nil || r.Deleted == 0 {
@@ -97,9 +97,10 @@ func (w *hostWorld) rent() *hostingv1alpha1.ManagedDeployment {
 	return &list.Items[0]
 }
 
-// TestHostLosesItsStore checks that a rented guest keeps its disk if the host loses the guest's
-// ManagedDeployment. In some cases, the host also loses its offer or its records. Releasing the
-// guest must delete it even while the ManagedDeployment is missing.
+// In this test, the host repeatedly loses the ManagedDeployment of a rented guest. In some steps,
+// it also loses its offer or its records. The guest must keep its disk each time. Finally, the
+// tenant releases the guest while the ManagedDeployment is missing, and the host must still delete
+// the guest.
 func TestHostLosesItsStore(t *testing.T) {
 	w, ctx := newHostWorld(t), t.Context()
 	d := w.rent()
@@ -148,8 +149,8 @@ func TestHostLosesItsStore(t *testing.T) {
 	}
 }
 
-// The store loses a ManagedDeployment, which is then recreated from an outdated manifest with fewer
-// replicas. No guest may be removed as a result.
+// In this test, the store loses a ManagedDeployment. The test recreates it from an outdated
+// manifest that has fewer replicas. The host must not remove any guest as a result.
 func TestRebuildOutdatedDeployment(t *testing.T) {
 	w, ctx := newHostWorld(t), t.Context()
 	api := w.Hosting.ManagedDeployments()

@@ -54,8 +54,8 @@ func testRecord(t *testing.T, p plugin) {
 	p.fails(t, 2, "error: infra shown: the deployment is private and has no record", "record", "shown", "--exit-code")
 }
 
-// testRecordUnknownFields edits a record to add a field that the kind does not define. The output
-// must mark the field, but must not count it as a difference.
+// testRecordUnknownFields adds fields to a record that the Infra kind does not define. The `record`
+// command must mark those fields, but must not report them as differences from the object.
 func testRecordUnknownFields(t *testing.T, p plugin) {
 	p.create(t, "beyond", contracts("a")...)
 	p.edit(t, "beyond", func(r map[string]any) {
@@ -76,8 +76,8 @@ func testRecordUnknownFields(t *testing.T, p plugin) {
 	}
 }
 
-// testRecordInvalid checks that an invalid record is reported as different from its object, because
-// the object keeps the last valid declaration.
+// testRecordInvalid makes a record invalid. The Infra object keeps its last valid declaration, so
+// the `record` command must report that the record and the object differ.
 func testRecordInvalid(t *testing.T, p plugin) {
 	p.create(t, "broken", contracts("a")...)
 	p.edit(t, "broken", func(r map[string]any) { r["contracts"].([]any)[0].(map[string]any)["state"] = "up" })

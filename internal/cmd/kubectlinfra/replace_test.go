@@ -16,8 +16,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// TestReplaceOnChange checks that a contract keeps its guest if the replacement fails. After a
-// successful replacement, ssh connects to the new guest and the old guest is deleted.
+// If the replacement of a guest fails, the contract must keep its old guest. If the replacement
+// succeeds, ssh must connect to the new guest, and the old guest must be deleted.
 func TestReplaceOnChange(t *testing.T) {
 	t.Parallel()
 	p := plugin{testdev.Start(t, testdev.Options{Controller: true, Guests: testguest.Program(t)})}

@@ -27,15 +27,17 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// runProcess is `kubectl infra run` in a process of its own, so that it can have a terminal and receive signals.
+// runProcess is a `kubectl infra run` command that runs as a separate process. A separate process
+// can have a terminal and receive signals.
 type runProcess struct {
 	*exec.Cmd
 	out      testbinary.Buffer
 	terminal *os.File // nil if there is a command
 }
 
-// startRun starts `kubectl infra run` with the given command. If there is no command, it starts a
-// shell in a terminal. The setup argument is shell code that runs before the plugin starts.
+// startRun starts `kubectl infra run` with the given command. Without a command, the plugin opens
+// an interactive shell, so startRun gives it a terminal. The argument setup is shell code that runs
+// before the plugin starts.
 func (p plugin) startRun(t *testing.T, setup string, command ...string) *runProcess {
 	t.Helper()
 	self, err := os.Executable()
@@ -81,7 +83,8 @@ func (r *runProcess) shows(t *testing.T, pattern string) (match string) {
 	return match
 }
 
-// enter waits for the given message and for the next prompt, and then types a line.
+// enter types a line into the terminal. It first waits until the output matches the pattern in the
+// argument after, followed by a shell prompt.
 func (r *runProcess) enter(t *testing.T, after, line string) {
 	t.Helper()
 	r.shows(t, `(?s)`+after+`.*[#$] `)
@@ -95,7 +98,8 @@ func (r *runProcess) exits(t *testing.T, code int) {
 	require.Equal(t, code, r.ProcessState.ExitCode(), r.out.String())
 }
 
-// firstLoginWith returns shell code that makes only the first run of ssh use additional options.
+// firstLoginWith returns shell code that puts a wrapper for ssh on the PATH. The wrapper adds the
+// given options to the first ssh call only.
 func firstLoginWith(t *testing.T, options string) string {
 	t.Helper()
 	program, err := exec.LookPath("ssh")
@@ -114,8 +118,8 @@ func TestRunOutlivesItsConnection(t *testing.T) {
 	options := testdev.Options{Controller: true, Guests: testguest.Program(t), DataDir: t.TempDir()}
 	p := plugin{testdev.Start(t, options)}
 	name := func(t *testing.T, r *runProcess) string { t.Helper(); return r.shows(t, `einf/run-\w{8}`) }
-	// This helper checks that the plugin printed how to reconnect to the guest, and that the
-	// command ran only once. It then deletes the guest.
+	// This helper checks that the plugin kept the guest and printed instructions for reconnecting.
+	// It also checks that the user's command ran only once. It then deletes the guest.
 	kept := func(t *testing.T, r *runProcess) {
 		t.Helper()
 		suffix := regexp.QuoteMeta(name(t, r) + " --kubeconfig='" + p.Kubeconfig + "'")
@@ -213,7 +217,8 @@ func TestRunOutlivesItsConnection(t *testing.T) {
 		require.NotContains(t, errOut.String(), "is kept")
 	})
 
-	// The restart stops the guests and the API server together.
+	// Start three sessions, and then restart the dev server. The restart stops both the guests and
+	// the API server.
 	shell, abandoned, command := p.startRun(t, ""), p.startRun(t, ""), p.startRun(t, "", record+"sleep 600")
 	for _, r := range []*runProcess{shell, abandoned} {
 		r.enter(t, "is ready", "echo once >>history; echo wrote $((1+1))")

@@ -25,7 +25,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// runPlugin runs the plugin instead of the tests if the test binary was started as kubectl-infra.
+// If the test binary was started under the name kubectl-infra, runPlugin runs the plugin instead of
+// the tests.
 func runPlugin() {
 	if filepath.Base(os.Args[0]) == "kubectl-infra" {
 		ctx, _ := SignalContext(context.Background())
@@ -48,8 +49,8 @@ func newWorkstation(t *testing.T) *workstation {
 	self, err := os.Executable()
 	require.NoError(t, err)
 	require.NoError(t, os.Symlink(self, filepath.Join(bin, "kubectl-infra")))
-	// OpenSSH reads the home directory from the user database and ignores $HOME, so these wrapper
-	// scripts pass the configuration file explicitly.
+	// OpenSSH ignores $HOME, so it would not find the test's configuration file. These wrapper
+	// scripts pass that file explicitly.
 	for _, name := range []string{"ssh", "scp", "sftp"} {
 		program, err := exec.LookPath(name)
 		require.NoError(t, err)
@@ -159,7 +160,7 @@ func TestOrdinaryTools(t *testing.T) {
 	})
 	t.Run("agent forwarding requires -A", func(t *testing.T) {
 		w.run(t, "ssh-keygen -q -t ed25519 -N '' -C forwarded-key -f own")
-		// Set TMPDIR, because ssh-agent creates its socket there and the path of a Unix socket must
+		// ssh-agent creates its Unix socket in TMPDIR. Use /tmp, because the path of a socket must
 		// be short.
 		withAgent := `TMPDIR=/tmp ssh-agent sh -ec 'ssh-add -q own; exec "$@"' sh "$@"`
 		for _, ssh := range [][]string{{"ssh", "web.infra"}, {"kubectl-infra", "--kubeconfig=kubeconfig", "ssh", "web"}} {
@@ -192,9 +193,9 @@ func TestOrdinaryTools(t *testing.T) {
 		assert.Equal(t, "worker\n", w.run(t, "ssh job.nightly.batch.ephemeral-infra hostname"))
 	})
 	t.Run("another host key is refused", func(t *testing.T) {
-		// Send a connection for the guest "front" to the wrong guest, by passing the port of the
-		// previous test's guest. This port overrides the configured port, because ssh uses the
-		// first value of each setting.
+		// Make ssh connect to the wrong guest. The command names the guest "front", but -p
+		// specifies the port of the previous subtest's guest. The option -p overrides the
+		// configured port, because ssh uses the first value of each setting.
 		port := strings.TrimSpace(w.run(t, "ssh -TG job.nightly.batch.ephemeral-infra | sed -n 's/^port //p'"))
 		w.fails(t, 255, "Host key verification failed", `ssh -p "$1" front.web.infra true`, port)
 	})
@@ -269,7 +270,8 @@ func TestSSHConfigRefusals(t *testing.T) {
 	w.write(t, ".kube/config", strings.ReplaceAll(unreachable, "b.invalid", "c.invalid"))
 	w.fails(t, 0, "now refers to https://c.invalid", "ssh -TG front.web.infra")
 
-	// Recent versions of ssh reject these names themselves.
+	// A shell command inside a host name must never run. The test ignores the exit code, because
+	// recent versions of ssh reject such names before they call the plugin.
 	for _, host := range []string{"a'$(touch${IFS}ran)'.infra", "$(touch${IFS}ran).infra", "`touch${IFS}ran`.infra"} {
 		w.do(t.Context(), `ssh -TG "$1"`, host)
 		assert.NoFileExists(t, filepath.Join(w.home, "ran"), host)

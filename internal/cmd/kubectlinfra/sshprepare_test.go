@@ -16,8 +16,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// For each kind of address, OpenSSH must read the guest's address unchanged from the generated
-// settings. The settings must apply only to that guest's host name.
+// The plugin generates OpenSSH settings for each guest. This test uses guests with an IPv4 address,
+// an IPv6 address and a DNS name. OpenSSH must read each address back unchanged. A guest's settings
+// must apply only to that guest's host name.
 func TestGuestSettings(t *testing.T) {
 	t.Parallel()
 	w := newWorkstation(t)

@@ -20,8 +20,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 )
 
-// treeShows waits until the tree of the Infra named "web" contains each of the texts. A text that
-// starts with "!" must be absent instead.
+// treeShows waits until the output of `tree web` contains all of the given texts. If a text starts
+// with "!", the output must not contain the rest of that text.
 func (p plugin) treeShows(t *testing.T, texts ...string) {
 	t.Helper()
 	testwait.Until(t, "the tree", func() error {
