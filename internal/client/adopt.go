@@ -24,7 +24,7 @@ import (
 type AdoptOptions struct {
 	// Award is the orphan's award. If it is empty, the orphan that was requested for the contract is used.
 	Award string
-	// Force allows an orphan that was requested for a different contract.
+	// Force adopts the orphan even if it was requested for a different contract.
 	Force bool
 	// Timeout is how long to wait until the guest is deployed. Zero means not to wait.
 	Timeout time.Duration

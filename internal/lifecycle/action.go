@@ -20,8 +20,8 @@ const (
 	SetPower Verb = "SetPower"
 	// SetBaseline sets AnnotationBaseline on a ComputeContract.
 	SetBaseline Verb = "SetBaseline"
-	// RequestProbe asks the requester to confirm that a guest is unreachable. It does so by
-	// updating the conditions of the ComputeContract.
+	// RequestProbe sets a condition on the ComputeContract. That condition asks the requester to
+	// confirm that the guest is unreachable.
 	RequestProbe Verb = "RequestProbe"
 	// Delete deletes a ComputeContract if its UID matches.
 	Delete Verb = "Delete"

@@ -166,7 +166,7 @@ func (o *Observed) renewed(r result) bool {
 	return renews(o.Deployment.contract(r.name), r.status.Phase) && r.status.Message != messageVanished
 }
 
-// The over method reports whether a contract is still requested but has reached a terminal phase.
+// over reports whether a contract is still requested but has reached a terminal phase.
 func (o *Observed) over(m mode, r result) bool {
 	return r.status != nil && m.want(o.Deployment.contract(r.name)) == wantRequested &&
 		(r.status.Phase == v1alpha1.ContractPhaseReleased || r.status.Phase == v1alpha1.ContractPhaseFailed)
@@ -204,7 +204,7 @@ func namesOf(results []result, so func(result) bool) string {
 	return joinNames(names)
 }
 
-// The why method returns the reason that a contract is not in its desired phase, or "" if the
+// why returns the reason that a contract is not in its desired phase, or "" if the
 // reason is unknown.
 func (r result) why() string {
 	if r.missing == "" && r.status != nil {

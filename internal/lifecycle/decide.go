@@ -95,7 +95,7 @@ func (o *Observed) decide() Decision {
 	return out
 }
 
-// The ends method returns the reason why a deployment must end now, or "" if the deployment
+// ends returns the reason why a deployment must end now, or "" if the deployment
 // continues.
 func (o *Observed) ends(m mode, results []result) v1alpha1.EndReason {
 	switch {
@@ -141,7 +141,7 @@ func (o *Observed) follow(out *Decision, m mode, results []result, unwanted []*v
 	}
 }
 
-// The steps method makes a decision for each contract. It handles the declared contracts in order,
+// steps makes a decision for each contract. It handles the declared contracts in order,
 // and then the contracts that were removed from the spec.
 func (o *Observed) steps(m mode, adopted []v1alpha1.ContractRequest) []result {
 	d := o.Deployment
@@ -177,7 +177,7 @@ func (o *Observed) steps(m mode, adopted []v1alpha1.ContractRequest) []result {
 	return out
 }
 
-// The names method returns the name of every contract in the spec and the status.
+// names returns the name of every contract in the spec and the status.
 func (d *Deployment) names(entries map[string]*v1alpha1.ContractRequest) []string {
 	var declared, others []string
 	for i := range d.Spec.Contracts {

@@ -18,7 +18,7 @@ func renews(c *v1alpha1.Contract, p v1alpha1.ContractPhase) bool {
 	return c != nil && (c.Replace == v1alpha1.ReplaceOnFailure || c.Replace == v1alpha1.ReplaceOnChange) && p == v1alpha1.ContractPhaseFailed
 }
 
-// The replaces method reports whether a failed contract will get a new ComputeContract.
+// replaces reports whether a failed contract will get a new ComputeContract.
 func (d *Deployment) replaces(contract string) bool {
 	c := d.contract(contract)
 	// Do not replace a ComputeContract that vanished, because its guest may still be running as an

@@ -202,7 +202,7 @@ type heldPorts struct {
 	nudged         bool
 }
 
-// The explain method returns an error for the refused ports, or nil if there are none.
+// explain returns an error for the refused ports, or nil if there are none.
 //
 // To free the ports, the method also connects to one of them. The relay then sends data over the
 // previous SSH connection. That SSH connection ends when this host answers with a TCP reset, or

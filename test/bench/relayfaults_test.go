@@ -133,7 +133,8 @@ func (r *router) changeAddress() {
 	}
 }
 
-// serveEach calls handle for each connection to a new port, and then closes the connection.
+// serveEach listens on a new port. For each connection, it calls handle and then closes the
+// connection.
 func serveEach(b *testing.B, handle func(net.Conn)) *net.TCPAddr {
 	b.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")

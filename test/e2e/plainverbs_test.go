@@ -50,7 +50,7 @@ func (v plainVerbs) labelled(name, more string) string {
 	return v.manifest(name, fmt.Sprintf(`"labels":{"e2e":%q%s}`, v.name, more))
 }
 
-// The want method sends a request. It checks that the response has the given status code, and that
+// want sends a request. It checks that the response has the given status code, and that
 // the body contains each string in words.
 func (v plainVerbs) want(t *testing.T, code int, method, path, kind, body string, words ...string) string {
 	t.Helper()
@@ -119,7 +119,7 @@ func (v plainVerbs) change(t *testing.T) {
 	})
 }
 
-// The status method checks that a write to the main resource cannot change the status. It also
+// status checks that a write to the main resource cannot change the status. It also
 // checks that a write to the status subresource changes only the status.
 func (v plainVerbs) status(t *testing.T) {
 	const condition = `"status":{"conditions":[{"type":"E2E","status":"True","reason":"Test","message":"","lastTransitionTime":"2026-01-01T00:00:00Z"}]}`

@@ -77,7 +77,7 @@ func (v verbsOf) read(t *testing.T) {
 	}
 }
 
-// The watch method runs `kubectl get -w` for one object. The output must show only that object, and
+// watch runs `kubectl get -w` for one object. The output must show only that object, and
 // must have a valid AGE column (k/k#49424).
 func (v verbsOf) watch(t *testing.T) {
 	lines := v.k.Follow(t, "get", v.resource, v.name, "-w", "-L", "seen")
@@ -137,7 +137,7 @@ func (v verbsOf) change(t *testing.T) {
 	}
 }
 
-// The status method checks that a write to the main resource cannot change the status. It also
+// status checks that a write to the main resource cannot change the status. It also
 // checks that a write to the status subresource changes only the status.
 func (v verbsOf) status(t *testing.T) {
 	condition := `{"status":{"conditions":[{"type":"E2E","status":"True","reason":"Test","message":"","lastTransitionTime":"2026-01-01T00:00:00Z"}]}}`

@@ -36,7 +36,7 @@ var scheme = func() *runtime.Scheme {
 	return s
 }()
 
-// The api type simulates the API server. It takes objects of the versioned API types, and runs the
+// api simulates the API server. It takes objects of the versioned API types, and runs the
 // registry's strategies on them. It modifies the objects in place and stores nothing.
 type api struct {
 	t     *testing.T

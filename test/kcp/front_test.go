@@ -19,7 +19,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 )
 
-// The front type simulates the kcp endpoint that users connect to. Like a shard, it removes the
+// front simulates the kcp endpoint that users connect to. Like a shard, it removes the
 // user's credentials from requests for /clusters/<workspace>/…, and forwards those requests to the
 // server.
 type front struct {

@@ -32,7 +32,7 @@ const (
 	secretName, secretToken = "web-tls", "of-the-workspace"
 )
 
-// The host method runs infra-controller with all controllers, configured for kcp. The tenant's
+// host runs infra-controller with all controllers, configured for kcp. The tenant's
 // guests run as local processes. The argument named "kcp" is the kubeconfig for the workspace that
 // contains the APIExport.
 func (e *env) host(t *testing.T, tenant *tenant, kcp string) {
@@ -116,7 +116,7 @@ func checkGuestLifecycle(t *testing.T, e *env, w *tenant) {
 	e.noGuests(t)
 }
 
-// The guest method requests a contract and waits until the contract has a guest. It returns the URL
+// guest requests a contract and waits until the contract has a guest. It returns the URL
 // path of the ComputeContract.
 func (w *tenant) guest(t *testing.T, name string) (contract string) {
 	t.Helper()

@@ -16,7 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The hanging type is a fake PDS. It accepts login requests, but does not respond until the test
+// hanging is a fake PDS. It accepts login requests, but does not respond until the test
 // ends.
 type hanging struct {
 	*httptest.Server

@@ -151,7 +151,7 @@ func TestIsolation(t *testing.T) {
 	}
 }
 
-// The write method creates and patches one object. Every fifth writer also deletes its object.
+// write creates and patches one object. Every fifth writer also deletes its object.
 func (s *side) write(t testing.TB, i int) error {
 	name := fmt.Sprintf("n-%d", i)
 	obj := newInfra(name, s.word+" created")
@@ -189,7 +189,7 @@ func (s *side) write(t testing.TB, i int) error {
 // cause both responses on a slow machine.
 func (a response) retryable() bool { return a.later() || a.status == http.StatusGatewayTimeout }
 
-// The pages method reads the list page by page. It also sends each continue token to the other
+// pages reads the list page by page. It also sends each continue token to the other
 // workspace.
 func (s *side) pages(t *testing.T) {
 	t.Helper()

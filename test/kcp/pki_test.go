@@ -43,7 +43,7 @@ func (a authority) write(t testing.TB) string {
 	return file
 }
 
-// The client method issues a client certificate for a shard. The certificate has the group
+// client issues a client certificate for a shard. The certificate has the group
 // system:masters, as kcp's own certificates do. The server must ignore that group. The optional
 // functions modify the certificate template before it is signed.
 func (a authority) client(t testing.TB, cn string, change ...func(*x509.Certificate)) *tls.Certificate {

@@ -86,7 +86,7 @@ type attempt struct {
 	reason string // the reason in the log and the metric; empty if a layer other than the shard filter rejects the request
 }
 
-// The refuse method sends a request that the server must reject. The response must be a Status
+// refuse sends a request that the server must reject. The response must be a Status
 // object. The server must log and count the rejection exactly once.
 func (v *victim) refuse(t *testing.T, who string, s *shard, a attempt) {
 	t.Helper()
@@ -226,7 +226,7 @@ func withAuthority(c *tls.Certificate, ca authority) *tls.Certificate {
 	return c
 }
 
-// The elsewhere method uses a valid shard certificate to request other paths and APIs. The
+// elsewhere uses a valid shard certificate to request other paths and APIs. The
 // certificate gives access only to this project's API, and only in kcp workspaces. The server must
 // therefore reject each request, even if its headers claim a privileged identity.
 func (v *victim) elsewhere(t *testing.T) {

@@ -30,7 +30,7 @@ const (
 	asTable    = "application/json;as=Table;v=v1;g=meta.k8s.io,application/json;as=Table;v=v1beta1;g=meta.k8s.io,application/json"
 )
 
-// The shard type simulates a kcp shard. A shard sends all requests over one connection, whichever
+// shard simulates a kcp shard. A shard sends all requests over one connection, whichever
 // user or workspace they come from. It authenticates with a client certificate. kcp removes the
 // Authorization, Impersonate-* and X-Remote-* headers from those requests.
 type shard struct {
@@ -64,7 +64,7 @@ func (e *env) connect(t testing.TB, c *tls.Certificate) *shard {
 	return &shard{server: e.dev.Server, host: kcpHost, http: &http.Client{Transport: transport}}
 }
 
-// The request type describes an HTTP request. The tenant type's methods treat the path as relative
+// request describes an HTTP request. The tenant type's methods treat the path as relative
 // to the workspace. The shard type's methods treat it as absolute.
 type request struct {
 	method string // the default is GET

@@ -97,7 +97,7 @@ func (w *tenant) awaitRepo(t testing.TB, condition string, status metav1.Conditi
 	testinfra.AwaitRepo(t, w.client.AtprotoRepos(), repoName, condition, status)
 }
 
-// The path method converts a path within the workspace to the absolute path of the shard's request.
+// path converts a path within the workspace to the absolute path of the shard's request.
 func (w *tenant) path(inner string) string { return w.base + inner }
 
 // do sends a request to a path of the workspace.

@@ -30,7 +30,7 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-// The request function creates an Infra that has a contract named "front". It then waits until that
+// request creates an Infra that has a contract named "front". It then waits until that
 // contract's status satisfies the predicate ok.
 func request(t *testing.T, d *testdev.Dev, name string, ok func(*v1alpha1.ComputeContractStatus) bool, contracts ...v1alpha1.Contract) {
 	t.Helper()

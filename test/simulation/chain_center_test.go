@@ -19,7 +19,7 @@ import (
 
 type managed = hostingv1.ManagedDeployment
 
-// The center type simulates a host's installation. It consists of a store, a provider, the bidder
+// center simulates a host's installation. It consists of a store, a provider, the bidder
 // and the hosting controller. It implements bidder.API and hosting.API.
 type center struct {
 	*chain
@@ -133,7 +133,7 @@ func (h *center) hideVolume() {
 	h.restart()
 }
 
-// The rebuild method simulates `kubectl infra rebuild`. It rebuilds a guest's ManagedDeployment if
+// rebuild simulates `kubectl infra rebuild`. It rebuilds a guest's ManagedDeployment if
 // that object is missing, or is older than the provider's ledger.
 func (h *center) rebuild() {
 	for _, g := range sortedValues(h.volume.disks) {

@@ -170,7 +170,7 @@ func (c *chain) checkWrite(w reserve.Write, cid string, old *atproto.Record) {
 	}
 }
 
-// The manager method searches all sites for an unfinished ComputeContract that owns the award. It
+// manager searches all sites for an unfinished ComputeContract that owns the award. It
 // returns nil if there is none.
 func (c *chain) manager(award string) *contract {
 	for _, s := range c.sites {

@@ -35,7 +35,7 @@ const (
 
 var errRolledBack = apierrors.NewServiceUnavailable("the repository's revision went back")
 
-// The mount type holds an API server's in-memory state for a repository. A restart discards this
+// mount holds an API server's in-memory state for a repository. A restart discards this
 // state.
 type mount struct {
 	*site
@@ -228,7 +228,7 @@ func (m *mount) pulled(v *view, rec *atproto.Record) (next object, stamp objectd
 	return next, stamp, same
 }
 
-// The pull method updates an object after another client has edited or deleted its record.
+// pull updates an object after another client has edited or deleted its record.
 func (m *mount) pull(v *view, rec *atproto.Record) {
 	switch rev := max(v.stamp.Rev, m.alice.rev); {
 	case rec != nil:

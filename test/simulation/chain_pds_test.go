@@ -22,7 +22,7 @@ const hourlyPoints = 5000
 
 var errPDSDown = apierrors.NewServiceUnavailable("the PDS is down")
 
-// The pds type simulates an account's PDS, with revisions, events and a rate limit for writes. It
+// pds simulates an account's PDS, with revisions, events and a rate limit for writes. It
 // implements market.Own.
 type pds struct {
 	ownRecords
@@ -58,7 +58,7 @@ func (p *pds) Delete(ctx context.Context, key atproto.Key, was string) error {
 	return p.Put(ctx, key, nil, was)
 }
 
-// The write method writes a record in the same way as an API server. In particular, it applies the
+// write writes a record in the same way as an API server. In particular, it applies the
 // policy that keeps some write points in reserve.
 func (p *pds) write(w reserve.Write, was string) error {
 	if p.down {

@@ -16,7 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// The disk type represents a guest, and holds what the oracle knows about that guest.
+// disk represents a guest, and holds what the oracle knows about that guest.
 type disk struct {
 	center           *center
 	ref              provider.Ref
@@ -55,7 +55,7 @@ func (g *disk) breakDown() {
 	g.center.hosting.enqueue(hosting.Key{Workspace: workspace, Name: g.ref.Name})
 }
 
-// The volume type is a fake provider. It notifies the oracle whenever it creates or deletes a disk.
+// volume is a fake provider. It notifies the oracle whenever it creates or deletes a disk.
 type volume struct {
 	*fake.Provider
 	center *center

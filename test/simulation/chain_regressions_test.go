@@ -10,7 +10,7 @@ import (
 
 // Each of these scenarios reproduces a bug that TestChain found.
 
-// The orphan method creates an orphan. It deploys a guest, and then restores the store from a
+// orphan creates an orphan. It deploys a guest, and then restores the store from a
 // backup that predates the guest. It returns the guest, and a second backup that does contain the
 // guest.
 func (s *site) orphan(name string) (*disk, siteDump) {

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// The chain type is a simulation that runs four controllers together: the deployment controller,
+// chain is a simulation that runs four controllers together: the deployment controller,
 // the requester, the bidder and the hosting controller. A single random source determines the whole
 // schedule.
 type chain struct {
@@ -73,7 +73,7 @@ func sortedValues[T any](m map[string]T) []T {
 	return out
 }
 
-// The process type represents one controller. It holds the controller's work queue and the
+// process represents one controller. It holds the controller's work queue and the
 // Reconcile calls that are in progress.
 type process struct {
 	world     *world

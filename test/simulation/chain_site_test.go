@@ -21,7 +21,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/computecontract"
 )
 
-// The site type simulates an installation that requests guests. It has an API server, the
+// site simulates an installation that requests guests. It has an API server, the
 // deployment controller and the requester.
 type site struct {
 	*chain

@@ -153,7 +153,7 @@ func (s *site) keptDisks() []recovery.KeptDisk {
 
 func (s *site) hosts() recovery.Hosts { return &network{world: s.world, places: map[string]place{}} }
 
-// The undelete method models `kubectl infra undelete`. If the deployment is missing and its name
+// undelete models `kubectl infra undelete`. If the deployment is missing and its name
 // starts with "private", the method first creates the deployment.
 func (s *site) undelete(award, name, contractName string) error {
 	account := s.recoveryAccount()

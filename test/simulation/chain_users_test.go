@@ -25,7 +25,7 @@ const jobLifetime = 20 * day
 
 var errRefused = errors.New("the server refuses the command")
 
-// The read method returns a deployment, as a consistent read through the API would.
+// read returns a deployment, as a consistent read through the API would.
 func (s *site) read(name string) (*view, error) {
 	if err := s.mount.sync(); err != nil {
 		return nil, err

@@ -128,7 +128,7 @@ func (h *host) put(d *v1alpha1.ManagedDeployment, gone bool) {
 	}
 }
 
-// The step method lets the provider perform its next action for a deployment. It returns false if
+// step lets the provider perform its next action for a deployment. It returns false if
 // there is nothing to do.
 func (h *host) step(name string) bool {
 	d := h.deployments[name].DeepCopy()

@@ -23,7 +23,7 @@ type contract = v1alpha1.ComputeContract
 // canary is put into every field that must never appear in a record.
 const canary = "CANARY"
 
-// The invariants type checks the following rules in every schedule:
+// invariants checks the following rules in every schedule:
 //
 //	M1 A requester writes a record in only two cases: a contract's status already specifies that
 //	   record, or the record closes a request that has no guest. The requester never releases a
@@ -90,7 +90,7 @@ func decode[T any, P interface {
 	return v
 }
 
-// The record method tracks a new record, regardless of who wrote it.
+// record tracks a new record, regardless of who wrote it.
 func (l *invariants) record(a *account, key atproto.Key, r *atproto.Record) {
 	l.seen[r.CID] = r
 	switch key.Collection {

@@ -148,7 +148,7 @@ func (a *requesterSite) request(spec *v1alpha1.ComputeContractSpec) *v1alpha1.Co
 	return c
 }
 
-// The change method applies a user's edit to a contract.
+// change applies a user's edit to a contract.
 func (a *requesterSite) change(name string, change func(*v1alpha1.ComputeContract)) {
 	c := a.contracts[name].DeepCopy()
 	change(c)

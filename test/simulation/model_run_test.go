@@ -23,7 +23,7 @@ const (
 	lost          // The call takes effect, but its response is lost.
 )
 
-// The run type represents one call of Reconcile. A run pauses before each API call.
+// run represents one call of Reconcile. A run pauses before each API call.
 type run struct {
 	what    string
 	next    func() (string, bool)

@@ -21,7 +21,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The model type extends the world type with the faults that TestModel injects.
+// model extends the world type with the faults that TestModel injects.
 type model struct {
 	*world
 	// tampering is true if this run includes manual edits of records.
@@ -116,7 +116,7 @@ func (m *model) time(t *rapid.T) {
 	m.note("%s later", by)
 }
 
-// The pass method advances the time in steps of at most an hour. After each step, it notes which
+// pass advances the time in steps of at most an hour. After each step, it notes which
 // requesters are reachable.
 func (m *model) pass(by time.Duration) {
 	for ; by > 0; by -= time.Hour {
@@ -190,7 +190,7 @@ func (m *model) tamper(t *rapid.T) {
 	a.put(key, value)
 }
 
-// The record method picks one of an account's records. If a collection is given, it picks from that
+// record picks one of an account's records. If a collection is given, it picks from that
 // collection.
 func (m *model) record(t *rapid.T, a *account, collection string) (atproto.Key, *atproto.Record) {
 	keys := slices.SortedFunc(maps.Keys(a.current()), func(a, b atproto.Key) int { return strings.Compare(a.Path(), b.Path()) })
@@ -288,7 +288,7 @@ func (m *model) stepBidder(t *rapid.T) {
 	})
 }
 
-// The step method starts a new Reconcile call, or resumes a paused one. It lets the reconciler make
+// step starts a new Reconcile call, or resumes a paused one. It lets the reconciler make
 // some or all of its remaining API calls.
 func (m *model) step(t *rapid.T, runs []*run, begin func() *run) []*run {
 	n := rapid.IntRange(0, 3).Draw(t, "run")

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The home type represents a host on a home network, behind NAT. The host runs a guest named "web".
+// home represents a host on a home network, behind NAT. The host runs a guest named "web".
 // A file in that guest shows whether the guest's data has survived.
 type home struct {
 	requester, host *machine

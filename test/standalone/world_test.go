@@ -64,7 +64,7 @@ var shims = map[string]string{
 esac`,
 }
 
-// The world type is a simulated internet. It has a nameserver, a Jetstream, a website, and a
+// world is a simulated internet. It has a nameserver, a Jetstream, a website, and a
 // reference PDS with its DID directory. The PDS and the directory are served over TLS.
 type world struct {
 	root, dir, site, ca string

@@ -81,7 +81,7 @@ func (m *machine) fails(want string, args ...string) {
 
 func (m *machine) did() string { return m.pds.Accounts[0].DID }
 
-// The setup method runs the setup command, and passes the password on standard input.
+// setup runs the setup command, and passes the password on standard input.
 func (m *machine) setup(password string, args ...string) error {
 	return m.do(m.Context(), &testbinary.Buffer{}, password+"\r\n", append([]string{
 		"setup", m.did(), "--data-dir", m.data, "--port", m.port, "--plc-url", m.pds.PLCURL, "--allow-private-addresses",
@@ -125,7 +125,7 @@ func (m *machine) start() {
 	m.api, m.hosting = typed.NewForConfigOrDie(config), hostingclient.NewForConfigOrDie(config)
 }
 
-// The plugin method runs a kubectl infra command and returns its output. The command must succeed.
+// plugin runs a kubectl infra command and returns its output. The command must succeed.
 func (m *machine) plugin(args ...string) string {
 	m.Helper()
 	var out testbinary.Buffer
@@ -134,7 +134,7 @@ func (m *machine) plugin(args ...string) string {
 	return out.String()
 }
 
-// The request method creates a private Infra with one contract, named "main".
+// request creates a private Infra with one contract, named "main".
 func (m *machine) request(name string, change func(*v1alpha1.InfraSpec)) {
 	m.Helper()
 	infra := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: v1alpha1.InfraSpec{

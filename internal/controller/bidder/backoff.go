@@ -20,7 +20,7 @@ func (s *outageBackoff) next(k Key, now time.Time) time.Time {
 	return s.between(k, now, retryFirst, retryLast)
 }
 
-// The between method is like the next method, but uses the given minimum and maximum delay.
+// between is like the next method, but uses the given minimum and maximum delay.
 func (s *outageBackoff) between(k Key, now time.Time, shortest, longest time.Duration) time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()

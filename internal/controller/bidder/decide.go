@@ -86,7 +86,7 @@ func (s *Observed) decideByAward() Decision {
 	return s.bid()
 }
 
-// The run method updates the receipt of an existing guest. Once the receipt is current, the method
+// run updates the receipt of an existing guest. Once the receipt is current, the method
 // deletes the guest if the guest has failed or a drain is due. The result is nil if the next step
 // depends on the requester's records.
 func (s *Observed) run() *Decision {
@@ -229,7 +229,7 @@ func (s *Observed) restore() Decision {
 	return Decision{Receipt: r}
 }
 
-// The old method reports whether a timestamp is invalid or older than maxOpenAge.
+// old reports whether a timestamp is invalid or older than maxOpenAge.
 func (s *Observed) old(createdAt string) bool {
 	at, err := time.Parse(time.RFC3339, createdAt)
 	return err != nil || s.Now.Sub(at) > maxOpenAge

@@ -59,7 +59,7 @@ func (t *declinedRequests) add(k Key, since int) bool {
 	return o.changes == since
 }
 
-// The changed method increments the offer's change counter, and returns the requests to enqueue.
+// changed increments the offer's change counter, and returns the requests to enqueue.
 func (t *declinedRequests) changed(k Key) []Key {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -13,7 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// The requesters type is a fake network that returns the same records for every DID.
+// requesters is a fake network that returns the same records for every DID.
 type requesters struct{ records }
 
 func (r requesters) Read(ctx context.Context, _ string, key atproto.Key) (*atproto.Record, error) {

@@ -38,12 +38,12 @@ func Unfit(o *v1alpha1.ComputeOffer, did, requester string, rfp *socialweb.Marke
 	return market.TooLarge(sizeOf(new(v1alpha1.GuestSize(guestsize.Effective(o.Spec.Provider, requestedSize(rfp.Size))))), sizeOf(o.Spec.LargestGuest))
 }
 
-// The serves function reports whether an offer allows the given requester.
+// serves reports whether an offer allows the given requester.
 func serves(o *v1alpha1.ComputeOffer, requester string) bool {
 	return slices.Contains(o.Spec.Requesters, requester) || slices.Contains(o.Spec.Requesters, Anyone)
 }
 
-// The admits function reports whether a request allows the given bidder.
+// admits reports whether a request allows the given bidder.
 func admits(rfp *socialweb.MarketRfp, did string) bool {
 	return (len(rfp.BidderDids) == 0 || slices.Contains(rfp.BidderDids, did)) && !slices.Contains(rfp.DenyBidderDids, did)
 }

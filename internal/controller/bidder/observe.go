@@ -67,7 +67,7 @@ func (r *requestReconciler) observe(ctx context.Context, k Key, o *v1alpha1.Comp
 	return s, nil
 }
 
-// The named function returns the deployment with the given name, or nil.
+// named returns the deployment with the given name, or nil.
 func named(all []*v1alpha1.ManagedDeployment, name string) *v1alpha1.ManagedDeployment {
 	if i := slices.IndexFunc(all, func(d *v1alpha1.ManagedDeployment) bool { return d.Name == name }); i >= 0 {
 		return all[i]

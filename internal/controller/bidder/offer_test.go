@@ -20,7 +20,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// The records type is an in-memory repository of one account.
+// records is an in-memory repository of one account.
 type records map[atproto.Key]*atproto.Record
 
 func (r records) Get(_ context.Context, key atproto.Key) (*atproto.Record, error) { return r[key], nil }

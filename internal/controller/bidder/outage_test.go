@@ -93,7 +93,7 @@ func (in *installation) List(ctx context.Context, _, collection string) (map[str
 	return in.requester.List(ctx, collection)
 }
 
-// The ready method reconciles the given keys, and then reconciles the offer. It returns the offer's
+// ready reconciles the given keys, and then reconciles the offer. It returns the offer's
 // Ready condition.
 func (in *installation) ready(keys ...Key) metav1.Condition {
 	for _, k := range append(keys, guestKey.offerKey()) {

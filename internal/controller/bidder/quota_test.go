@@ -12,7 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// The refusing type is a fake API server that rejects every new ManagedDeployment.
+// refusing is a fake API server that rejects every new ManagedDeployment.
 type refusing struct {
 	API
 	err error

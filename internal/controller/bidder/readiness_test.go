@@ -22,7 +22,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// The report method simulates the hosting controller by setting a condition on the offer.
+// report simulates the hosting controller by setting a condition on the offer.
 func (in *installation) report(kind string) {
 	meta.SetStatusCondition(&in.offers["offer"].Status.Conditions, metav1.Condition{
 		Type: kind, Status: metav1.ConditionFalse, Reason: codeHostDiskFull, Message: "/srv/guests is full",

@@ -92,8 +92,8 @@ func (s *Observed) bidOf() *market.Ref {
 	return bid
 }
 
-// The lost method chooses the final receipt for a guest whose deployment was deleted while its
-// receipt was held.
+// lost returns the final receipt for a guest whose ManagedDeployment was deleted while the receipt
+// was in the state "held".
 func (s *Observed) lost() Decision {
 	if s.Released {
 		return s.setState(market.ReceiptReleased, "")

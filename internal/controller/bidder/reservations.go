@@ -15,7 +15,7 @@ type reservations struct {
 	taken map[Key]*v1alpha1.ManagedDeployment
 }
 
-// The full method is like the function Full, but also counts reservations.
+// full is like the function Full, but also counts reservations.
 func (r *reservations) full(k Key, o *v1alpha1.ComputeOffer, size *socialweb.MarketRfp_Size, guests []*v1alpha1.ManagedDeployment) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -117,7 +117,7 @@ func (c *Clients) HostingInformerClient() (hostingversioned.Interface, error) {
 	}{Interface: hostingversioned.New(r)}, nil
 }
 
-// The all method returns the workspace that informers watch, which is the wildcard if the server
+// all returns the workspace that informers watch, which is the wildcard if the server
 // has workspaces.
 func (c *Clients) all() string {
 	if c.workspaces {

@@ -23,7 +23,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// The table method requests a resource in the Table format, as kubectl does. It returns the column
+// table requests a resource in the Table format, as kubectl does. It returns the column
 // headers and the first row.
 func (w world) table(resource string) (heads, cells []string) {
 	w.Helper()

@@ -39,7 +39,7 @@ type child struct {
 	Point string
 }
 
-// The crash method starts a controller, and kills it when it reaches the given point. The method
+// crash starts a controller, and kills it when it reaches the given point. The method
 // then expires the controller's lease.
 func (w world) crash(dir, point string) {
 	w.Helper()
@@ -86,7 +86,7 @@ func runChild(spec string) {
 	fail(made.Run(context.Background()))
 }
 
-// The halting type is a provider that blocks forever at the given point.
+// halting is a provider that blocks forever at the given point.
 type halting struct {
 	provider.Provider
 	point string
@@ -111,7 +111,7 @@ func (p halting) Delete(ctx context.Context, r provider.Ref, token int64) error 
 	return p.Provider.Delete(ctx, r, token)
 }
 
-// The disks method returns one path for each guest disk in a local provider's directory. It
+// disks returns one path for each guest disk in a local provider's directory. It
 // identifies a disk by its seed file, which the provider writes before it starts the guest.
 func (w world) disks(dir string) []string {
 	w.Helper()

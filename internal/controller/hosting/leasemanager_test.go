@@ -11,7 +11,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// The slow type is a store that lets a test delay the responses to lease renewals.
+// slow is a store that lets a test delay the responses to lease renewals.
 type slow struct {
 	*store
 	renewal func(ctx context.Context) error

@@ -95,7 +95,7 @@ func (m crashingProvider) Delete(ctx context.Context, r provider.Ref, token int6
 	return m.order(func() error { return m.Provider.Delete(context.WithoutCancel(ctx), r, token) })
 }
 
-// The order method runs a provider call. If the actor crashes at this point, the call is saved, and
+// order runs a provider call. If the actor crashes at this point, the call is saved, and
 // reaches the provider later.
 func (m crashingProvider) order(carryOut func() error) error {
 	if !m.a.alive() {
@@ -126,7 +126,7 @@ func (m *model) begin(i int) {
 	m.actors[i] = a
 }
 
-// The work method runs one reconcile of actor i. The actor crashes after the given number of calls.
+// work runs one reconcile of actor i. The actor crashes after the given number of calls.
 // If the last argument is false, the actor's cache shows a random earlier state.
 func (m *model) work(i, calls int, current bool) {
 	a := m.actors[i]

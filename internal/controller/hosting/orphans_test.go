@@ -16,7 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// The orphans method waits until the metric reports n orphans.
+// orphans waits until the metric reports n orphans.
 func (w world) orphans(n int) {
 	w.Helper()
 	want := fmt.Sprintf(`# HELP infra_hosting_orphans [ALPHA] Number of deployments that have guests at a provider but no ManagedDeployment.
@@ -28,7 +28,7 @@ infra_hosting_orphans %d
 	})
 }
 
-// The force method deletes a deployment and removes its finalizers. Call it only while no
+// force deletes a deployment and removes its finalizers. Call it only while no
 // controller is running.
 func (w world) force(name string) {
 	w.Helper()

@@ -59,7 +59,7 @@ func TestFaultRefusedDeletionsMarkNothing(t *testing.T) {
 	}
 }
 
-// The annotate method sets the annotation that permits the deletion of a deployment. The permission
+// annotate sets the annotation that permits the deletion of a deployment. The permission
 // applies only to the given generation.
 func (w world) annotate(name, generation string) {
 	w.Helper()

@@ -44,7 +44,7 @@ type retryState struct {
 
 func newRetryTracker() *retryTracker { return &retryTracker{states: map[Key]retryState{}} }
 
-// The of method returns the retry state for a deployment. The caller must hold the lock.
+// of returns the retry state for a deployment. The caller must hold the lock.
 func (m *retryTracker) of(k Key, d *v1alpha1.ManagedDeployment) retryState {
 	f := m.states[k]
 	if f.uid == d.UID && f.generation == d.Generation && f.deleting == (d.DeletionTimestamp != nil) {
@@ -67,7 +67,7 @@ func (m *retryTracker) since(k Key, d *v1alpha1.ManagedDeployment, now time.Time
 	return f.since
 }
 
-// The failed method returns the last error that applies to d, and the earliest time for a retry.
+// failed returns the last error that applies to d, and the earliest time for a retry.
 func (m *retryTracker) failed(k Key, d *v1alpha1.ManagedDeployment) (error, time.Time) { //nolint:revive,staticcheck // the error is a stored value
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -19,7 +19,7 @@ import (
 
 var web = Key{"default", "web"}
 
-// The store type is a fake API that contains one deployment and grants 15-second leases.
+// store is a fake API that contains one deployment and grants 15-second leases.
 type store struct {
 	mu         sync.Mutex
 	deployment *v1alpha1.ManagedDeployment // deployment is nil after the deletion.
@@ -53,7 +53,7 @@ func (s *store) now() *v1alpha1.ManagedDeployment {
 	return s.deployment.DeepCopy()
 }
 
-// The change method edits the deployment, as a user would.
+// change edits the deployment, as a user would.
 func (s *store) change(f func(*v1alpha1.ManagedDeployment)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -15,7 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// The code method waits until a deployment has the given diagnostic code.
+// code waits until a deployment has the given diagnostic code.
 func (w world) code(name, code string) *v1alpha1.ManagedDeployment {
 	w.Helper()
 	return w.until(name, code, func(d *v1alpha1.ManagedDeployment) bool { return d.Status.DiagnosticCode == code })

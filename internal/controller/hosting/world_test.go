@@ -73,7 +73,7 @@ func (w world) startController(host string, p provider.Provider) (stop func()) {
 	return stop
 }
 
-// The local method returns a local provider that stores its guests in dir. The provider is closed
+// local returns a local provider that stores its guests in dir. The provider is closed
 // when the test ends.
 func (w world) local(dir string) *supervisor.Provider {
 	w.Helper()
@@ -105,7 +105,7 @@ func (w world) get(name string) *v1alpha1.ManagedDeployment {
 	return d
 }
 
-// The until method waits for a deployment to satisfy the predicate, and returns the deployment.
+// until waits for a deployment to satisfy the predicate, and returns the deployment.
 func (w world) until(name, what string, is func(*v1alpha1.ManagedDeployment) bool) *v1alpha1.ManagedDeployment {
 	w.Helper()
 	var got *v1alpha1.ManagedDeployment

@@ -54,7 +54,7 @@ func newChangeReporter(all events.EventRecorder) changeReporter {
 	}
 }
 
-// The refused function returns the ContractsAdmitted condition if that condition is False, and nil
+// refused returns the ContractsAdmitted condition if that condition is False, and nil
 // otherwise.
 func refused(d *lifecycle.Deployment) *metav1.Condition {
 	c := meta.FindStatusCondition(d.Status.Conditions, v1alpha1.ConditionContractsAdmitted)

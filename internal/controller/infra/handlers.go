@@ -64,7 +64,7 @@ func (w eventHandlers) watches() []framework.Watch {
 	}
 }
 
-// The deployment method handles an event by enqueuing the deployment. It also enqueues any of the
+// deployment handles an event by enqueuing the deployment. It also enqueues any of the
 // deployment's ComputeContracts that are being deleted. Those ComputeContracts may be waiting for
 // the deployment to store their outcome. If the deployment is gone, the method enqueues all of its
 // ComputeContracts.
@@ -107,7 +107,7 @@ func (w eventHandlers) contract(was, is any) {
 	}
 }
 
-// The repo method handles a change to an AtprotoRepo. If the change can affect the permission to
+// repo handles a change to an AtprotoRepo. If the change can affect the permission to
 // run guests, the method enqueues the AtprotoRepo's deployments. It ignores the frequent updates
 // that only report new commits.
 func (w eventHandlers) repo(was, is any) {

@@ -57,7 +57,7 @@ func (a *steppedAPI) denial(name string) error {
 	return apierrors.NewForbidden(contractsResource, name, fmt.Errorf("a policy denied the request: n%s", strings.Repeat("o", a.refusals%9)))
 }
 
-// The call method pauses until the test chooses an outcome, and then simulates that outcome. For
+// call pauses until the test chooses an outcome, and then simulates that outcome. For
 // some outcomes, it runs the given function. That function must make no changes if it returns an
 // error.
 func (a *steppedAPI) call(name string, do func() error) error {
@@ -91,7 +91,7 @@ func (a *steppedAPI) Deployment(_ context.Context, k Key) (out *lifecycle.Deploy
 	return out, err
 }
 
-// The current method returns the stored version of d. It returns an error if the deployment was
+// current returns the stored version of d. It returns an error if the deployment was
 // deleted or changed after d was read.
 func (a *steppedAPI) current(d *lifecycle.Deployment) (*lifecycle.Deployment, error) {
 	is := a.at().deployments[keyOfDeployment(d)]

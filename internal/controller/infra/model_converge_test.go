@@ -102,7 +102,7 @@ func (m *model) toggleWorkspace() {
 	}
 }
 
-// The round method runs one round without faults. One controller reconciles every key once, and the
+// round runs one round without faults. One controller reconciles every key once, and the
 // fulfiller advances each ComputeContract by one phase.
 func (m *model) round() {
 	c := m.controllers[0]

@@ -48,7 +48,7 @@ type invariants struct {
 	forced map[owned]bool
 }
 
-// The owned type identifies a contract of a deployment.
+// owned identifies a contract of a deployment.
 type owned struct {
 	owner    types.UID
 	contract string
@@ -193,7 +193,7 @@ func (l *invariants) entryWritten(was, is *lifecycle.Deployment, r *v1alpha1.Con
 	}
 }
 
-// The begun function reports whether r, a status entry without a UID, starts a new attempt. It
+// begun reports whether r, a status entry without a UID, starts a new attempt. It
 // returns false if r was already pending in status.replacements and has only been moved.
 func begun(was *lifecycle.Deployment, r *v1alpha1.ContractRequest) bool {
 	o := replacementOf(was, r.Contract)

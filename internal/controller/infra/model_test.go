@@ -110,7 +110,7 @@ func (m *model) advance(who string, r *modelRun, f fate) bool {
 	return more
 }
 
-// The actions method returns the model's actions. If an action has nothing to do, it calls Skip.
+// actions returns the model's actions. If an action has nothing to do, it calls Skip.
 // The rapid library then draws another action, so no check is omitted.
 func (m *model) actions() map[string]func(*rapid.T) {
 	return map[string]func(*rapid.T){
@@ -141,7 +141,7 @@ var modelStates = []v1alpha1.ContractState{v1alpha1.ContractStaged, v1alpha1.Con
 
 var modelPolicies = []v1alpha1.ReplacePolicy{"", v1alpha1.ReplaceOnFailure, v1alpha1.ReplaceOnChange, v1alpha1.ReplaceOnChange}
 
-// The user method creates or edits a deployment, as a user would.
+// user creates or edits a deployment, as a user would.
 func (m *model) user(t *rapid.T) {
 	k, name, state := pick(t, "key", m.keys), pick(t, "contract", m.contracts), pick(t, "state", modelStates)
 	how := rapid.IntRange(0, 5).Draw(t, "how")
@@ -188,7 +188,7 @@ func (m *model) userDeletes(t *rapid.T) {
 	m.deleteDeployment(k)
 }
 
-// The contract method changes a ComputeContract, as the fulfiller or a user would.
+// contract changes a ComputeContract, as the fulfiller or a user would.
 func (m *model) contract(t *rapid.T) {
 	names := m.at().names()
 	if len(names) == 0 {
@@ -245,7 +245,7 @@ func (m *model) fulfil(cc *v1alpha1.ComputeContract) {
 	m.putContract(cc)
 }
 
-// The change method makes one of these changes to the environment:
+// change makes one of these changes to the environment:
 //   - It advances the time.
 //   - It changes the access to the repository.
 //   - It occupies a ComputeContract's name.
@@ -272,7 +272,7 @@ func (m *model) change(t *rapid.T) {
 	}
 }
 
-// The workspace method changes the workspace state that one controller observes. The two
+// workspace changes the workspace state that one controller observes. The two
 // controllers can disagree.
 func (m *model) workspace(t *rapid.T) {
 	i := rapid.IntRange(0, 1).Draw(t, "controller")
@@ -332,7 +332,7 @@ func (m *model) run(t *rapid.T) {
 	}
 }
 
-// The fate method picks a random outcome for the next API call.
+// fate picks a random outcome for the next API call.
 func (m *model) fate(t *rapid.T, who string) fate {
 	f := pick(t, "fate", []fate{works, works, works, works, fails, lost, denied})
 	if f != works {
@@ -341,7 +341,7 @@ func (m *model) fate(t *rapid.T, who string) fate {
 	return f
 }
 
-// The step method starts a reconcile, or lets a running reconcile make one API call. That call may
+// step starts a reconcile, or lets a running reconcile make one API call. That call may
 // fail.
 func (m *model) step(t *rapid.T) {
 	i := rapid.IntRange(0, 1).Draw(t, "controller")
@@ -366,7 +366,7 @@ func (m *model) step(t *rapid.T) {
 	}
 }
 
-// The calm method runs several rounds without faults. This reaches states that random steps would
+// calm runs several rounds without faults. This reaches states that random steps would
 // rarely reach.
 func (m *model) calm(t *rapid.T) {
 	for range rapid.IntRange(1, 6).Draw(t, "rounds") {

@@ -33,7 +33,7 @@ type fakeCache struct {
 func (s *fakeCache) Deployment(Key) *lifecycle.Deployment              { return s.deployment }
 func (s *fakeCache) ContractsOf(types.UID) []*v1alpha1.ComputeContract { return s.contracts }
 
-// The refusing type is a fake API that rejects every new ComputeContract.
+// refusing is a fake API that rejects every new ComputeContract.
 type refusing struct {
 	API
 	released []string
@@ -187,7 +187,7 @@ func TestRefusedFinalizer(t *testing.T) {
 	}
 }
 
-// The quoting type is a fake API whose errors contain field values, as validation errors do.
+// quoting is a fake API whose errors contain field values, as validation errors do.
 type quoting struct{ refusing }
 
 func (*quoting) Create(_ context.Context, _ *lifecycle.Deployment, action *lifecycle.Action) error {

@@ -57,7 +57,7 @@ func (i *informers) workspaces() []string {
 	return slices.DeleteFunc(slices.Compact(out), func(ws string) bool { return ws == framework.DefaultWorkspace })
 }
 
-// The workspace method handles a change in a workspace's state. If the workspace is gone, the
+// workspace handles a change in a workspace's state. If the workspace is gone, the
 // method enqueues all of the workspace's deployments and ComputeContracts. Otherwise, it enqueues
 // only the objects that have a WorkspaceBound condition.
 func (w eventHandlers) workspace(ws string, is bindings.State) {

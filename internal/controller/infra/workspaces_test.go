@@ -24,7 +24,7 @@ import (
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 )
 
-// The tenants type is a test server that serves kcp workspaces.
+// tenants is a test server that serves kcp workspaces.
 type tenants struct {
 	*testing.T
 	dev   *testdev.Dev
@@ -42,7 +42,7 @@ func (s tenants) in(ws string) typed.SocialwebV1alpha1Interface {
 	return client
 }
 
-// The eventually method polls a condition. It advances the controller's clock by 10 seconds before
+// eventually polls a condition. It advances the controller's clock by 10 seconds before
 // each poll.
 func (s tenants) eventually(what string, is func(ctx context.Context) (bool, error)) {
 	s.Helper()
@@ -62,7 +62,7 @@ func (s tenants) web(ws string) *v1alpha1.Infra {
 	return o
 }
 
-// The bound method reads the Infra named "web", and returns the status of its WorkspaceBound
+// bound reads the Infra named "web", and returns the status of its WorkspaceBound
 // condition.
 func (s tenants) bound(ws string) metav1.ConditionStatus {
 	s.Helper()
@@ -72,7 +72,7 @@ func (s tenants) bound(ws string) metav1.ConditionStatus {
 	return ""
 }
 
-// The deploy method creates an Infra and an EphemeralInfra, and sets their ComputeContracts to
+// deploy creates an Infra and an EphemeralInfra, and sets their ComputeContracts to
 // Held. The EphemeralInfra gets the given TTL.
 func (s tenants) deploy(ws string, ttl int32) {
 	s.Helper()

@@ -26,7 +26,7 @@ func (providers Providers) Close() error {
 	return errors.Join(errs...)
 }
 
-// The warnings method finds the providers that do not fully isolate their guests. It logs and
+// warnings finds the providers that do not fully isolate their guests. It logs and
 // returns a warning for each one. It does not fail if a provider cannot start guests, because the
 // running guests still need the controllers and the relay.
 func (providers Providers) warnings(ctx context.Context) map[string]bidder.Warning {

@@ -67,7 +67,7 @@ func (d *decider) endedBeforeAcceptance(r *socialweb.MarketReceipt) {
 	}
 }
 
-// The ours method reports whether a receipt refers to the awarded rfp and bid.
+// ours reports whether a receipt refers to the awarded rfp and bid.
 func (d *decider) ours(r *Receipt) bool {
 	return market.Same(r.Value.Rfp, refOf(&d.a.RFP)) && market.Same(r.Value.Bid, refOf(d.a.Bid))
 }

@@ -34,7 +34,7 @@ func newBindingCache(c clock.PassiveClock) *bindingCache {
 	return &bindingCache{clock: c, seen: lru.New(maxCachedBindings)}
 }
 
-// The of method returns the name of a deployment's AtprotoRepo. On a cache miss, it calls the given
+// of returns the name of a deployment's AtprotoRepo. On a cache miss, it calls the given
 // function.
 func (b *bindingCache) of(uid types.UID, read func() (string, error)) (string, error) {
 	repo, err, _ := b.flight.Do(string(uid), func() (any, error) {

@@ -134,7 +134,7 @@ func requestingRepo(repos []any, name string) (by *v1alpha1.AtprotoRepo, found b
 	return by, found
 }
 
-// The ours function reports whether an AtprotoRepo is configured for writing, even if it is
+// ours reports whether an AtprotoRepo is configured for writing, even if it is
 // currently unavailable.
 func ours(r *v1alpha1.AtprotoRepo) bool {
 	return r.Spec.CredentialsRef != nil && r.Spec.Access != v1alpha1.AccessRead && r.Spec.Access != v1alpha1.AccessNone

@@ -201,7 +201,7 @@ func (d *decider) end(phase v1alpha1.ComputeContractPhase, why string) {
 	}
 }
 
-// The held method monitors the running guest of a Held contract.
+// held monitors the running guest of a Held contract.
 func (d *decider) held() {
 	d.requeueBy(d.Now.Add(resyncInterval))
 	d.recordGuestStatus()

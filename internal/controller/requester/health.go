@@ -154,7 +154,7 @@ func later(a, b time.Time) time.Time {
 	return a
 }
 
-// The recovered method sets a condition to True if the condition is currently False.
+// recovered sets a condition to True if the condition is currently False.
 func (d *decider) recovered(kind, reason string) {
 	if meta.IsStatusConditionFalse(d.status.Conditions, kind) {
 		d.setCondition(kind, metav1.ConditionTrue, reason, "")

@@ -48,7 +48,7 @@ func (s *heartbeatTimes) set(k heartbeatKey, at time.Time) {
 	s.at[k] = at
 }
 
-// The any method reports whether a heartbeat time is stored for the account.
+// any reports whether a heartbeat time is stored for the account.
 func (s *heartbeatTimes) any(account Key) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

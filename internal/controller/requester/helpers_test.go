@@ -70,7 +70,7 @@ func (s *scenario) bid(did, amount, currency string) {
 	s.Bids = append(s.Bids, Bid{market.Ref{Uri: market.URI(did, key), Cid: bidCID}, did, v})
 }
 
-// The lost method returns the reason why the given bidder's bid was rejected. It reads the reason
+// lost returns the reason why the given bidder's bid was rejected. It reads the reason
 // from the status.
 func (s *scenario) lost(did string) string {
 	for _, b := range s.Contract.Status.Attempt.Bids {
@@ -92,7 +92,7 @@ func awarded(t *testing.T) *scenario {
 	return s
 }
 
-// The receipt method adds a receipt from the bidder "ann". The receipt has the given state, an SSH
+// receipt adds a receipt from the bidder "ann". The receipt has the given state, an SSH
 // endpoint and a host key.
 func (s *scenario) receipt(state string) *Receipt {
 	a := s.Contract.Status.Attempt

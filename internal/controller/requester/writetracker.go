@@ -31,7 +31,7 @@ func (w *writeTracker) begin(k Key) {
 	w.inFlight[k] = ""
 }
 
-// The end method marks the end of a status write, and stores the resulting resourceVersion. The
+// end marks the end of a status write, and stores the resulting resourceVersion. The
 // version is empty if the write failed. The method reports whether another writer changed the
 // contract during the write.
 func (w *writeTracker) end(k Key, version string) (changed bool) {
@@ -45,7 +45,7 @@ func (w *writeTracker) end(k Key, version string) (changed bool) {
 	return notified != "" && notified != version
 }
 
-// The is method reports whether the given resourceVersion is the result of this controller's last
+// is reports whether the given resourceVersion is the result of this controller's last
 // write.
 func (w *writeTracker) is(k Key, version string) bool {
 	last, ok := w.versions.Get(k)

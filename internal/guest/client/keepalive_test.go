@@ -72,7 +72,7 @@ func serveSilently(conn net.Conn, hostKey ssh.Signer, answers int) {
 	}
 }
 
-// The unblocked type buffers the writes to a net.Pipe, so that both sides can write before they
+// unblocked buffers the writes to a net.Pipe, so that both sides can write before they
 // read.
 type unblocked struct {
 	net.Conn

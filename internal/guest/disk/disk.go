@@ -50,7 +50,7 @@ func Fill(root, disk string, onlyRoot bool) error {
 	return atomicfile.Write(filled, nil, 0o400)
 }
 
-// The top method copies a top-level directory. If the directory is a symbolic link, the copy is a
+// top copies a top-level directory. If the directory is a symbolic link, the copy is a
 // relative link within the disk. If the image lacks the directory, an empty one is created, because
 // the provider mounts every directory in Dirs.
 func (c *copier) top(name string) error {

@@ -59,7 +59,7 @@ func (p *parser) only(position bool) func(*yaml.Node, string) error {
 	}
 }
 
-// The names method derives the plan's hostname and FQDN from the hostname and fqdn keys, as
+// names derives the plan's hostname and FQDN from the hostname and fqdn keys, as
 // cloud-init does.
 func (p *parser) names(hostname, fqdn string, preferFQDN bool) error {
 	if fqdn == "" && strings.Contains(hostname, ".") {

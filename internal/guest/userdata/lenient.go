@@ -103,7 +103,7 @@ func (p *parser) dropDuplicates(node *yaml.Node) {
 	node.Content = kept
 }
 
-// The closed function appends a closing boundary to a multipart body, in case the body lacks one.
+// closed appends a closing boundary to a multipart body, in case the body lacks one.
 // The extra boundary has no effect on a complete body.
 func closed(body io.Reader, boundary string) io.Reader {
 	return io.MultiReader(body, strings.NewReader("\n\n--"+boundary+"--\n"))

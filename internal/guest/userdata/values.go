@@ -93,7 +93,7 @@ func texts(node *yaml.Node, path string) ([]string, error) {
 	return values, nil
 }
 
-// The names function reads a list of names, or a string of comma-separated names.
+// names reads a list of names, or a string of comma-separated names.
 func names(node *yaml.Node, path string) ([]string, error) {
 	values, err := texts(node, path)
 	if err != nil {

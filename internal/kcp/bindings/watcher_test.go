@@ -68,7 +68,7 @@ func (l *watcherFixture) restart() {
 	})
 }
 
-// The after method advances the clock by d, polls once, and checks the states of w1, w2 and w3.
+// after advances the clock by d, polls once, and checks the states of w1, w2 and w3.
 func (l *watcherFixture) after(d time.Duration, want ...State) {
 	l.t.Helper()
 	l.clock.Step(d)

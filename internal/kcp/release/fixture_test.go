@@ -105,7 +105,7 @@ func (s *fixture) eventually(what string, is func(ctx context.Context) (bool, er
 	})
 }
 
-// The populate method creates four objects in the workspace named "goes":
+// populate creates four objects in the workspace named "goes":
 //   - an Infra with a Held contract
 //   - a staged EphemeralInfra
 //   - a collection of alice's records
@@ -252,7 +252,7 @@ func (s *fixture) login(a testpds.Account) *atproto.Client {
 	return repo
 }
 
-// The flagged method checks the deployments and ComputeContracts in the workspace named "goes". It
+// flagged checks the deployments and ComputeContracts in the workspace named "goes". It
 // reports whether all of them have the condition WorkspaceBound=False.
 func (s *fixture) flagged(ctx context.Context) (bool, error) {
 	infras, err := s.in("goes").Infras().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
@@ -286,7 +286,7 @@ func (s *fixture) flagged(ctx context.Context) (bool, error) {
 	return n == 4 && len(contracts.Items) > 0, nil
 }
 
-// The versions method returns the resourceVersions of a workspace's objects. For AtprotoRepos and
+// versions returns the resourceVersions of a workspace's objects. For AtprotoRepos and
 // collections, it returns the UID instead, because their status keeps changing.
 func (s *fixture) versions(ws string) map[string]string {
 	s.Helper()
@@ -317,7 +317,7 @@ func (s *fixture) versions(ws string) map[string]string {
 	return out
 }
 
-// The records method returns the sorted keys of the deployment records in both accounts.
+// records returns the sorted keys of the deployment records in both accounts.
 func (s *fixture) records() []string {
 	s.Helper()
 	var out []string

@@ -27,7 +27,7 @@ func (s *fixture) requirePublished(name, phase string) {
 	require.Equal(s, phase, status["contracts"].([]any)[0].(map[string]any)["phase"], "status: %v", status)
 }
 
-// The inherit method simulates the takeover of an account whose installation was lost. It first
+// inherit simulates the takeover of an account whose installation was lost. It first
 // writes the records of an Infra with the given name, as the lost installation would have. It then
 // creates a workspace with the same name, which takes over the account. The Infra's guest is now an
 // orphan. The method returns the key of that guest's award.

@@ -20,7 +20,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The interrupted method starts to release a workspace, and then cancels the release. It cancels
+// interrupted starts to release a workspace, and then cancels the release. It cancels
 // once the output contains the given message and the given function returns true.
 func (s *fixture) interrupted(message string, condition func(context.Context) (bool, error)) (string, error) {
 	s.Helper()
@@ -37,7 +37,7 @@ func (s *fixture) interrupted(message string, condition func(context.Context) (b
 	return out.String(), err
 }
 
-// The run method releases a workspace and returns the output.
+// run releases a workspace and returns the output.
 func (s *fixture) run(o release.Options) (string, error) {
 	s.Helper()
 	var out testbinary.Buffer
@@ -179,7 +179,7 @@ func (s *fixture) checkWorkspaceList() {
 	}
 }
 
-// The credentials method stores bob's credentials in a workspace, under the given name.
+// credentials stores bob's credentials in a workspace, under the given name.
 func (s *fixture) credentials(ws, name string) {
 	s.Helper()
 	dir := filepath.Join(s.data, "credentials", ws, name)

@@ -138,7 +138,7 @@ func contractOf(rfp *socialweb.MarketRfp) v1alpha1.Contract {
 	}
 }
 
-// The user method finds a ComputeContract that currently uses the disk, and returns that
+// user finds a ComputeContract that currently uses the disk, and returns that
 // ComputeContract's award. It returns nil if none of the ComputeContracts uses the disk.
 func (d *KeptDisk) user(contracts []v1alpha1.ComputeContract) *Award {
 	for i := range d.awards {

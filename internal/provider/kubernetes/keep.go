@@ -143,8 +143,8 @@ func (p *Provider) beginUndelete(ctx context.Context, l *ledger, d *provider.Dep
 	return nil, l.CheckKept(nil)
 }
 
-// assign makes a kept claim the disk of the call's deployment. The claim keeps annotationKept,
-// because the inherit method reads it.
+// assign gives a kept PersistentVolumeClaim to d as its disk. It does not remove annotationKept,
+// because inherit() reads that annotation.
 func (o *operation) assign(ctx context.Context, kept *keptClaim, d *provider.Deployment) error {
 	meta, err := o.meta(o.ledger.Ref, kept.GetName())
 	if err != nil {

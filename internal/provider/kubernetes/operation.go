@@ -61,7 +61,7 @@ func (p *Provider) admit(ctx context.Context, r provider.Ref, token int64, begin
 	}
 }
 
-// The end method finishes an operation. If the operation succeeded, the method clears Busy in the
+// end finishes an operation. If the operation succeeded, the method clears Busy in the
 // ledger. If the operation failed, Busy stays set, because a request to the cluster may still be in
 // flight. If another provider call has started in the meantime, the result is ErrStaleToken instead
 // of the operation's error.

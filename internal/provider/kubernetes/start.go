@@ -20,7 +20,7 @@ type start struct {
 	boot        int64
 }
 
-// The plan method computes how each guest should run, including a fingerprint of its configuration.
+// plan computes how each guest should run, including a fingerprint of its configuration.
 // The fingerprint omits the image, the storage and the ports, because changing them does not
 // require a restart. The image and the storage affect only the disk, and the ports affect only the
 // Service.

@@ -130,7 +130,7 @@ func (c *cache) availabilityOf(i *image) *availability {
 	return c.sources[i.key()]
 }
 
-// The available method returns the error from the last attempt to reach an image. If another
+// available returns the error from the last attempt to reach an image. If another
 // attempt is due, the method starts it in the background. That attempt downloads the image only if
 // a guest has already requested the image.
 func (c *cache) available(i *image) error {

@@ -18,8 +18,8 @@ import (
 // collectionWorkers is the base number of workers that reconcile collections.
 const collectionWorkers = 4
 
-// stalledDeletionAge is the time since the last reconcile after which a terminating collection is
-// requeued. The requeue lets a new leader continue the deletion.
+// A terminating collection is requeued if it has not been reconciled for stalledDeletionAge. The
+// requeue lets a new leader continue the deletion.
 const stalledDeletionAge = 2 * retryMax
 
 // defaultMaxItems is the API's default of spec.maxItems.

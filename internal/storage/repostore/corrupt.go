@@ -76,8 +76,8 @@ func (s *Store) deleteCorruptOnce(ctx context.Context, ref objectdb.Ref, pre *st
 	return s.deleteRecord(ctx, ref, sn, pre, nil)
 }
 
-// finishCorrupt deletes the view after its record was deleted. It does not compare the watermark,
-// because no replica can have declared an unreadable view up to date.
+// finishCorrupt deletes an unreadable view after its record was deleted. It skips the watermark
+// check, because a replica never marks an unreadable view as up to date.
 func (s *Store) finishCorrupt(ctx context.Context, ref objectdb.Ref, sn objectdb.Snapshot, it *objectdb.Intent, rev string) (outcome, error) {
 	err := s.db.DeleteView(ctx, ref, sn.View, rev, objectdb.Guard{Intent: it}, nil)
 	if !errors.Is(err, objectdb.ErrMoved) {

@@ -71,7 +71,7 @@ func (g *gate) reached(t testing.TB) {
 
 func (g *gate) release() { close(g.open) }
 
-// The passed method waits until goroutines have passed a failpoint n more times. Retry loops pass
+// passed waits until goroutines have passed a failpoint n more times. Retry loops pass
 // the failpoint "pause" between attempts. A test can wait for that failpoint to confirm that an
 // operation keeps retrying.
 func (g *gates) passed(t testing.TB, point string, n int) {

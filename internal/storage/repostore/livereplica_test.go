@@ -15,7 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testetcd"
 )
 
-// The live method returns a replica that is set up as in a real server. The hub's goroutines are
+// live returns a replica that is set up as in a real server. The hub's goroutines are
 // running, and a Cacher wraps the storage.
 func (w *world) live(name string, change ...func(*HubConfig)) *replica {
 	w.t.Helper()

@@ -121,7 +121,7 @@ func (h *Hub) Members(ctx context.Context, workspace, repo, nsid string) (out Me
 	return out, true, nil
 }
 
-// The served method takes the identities of a collection's records, and returns a Member for each
+// served takes the identities of a collection's records, and returns a Member for each
 // record that has an object.
 func (s *Store) served(ctx context.Context, m *mount, ids map[string]*objectdb.Identity, owner types.UID) ([]Member, error) {
 	members, names := make([]Member, 0, len(ids)), make([]string, 0, len(ids))

@@ -83,7 +83,7 @@ func (r *memRepo) setDown(err error) {
 	r.down = err
 }
 
-// The count method returns the number of calls of the given kind since the last reset.
+// count returns the number of calls of the given kind since the last reset.
 func (r *memRepo) count(call string) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()

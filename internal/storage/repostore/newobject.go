@@ -152,7 +152,7 @@ func (s *Store) objectFromRecord(m *mount, ref objectdb.Ref, uri objectdb.URI, i
 	return obj, st, err
 }
 
-// The sight method returns the information that a mapper needs to initialize a new object. If id is
+// sight returns the information that a mapper needs to initialize a new object. If id is
 // not nil, it is the record's identity from before the views were lost.
 func (s *Store) sight(record map[string]any, id *objectdb.Identity) mapping.Sight {
 	now := s.hub.clock.Now()

@@ -9,7 +9,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// The rules method checks that every object has changed only in allowed ways since the previous
+// rules checks that every object has changed only in allowed ways since the previous
 // step.
 func (o *orderRun) rules(rt *rapid.T) {
 	for _, name := range orderNames {

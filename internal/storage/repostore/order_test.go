@@ -80,7 +80,7 @@ func newOrderRun(t *testing.T, rt *rapid.T) *orderRun {
 	return o
 }
 
-// The start method returns a new replica. Between retries, the replica advances the fake clock
+// start returns a new replica. Between retries, the replica advances the fake clock
 // instead of sleeping. Write intents therefore expire without a real delay.
 func (o *orderRun) start(name string) *replica {
 	r := o.world.replica(name)

@@ -94,7 +94,7 @@ func (r *rebuilder) all(ctx context.Context, keys []atproto.Key) (err error) {
 	return group.Wait()
 }
 
-// The admitted method filters out new records that might exceed the collection's limit. Near the
+// admitted filters out new records that might exceed the collection's limit. Near the
 // limit, objects must be created one at a time, so those records are ingested individually.
 func (r *rebuilder) admitted(keys []atproto.Key) []atproto.Key {
 	if r.m.Default {

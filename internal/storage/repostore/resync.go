@@ -224,7 +224,7 @@ func (m *mount) bindings(ctx context.Context, stores []*Store, all bool) (claime
 	return claimed, detached, nil
 }
 
-// The claims method finds the records that are bound to an object, and adds them to the given set.
+// claims finds the records that are bound to an object, and adds them to the given set.
 func (s *Store) claims(ctx context.Context, m *mount, into map[atproto.Key]bool) error {
 	ids, err := s.db.Identities(ctx, m.Workspace, m.Repo.DID())
 	if err != nil {

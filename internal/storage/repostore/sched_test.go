@@ -218,7 +218,7 @@ func (s *sched) states() int {
 	return len(s.history)
 }
 
-// The pds method is the hook that runs before each call to the repository. It parks the caller, and
+// pds is the hook that runs before each call to the repository. It parks the caller, and
 // then chooses which fault to inject, if any.
 func (s *sched) pds(ctx context.Context, call string, key atproto.Key) memFault {
 	r := schedReplicaFrom(ctx)

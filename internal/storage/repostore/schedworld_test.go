@@ -75,7 +75,7 @@ type plan struct {
 	quota                   int  // the workspace's limit on objects, or 0 for no limit
 }
 
-// The run method executes the schedule that the choices determine. It returns the violated
+// run executes the schedule that the choices determine. It returns the violated
 // invariants and a trace of the steps.
 func (e *scheduler) run(p plan, c *choices) (found, trace []string) {
 	e.n++

@@ -80,7 +80,7 @@ func (c *cacheClock) After(d time.Duration) <-chan time.Time {
 	return ch
 }
 
-// The end method fires every pending channel that After has returned.
+// end fires every pending channel that After has returned.
 func (c *cacheClock) end() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -156,7 +156,7 @@ func (p *peer) keep(name string, r answer) {
 	p.as(name)
 }
 
-// The as method switches to an existing session. If the name is empty, later requests have no
+// as switches to an existing session. If the name is empty, later requests have no
 // credentials.
 func (p *peer) as(name string) {
 	if p.auth = ""; name != "" {

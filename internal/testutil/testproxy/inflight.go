@@ -18,7 +18,7 @@ func (p *Proxy) AwaitAnswers(methods ...string) {
 	}
 }
 
-// The end method marks a request as no longer in flight. It is the counterpart of the take method.
+// end marks a request as no longer in flight. It is the counterpart of the take method.
 func (p *Proxy) end(method string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

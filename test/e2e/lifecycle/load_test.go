@@ -57,7 +57,7 @@ func newLoad(t *testing.T, objects int) *load {
 // the test skips further requests.
 const maxInFlight = 20
 
-// The run method generates load until ctx is canceled. It sends the given number of requests per
+// run generates load until ctx is canceled. It sends the given number of requests per
 // second, and keeps the given number of watches open. The requests are a mix of reads, label
 // changes, and spec changes that reach the PDS. The method returns when all requests have finished.
 func (l *load) run(ctx context.Context, rate, watches int) {

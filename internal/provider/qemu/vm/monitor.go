@@ -65,7 +65,7 @@ type event struct {
 	Data  struct{ Reason, Action string }
 }
 
-// The run method handles events until QEMU exits, and reports whether the machine has powered
+// run handles events until QEMU exits, and reports whether the machine has powered
 // itself off.
 //
 // If the host's free space is below the reserved minimum and the machine's disk grows, the method

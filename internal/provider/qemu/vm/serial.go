@@ -90,7 +90,7 @@ func (l *serialLine) send(m guest.HostMessage) {
 	}
 }
 
-// The end method writes a file to record that the machine has powered itself off. Without that
+// end writes a file to record that the machine has powered itself off. Without that
 // file, the provider would start the machine again. If the host's disk is full, the method
 // therefore retries until ctx is canceled.
 func (l *serialLine) end(ctx context.Context) error {

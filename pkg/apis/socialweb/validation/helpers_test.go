@@ -84,7 +84,7 @@ func newRepo(t *testing.T) *socialweb.AtprotoRepo {
 	return repo
 }
 
-// The want function checks that errs contains exactly one error, and that the error has the given
+// want checks that errs contains exactly one error, and that the error has the given
 // type, the given path and a message. If kind is empty, it checks that there are no errors.
 func want(t *testing.T, errs field.ErrorList, kind field.ErrorType, path string) {
 	t.Helper()

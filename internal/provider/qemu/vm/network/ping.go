@@ -33,7 +33,7 @@ func OpenPingSocket() (net.PacketConn, error) {
 	return raw, nil
 }
 
-// The pings type holds back the machine's echo requests. Otherwise the TCP/IP stack would answer
+// pings holds back the machine's echo requests. Otherwise the TCP/IP stack would answer
 // every request itself, even for an unreachable address. The host sends a copy of each request to
 // the destination. The stack receives the original request only after the destination has replied.
 type pings struct {
