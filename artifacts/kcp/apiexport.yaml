@@ -21,7 +21,7 @@ spec:
   resources:
   - group: socialweb.computer
     name: atprotorepos
-    schema: v1alpha1-fc896d94.atprotorepos.socialweb.computer
+    schema: v1alpha1-af4ae229.atprotorepos.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -31,7 +31,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: computecontracts
-    schema: v1alpha1-2e5c5108.computecontracts.socialweb.computer
+    schema: v1alpha1-c73b07ae.computecontracts.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -41,7 +41,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: ephemeralinfracollections
-    schema: v1alpha1-b100f3d0.ephemeralinfracollections.socialweb.computer
+    schema: v1alpha1-eae87ffe.ephemeralinfracollections.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -51,7 +51,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: ephemeralinfras
-    schema: v1alpha1-d5c6f979.ephemeralinfras.socialweb.computer
+    schema: v1alpha1-4ad48835.ephemeralinfras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -61,7 +61,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: infracollections
-    schema: v1alpha1-aa436d13.infracollections.socialweb.computer
+    schema: v1alpha1-091db64f.infracollections.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -71,7 +71,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: infras
-    schema: v1alpha1-e7218dab.infras.socialweb.computer
+    schema: v1alpha1-1aacc0a4.infras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver

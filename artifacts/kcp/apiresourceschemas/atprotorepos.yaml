@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-fc896d94.atprotorepos.socialweb.computer
+  name: v1alpha1-af4ae229.atprotorepos.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -77,7 +77,7 @@ spec:
                 eventSource selects how the server detects changes: Auto (the default), Firehose, Jetstream or Poll.
 
                 Possible enum values:
-                 - `"Auto"` uses the firehose while the PDS is quiet, and otherwise polls, with a Jetstream if one is available.
+                 - `"Auto"` uses the firehose while the PDS has little traffic. Otherwise it polls, and also uses a Jetstream if one is available.
                  - `"Firehose"` subscribes to the PDS (com.atproto.sync.subscribeRepos).
                  - `"Jetstream"` subscribes to a Jetstream server.
                  - `"Poll"` periodically polls the PDS for its latest commit.
@@ -89,7 +89,7 @@ spec:
               type: string
             execution:
               description: |-
-                execution controls whether the contracts of the repository's records run: Follow or ObserveOnly. Defaults to Follow if access is ReadWrite, and to ObserveOnly otherwise.
+                execution controls whether the server runs the contracts in the repository's records. The value is Follow or ObserveOnly. Defaults to Follow if access is ReadWrite, and to ObserveOnly otherwise.
 
                 Possible enum values:
                  - `"Follow"` runs the contracts that the records request.
@@ -99,9 +99,10 @@ spec:
               - ObserveOnly
               type: string
             handle:
-              description: handle of the account, for example alice.example.com. It
-                is resolved once, and the result is stored in status.did. It is immutable
-                while did is empty, and is not resolved if did is set.
+              description: handle is the account's handle, for example alice.example.com.
+                If spec.did is empty, the handle is immutable. It is then resolved
+                once, and the result is stored in status.did. If spec.did is set,
+                the handle is not resolved.
               type: string
             jetstreamURL:
               description: jetstreamURL is the address of the Jetstream server, a
@@ -196,8 +197,9 @@ spec:
               description: did is the DID of the account.
               type: string
             executeGranted:
-              description: executeGranted is true if a user with the execute verb
-                set spec.execution to Follow. Only the server writes it.
+              description: executeGranted is true if spec.execution was set to Follow
+                by a user who has the RBAC verb "execute". Only the server writes
+                this field.
               type: boolean
             executor:
               description: executor identifies the installation that requests guests
@@ -214,9 +216,9 @@ spec:
                     is empty if the last executor gave up its claim.
                   type: string
                 takenOverAt:
-                  description: takenOverAt is the time of the takeover, in RFC 3339
-                    format. The executor sends heartbeats for all guests that were
-                    requested up to that time.
+                  description: takenOverAt is when the executor took over the account,
+                    in RFC 3339 format. The executor sends heartbeats for all guests
+                    that were requested up to that time.
                   type: string
               type: object
             handle:

@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-2e5c5108.computecontracts.socialweb.computer
+  name: v1alpha1-c73b07ae.computecontracts.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -20,10 +20,11 @@ spec:
   versions:
   - name: v1alpha1
     schema:
-      description: ComputeContract is a request for one guest. A fulfiller (a controller
-        such as the built-in requester) claims it by changing its phase from Pending
-        to Requesting, using the resourceVersion that it read. The fulfiller then
-        finds a bidder and reports the result in the status.
+      description: ComputeContract is a request for one guest. A controller that handles
+        such requests, such as the built-in requester, is called a fulfiller. It claims
+        the contract by changing the phase from Pending to Requesting. That update
+        is conditional on the resourceVersion. The fulfiller then finds a bidder and
+        reports the result in the status.
       properties:
         apiVersion:
           description: 'APIVersion defines the versioned schema of this representation
@@ -63,13 +64,14 @@ spec:
               type: string
             keepSeconds:
               description: keepSeconds limits how long the host keeps the disk after
-                the guest ends, in seconds, 0 to 2592000 (30 days). With 0, the host
-                deletes the disk at once. If omitted, the host's period applies.
+                the guest ends. The range is 0 to 2592000 seconds (30 days). With
+                0, the host deletes the disk at once. If omitted, the host's own retention
+                period applies.
               format: int32
               type: integer
             onPowerOff:
               description: |-
-                onPowerOff controls what happens when the guest powers itself off. Release (the default) ends the contract. Stop keeps the contract and the guest. A change from Stop to Release takes effect at the guest's next start or restart.
+                onPowerOff controls what happens when the guest powers itself off. With Release (the default), the contract ends. With Stop, the contract and the guest are kept. A change from Stop to Release takes effect at the guest's next start or restart.
 
                 Possible enum values:
                  - `"Release"` ends the guest permanently.
@@ -79,9 +81,9 @@ spec:
               - Stop
               type: string
             policy:
-              description: policy is the name of the policy that chooses among the
-                bids, at most 253 bytes. If empty, the fulfiller uses its default
-                policy.
+              description: policy names the policy that chooses among the bids. The
+                name is at most 253 bytes long. If it is empty, the fulfiller uses
+                its default policy.
               type: string
             policyArgs:
               description: 'policyArgs are the arguments of the policy, in order:
@@ -91,9 +93,9 @@ spec:
               type: array
               x-kubernetes-list-type: atomic
             ports:
-              description: ports lists the TCP ports that the guest exposes in addition
-                to SSH, at most 32, with unique names. Each port is reachable at the
-                endpoint with the same name.
+              description: ports lists up to 32 TCP ports that the guest exposes in
+                addition to SSH. Their names must be unique. Each port is reachable
+                at the endpoint with the same name.
               items:
                 description: ContractPort is a port that a guest exposes.
                 properties:
@@ -124,8 +126,8 @@ spec:
               - Stopped
               type: string
             release:
-              description: release releases the contract and its guest if true. It
-                cannot be changed back to false.
+              description: release, if true, asks the fulfiller to release the contract
+                and its guest. It cannot be changed back to false.
               type: boolean
             resources:
               description: resources specifies the resources that the guest requires.
@@ -154,9 +156,10 @@ spec:
                   x-kubernetes-int-or-string: true
               type: object
             restartToken:
-              description: restartToken restarts the guest whenever it changes to
-                a value that is not empty, at most 64 bytes. This also starts a guest
-                that has powered itself off, if onPowerOff is Stop.
+              description: restartToken is a string of at most 64 bytes. Changing
+                it to a value that is not empty restarts the guest. Such a change
+                also starts a guest that has powered itself off, if onPowerOff is
+                Stop.
               type: string
             secretsRef:
               description: secretsRef names the Secret whose data is delivered to
@@ -181,9 +184,9 @@ spec:
               type: array
               x-kubernetes-list-type: atomic
             ttlSecondsAfterFinished:
-              description: ttlSecondsAfterFinished is how long the object is kept
-                after it becomes Released or Failed, in seconds, 0 to 315360000. If
-                omitted, the object is kept until you delete it.
+              description: ttlSecondsAfterFinished is how many seconds the object
+                is kept after it becomes Released or Failed. The range is 0 to 315360000.
+                If omitted, the object is kept until you delete it.
               format: int32
               type: integer
             userData:
@@ -195,9 +198,9 @@ spec:
                 at most 253 bytes.
               type: string
             vmReadyTimeoutSec:
-              description: vmReadyTimeoutSec is how long the guest may take to become
-                ready, in seconds, 1 to 86400. If omitted, the fulfiller uses its
-                default timeout.
+              description: vmReadyTimeoutSec is how many seconds the guest may take
+                to become ready. The range is 1 to 86400. If omitted, the fulfiller
+                uses its default timeout.
               format: int32
               type: integer
           type: object
@@ -266,9 +269,9 @@ spec:
                   description: did is the DID of the AtprotoRepo's account.
                   type: string
                 failedBidders:
-                  description: failedBidders lists the accounts (DIDs) that failed
-                    to fulfill the contract in this or an earlier attempt, at most
-                    64. They are excluded from later attempts.
+                  description: failedBidders lists up to 64 accounts (DIDs) that failed
+                    to fulfill the contract in this attempt or an earlier one. They
+                    are excluded from later attempts.
                   items:
                     type: string
                   type: array
@@ -304,12 +307,12 @@ spec:
                     the guest most recently received.
                   type: string
                 power:
-                  description: power is the power request in the award. It is absent
-                    if all values are the defaults.
+                  description: power contains the power settings that are published
+                    in the award. It is absent if all values are the defaults.
                   properties:
                     onPowerOff:
                       description: |-
-                        onPowerOff is the requested policy for the guest's own power-off.
+                        onPowerOff is the policy that applies when the guest powers itself off.
 
                         Possible enum values:
                          - `"Release"` ends the guest permanently.
@@ -335,7 +338,8 @@ spec:
                   type: object
                 readyWithinSeconds:
                   description: readyWithinSeconds is how long the requester waits
-                    for bids, and then how long it waits for the guest.
+                    for bids. After accepting a bid, the requester waits equally long
+                    for the guest.
                   format: int32
                   type: integer
                 repo:
@@ -365,12 +369,12 @@ spec:
                     data finishes.
                   type: boolean
                 subject:
-                  description: subject identifies the contract in the award. It is
-                    absent if no deployment owns the ComputeContract.
+                  description: subject tells readers of the award which contract the
+                    guest is for. It is absent if no deployment owns the ComputeContract.
                   properties:
                     contract:
-                      description: contract is the name of the contract, or an opaque
-                        digest for a private deployment.
+                      description: contract is the name of the contract. For a private
+                        deployment, it is an opaque digest instead.
                       type: string
                     record:
                       description: record is the at-uri of the deployment's record.
@@ -403,9 +407,10 @@ spec:
                       - uri
                       type: object
                     sshHostKeys:
-                      description: sshHostKeys are the host keys of that guest, which
-                        the new receipt must repeat. The list is empty if the guest
-                        was already running when it was adopted.
+                      description: sshHostKeys are the host keys of the guest that
+                        had the disk. The new receipt must contain the same keys.
+                        The list is empty if the guest was already running when it
+                        was adopted.
                       items:
                         type: string
                       type: array
@@ -424,10 +429,10 @@ spec:
               - startedAt
               type: object
             authorityID:
-              description: authorityID is set if the guest was adopted. It is the
-                UID of the ComputeContract that requested the guest, from which the
-                guest's SSH authority is derived. Only the server writes this field,
-                and it is immutable.
+              description: authorityID is set if this ComputeContract adopted an existing
+                guest. It is the UID of the ComputeContract that originally requested
+                the guest. The guest's SSH certificate authority is derived from that
+                UID. Only the server writes this field, and it is immutable.
               type: string
             conditions:
               description: conditions of the contract. The deployment controller sets
@@ -524,8 +529,8 @@ spec:
               format: date-time
               type: string
             keepSeconds:
-              description: keepSeconds is how long the host has promised to keep the
-                disk after the guest ends, in seconds. It is 0 if the disk is deleted
+              description: keepSeconds is how many seconds the host has promised to
+                keep the disk after the guest ends. It is 0 if the disk is deleted
                 at once, and absent if the host's receipt does not state a period.
               format: int32
               type: integer

@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-aa436d13.infracollections.socialweb.computer
+  name: v1alpha1-091db64f.infracollections.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -20,8 +20,8 @@ spec:
   versions:
   - name: v1alpha1
     schema:
-      description: InfraCollection serves every record of the collection computer.socialweb.infra
-        of one repository as an Infra of this workspace.
+      description: InfraCollection serves the records of one repository as Infras
+        in this workspace. It covers every record of the collection computer.socialweb.infra.
       properties:
         apiVersion:
           description: 'APIVersion defines the versioned schema of this representation
@@ -40,7 +40,7 @@ spec:
           properties:
             execution:
               description: |-
-                execution controls whether the contracts of the records run: Follow or ObserveOnly. Defaults to Follow if the repository is writable, and to ObserveOnly otherwise. Follow on a read-only repository requires the RBAC verb execute on the collection, because you pay for the guests that another account's records request.
+                execution controls whether the server runs the contracts in the records. The value is Follow or ObserveOnly. Defaults to Follow if the repository is writable, and to ObserveOnly otherwise. To set Follow for a read-only repository, you need the RBAC verb "execute" on the collection. The reason is that another account's records then request guests at your expense.
 
                 Possible enum values:
                  - `"Follow"` runs the contracts that the records request.
@@ -51,8 +51,9 @@ spec:
               type: string
             maxItems:
               default: 1000
-              description: maxItems limits how many records are served, 1 to 10000,
-                1000 by default. The Truncated condition is True if there are more.
+              description: maxItems limits how many records are served, 1 to 10000.
+                The default is 1000. The Truncated condition is True if there are
+                more records.
               format: int32
               type: integer
             repoRef:
@@ -78,8 +79,8 @@ spec:
                 description: CollectionChild is one record of a collection.
                 properties:
                   boundBy:
-                    description: boundBy is the object that is bound to the record
-                      independently of the collection.
+                    description: boundBy names the object that is bound to the record,
+                      if that object does not belong to the collection.
                     type: string
                   cid:
                     description: cid is the content identifier of the record that
@@ -87,7 +88,7 @@ spec:
                     type: string
                   conflict:
                     description: |-
-                      conflict is the reason why the record is not served. NameConflict means that another object already uses its name.
+                      conflict is the reason why the record is not served. NameConflict means that another object already uses the record's name.
 
                       Possible enum values:
                        - `"NameConflict"` means that another object already uses the record's name.
@@ -95,9 +96,10 @@ spec:
                     - NameConflict
                     type: string
                   name:
-                    description: name of the object that the collection serves for
-                      the record. If empty, the collection does not serve the record,
-                      and boundBy or conflict gives the reason.
+                    description: name is the name of the object that the collection
+                      serves for the record. It is empty if the collection does not
+                      serve the record. The field boundBy or the field conflict then
+                      gives the reason.
                     type: string
                   uri:
                     description: uri is the record's at-uri.
@@ -158,13 +160,14 @@ spec:
               - type
               x-kubernetes-list-type: map
             executeGranted:
-              description: executeGranted is true if a user with the execute verb
-                set spec.execution to Follow. Only the server writes it.
+              description: executeGranted is true if spec.execution was set to Follow
+                by a user who has the RBAC verb "execute". Only the server writes
+                this field.
               type: boolean
             items:
-              description: items is the number of the repository's records that are
-                served in this workspace, including records served independently of
-                this collection.
+              description: items is how many of the repository's records are served
+                in this workspace. The number includes records that are served independently
+                of this collection.
               format: int64
               type: integer
             observedGeneration:

@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-e7218dab.infras.socialweb.computer
+  name: v1alpha1-1aacc0a4.infras.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -41,10 +41,10 @@ spec:
             the declaration and are published in the record.
           properties:
             contracts:
-              description: contracts of the deployment, at most 128, with unique names.
-                Published in the record. Server-side apply merges contracts and tracks
-                their ownership by name. The contracts and description together are
-                limited to 400,000 bytes of JSON.
+              description: contracts lists up to 128 contracts with unique names.
+                The list is published in the record. Server-side apply uses the names
+                to merge contracts and to track their ownership. The contracts and
+                description together are limited to 400,000 bytes of JSON.
               items:
                 description: Contract declares one contract of a deployment. All of
                   its fields are published in the record, so use spec.secrets for
@@ -79,11 +79,12 @@ spec:
                     type: string
                   keepSeconds:
                     description: keepSeconds limits how long the host keeps the disk
-                      after the guest ends, in seconds, 0 to 2592000 (30 days). Until
-                      then, `kubectl infra undelete` brings the guest back. With 0,
-                      the host deletes the disk at once. The default is the host's
-                      period for an Infra, and 0 for an EphemeralInfra. A change applies
-                      to the next guest, and never replaces the current one.
+                      after the guest ends. The range is 0 to 2592000 seconds (30
+                      days). While the disk is kept, `kubectl infra undelete` brings
+                      the guest back. With 0, the host deletes the disk at once. For
+                      an Infra, the default is the host's own retention period. For
+                      an EphemeralInfra, it is 0. A change applies to the next guest,
+                      and never replaces the current one.
                     format: int32
                     type: integer
                   name:
@@ -93,7 +94,7 @@ spec:
                     type: string
                   onPowerOff:
                     description: |-
-                      onPowerOff controls what happens when the guest powers itself off. Release (the default) ends the contract. Stop keeps the contract and the guest. A change from Stop to Release takes effect at the guest's next start or restart.
+                      onPowerOff controls what happens when the guest powers itself off. With Release (the default), the contract ends. With Stop, the contract and the guest are kept. A change from Stop to Release takes effect at the guest's next start or restart.
 
                       Possible enum values:
                        - `"Release"` ends the guest permanently.
@@ -103,9 +104,10 @@ spec:
                     - Stop
                     type: string
                   policy:
-                    description: 'policy is the name of the policy that chooses among
-                      the bids, at most 253 bytes: first (the default), cheapest,
-                      prefer, or a policy that another fulfiller implements.'
+                    description: policy names the policy that chooses among the bids.
+                      The built-in policies are "first" (the default), "cheapest"
+                      and "prefer". Another fulfiller may implement other policies.
+                      The name is at most 253 bytes long.
                     type: string
                   policyArgs:
                     description: 'policyArgs are the arguments of the policy, in order:
@@ -116,9 +118,9 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   ports:
-                    description: ports lists the TCP ports that the guest exposes
-                      in addition to SSH, at most 32, with unique names. Each port
-                      is reachable at the endpoint with the same name.
+                    description: ports lists up to 32 TCP ports that the guest exposes
+                      in addition to SSH. Their names must be unique. Each port is
+                      reachable at the endpoint with the same name.
                     items:
                       description: ContractPort is a port that a guest exposes.
                       properties:
@@ -152,7 +154,7 @@ spec:
                     type: string
                   replace:
                     description: |-
-                      replace controls when the guest is replaced. The new guest starts with a new disk. Never (the default) disables replacement. OnFailure replaces the guest after a failure, such as a drained host, at most once every 10 minutes. OnChange also replaces it when the contract describes another guest or excludes its host, and keeps the old guest until the new one is ready.
+                      replace controls when the guest is replaced. The new guest starts with a new disk. The default, Never, disables replacement. OnFailure replaces the guest after a failure, such as a drained host. It does so at most once every 10 minutes. OnChange also replaces the guest after an edit, if the contract then describes a different guest or excludes the current host. The old guest is kept until the new one is ready.
 
                       Possible enum values:
                        - `"Never"` never replaces the guest, even if the contract fails or changes.
@@ -190,9 +192,10 @@ spec:
                         x-kubernetes-int-or-string: true
                     type: object
                   restartToken:
-                    description: restartToken restarts the guest whenever it changes
-                      to a value that is not empty, at most 64 bytes. This also starts
-                      a guest that has powered itself off, if onPowerOff is Stop.
+                    description: restartToken is a string of at most 64 bytes. Changing
+                      it to a value that is not empty restarts the guest. Such a change
+                      also starts a guest that has powered itself off, if onPowerOff
+                      is Stop.
                     type: string
                   sshAuthorizedKeys:
                     description: sshAuthorizedKeys lists the public keys that can
@@ -205,7 +208,7 @@ spec:
                   state:
                     default: Staged
                     description: |-
-                      state is the desired state. Staged (the default) declares the contract without requesting a guest. Requested starts the search for a bidder. Released releases the contract and its guest. An update that omits this field keeps the contract's current state.
+                      state is the desired state. With Staged (the default), the contract is declared but no guest is requested. With Requested, the search for a bidder starts. With Released, the contract and its guest are released. An update that omits this field keeps the contract's current state.
 
                       Possible enum values:
                        - `"Released"` releases the contract and its guest.
@@ -226,9 +229,9 @@ spec:
                       of at most 253 bytes.
                     type: string
                   vmReadyTimeoutSec:
-                    description: vmReadyTimeoutSec is how long the guest may take
-                      to become ready, in seconds, 1 to 86400. If omitted, the fulfiller
-                      uses its default timeout.
+                    description: vmReadyTimeoutSec is how many seconds the guest may
+                      take to become ready. The range is 1 to 86400. If omitted, the
+                      fulfiller uses its default timeout.
                     format: int32
                     type: integer
                 required:
@@ -243,18 +246,19 @@ spec:
                 bytes. Published in the record.
               type: string
             private:
-              description: private is true if the object has no record. Setting it
-                on an existing object deletes the record, unless the deletion policy
-                is Retain. Requests for guests are still public. The server sets this
-                field on every object without a record, so that the object remains
-                private wherever you recreate it. Binding the object to a record clears
-                it.
+              description: private is true if the object has no record. Setting this
+                field on an existing object deletes the record, unless the deletion
+                policy is Retain. Requests for guests are still public. The server
+                sets this field on every object without a record, so that the object
+                remains private wherever you recreate it. Binding the object to a
+                record clears the field.
               type: boolean
             record:
-              description: record binds the object to a record. If omitted at creation,
-                it defaults to the workspace's default repository, if there is one.
-                An explicit null at creation makes the object private. Removing the
-                field later unbinds the object and keeps both the object and the record.
+              description: record binds the object to a record. If you omit this field
+                at creation, the object uses the workspace's default repository, if
+                one exists. An explicit null at creation makes the object private.
+                If you remove the field later, the object is unbound, but neither
+                the object nor the record is deleted.
               properties:
                 deletionPolicy:
                   default: Delete
@@ -279,20 +283,21 @@ spec:
                   - name
                   type: object
                 uri:
-                  description: uri is the at-uri of an existing record to follow,
-                    with a DID as its authority. If empty, the object has its own
-                    record, whose key is the object's name. It is immutable once it
-                    is set.
+                  description: uri is the at-uri of an existing record that the object
+                    follows. The URI's authority must be a DID. If this field is empty,
+                    the object has its own record, and the record key is the object's
+                    name. This field is immutable once it is set.
                   type: string
               required:
               - repoRef
               type: object
             replaceUnreachableAfterSeconds:
-              description: replaceUnreachableAfterSeconds replaces a guest that has
-                been unreachable for this long, 60 to 31536000, if its contract sets
-                replace to OnFailure or OnChange. This ends the guest, even if the
-                fault is in the requester's network. If absent, unreachable guests
-                are kept. Not published.
+              description: replaceUnreachableAfterSeconds is how many seconds a guest
+                may be unreachable before it is replaced. The range is 60 to 31536000.
+                This field applies only to contracts whose replace policy is OnFailure
+                or OnChange. Replacement ends the guest, even if the fault is in the
+                requester's network. If this field is absent, unreachable guests are
+                kept. Not published.
               format: int32
               type: integer
             secrets:
@@ -306,12 +311,12 @@ spec:
                     description: contract is the name of the contract in spec.contracts.
                     type: string
                   recipient:
-                    description: 'recipient is a fingerprint of the approved recipient
-                      of the Secret: the contract''s bidders, keys, user data, policy
-                      and image. The server sets it when an API write attaches the
-                      Secret or changes those fields. If an external edit of the record
-                      changes them, the fingerprint no longer matches and the contract
-                      is blocked.'
+                    description: recipient identifies who is approved to receive the
+                      Secret. It is a fingerprint of the contract's bidders, keys,
+                      user data, policy and image. The server sets the fingerprint
+                      when an API write attaches the Secret or changes those fields.
+                      If an external edit of the record changes the fields, the fingerprint
+                      no longer matches. The contract is then blocked.
                     type: string
                   secretRef:
                     description: secretRef is the Secret whose data is delivered to
@@ -447,8 +452,8 @@ spec:
                 description: ContractGuest describes how to reach the guest of a contract.
                 properties:
                   award:
-                    description: award is the record key of the guest's award, which
-                      `kubectl infra undelete --award` accepts.
+                    description: award is the record key of the guest's award. You
+                      can pass this key to `kubectl infra undelete --award`.
                     type: string
                   contract:
                     description: contract is the name of the contract.
@@ -480,16 +485,16 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   keepSeconds:
-                    description: keepSeconds is how long the host has promised to
-                      keep the disk after the guest ends, in seconds. It is 0 if the
-                      disk is deleted at once, and absent if the host's receipt does
-                      not state a period.
+                    description: keepSeconds is how many seconds the host has promised
+                      to keep the disk after the guest ends. It is 0 if the disk is
+                      deleted at once, and absent if the host's receipt does not state
+                      a period.
                     format: int32
                     type: integer
                   stopReason:
                     description: 'stopReason is why the guest is not running: Stopped
                       (on request), PoweredOff (by itself) or Suspended (by its host).
-                      It is empty otherwise.'
+                      It is empty if none of these applies.'
                     type: string
                 required:
                 - contract
@@ -533,13 +538,14 @@ spec:
                     object reflects. It is empty if the record was deleted.
                   type: string
                 declarationHash:
-                  description: 'declarationHash is the hex-encoded SHA-256 hash of
-                    the canonical JSON (RFC 8785) of the declaration: the part of
-                    the record that you can edit through this API or at the PDS.'
+                  description: declarationHash is the hex-encoded SHA-256 hash of
+                    the declaration in canonical JSON (RFC 8785). The declaration
+                    is the part of the record that you can edit through this API or
+                    at the PDS.
                   type: string
                 direction:
                   description: |-
-                    direction is the direction in which the declaration was last synchronized: Created, Pushed, Pulled, or InSync once no writes are pending.
+                    direction is the direction in which the declaration was last synchronized: Created, Pushed or Pulled. It becomes InSync once no writes are pending.
 
                     Possible enum values:
                      - `"Created"` means that the record was created together with the object.
@@ -565,14 +571,16 @@ spec:
                   type: string
               type: object
             replacements:
-              description: replacements lists the additional ComputeContract of each
-                contract that is being replaced. An entry refers to the new ComputeContract
-                until its guest is ready, and then to the superseded one until it
-                is deleted. Not published.
+              description: replacements has an entry for each contract whose guest
+                is being replaced. Such a contract has two ComputeContracts. Until
+                the new guest is ready, the entry refers to the new ComputeContract.
+                It then refers to the old ComputeContract until that object is deleted.
+                Not published.
               items:
                 description: ContractRequest is internal controller state that links
-                  a contract to its ComputeContract. It exists from before the ComputeContract
-                  is created until after it is deleted. It is never published.
+                  a contract to its ComputeContract. It is added before the ComputeContract
+                  is created, and removed after the ComputeContract is deleted. It
+                  is never published.
                 properties:
                   computeContract:
                     description: computeContract is the name of the ComputeContract.
@@ -582,9 +590,9 @@ spec:
                     type: string
                   superseded:
                     description: superseded is true if the contract was staged, removed
-                      or replaced after this request. The ComputeContract is released,
-                      and is deleted when it finishes. The contract can then be requested
-                      again.
+                      or replaced after this request. The request's ComputeContract
+                      is released, and is deleted once it has finished. The contract
+                      can then be requested again.
                     type: boolean
                   uid:
                     description: uid of the ComputeContract. If empty, the ComputeContract
@@ -601,18 +609,19 @@ spec:
             requestedSince:
               additionalProperties:
                 type: string
-              description: requestedSince maps each requested contract to the revision
-                of the repository at which the current request began. Finished awards
-                for earlier revisions belong to earlier requests. Only the server
-                writes this field.
+              description: requestedSince maps each requested contract to a revision
+                of the repository. The contract's current request began at that revision.
+                If a finished award names an earlier revision, the award belongs to
+                an earlier request. Only the server writes this field.
               type: object
             requests:
               description: requests lists the ComputeContract of each contract. Not
                 published.
               items:
                 description: ContractRequest is internal controller state that links
-                  a contract to its ComputeContract. It exists from before the ComputeContract
-                  is created until after it is deleted. It is never published.
+                  a contract to its ComputeContract. It is added before the ComputeContract
+                  is created, and removed after the ComputeContract is deleted. It
+                  is never published.
                 properties:
                   computeContract:
                     description: computeContract is the name of the ComputeContract.
@@ -622,9 +631,9 @@ spec:
                     type: string
                   superseded:
                     description: superseded is true if the contract was staged, removed
-                      or replaced after this request. The ComputeContract is released,
-                      and is deleted when it finishes. The contract can then be requested
-                      again.
+                      or replaced after this request. The request's ComputeContract
+                      is released, and is deleted once it has finished. The contract
+                      can then be requested again.
                     type: boolean
                   uid:
                     description: uid of the ComputeContract. If empty, the ComputeContract

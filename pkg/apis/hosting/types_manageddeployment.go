@@ -106,6 +106,11 @@ type ManagedDeploymentSpec struct {
 	// suspension stops the guests regardless of powerState, and keeps their disks. A tenant cannot start
 	// a suspended guest. Remove this field to end the suspension.
 	Suspension *Suspension
+	// eviction ends a rented guest at a given time. The bidder first announces the time to the tenant,
+	// and then deletes the deployment. The disk is kept as for any other deletion. If the offer also
+	// has a drain, the earlier time applies. Remove this field before that time to cancel the
+	// eviction.
+	Eviction *Eviction
 	// keepSeconds is how many seconds the guest's disk is kept after the deployment is deleted. The
 	// range is 0 to 2592000 (30 days). This field requires exactly one guest, and a provider that
 	// can keep disks. If the field was never set, the disk is deleted with the deployment.
@@ -114,6 +119,14 @@ type ManagedDeploymentSpec struct {
 	// starts from that disk instead of a new one. This field requires exactly one guest, and is
 	// immutable.
 	KeptDisk string
+}
+
+// Eviction schedules the deletion of one rented guest.
+type Eviction struct {
+	// at is the time at which the guest is deleted.
+	At metav1.Time
+	// reason explains the eviction to the tenant, at most 256 bytes. It is published in a public record.
+	Reason string
 }
 
 // Workload is a group of identical guests.
@@ -204,6 +217,9 @@ type GuestStatus struct {
 	Reason string
 	// endsAt is the time at which the provider will stop the guest, if the provider has given notice.
 	EndsAt *metav1.Time
+	// diskUsage is the approximate space, in bytes, that the guest's disk occupies on the host. It is
+	// absent if the provider does not measure it.
+	DiskUsage *resource.Quantity
 }
 
 // GuestEndpoint is an address at which a guest is reachable.

@@ -78,6 +78,7 @@ func GetOpenAPIDefinitions(ref common.ReferenceCallback) map[string]common.OpenA
 		v1alpha1.ComputeOfferSpec{}.OpenAPIModelName():                      schema_pkg_apis_hosting_v1alpha1_ComputeOfferSpec(ref),
 		v1alpha1.ComputeOfferStatus{}.OpenAPIModelName():                    schema_pkg_apis_hosting_v1alpha1_ComputeOfferStatus(ref),
 		v1alpha1.Drain{}.OpenAPIModelName():                                 schema_pkg_apis_hosting_v1alpha1_Drain(ref),
+		v1alpha1.Eviction{}.OpenAPIModelName():                              schema_pkg_apis_hosting_v1alpha1_Eviction(ref),
 		v1alpha1.GuestEndpoint{}.OpenAPIModelName():                         schema_pkg_apis_hosting_v1alpha1_GuestEndpoint(ref),
 		v1alpha1.GuestSize{}.OpenAPIModelName():                             schema_pkg_apis_hosting_v1alpha1_GuestSize(ref),
 		v1alpha1.GuestStatus{}.OpenAPIModelName():                           schema_pkg_apis_hosting_v1alpha1_GuestStatus(ref),
@@ -3015,7 +3016,7 @@ func schema_pkg_apis_hosting_v1alpha1_ComputeOfferSpec(ref common.ReferenceCallb
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "requesters lists the accounts (DIDs) that can request guests, at most 1024. Use \"*\" to allow any account, and \"vouched\" to allow the accounts for which the offer's account has vouched. If empty, no account is allowed.",
+							Description: "requesters lists up to 1024 accounts (DIDs) that can request guests. The entry \"*\" allows any account. The entry \"vouched\" allows every account that the offer's account has vouched for. If the list is empty, no account is allowed.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -3037,7 +3038,7 @@ func schema_pkg_apis_hosting_v1alpha1_ComputeOfferSpec(ref common.ReferenceCallb
 					},
 					"keepUnreachableSeconds": {
 						SchemaProps: spec.SchemaProps{
-							Description: "keepUnreachableSeconds is how long a guest is kept while its requester is unreachable, in seconds: 604800 (7 days) to 315360000, 2592000 (30 days) by default.",
+							Description: "keepUnreachableSeconds is how many seconds a guest is kept while its requester is unreachable. The range is 604800 (7 days) to 315360000, and the default is 2592000 (30 days).",
 							Default:     2.592e+06,
 							Type:        []string{"integer"},
 							Format:      "int32",
@@ -3045,7 +3046,7 @@ func schema_pkg_apis_hosting_v1alpha1_ComputeOfferSpec(ref common.ReferenceCallb
 					},
 					"keepEndedSeconds": {
 						SchemaProps: spec.SchemaProps{
-							Description: "keepEndedSeconds is how long the disk of an ended guest is kept, so that its requester can undelete it, in seconds: 0 to 2592000 (30 days), 86400 (one day) by default. The period is seven times as long if the guest ended because its requester was gone. 0 deletes disks at once. A change applies to new guests.",
+							Description: "keepEndedSeconds is how many seconds the disk of an ended guest is kept, so that the requester can undelete the guest. The range is 0 to 2592000 (30 days), and the default is 86400 (one day). The period is seven times as long if the guest ended because its requester was gone. A value of 0 deletes disks at once. A change applies to new guests.",
 							Default:     86400,
 							Type:        []string{"integer"},
 							Format:      "int32",
@@ -3053,7 +3054,7 @@ func schema_pkg_apis_hosting_v1alpha1_ComputeOfferSpec(ref common.ReferenceCallb
 					},
 					"drain": {
 						SchemaProps: spec.SchemaProps{
-							Description: "drain stops accepting new guests and schedules the deletion of existing guests. Their requesters are notified in advance. If omitted, guests keep running.",
+							Description: "drain closes the offer to new guests, and schedules the deletion of existing guests. The requesters of those guests are notified in advance. If this field is omitted, guests keep running.",
 							Ref:         ref(v1alpha1.Drain{}.OpenAPIModelName()),
 						},
 					},
@@ -3064,7 +3065,7 @@ func schema_pkg_apis_hosting_v1alpha1_ComputeOfferSpec(ref common.ReferenceCallb
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "warmPool lists the guests that the provider boots in advance, at most 16 entries. A request for the same image and size gets one of them. They use only the capacity that rented guests leave free, and earlier entries take precedence. If omitted, each guest boots when it is requested.",
+							Description: "warmPool lists the guests that the provider boots in advance. A request for the same image and size gets one of these guests. The pool uses only the capacity that rented guests leave free. The list has at most 16 entries, and earlier entries take precedence. If this field is omitted, each guest boots when it is requested.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -3142,7 +3143,7 @@ func schema_pkg_apis_hosting_v1alpha1_ComputeOfferStatus(ref common.ReferenceCal
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "conditions of the offer: Ready, RecoveryNeeded, Isolated and WarmPoolReady.",
+							Description: "conditions of the offer: Ready, ProviderReady, ImagesReady, RecoveryNeeded, Isolated and WarmPoolReady.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -3177,6 +3178,35 @@ func schema_pkg_apis_hosting_v1alpha1_Drain(ref common.ReferenceCallback) common
 					"reason": {
 						SchemaProps: spec.SchemaProps{
 							Description: "reason explains the drain to requesters, at most 256 bytes. It is published in public records.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+				},
+				Required: []string{"at"},
+			},
+		},
+		Dependencies: []string{
+			v1.Time{}.OpenAPIModelName()},
+	}
+}
+
+func schema_pkg_apis_hosting_v1alpha1_Eviction(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "Eviction schedules the deletion of one rented guest.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"at": {
+						SchemaProps: spec.SchemaProps{
+							Description: "at is the time at which the guest is deleted.",
+							Ref:         ref(v1.Time{}.OpenAPIModelName()),
+						},
+					},
+					"reason": {
+						SchemaProps: spec.SchemaProps{
+							Description: "reason explains the eviction to the tenant, at most 256 bytes. It is published in a public record.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -3360,12 +3390,18 @@ func schema_pkg_apis_hosting_v1alpha1_GuestStatus(ref common.ReferenceCallback) 
 							Ref:         ref(v1.Time{}.OpenAPIModelName()),
 						},
 					},
+					"diskUsage": {
+						SchemaProps: spec.SchemaProps{
+							Description: "diskUsage is the approximate space, in bytes, that the guest's disk occupies on the host. It is absent if the provider does not measure it.",
+							Ref:         ref(resource.Quantity{}.OpenAPIModelName()),
+						},
+					},
 				},
 				Required: []string{"name"},
 			},
 		},
 		Dependencies: []string{
-			v1.Time{}.OpenAPIModelName(), v1alpha1.GuestEndpoint{}.OpenAPIModelName()},
+			resource.Quantity{}.OpenAPIModelName(), v1.Time{}.OpenAPIModelName(), v1alpha1.GuestEndpoint{}.OpenAPIModelName()},
 	}
 }
 
@@ -3373,12 +3409,12 @@ func schema_pkg_apis_hosting_v1alpha1_KeptDisk(ref common.ReferenceCallback) com
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "KeptDisk is the disk of an ended guest. It counts toward no capacity or quota.",
+				Description: "KeptDisk is the disk of an ended guest. It does not count toward any capacity or quota.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"name": {
 						SchemaProps: spec.SchemaProps{
-							Description: "name is the identity of the ManagedDeployment that last had the disk.",
+							Description: "name is the spec.identity of the ManagedDeployment that last had the disk.",
 							Default:     "",
 							Type:        []string{"string"},
 							Format:      "",
@@ -3386,7 +3422,7 @@ func schema_pkg_apis_hosting_v1alpha1_KeptDisk(ref common.ReferenceCallback) com
 					},
 					"id": {
 						SchemaProps: spec.SchemaProps{
-							Description: "id is the identity of the ManagedDeployment that created the disk. It never changes.",
+							Description: "id is the spec.identity of the ManagedDeployment that created the disk. It never changes.",
 							Default:     "",
 							Type:        []string{"string"},
 							Format:      "",
@@ -3409,14 +3445,14 @@ func schema_pkg_apis_hosting_v1alpha1_KeptDisk(ref common.ReferenceCallback) com
 					},
 					"host": {
 						SchemaProps: spec.SchemaProps{
-							Description: "host is the host that has the disk, if the provider stores its guests on one host.",
+							Description: "host is the machine that stores the disk. It is set only if the provider stores its guests on one machine.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
 					},
 					"size": {
 						SchemaProps: spec.SchemaProps{
-							Description: "size is the size of the disk's guest.",
+							Description: "size is the size of the guest that had the disk.",
 							Default:     map[string]interface{}{},
 							Ref:         ref(v1alpha1.GuestSize{}.OpenAPIModelName()),
 						},
@@ -3608,14 +3644,14 @@ func schema_pkg_apis_hosting_v1alpha1_ManagedDeploymentLeaseSpec(ref common.Refe
 					},
 					"host": {
 						SchemaProps: spec.SchemaProps{
-							Description: "host is the host whose disks the holder can access, at most 253 bytes. It must match the deployment's status.host if that field is set.",
+							Description: "host names the machine whose disks the lease holder can access. The name is at most 253 bytes long. It must match the deployment's status.host if that field is set.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
 					},
 					"ledgerToken": {
 						SchemaProps: spec.SchemaProps{
-							Description: "ledgerToken is the highest token that the provider has seen. The lease gets a higher one.",
+							Description: "ledgerToken is the highest fencing token that the provider has seen. The new lease gets a higher token.",
 							Type:        []string{"integer"},
 							Format:      "int64",
 						},
@@ -3629,7 +3665,7 @@ func schema_pkg_apis_hosting_v1alpha1_ManagedDeploymentLeaseSpec(ref common.Refe
 					},
 					"release": {
 						SchemaProps: spec.SchemaProps{
-							Description: "release releases the lease if true.",
+							Description: "release, if true, asks the server to release the lease.",
 							Type:        []string{"boolean"},
 							Format:      "",
 						},
@@ -3750,7 +3786,7 @@ func schema_pkg_apis_hosting_v1alpha1_ManagedDeploymentSpec(ref common.Reference
 					},
 					"identity": {
 						SchemaProps: spec.SchemaProps{
-							Description: "identity identifies the guests to the provider and is the prefix of their names. It is a DNS-1123 label of at most 40 characters. It is immutable and cannot be reused after its guests are deleted.",
+							Description: "identity identifies the guests to the provider and is the prefix of their names. It is a DNS-1123 label of at most 40 characters. It is immutable, and cannot be reused after the guests are deleted.",
 							Default:     "",
 							Type:        []string{"string"},
 							Format:      "",
@@ -3765,7 +3801,7 @@ func schema_pkg_apis_hosting_v1alpha1_ManagedDeploymentSpec(ref common.Reference
 					},
 					"deleteProtection": {
 						SchemaProps: spec.SchemaProps{
-							Description: "deleteProtection prevents the deletion of the deployment, unless the annotation hosting.socialweb.computer/delete-generation equals its metadata.generation.",
+							Description: "deleteProtection prevents the deletion of the deployment, unless the annotation hosting.socialweb.computer/delete-generation equals the deployment's metadata.generation.",
 							Type:        []string{"boolean"},
 							Format:      "",
 						},
@@ -3814,7 +3850,7 @@ func schema_pkg_apis_hosting_v1alpha1_ManagedDeploymentSpec(ref common.Reference
 					},
 					"powerState": {
 						SchemaProps: spec.SchemaProps{
-							Description: "powerState is the desired power state of the guests: Running (the default) or Stopped. Stopped guests keep their disks and endpoints. For a rented guest, the bidder copies this field, restartToken and onPowerOff from the award.\n\nPossible enum values:\n - `\"Running\"` means that the guest should run.\n - `\"Stopped\"` means that the guest should be shut down, and that its disk is kept.",
+							Description: "powerState is the desired power state of the guests: Running (the default) or Stopped. Stopped guests keep their disks and endpoints. For a rented guest, the bidder copies powerState, restartToken and onPowerOff from the award.\n\nPossible enum values:\n - `\"Running\"` means that the guest should run.\n - `\"Stopped\"` means that the guest should be shut down, and that its disk is kept.",
 							Type:        []string{"string"},
 							Format:      "",
 							Enum:        []interface{}{"Running", "Stopped"},
@@ -3822,14 +3858,14 @@ func schema_pkg_apis_hosting_v1alpha1_ManagedDeploymentSpec(ref common.Reference
 					},
 					"restartToken": {
 						SchemaProps: spec.SchemaProps{
-							Description: "restartToken restarts the guests whenever it changes to a value that is not empty, at most 64 bytes. This also starts guests that have powered themselves off.",
+							Description: "restartToken is a string of at most 64 bytes. Changing it to a value that is not empty restarts the guests. Such a change also starts guests that have powered themselves off.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
 					},
 					"onPowerOff": {
 						SchemaProps: spec.SchemaProps{
-							Description: "onPowerOff controls the phase of a guest that powers itself off: Ended with Release (the default), or Stopped with Stop. A change from Stop to Release takes effect at the next start or restart.\n\nPossible enum values:\n - `\"Release\"` ends the guest permanently.\n - `\"Stop\"` keeps the guest and its disk, so that it can be started again.",
+							Description: "onPowerOff controls the phase of a guest that powers itself off. With Release (the default), the guest becomes Ended. With Stop, it becomes Stopped. A change from Stop to Release takes effect at the next start or restart.\n\nPossible enum values:\n - `\"Release\"` ends the guest permanently.\n - `\"Stop\"` keeps the guest and its disk, so that it can be started again.",
 							Type:        []string{"string"},
 							Format:      "",
 							Enum:        []interface{}{"Release", "Stop"},
@@ -3841,16 +3877,22 @@ func schema_pkg_apis_hosting_v1alpha1_ManagedDeploymentSpec(ref common.Reference
 							Ref:         ref(v1alpha1.Suspension{}.OpenAPIModelName()),
 						},
 					},
+					"eviction": {
+						SchemaProps: spec.SchemaProps{
+							Description: "eviction ends a rented guest at a given time. The bidder first announces the time to the tenant, and then deletes the deployment. The disk is kept as for any other deletion. If the offer also has a drain, the earlier time applies. Remove this field before that time to cancel the eviction.",
+							Ref:         ref(v1alpha1.Eviction{}.OpenAPIModelName()),
+						},
+					},
 					"keepSeconds": {
 						SchemaProps: spec.SchemaProps{
-							Description: "keepSeconds is how long the guest's disk is kept after the deployment is deleted, in seconds, 0 to 2592000 (30 days). It requires exactly one guest, and a provider that can keep disks. If it was never set, the disk is deleted with the deployment.",
+							Description: "keepSeconds is how many seconds the guest's disk is kept after the deployment is deleted. The range is 0 to 2592000 (30 days). This field requires exactly one guest, and a provider that can keep disks. If the field was never set, the disk is deleted with the deployment.",
 							Type:        []string{"integer"},
 							Format:      "int32",
 						},
 					},
 					"keptDisk": {
 						SchemaProps: spec.SchemaProps{
-							Description: "keptDisk is the id of a kept disk of the same tenant, from which the guest starts instead of from a new disk. It requires exactly one guest, and is immutable.",
+							Description: "keptDisk is the id of a disk that was kept from an ended guest of the same tenant. The guest starts from that disk instead of a new one. This field requires exactly one guest, and is immutable.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -3860,7 +3902,7 @@ func schema_pkg_apis_hosting_v1alpha1_ManagedDeploymentSpec(ref common.Reference
 			},
 		},
 		Dependencies: []string{
-			v1alpha1.Suspension{}.OpenAPIModelName(), v1alpha1.Workload{}.OpenAPIModelName()},
+			v1alpha1.Eviction{}.OpenAPIModelName(), v1alpha1.Suspension{}.OpenAPIModelName(), v1alpha1.Workload{}.OpenAPIModelName()},
 	}
 }
 
@@ -3888,14 +3930,14 @@ func schema_pkg_apis_hosting_v1alpha1_ManagedDeploymentStatus(ref common.Referen
 					},
 					"fencingToken": {
 						SchemaProps: spec.SchemaProps{
-							Description: "fencingToken is the token of the most recent lease. A status update must include the current value. A provider rejects any token lower than the highest it has seen.",
+							Description: "fencingToken is the token of the most recent lease. A status update must include the current value. A provider rejects any token lower than the highest that it has seen.",
 							Type:        []string{"integer"},
 							Format:      "int64",
 						},
 					},
 					"host": {
 						SchemaProps: spec.SchemaProps{
-							Description: "host is the host whose local disk stores the guests. Once it is set, only the controller of that host can acquire the lease.",
+							Description: "host is the machine whose local disk stores the guests. Once this field is set, only the controller on that machine can acquire the lease.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -3916,7 +3958,7 @@ func schema_pkg_apis_hosting_v1alpha1_ManagedDeploymentStatus(ref common.Referen
 					},
 					"keptUntil": {
 						SchemaProps: spec.SchemaProps{
-							Description: "keptUntil is until when the provider keeps the disk. It is set only if the provider's ledger shows that the guest has been deleted.",
+							Description: "keptUntil is the time until which the provider keeps the disk. It is set only if the provider's ledger shows that the guest has been deleted.",
 							Ref:         ref(v1.Time{}.OpenAPIModelName()),
 						},
 					},
@@ -4203,7 +4245,7 @@ func schema_pkg_apis_hosting_v1alpha1_TenantQuota(ref common.ReferenceCallback) 
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "TenantQuota limits the total resources of a tenant's ManagedDeployments. Its name is the tenant's DID, as set in their spec.tenant. A tenant without a TenantQuota has no limits.",
+				Description: "TenantQuota limits the total resources of a tenant's ManagedDeployments. The name of a TenantQuota is the tenant's DID, as set in spec.tenant of the ManagedDeployments. A tenant without a TenantQuota has no limits.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"kind": {
@@ -4359,19 +4401,19 @@ func schema_pkg_apis_hosting_v1alpha1_TenantResources(ref common.ReferenceCallba
 					},
 					"cpu": {
 						SchemaProps: spec.SchemaProps{
-							Description: "cpu is the number of CPU cores. If omitted from spec.hard, it is unlimited. If limited, every workload must specify it.",
+							Description: "cpu is the number of CPU cores. If spec.hard omits this field, CPU is unlimited. If spec.hard sets it, every workload must specify its CPU.",
 							Ref:         ref(resource.Quantity{}.OpenAPIModelName()),
 						},
 					},
 					"memory": {
 						SchemaProps: spec.SchemaProps{
-							Description: "memory in bytes. If omitted from spec.hard, it is unlimited. If limited, every workload must specify it.",
+							Description: "memory in bytes. If omitted from spec.hard, it is unlimited. If it is limited, every workload must specify a value.",
 							Ref:         ref(resource.Quantity{}.OpenAPIModelName()),
 						},
 					},
 					"storage": {
 						SchemaProps: spec.SchemaProps{
-							Description: "storage in bytes. If omitted from spec.hard, it is unlimited. If limited, every workload must specify it.",
+							Description: "storage in bytes. If omitted from spec.hard, it is unlimited. If it is limited, every workload must specify a value.",
 							Ref:         ref(resource.Quantity{}.OpenAPIModelName()),
 						},
 					},
@@ -4429,7 +4471,7 @@ func schema_pkg_apis_hosting_v1alpha1_WarmPoolStatus(ref common.ReferenceCallbac
 				Properties: map[string]spec.Schema{
 					"host": {
 						SchemaProps: spec.SchemaProps{
-							Description: "host is the host that runs the pool, if the provider stores its guests on one host.",
+							Description: "host is the machine that runs the pool. It is set only if the provider stores its guests on one machine.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -4534,7 +4576,7 @@ func schema_pkg_apis_hosting_v1alpha1_Workload(ref common.ReferenceCallback) com
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "secretReferences lists secrets in the provider's secret stores, at most 32. The provider delivers them to each guest. This field never contains secret values.",
+							Description: "secretReferences lists up to 32 secrets in the provider's secret stores. The provider delivers them to each guest. This field never contains secret values.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -4734,7 +4776,7 @@ func schema_pkg_apis_socialweb_v1alpha1_AtprotoRepoSpec(ref common.ReferenceCall
 					},
 					"handle": {
 						SchemaProps: spec.SchemaProps{
-							Description: "handle of the account, for example alice.example.com. It is resolved once, and the result is stored in status.did. It is immutable while did is empty, and is not resolved if did is set.",
+							Description: "handle is the account's handle, for example alice.example.com. If spec.did is empty, the handle is immutable. It is then resolved once, and the result is stored in status.did. If spec.did is set, the handle is not resolved.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -4770,7 +4812,7 @@ func schema_pkg_apis_socialweb_v1alpha1_AtprotoRepoSpec(ref common.ReferenceCall
 					},
 					"eventSource": {
 						SchemaProps: spec.SchemaProps{
-							Description: "eventSource selects how the server detects changes: Auto (the default), Firehose, Jetstream or Poll.\n\nPossible enum values:\n - `\"Auto\"` uses the firehose while the PDS is quiet, and otherwise polls, with a Jetstream if one is available.\n - `\"Firehose\"` subscribes to the PDS (com.atproto.sync.subscribeRepos).\n - `\"Jetstream\"` subscribes to a Jetstream server.\n - `\"Poll\"` periodically polls the PDS for its latest commit.",
+							Description: "eventSource selects how the server detects changes: Auto (the default), Firehose, Jetstream or Poll.\n\nPossible enum values:\n - `\"Auto\"` uses the firehose while the PDS has little traffic. Otherwise it polls, and also uses a Jetstream if one is available.\n - `\"Firehose\"` subscribes to the PDS (com.atproto.sync.subscribeRepos).\n - `\"Jetstream\"` subscribes to a Jetstream server.\n - `\"Poll\"` periodically polls the PDS for its latest commit.",
 							Default:     "Auto",
 							Type:        []string{"string"},
 							Format:      "",
@@ -4795,7 +4837,7 @@ func schema_pkg_apis_socialweb_v1alpha1_AtprotoRepoSpec(ref common.ReferenceCall
 					},
 					"execution": {
 						SchemaProps: spec.SchemaProps{
-							Description: "execution controls whether the contracts of the repository's records run: Follow or ObserveOnly. Defaults to Follow if access is ReadWrite, and to ObserveOnly otherwise.\n\nPossible enum values:\n - `\"Follow\"` runs the contracts that the records request.\n - `\"ObserveOnly\"` serves the records but does not run their contracts.",
+							Description: "execution controls whether the server runs the contracts in the repository's records. The value is Follow or ObserveOnly. Defaults to Follow if access is ReadWrite, and to ObserveOnly otherwise.\n\nPossible enum values:\n - `\"Follow\"` runs the contracts that the records request.\n - `\"ObserveOnly\"` serves the records but does not run their contracts.",
 							Type:        []string{"string"},
 							Format:      "",
 							Enum:        []interface{}{"Follow", "ObserveOnly"},
@@ -4875,7 +4917,7 @@ func schema_pkg_apis_socialweb_v1alpha1_AtprotoRepoStatus(ref common.ReferenceCa
 					},
 					"executeGranted": {
 						SchemaProps: spec.SchemaProps{
-							Description: "executeGranted is true if a user with the execute verb set spec.execution to Follow. Only the server writes it.",
+							Description: "executeGranted is true if spec.execution was set to Follow by a user who has the RBAC verb \"execute\". Only the server writes this field.",
 							Type:        []string{"boolean"},
 							Format:      "",
 						},
@@ -4938,7 +4980,7 @@ func schema_pkg_apis_socialweb_v1alpha1_AttemptUndelete(ref common.ReferenceCall
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "sshHostKeys are the host keys of that guest, which the new receipt must repeat. The list is empty if the guest was already running when it was adopted.",
+							Description: "sshHostKeys are the host keys of the guest that had the disk. The new receipt must contain the same keys. The list is empty if the guest was already running when it was adopted.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -4963,7 +5005,7 @@ func schema_pkg_apis_socialweb_v1alpha1_AwardPower(ref common.ReferenceCallback)
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "AwardPower is the power request that the requester publishes in an award. Default values are omitted.",
+				Description: "AwardPower contains the power settings that the requester publishes in an award. Default values are omitted.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"powerState": {
@@ -4983,7 +5025,7 @@ func schema_pkg_apis_socialweb_v1alpha1_AwardPower(ref common.ReferenceCallback)
 					},
 					"onPowerOff": {
 						SchemaProps: spec.SchemaProps{
-							Description: "onPowerOff is the requested policy for the guest's own power-off.\n\nPossible enum values:\n - `\"Release\"` ends the guest permanently.\n - `\"Stop\"` keeps the guest and its disk, so that it can be started again.",
+							Description: "onPowerOff is the policy that applies when the guest powers itself off.\n\nPossible enum values:\n - `\"Release\"` ends the guest permanently.\n - `\"Stop\"` keeps the guest and its disk, so that it can be started again.",
 							Type:        []string{"string"},
 							Format:      "",
 							Enum:        []interface{}{"Release", "Stop"},
@@ -5011,7 +5053,7 @@ func schema_pkg_apis_socialweb_v1alpha1_AwardSubject(ref common.ReferenceCallbac
 					},
 					"contract": {
 						SchemaProps: spec.SchemaProps{
-							Description: "contract is the name of the contract, or an opaque digest for a private deployment.",
+							Description: "contract is the name of the contract. For a private deployment, it is an opaque digest instead.",
 							Default:     "",
 							Type:        []string{"string"},
 							Format:      "",
@@ -5048,7 +5090,7 @@ func schema_pkg_apis_socialweb_v1alpha1_CollectionChild(ref common.ReferenceCall
 					},
 					"name": {
 						SchemaProps: spec.SchemaProps{
-							Description: "name of the object that the collection serves for the record. If empty, the collection does not serve the record, and boundBy or conflict gives the reason.",
+							Description: "name is the name of the object that the collection serves for the record. It is empty if the collection does not serve the record. The field boundBy or the field conflict then gives the reason.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -5062,14 +5104,14 @@ func schema_pkg_apis_socialweb_v1alpha1_CollectionChild(ref common.ReferenceCall
 					},
 					"boundBy": {
 						SchemaProps: spec.SchemaProps{
-							Description: "boundBy is the object that is bound to the record independently of the collection.",
+							Description: "boundBy names the object that is bound to the record, if that object does not belong to the collection.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
 					},
 					"conflict": {
 						SchemaProps: spec.SchemaProps{
-							Description: "conflict is the reason why the record is not served. NameConflict means that another object already uses its name.\n\nPossible enum values:\n - `\"NameConflict\"` means that another object already uses the record's name.",
+							Description: "conflict is the reason why the record is not served. NameConflict means that another object already uses the record's name.\n\nPossible enum values:\n - `\"NameConflict\"` means that another object already uses the record's name.",
 							Type:        []string{"string"},
 							Format:      "",
 							Enum:        []interface{}{"NameConflict"},
@@ -5086,7 +5128,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContract(ref common.ReferenceCall
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "ComputeContract is a request for one guest. A fulfiller (a controller such as the built-in requester) claims it by changing its phase from Pending to Requesting, using the resourceVersion that it read. The fulfiller then finds a bidder and reports the result in the status.",
+				Description: "ComputeContract is a request for one guest. A controller that handles such requests, such as the built-in requester, is called a fulfiller. It claims the contract by changing the phase from Pending to Requesting. That update is conditional on the resourceVersion. The fulfiller then finds a bidder and reports the result in the status.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"kind": {
@@ -5262,7 +5304,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractSpec(ref common.Reference
 					},
 					"policy": {
 						SchemaProps: spec.SchemaProps{
-							Description: "policy is the name of the policy that chooses among the bids, at most 253 bytes. If empty, the fulfiller uses its default policy.",
+							Description: "policy names the policy that chooses among the bids. The name is at most 253 bytes long. If it is empty, the fulfiller uses its default policy.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -5288,7 +5330,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractSpec(ref common.Reference
 					},
 					"vmReadyTimeoutSec": {
 						SchemaProps: spec.SchemaProps{
-							Description: "vmReadyTimeoutSec is how long the guest may take to become ready, in seconds, 1 to 86400. If omitted, the fulfiller uses its default timeout.",
+							Description: "vmReadyTimeoutSec is how many seconds the guest may take to become ready. The range is 1 to 86400. If omitted, the fulfiller uses its default timeout.",
 							Type:        []string{"integer"},
 							Format:      "int32",
 						},
@@ -5322,7 +5364,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractSpec(ref common.Reference
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "ports lists the TCP ports that the guest exposes in addition to SSH, at most 32, with unique names. Each port is reachable at the endpoint with the same name.",
+							Description: "ports lists up to 32 TCP ports that the guest exposes in addition to SSH. Their names must be unique. Each port is reachable at the endpoint with the same name.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -5335,14 +5377,14 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractSpec(ref common.Reference
 					},
 					"release": {
 						SchemaProps: spec.SchemaProps{
-							Description: "release releases the contract and its guest if true. It cannot be changed back to false.",
+							Description: "release, if true, asks the fulfiller to release the contract and its guest. It cannot be changed back to false.",
 							Type:        []string{"boolean"},
 							Format:      "",
 						},
 					},
 					"ttlSecondsAfterFinished": {
 						SchemaProps: spec.SchemaProps{
-							Description: "ttlSecondsAfterFinished is how long the object is kept after it becomes Released or Failed, in seconds, 0 to 315360000. If omitted, the object is kept until you delete it.",
+							Description: "ttlSecondsAfterFinished is how many seconds the object is kept after it becomes Released or Failed. The range is 0 to 315360000. If omitted, the object is kept until you delete it.",
 							Type:        []string{"integer"},
 							Format:      "int32",
 						},
@@ -5357,14 +5399,14 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractSpec(ref common.Reference
 					},
 					"restartToken": {
 						SchemaProps: spec.SchemaProps{
-							Description: "restartToken restarts the guest whenever it changes to a value that is not empty, at most 64 bytes. This also starts a guest that has powered itself off, if onPowerOff is Stop.",
+							Description: "restartToken is a string of at most 64 bytes. Changing it to a value that is not empty restarts the guest. Such a change also starts a guest that has powered itself off, if onPowerOff is Stop.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
 					},
 					"onPowerOff": {
 						SchemaProps: spec.SchemaProps{
-							Description: "onPowerOff controls what happens when the guest powers itself off. Release (the default) ends the contract. Stop keeps the contract and the guest. A change from Stop to Release takes effect at the guest's next start or restart.\n\nPossible enum values:\n - `\"Release\"` ends the guest permanently.\n - `\"Stop\"` keeps the guest and its disk, so that it can be started again.",
+							Description: "onPowerOff controls what happens when the guest powers itself off. With Release (the default), the contract ends. With Stop, the contract and the guest are kept. A change from Stop to Release takes effect at the guest's next start or restart.\n\nPossible enum values:\n - `\"Release\"` ends the guest permanently.\n - `\"Stop\"` keeps the guest and its disk, so that it can be started again.",
 							Type:        []string{"string"},
 							Format:      "",
 							Enum:        []interface{}{"Release", "Stop"},
@@ -5372,7 +5414,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractSpec(ref common.Reference
 					},
 					"keepSeconds": {
 						SchemaProps: spec.SchemaProps{
-							Description: "keepSeconds limits how long the host keeps the disk after the guest ends, in seconds, 0 to 2592000 (30 days). With 0, the host deletes the disk at once. If omitted, the host's period applies.",
+							Description: "keepSeconds limits how long the host keeps the disk after the guest ends. The range is 0 to 2592000 seconds (30 days). With 0, the host deletes the disk at once. If omitted, the host's own retention period applies.",
 							Type:        []string{"integer"},
 							Format:      "int32",
 						},
@@ -5530,14 +5572,14 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractStatus(ref common.Referen
 					},
 					"authorityID": {
 						SchemaProps: spec.SchemaProps{
-							Description: "authorityID is set if the guest was adopted. It is the UID of the ComputeContract that requested the guest, from which the guest's SSH authority is derived. Only the server writes this field, and it is immutable.",
+							Description: "authorityID is set if this ComputeContract adopted an existing guest. It is the UID of the ComputeContract that originally requested the guest. The guest's SSH certificate authority is derived from that UID. Only the server writes this field, and it is immutable.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
 					},
 					"keepSeconds": {
 						SchemaProps: spec.SchemaProps{
-							Description: "keepSeconds is how long the host has promised to keep the disk after the guest ends, in seconds. It is 0 if the disk is deleted at once, and absent if the host's receipt does not state a period.",
+							Description: "keepSeconds is how many seconds the host has promised to keep the disk after the guest ends. It is 0 if the disk is deleted at once, and absent if the host's receipt does not state a period.",
 							Type:        []string{"integer"},
 							Format:      "int32",
 						},
@@ -5636,7 +5678,7 @@ func schema_pkg_apis_socialweb_v1alpha1_Contract(ref common.ReferenceCallback) c
 					},
 					"state": {
 						SchemaProps: spec.SchemaProps{
-							Description: "state is the desired state. Staged (the default) declares the contract without requesting a guest. Requested starts the search for a bidder. Released releases the contract and its guest. An update that omits this field keeps the contract's current state.\n\nPossible enum values:\n - `\"Released\"` releases the contract and its guest.\n - `\"Requested\"` requests the contract by creating a ComputeContract.\n - `\"Staged\"` declares a contract without requesting it. No ComputeContract exists and no request for proposals is sent.",
+							Description: "state is the desired state. With Staged (the default), the contract is declared but no guest is requested. With Requested, the search for a bidder starts. With Released, the contract and its guest are released. An update that omits this field keeps the contract's current state.\n\nPossible enum values:\n - `\"Released\"` releases the contract and its guest.\n - `\"Requested\"` requests the contract by creating a ComputeContract.\n - `\"Staged\"` declares a contract without requesting it. No ComputeContract exists and no request for proposals is sent.",
 							Default:     "Staged",
 							Type:        []string{"string"},
 							Format:      "",
@@ -5716,7 +5758,7 @@ func schema_pkg_apis_socialweb_v1alpha1_Contract(ref common.ReferenceCallback) c
 					},
 					"policy": {
 						SchemaProps: spec.SchemaProps{
-							Description: "policy is the name of the policy that chooses among the bids, at most 253 bytes: first (the default), cheapest, prefer, or a policy that another fulfiller implements.",
+							Description: "policy names the policy that chooses among the bids. The built-in policies are \"first\" (the default), \"cheapest\" and \"prefer\". Another fulfiller may implement other policies. The name is at most 253 bytes long.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -5742,7 +5784,7 @@ func schema_pkg_apis_socialweb_v1alpha1_Contract(ref common.ReferenceCallback) c
 					},
 					"vmReadyTimeoutSec": {
 						SchemaProps: spec.SchemaProps{
-							Description: "vmReadyTimeoutSec is how long the guest may take to become ready, in seconds, 1 to 86400. If omitted, the fulfiller uses its default timeout.",
+							Description: "vmReadyTimeoutSec is how many seconds the guest may take to become ready. The range is 1 to 86400. If omitted, the fulfiller uses its default timeout.",
 							Type:        []string{"integer"},
 							Format:      "int32",
 						},
@@ -5762,7 +5804,7 @@ func schema_pkg_apis_socialweb_v1alpha1_Contract(ref common.ReferenceCallback) c
 					},
 					"replace": {
 						SchemaProps: spec.SchemaProps{
-							Description: "replace controls when the guest is replaced. The new guest starts with a new disk. Never (the default) disables replacement. OnFailure replaces the guest after a failure, such as a drained host, at most once every 10 minutes. OnChange also replaces it when the contract describes another guest or excludes its host, and keeps the old guest until the new one is ready.\n\nPossible enum values:\n - `\"Never\"` never replaces the guest, even if the contract fails or changes.\n - `\"OnChange\"` requests a new guest when the contract fails or changes. After a change, the old guest is deleted when the new one is ready.\n - `\"OnFailure\"` requests a new guest when the contract fails.",
+							Description: "replace controls when the guest is replaced. The new guest starts with a new disk. The default, Never, disables replacement. OnFailure replaces the guest after a failure, such as a drained host. It does so at most once every 10 minutes. OnChange also replaces the guest after an edit, if the contract then describes a different guest or excludes the current host. The old guest is kept until the new one is ready.\n\nPossible enum values:\n - `\"Never\"` never replaces the guest, even if the contract fails or changes.\n - `\"OnChange\"` requests a new guest when the contract fails or changes. After a change, the old guest is deleted when the new one is ready.\n - `\"OnFailure\"` requests a new guest when the contract fails.",
 							Type:        []string{"string"},
 							Format:      "",
 							Enum:        []interface{}{"Never", "OnChange", "OnFailure"},
@@ -5778,7 +5820,7 @@ func schema_pkg_apis_socialweb_v1alpha1_Contract(ref common.ReferenceCallback) c
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "ports lists the TCP ports that the guest exposes in addition to SSH, at most 32, with unique names. Each port is reachable at the endpoint with the same name.",
+							Description: "ports lists up to 32 TCP ports that the guest exposes in addition to SSH. Their names must be unique. Each port is reachable at the endpoint with the same name.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -5806,14 +5848,14 @@ func schema_pkg_apis_socialweb_v1alpha1_Contract(ref common.ReferenceCallback) c
 					},
 					"restartToken": {
 						SchemaProps: spec.SchemaProps{
-							Description: "restartToken restarts the guest whenever it changes to a value that is not empty, at most 64 bytes. This also starts a guest that has powered itself off, if onPowerOff is Stop.",
+							Description: "restartToken is a string of at most 64 bytes. Changing it to a value that is not empty restarts the guest. Such a change also starts a guest that has powered itself off, if onPowerOff is Stop.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
 					},
 					"onPowerOff": {
 						SchemaProps: spec.SchemaProps{
-							Description: "onPowerOff controls what happens when the guest powers itself off. Release (the default) ends the contract. Stop keeps the contract and the guest. A change from Stop to Release takes effect at the guest's next start or restart.\n\nPossible enum values:\n - `\"Release\"` ends the guest permanently.\n - `\"Stop\"` keeps the guest and its disk, so that it can be started again.",
+							Description: "onPowerOff controls what happens when the guest powers itself off. With Release (the default), the contract ends. With Stop, the contract and the guest are kept. A change from Stop to Release takes effect at the guest's next start or restart.\n\nPossible enum values:\n - `\"Release\"` ends the guest permanently.\n - `\"Stop\"` keeps the guest and its disk, so that it can be started again.",
 							Type:        []string{"string"},
 							Format:      "",
 							Enum:        []interface{}{"Release", "Stop"},
@@ -5821,7 +5863,7 @@ func schema_pkg_apis_socialweb_v1alpha1_Contract(ref common.ReferenceCallback) c
 					},
 					"keepSeconds": {
 						SchemaProps: spec.SchemaProps{
-							Description: "keepSeconds limits how long the host keeps the disk after the guest ends, in seconds, 0 to 2592000 (30 days). Until then, `kubectl infra undelete` brings the guest back. With 0, the host deletes the disk at once. The default is the host's period for an Infra, and 0 for an EphemeralInfra. A change applies to the next guest, and never replaces the current one.",
+							Description: "keepSeconds limits how long the host keeps the disk after the guest ends. The range is 0 to 2592000 seconds (30 days). While the disk is kept, `kubectl infra undelete` brings the guest back. With 0, the host deletes the disk at once. For an Infra, the default is the host's own retention period. For an EphemeralInfra, it is 0. A change applies to the next guest, and never replaces the current one.",
 							Type:        []string{"integer"},
 							Format:      "int32",
 						},
@@ -5882,7 +5924,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractAttempt(ref common.ReferenceCall
 					},
 					"readyWithinSeconds": {
 						SchemaProps: spec.SchemaProps{
-							Description: "readyWithinSeconds is how long the requester waits for bids, and then how long it waits for the guest.",
+							Description: "readyWithinSeconds is how long the requester waits for bids. After accepting a bid, the requester waits equally long for the guest.",
 							Default:     0,
 							Type:        []string{"integer"},
 							Format:      "int32",
@@ -5961,7 +6003,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractAttempt(ref common.ReferenceCall
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "failedBidders lists the accounts (DIDs) that failed to fulfill the contract in this or an earlier attempt, at most 64. They are excluded from later attempts.",
+							Description: "failedBidders lists up to 64 accounts (DIDs) that failed to fulfill the contract in this attempt or an earlier one. They are excluded from later attempts.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -5975,13 +6017,13 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractAttempt(ref common.ReferenceCall
 					},
 					"subject": {
 						SchemaProps: spec.SchemaProps{
-							Description: "subject identifies the contract in the award. It is absent if no deployment owns the ComputeContract.",
+							Description: "subject tells readers of the award which contract the guest is for. It is absent if no deployment owns the ComputeContract.",
 							Ref:         ref(socialwebv1alpha1.AwardSubject{}.OpenAPIModelName()),
 						},
 					},
 					"power": {
 						SchemaProps: spec.SchemaProps{
-							Description: "power is the power request in the award. It is absent if all values are the defaults.",
+							Description: "power contains the power settings that are published in the award. It is absent if all values are the defaults.",
 							Ref:         ref(socialwebv1alpha1.AwardPower{}.OpenAPIModelName()),
 						},
 					},
@@ -6087,21 +6129,21 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractGuest(ref common.ReferenceCallba
 					},
 					"stopReason": {
 						SchemaProps: spec.SchemaProps{
-							Description: "stopReason is why the guest is not running: Stopped (on request), PoweredOff (by itself) or Suspended (by its host). It is empty otherwise.",
+							Description: "stopReason is why the guest is not running: Stopped (on request), PoweredOff (by itself) or Suspended (by its host). It is empty if none of these applies.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
 					},
 					"award": {
 						SchemaProps: spec.SchemaProps{
-							Description: "award is the record key of the guest's award, which `kubectl infra undelete --award` accepts.",
+							Description: "award is the record key of the guest's award. You can pass this key to `kubectl infra undelete --award`.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
 					},
 					"keepSeconds": {
 						SchemaProps: spec.SchemaProps{
-							Description: "keepSeconds is how long the host has promised to keep the disk after the guest ends, in seconds. It is 0 if the disk is deleted at once, and absent if the host's receipt does not state a period.",
+							Description: "keepSeconds is how many seconds the host has promised to keep the disk after the guest ends. It is 0 if the disk is deleted at once, and absent if the host's receipt does not state a period.",
 							Type:        []string{"integer"},
 							Format:      "int32",
 						},
@@ -6178,7 +6220,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractRequest(ref common.ReferenceCall
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "ContractRequest is internal controller state that links a contract to its ComputeContract. It exists from before the ComputeContract is created until after it is deleted. It is never published.",
+				Description: "ContractRequest is internal controller state that links a contract to its ComputeContract. It is added before the ComputeContract is created, and removed after the ComputeContract is deleted. It is never published.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"contract": {
@@ -6206,7 +6248,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractRequest(ref common.ReferenceCall
 					},
 					"superseded": {
 						SchemaProps: spec.SchemaProps{
-							Description: "superseded is true if the contract was staged, removed or replaced after this request. The ComputeContract is released, and is deleted when it finishes. The contract can then be requested again.",
+							Description: "superseded is true if the contract was staged, removed or replaced after this request. The request's ComputeContract is released, and is deleted once it has finished. The contract can then be requested again.",
 							Type:        []string{"boolean"},
 							Format:      "",
 						},
@@ -6242,7 +6284,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractSecret(ref common.ReferenceCallb
 					},
 					"recipient": {
 						SchemaProps: spec.SchemaProps{
-							Description: "recipient is a fingerprint of the approved recipient of the Secret: the contract's bidders, keys, user data, policy and image. The server sets it when an API write attaches the Secret or changes those fields. If an external edit of the record changes them, the fingerprint no longer matches and the contract is blocked.",
+							Description: "recipient identifies who is approved to receive the Secret. It is a fingerprint of the contract's bidders, keys, user data, policy and image. The server sets the fingerprint when an API write attaches the Secret or changes those fields. If an external edit of the record changes the fields, the fingerprint no longer matches. The contract is then blocked.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -6334,7 +6376,7 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfra(ref common.ReferenceCallb
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "EphemeralInfra is a deployment that ends automatically. When it ends, its contracts are released and it is deleted. Its declaration is a record of the collection computer.socialweb.ephemeralInfra, which you can edit through this API or at the PDS.",
+				Description: "EphemeralInfra is a deployment that ends automatically. When it ends, its contracts are released and the object is deleted. Its declaration is a record of the collection computer.socialweb.ephemeralInfra, which you can edit through this API or at the PDS.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"kind": {
@@ -6384,7 +6426,7 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraCollection(ref common.Refe
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "EphemeralInfraCollection serves every record of the collection computer.socialweb.ephemeralInfra of one repository as an EphemeralInfra of this workspace.",
+				Description: "EphemeralInfraCollection serves the records of one repository as EphemeralInfras in this workspace. It covers every record of the collection computer.socialweb.ephemeralInfra.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"kind": {
@@ -6556,7 +6598,7 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraSpec(ref common.ReferenceC
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "contracts of the deployment, at most 128, with unique names. Published in the record. Server-side apply merges contracts and tracks their ownership by name. The contracts and description together are limited to 400,000 bytes of JSON.",
+							Description: "contracts lists up to 128 contracts with unique names. The list is published in the record. Server-side apply uses the names to merge contracts and to track their ownership. The contracts and description together are limited to 400,000 bytes of JSON.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -6592,20 +6634,20 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraSpec(ref common.ReferenceC
 					},
 					"record": {
 						SchemaProps: spec.SchemaProps{
-							Description: "record binds the object to a record. If omitted at creation, it defaults to the workspace's default repository, if there is one. An explicit null at creation makes the object private. Removing the field later unbinds the object and keeps both the object and the record.",
+							Description: "record binds the object to a record. If you omit this field at creation, the object uses the workspace's default repository, if one exists. An explicit null at creation makes the object private. If you remove the field later, the object is unbound, but neither the object nor the record is deleted.",
 							Ref:         ref(socialwebv1alpha1.RecordBinding{}.OpenAPIModelName()),
 						},
 					},
 					"private": {
 						SchemaProps: spec.SchemaProps{
-							Description: "private is true if the object has no record. Setting it on an existing object deletes the record, unless the deletion policy is Retain. Requests for guests are still public. The server sets this field on every object without a record, so that the object remains private wherever you recreate it. Binding the object to a record clears it.",
+							Description: "private is true if the object has no record. Setting this field on an existing object deletes the record, unless the deletion policy is Retain. Requests for guests are still public. The server sets this field on every object without a record, so that the object remains private wherever you recreate it. Binding the object to a record clears the field.",
 							Type:        []string{"boolean"},
 							Format:      "",
 						},
 					},
 					"replaceUnreachableAfterSeconds": {
 						SchemaProps: spec.SchemaProps{
-							Description: "replaceUnreachableAfterSeconds replaces a guest that has been unreachable for this long, 60 to 31536000, if its contract sets replace to OnFailure or OnChange. This ends the guest, even if the fault is in the requester's network. If absent, unreachable guests are kept. Not published.",
+							Description: "replaceUnreachableAfterSeconds is how many seconds a guest may be unreachable before it is replaced. The range is 60 to 31536000. This field applies only to contracts whose replace policy is OnFailure or OnChange. Replacement ends the guest, even if the fault is in the requester's network. If this field is absent, unreachable guests are kept. Not published.",
 							Type:        []string{"integer"},
 							Format:      "int32",
 						},
@@ -6620,14 +6662,14 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraSpec(ref common.ReferenceC
 					},
 					"ttlSecondsAfterFinished": {
 						SchemaProps: spec.SchemaProps{
-							Description: "ttlSecondsAfterFinished is how long the object is kept after it ends, so that you can read the logs of its guests: 0 to 315360000 seconds. If omitted, the object is deleted immediately. Published in the record.",
+							Description: "ttlSecondsAfterFinished is how long the object is kept after the deployment ends, 0 to 315360000 seconds. You can read the logs of its guests during that time. If omitted, the object is deleted immediately. Published in the record.",
 							Type:        []string{"integer"},
 							Format:      "int32",
 						},
 					},
 					"endWhen": {
 						SchemaProps: spec.SchemaProps{
-							Description: "endWhen controls when the deployment ends. Complete (the default) ends it when every requested contract is Released or Failed, or at the deadline if that is earlier. Deadline ends it only at the deadline. Published in the record.\n\nPossible enum values:\n - `\"Complete\"` ends the deployment as soon as every requested contract is Released or Failed, or at the deadline if that is earlier.\n - `\"Deadline\"` ends the deployment only at the deadline.",
+							Description: "endWhen controls when the deployment ends. With Complete (the default), it ends when every requested contract is Released or Failed, or at the deadline if that is earlier. With Deadline, it ends only at the deadline. Published in the record.\n\nPossible enum values:\n - `\"Complete\"` ends the deployment as soon as every requested contract is Released or Failed, or at the deadline if that is earlier.\n - `\"Deadline\"` ends the deployment only at the deadline.",
 							Default:     "Complete",
 							Type:        []string{"string"},
 							Format:      "",
@@ -6722,7 +6764,7 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraStatus(ref common.Referenc
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "replacements lists the additional ComputeContract of each contract that is being replaced. An entry refers to the new ComputeContract until its guest is ready, and then to the superseded one until it is deleted. Not published.",
+							Description: "replacements has an entry for each contract whose guest is being replaced. Such a contract has two ComputeContracts. Until the new guest is ready, the entry refers to the new ComputeContract. It then refers to the old ComputeContract until that object is deleted. Not published.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -6782,7 +6824,7 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraStatus(ref common.Referenc
 					},
 					"requestedSince": {
 						SchemaProps: spec.SchemaProps{
-							Description: "requestedSince maps each requested contract to the revision of the repository at which the current request began. Finished awards for earlier revisions belong to earlier requests. Only the server writes this field.",
+							Description: "requestedSince maps each requested contract to a revision of the repository. The contract's current request began at that revision. If a finished award names an earlier revision, the award belongs to an earlier request. Only the server writes this field.",
 							Type:        []string{"object"},
 							AdditionalProperties: &spec.SchemaOrBool{
 								Allows: true,
@@ -6846,7 +6888,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ExecutorClaim(ref common.ReferenceCallba
 					},
 					"takenOverAt": {
 						SchemaProps: spec.SchemaProps{
-							Description: "takenOverAt is the time of the takeover, in RFC 3339 format. The executor sends heartbeats for all guests that were requested up to that time.",
+							Description: "takenOverAt is when the executor took over the account, in RFC 3339 format. The executor sends heartbeats for all guests that were requested up to that time.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -6911,7 +6953,7 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraCollection(ref common.ReferenceCall
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "InfraCollection serves every record of the collection computer.socialweb.infra of one repository as an Infra of this workspace.",
+				Description: "InfraCollection serves the records of one repository as Infras in this workspace. It covers every record of the collection computer.socialweb.infra.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"kind": {
@@ -7023,7 +7065,7 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraCollectionSpec(ref common.Reference
 					},
 					"execution": {
 						SchemaProps: spec.SchemaProps{
-							Description: "execution controls whether the contracts of the records run: Follow or ObserveOnly. Defaults to Follow if the repository is writable, and to ObserveOnly otherwise. Follow on a read-only repository requires the RBAC verb execute on the collection, because you pay for the guests that another account's records request.\n\nPossible enum values:\n - `\"Follow\"` runs the contracts that the records request.\n - `\"ObserveOnly\"` serves the records but does not run their contracts.",
+							Description: "execution controls whether the server runs the contracts in the records. The value is Follow or ObserveOnly. Defaults to Follow if the repository is writable, and to ObserveOnly otherwise. To set Follow for a read-only repository, you need the RBAC verb \"execute\" on the collection. The reason is that another account's records then request guests at your expense.\n\nPossible enum values:\n - `\"Follow\"` runs the contracts that the records request.\n - `\"ObserveOnly\"` serves the records but does not run their contracts.",
 							Type:        []string{"string"},
 							Format:      "",
 							Enum:        []interface{}{"Follow", "ObserveOnly"},
@@ -7031,7 +7073,7 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraCollectionSpec(ref common.Reference
 					},
 					"maxItems": {
 						SchemaProps: spec.SchemaProps{
-							Description: "maxItems limits how many records are served, 1 to 10000, 1000 by default. The Truncated condition is True if there are more.",
+							Description: "maxItems limits how many records are served, 1 to 10000. The default is 1000. The Truncated condition is True if there are more records.",
 							Default:     1000,
 							Type:        []string{"integer"},
 							Format:      "int32",
@@ -7062,14 +7104,14 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraCollectionStatus(ref common.Referen
 					},
 					"executeGranted": {
 						SchemaProps: spec.SchemaProps{
-							Description: "executeGranted is true if a user with the execute verb set spec.execution to Follow. Only the server writes it.",
+							Description: "executeGranted is true if spec.execution was set to Follow by a user who has the RBAC verb \"execute\". Only the server writes this field.",
 							Type:        []string{"boolean"},
 							Format:      "",
 						},
 					},
 					"items": {
 						SchemaProps: spec.SchemaProps{
-							Description: "items is the number of the repository's records that are served in this workspace, including records served independently of this collection.",
+							Description: "items is how many of the repository's records are served in this workspace. The number includes records that are served independently of this collection.",
 							Type:        []string{"integer"},
 							Format:      "int64",
 						},
@@ -7199,7 +7241,7 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraSpec(ref common.ReferenceCallback) 
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "contracts of the deployment, at most 128, with unique names. Published in the record. Server-side apply merges contracts and tracks their ownership by name. The contracts and description together are limited to 400,000 bytes of JSON.",
+							Description: "contracts lists up to 128 contracts with unique names. The list is published in the record. Server-side apply uses the names to merge contracts and to track their ownership. The contracts and description together are limited to 400,000 bytes of JSON.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -7235,20 +7277,20 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraSpec(ref common.ReferenceCallback) 
 					},
 					"record": {
 						SchemaProps: spec.SchemaProps{
-							Description: "record binds the object to a record. If omitted at creation, it defaults to the workspace's default repository, if there is one. An explicit null at creation makes the object private. Removing the field later unbinds the object and keeps both the object and the record.",
+							Description: "record binds the object to a record. If you omit this field at creation, the object uses the workspace's default repository, if one exists. An explicit null at creation makes the object private. If you remove the field later, the object is unbound, but neither the object nor the record is deleted.",
 							Ref:         ref(socialwebv1alpha1.RecordBinding{}.OpenAPIModelName()),
 						},
 					},
 					"private": {
 						SchemaProps: spec.SchemaProps{
-							Description: "private is true if the object has no record. Setting it on an existing object deletes the record, unless the deletion policy is Retain. Requests for guests are still public. The server sets this field on every object without a record, so that the object remains private wherever you recreate it. Binding the object to a record clears it.",
+							Description: "private is true if the object has no record. Setting this field on an existing object deletes the record, unless the deletion policy is Retain. Requests for guests are still public. The server sets this field on every object without a record, so that the object remains private wherever you recreate it. Binding the object to a record clears the field.",
 							Type:        []string{"boolean"},
 							Format:      "",
 						},
 					},
 					"replaceUnreachableAfterSeconds": {
 						SchemaProps: spec.SchemaProps{
-							Description: "replaceUnreachableAfterSeconds replaces a guest that has been unreachable for this long, 60 to 31536000, if its contract sets replace to OnFailure or OnChange. This ends the guest, even if the fault is in the requester's network. If absent, unreachable guests are kept. Not published.",
+							Description: "replaceUnreachableAfterSeconds is how many seconds a guest may be unreachable before it is replaced. The range is 60 to 31536000. This field applies only to contracts whose replace policy is OnFailure or OnChange. Replacement ends the guest, even if the fault is in the requester's network. If this field is absent, unreachable guests are kept. Not published.",
 							Type:        []string{"integer"},
 							Format:      "int32",
 						},
@@ -7341,7 +7383,7 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraStatus(ref common.ReferenceCallback
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "replacements lists the additional ComputeContract of each contract that is being replaced. An entry refers to the new ComputeContract until its guest is ready, and then to the superseded one until it is deleted. Not published.",
+							Description: "replacements has an entry for each contract whose guest is being replaced. Such a contract has two ComputeContracts. Until the new guest is ready, the entry refers to the new ComputeContract. It then refers to the old ComputeContract until that object is deleted. Not published.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -7401,7 +7443,7 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraStatus(ref common.ReferenceCallback
 					},
 					"requestedSince": {
 						SchemaProps: spec.SchemaProps{
-							Description: "requestedSince maps each requested contract to the revision of the repository at which the current request began. Finished awards for earlier revisions belong to earlier requests. Only the server writes this field.",
+							Description: "requestedSince maps each requested contract to a revision of the repository. The contract's current request began at that revision. If a finished award names an earlier revision, the award belongs to an earlier request. Only the server writes this field.",
 							Type:        []string{"object"},
 							AdditionalProperties: &spec.SchemaOrBool{
 								Allows: true,
@@ -7438,7 +7480,7 @@ func schema_pkg_apis_socialweb_v1alpha1_RecordBinding(ref common.ReferenceCallba
 					},
 					"uri": {
 						SchemaProps: spec.SchemaProps{
-							Description: "uri is the at-uri of an existing record to follow, with a DID as its authority. If empty, the object has its own record, whose key is the object's name. It is immutable once it is set.",
+							Description: "uri is the at-uri of an existing record that the object follows. The URI's authority must be a DID. If this field is empty, the object has its own record, and the record key is the object's name. This field is immutable once it is set.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -7521,14 +7563,14 @@ func schema_pkg_apis_socialweb_v1alpha1_RecordStatus(ref common.ReferenceCallbac
 					},
 					"declarationHash": {
 						SchemaProps: spec.SchemaProps{
-							Description: "declarationHash is the hex-encoded SHA-256 hash of the canonical JSON (RFC 8785) of the declaration: the part of the record that you can edit through this API or at the PDS.",
+							Description: "declarationHash is the hex-encoded SHA-256 hash of the declaration in canonical JSON (RFC 8785). The declaration is the part of the record that you can edit through this API or at the PDS.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
 					},
 					"direction": {
 						SchemaProps: spec.SchemaProps{
-							Description: "direction is the direction in which the declaration was last synchronized: Created, Pushed, Pulled, or InSync once no writes are pending.\n\nPossible enum values:\n - `\"Created\"` means that the record was created together with the object.\n - `\"InSync\"` means that the record contains the declaration and the observed status, and no writes are pending.\n - `\"Pulled\"` means that the object was updated from the record.\n - `\"Pushed\"` means that an API write was applied to the record.",
+							Description: "direction is the direction in which the declaration was last synchronized: Created, Pushed or Pulled. It becomes InSync once no writes are pending.\n\nPossible enum values:\n - `\"Created\"` means that the record was created together with the object.\n - `\"InSync\"` means that the record contains the declaration and the observed status, and no writes are pending.\n - `\"Pulled\"` means that the object was updated from the record.\n - `\"Pushed\"` means that an API write was applied to the record.",
 							Type:        []string{"string"},
 							Format:      "",
 							Enum:        []interface{}{"Created", "InSync", "Pulled", "Pushed"},

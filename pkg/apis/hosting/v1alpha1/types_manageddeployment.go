@@ -132,6 +132,12 @@ type ManagedDeploymentSpec struct {
 	// a suspended guest. Remove this field to end the suspension.
 	// +optional
 	Suspension *Suspension `json:"suspension,omitempty"`
+	// eviction ends a rented guest at a given time. The bidder first announces the time to the tenant,
+	// and then deletes the deployment. The disk is kept as for any other deletion. If the offer also
+	// has a drain, the earlier time applies. Remove this field before that time to cancel the
+	// eviction.
+	// +optional
+	Eviction *Eviction `json:"eviction,omitempty"`
 	// keepSeconds is how many seconds the guest's disk is kept after the deployment is deleted. The
 	// range is 0 to 2592000 (30 days). This field requires exactly one guest, and a provider that
 	// can keep disks. If the field was never set, the disk is deleted with the deployment.
@@ -142,6 +148,16 @@ type ManagedDeploymentSpec struct {
 	// immutable.
 	// +optional
 	KeptDisk string `json:"keptDisk,omitempty"`
+}
+
+// Eviction schedules the deletion of one rented guest.
+type Eviction struct {
+	// at is the time at which the guest is deleted.
+	// +required
+	At metav1.Time `json:"at"`
+	// reason explains the eviction to the tenant, at most 256 bytes. It is published in a public record.
+	// +optional
+	Reason string `json:"reason,omitempty"`
 }
 
 // Workload is a group of identical guests.
@@ -282,6 +298,10 @@ type GuestStatus struct {
 	// endsAt is the time at which the provider will stop the guest, if the provider has given notice.
 	// +optional
 	EndsAt *metav1.Time `json:"endsAt,omitempty"`
+	// diskUsage is the approximate space, in bytes, that the guest's disk occupies on the host. It is
+	// absent if the provider does not measure it.
+	// +optional
+	DiskUsage *resource.Quantity `json:"diskUsage,omitempty"`
 }
 
 // GuestEndpoint is an address at which a guest is reachable.

@@ -31,6 +31,11 @@ func (in Drain) OpenAPIModelName() string {
 }
 
 // OpenAPIModelName returns the OpenAPI model name for this type.
+func (in Eviction) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.hosting.v1alpha1.Eviction"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
 func (in GuestEndpoint) OpenAPIModelName() string {
 	return "computer.socialweb.infra-apiserver.pkg.apis.hosting.v1alpha1.GuestEndpoint"
 }

@@ -41,8 +41,8 @@ const (
 	MaxRequesters = 1024
 	// MaxGuestsPerRequester is the maximum value of spec.guestsPerRequester.
 	MaxGuestsPerRequester = 10_000
-	// MaxDrainReason is the maximum length of spec.drain.reason, in bytes. The reason is published
-	// in receipts.
+	// MaxDrainReason is the maximum length of spec.drain.reason and of a ManagedDeployment's
+	// spec.eviction.reason, in bytes. The reason is published in receipts.
 	MaxDrainReason = 256
 	// MinKeepUnreachableSeconds (7 days) and MaxKeepUnreachableSeconds (10 years) are the limits of
 	// spec.keepUnreachableSeconds.

@@ -17,6 +17,7 @@ import (
 func ValidateManagedDeploymentCreate(d *hosting.ManagedDeployment) field.ErrorList {
 	errs := apivalidation.ValidateObjectMeta(&d.ObjectMeta, false, apivalidation.NameIsDNSSubdomain, field.NewPath("metadata"))
 	errs = append(errs, validateKeepAnnotation(d)...)
+	errs = append(errs, validateEviction(d, nil)...)
 	return append(errs, validateManagedDeploymentSpec(&d.Spec, field.NewPath("spec"))...)
 }
 
@@ -26,6 +27,7 @@ func ValidateManagedDeploymentUpdate(d, old *hosting.ManagedDeployment) field.Er
 	errs := apivalidation.ValidateObjectMetaUpdate(&d.ObjectMeta, &old.ObjectMeta, field.NewPath("metadata"))
 	errs = append(errs, validateKeepAnnotation(d)...)
 	errs = append(errs, validateKeptDiskUpdate(d, old)...)
+	errs = append(errs, validateEviction(d, old)...)
 	path := field.NewPath("spec")
 	for _, f := range []struct{ name, now, was string }{
 		{"tenant", d.Spec.Tenant, old.Spec.Tenant},

@@ -66,6 +66,9 @@ func validateGuests(guests []hosting.GuestStatus, path *field.Path) field.ErrorL
 		errs = append(errs, validateNotNegative(int64(g.Replica), at.Child("replica"))...)
 		errs = append(errs, validateEnum(g.Phase, guestPhases, at.Child("phase"))...)
 		errs = append(errs, validateCode(g.Reason, at.Child("reason"))...)
+		if g.DiskUsage != nil {
+			errs = append(errs, validateNotNegative(g.DiskUsage.Value(), at.Child("diskUsage"))...)
+		}
 		errs = append(errs, validateEndpoints(g.Endpoints, at.Child("endpoints"))...)
 		if len(g.SSHHostKeys) > MaxHostKeys {
 			errs = append(errs, field.TooMany(at.Child("sshHostKeys"), len(g.SSHHostKeys), MaxHostKeys))

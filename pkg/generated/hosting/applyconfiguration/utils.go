@@ -24,6 +24,8 @@ func ForKind(kind schema.GroupVersionKind) interface{} {
 		return &hostingv1alpha1.ComputeOfferStatusApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("Drain"):
 		return &hostingv1alpha1.DrainApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("Eviction"):
+		return &hostingv1alpha1.EvictionApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("GuestEndpoint"):
 		return &hostingv1alpha1.GuestEndpointApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("GuestSize"):

@@ -14,8 +14,9 @@ type AtprotoRepoSpecApplyConfiguration struct {
 	// did is the DID of the account, a did:plc or did:web, for example did:plc:ewvi7nxzyoun6zhxrhs64oiz.
 	// It is immutable once it is set.
 	DID *string `json:"did,omitempty"`
-	// handle of the account, for example alice.example.com. It is resolved once, and the result is stored
-	// in status.did. It is immutable while did is empty, and is not resolved if did is set.
+	// handle is the account's handle, for example alice.example.com. If spec.did is empty, the
+	// handle is immutable. It is then resolved once, and the result is stored in status.did. If
+	// spec.did is set, the handle is not resolved.
 	Handle *string `json:"handle,omitempty"`
 	// pds is the base URL of the account's PDS. Defaults to the PDS in the account's DID document.
 	PDS *string `json:"pds,omitempty"`
@@ -36,8 +37,9 @@ type AtprotoRepoSpecApplyConfiguration struct {
 	// staleReads controls the result of a consistent read while the PDS is unreachable. Deny (the default)
 	// returns 503. Allow returns the last known state with a warning.
 	StaleReads *socialwebv1alpha1.StaleReadsPolicy `json:"staleReads,omitempty"`
-	// execution controls whether the contracts of the repository's records run: Follow or ObserveOnly.
-	// Defaults to Follow if access is ReadWrite, and to ObserveOnly otherwise.
+	// execution controls whether the server runs the contracts in the repository's records. The
+	// value is Follow or ObserveOnly. Defaults to Follow if access is ReadWrite, and to ObserveOnly
+	// otherwise.
 	Execution *socialwebv1alpha1.ExecutionPolicy `json:"execution,omitempty"`
 }
 

@@ -29,8 +29,8 @@ type AtprotoRepoStatusApplyConfiguration struct {
 	// access is the effective level of access. It is lower than spec.access if credentials are missing or
 	// the PDS ignores swapRecord.
 	Access *socialwebv1alpha1.RepoAccess `json:"access,omitempty"`
-	// executeGranted is true if a user with the execute verb set spec.execution to Follow. Only the server
-	// writes it.
+	// executeGranted is true if spec.execution was set to Follow by a user who has the RBAC verb
+	// "execute". Only the server writes this field.
 	ExecuteGranted *bool `json:"executeGranted,omitempty"`
 	// conditions of the repository, including Ready, Reachable, Authorized, Streaming and SwapSupported.
 	Conditions []v1.ConditionApplyConfiguration `json:"conditions,omitempty"`

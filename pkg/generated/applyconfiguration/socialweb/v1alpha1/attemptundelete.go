@@ -9,8 +9,8 @@ package v1alpha1
 type AttemptUndeleteApplyConfiguration struct {
 	// receipt is the final receipt of the guest that had the disk.
 	Receipt *RecordReferenceApplyConfiguration `json:"receipt,omitempty"`
-	// sshHostKeys are the host keys of that guest, which the new receipt must repeat. The list is empty if the
-	// guest was already running when it was adopted.
+	// sshHostKeys are the host keys of the guest that had the disk. The new receipt must contain
+	// the same keys. The list is empty if the guest was already running when it was adopted.
 	SSHHostKeys []string `json:"sshHostKeys,omitempty"`
 }
 

@@ -9,13 +9,14 @@ import (
 // AwardPowerApplyConfiguration represents a declarative configuration of the AwardPower type for use
 // with apply.
 //
-// AwardPower is the power request that the requester publishes in an award. Default values are omitted.
+// AwardPower contains the power settings that the requester publishes in an award. Default values
+// are omitted.
 type AwardPowerApplyConfiguration struct {
 	// powerState is the requested power state.
 	PowerState *socialwebv1alpha1.PowerState `json:"powerState,omitempty"`
 	// restartToken is the token of the most recent restart.
 	RestartToken *string `json:"restartToken,omitempty"`
-	// onPowerOff is the requested policy for the guest's own power-off.
+	// onPowerOff is the policy that applies when the guest powers itself off.
 	OnPowerOff *socialwebv1alpha1.PowerOffPolicy `json:"onPowerOff,omitempty"`
 }
 

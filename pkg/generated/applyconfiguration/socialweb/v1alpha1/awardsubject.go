@@ -9,7 +9,8 @@ package v1alpha1
 type AwardSubjectApplyConfiguration struct {
 	// record is the at-uri of the deployment's record. It is empty for a private deployment.
 	Record *string `json:"record,omitempty"`
-	// contract is the name of the contract, or an opaque digest for a private deployment.
+	// contract is the name of the contract. For a private deployment, it is an opaque digest
+	// instead.
 	Contract *string `json:"contract,omitempty"`
 	// rev is the revision of the repository at which the record was read.
 	Rev *string `json:"rev,omitempty"`

@@ -13,15 +13,17 @@ import (
 type CollectionChildApplyConfiguration struct {
 	// uri is the record's at-uri.
 	URI *string `json:"uri,omitempty"`
-	// name of the object that the collection serves for the record. If empty, the collection does not
-	// serve the record, and boundBy or conflict gives the reason.
+	// name is the name of the object that the collection serves for the record. It is empty if the
+	// collection does not serve the record. The field boundBy or the field conflict then gives the
+	// reason.
 	Name *string `json:"name,omitempty"`
 	// cid is the content identifier of the record that the object reflects.
 	CID *string `json:"cid,omitempty"`
-	// boundBy is the object that is bound to the record independently of the collection.
+	// boundBy names the object that is bound to the record, if that object does not belong to the
+	// collection.
 	BoundBy *string `json:"boundBy,omitempty"`
-	// conflict is the reason why the record is not served. NameConflict means that another object already
-	// uses its name.
+	// conflict is the reason why the record is not served. NameConflict means that another object
+	// already uses the record's name.
 	Conflict *socialwebv1alpha1.ChildConflict `json:"conflict,omitempty"`
 }
 

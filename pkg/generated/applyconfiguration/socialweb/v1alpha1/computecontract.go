@@ -14,9 +14,10 @@ import (
 // ComputeContractApplyConfiguration represents a declarative configuration of the ComputeContract type for use
 // with apply.
 //
-// ComputeContract is a request for one guest. A fulfiller (a controller such as the built-in
-// requester) claims it by changing its phase from Pending to Requesting, using the resourceVersion
-// that it read. The fulfiller then finds a bidder and reports the result in the status.
+// ComputeContract is a request for one guest. A controller that handles such requests, such as the
+// built-in requester, is called a fulfiller. It claims the contract by changing the phase from
+// Pending to Requesting. That update is conditional on the resourceVersion. The fulfiller then
+// finds a bidder and reports the result in the status.
 type ComputeContractApplyConfiguration struct {
 	v1.TypeMetaApplyConfiguration `json:""`
 	// Standard object's metadata.

@@ -25,14 +25,14 @@ type ComputeContractSpecApplyConfiguration struct {
 	SSHAuthorizedKeys []string `json:"sshAuthorizedKeys,omitempty"`
 	// userData is the cloud-init data that the guest receives on first boot, at most 65536 bytes.
 	UserData *string `json:"userData,omitempty"`
-	// policy is the name of the policy that chooses among the bids, at most 253 bytes. If empty, the
-	// fulfiller uses its default policy.
+	// policy names the policy that chooses among the bids. The name is at most 253 bytes long. If
+	// it is empty, the fulfiller uses its default policy.
 	Policy *string `json:"policy,omitempty"`
 	// policyArgs are the arguments of the policy, in order: at most 64 strings,
 	// each at most 1024 bytes.
 	PolicyArgs []string `json:"policyArgs,omitempty"`
-	// vmReadyTimeoutSec is how long the guest may take to become ready, in seconds, 1 to 86400. If
-	// omitted, the fulfiller uses its default timeout.
+	// vmReadyTimeoutSec is how many seconds the guest may take to become ready. The range is 1 to
+	// 86400. If omitted, the fulfiller uses its default timeout.
 	VMReadyTimeoutSec *int32 `json:"vmReadyTimeoutSec,omitempty"`
 	// secretsRef names the Secret whose data is delivered to the guest.
 	SecretsRef *SecretReferenceApplyConfiguration `json:"secretsRef,omitempty"`
@@ -41,26 +41,29 @@ type ComputeContractSpecApplyConfiguration struct {
 	// image is the image that the guest starts from, at most 2048 bytes. If empty, the fulfiller uses its
 	// default image.
 	Image *string `json:"image,omitempty"`
-	// ports lists the TCP ports that the guest exposes in addition to SSH, at most 32, with unique names.
-	// Each port is reachable at the endpoint with the same name.
+	// ports lists up to 32 TCP ports that the guest exposes in addition to SSH. Their names must be
+	// unique. Each port is reachable at the endpoint with the same name.
 	Ports []ContractPortApplyConfiguration `json:"ports,omitempty"`
-	// release releases the contract and its guest if true. It cannot be changed back to false.
+	// release, if true, asks the fulfiller to release the contract and its guest. It cannot be
+	// changed back to false.
 	Release *bool `json:"release,omitempty"`
-	// ttlSecondsAfterFinished is how long the object is kept after it becomes Released or Failed, in
-	// seconds, 0 to 315360000. If omitted, the object is kept until you delete it.
+	// ttlSecondsAfterFinished is how many seconds the object is kept after it becomes Released or
+	// Failed. The range is 0 to 315360000. If omitted, the object is kept until you delete it.
 	TTLSecondsAfterFinished *int32 `json:"ttlSecondsAfterFinished,omitempty"`
 	// powerState is the desired power state: Running (the default) or Stopped. A stopped guest keeps its
 	// disk and its addresses, and stays rented. Changing this field never replaces the guest.
 	PowerState *socialwebv1alpha1.PowerState `json:"powerState,omitempty"`
-	// restartToken restarts the guest whenever it changes to a value that is not empty, at most 64 bytes.
-	// This also starts a guest that has powered itself off, if onPowerOff is Stop.
+	// restartToken is a string of at most 64 bytes. Changing it to a value that is not empty
+	// restarts the guest. Such a change also starts a guest that has powered itself off, if
+	// onPowerOff is Stop.
 	RestartToken *string `json:"restartToken,omitempty"`
-	// onPowerOff controls what happens when the guest powers itself off. Release (the default) ends the
-	// contract. Stop keeps the contract and the guest. A change from Stop to Release takes effect at the
-	// guest's next start or restart.
+	// onPowerOff controls what happens when the guest powers itself off. With Release (the
+	// default), the contract ends. With Stop, the contract and the guest are kept. A change from
+	// Stop to Release takes effect at the guest's next start or restart.
 	OnPowerOff *socialwebv1alpha1.PowerOffPolicy `json:"onPowerOff,omitempty"`
-	// keepSeconds limits how long the host keeps the disk after the guest ends, in seconds, 0 to 2592000 (30
-	// days). With 0, the host deletes the disk at once. If omitted, the host's period applies.
+	// keepSeconds limits how long the host keeps the disk after the guest ends. The range is 0 to
+	// 2592000 seconds (30 days). With 0, the host deletes the disk at once. If omitted, the host's
+	// own retention period applies.
 	KeepSeconds *int32 `json:"keepSeconds,omitempty"`
 }
 

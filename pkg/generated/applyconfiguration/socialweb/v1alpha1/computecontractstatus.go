@@ -45,12 +45,13 @@ type ComputeContractStatusApplyConfiguration struct {
 	Attempt *ContractAttemptApplyConfiguration `json:"attempt,omitempty"`
 	// conditions of the contract. The deployment controller sets WorkspaceBound.
 	Conditions []metav1.ConditionApplyConfiguration `json:"conditions,omitempty"`
-	// authorityID is set if the guest was adopted. It is the UID of the ComputeContract that
-	// requested the guest, from which the guest's SSH authority is derived. Only the server
-	// writes this field, and it is immutable.
+	// authorityID is set if this ComputeContract adopted an existing guest. It is the UID of the
+	// ComputeContract that originally requested the guest. The guest's SSH certificate authority is
+	// derived from that UID. Only the server writes this field, and it is immutable.
 	AuthorityID *string `json:"authorityID,omitempty"`
-	// keepSeconds is how long the host has promised to keep the disk after the guest ends, in seconds. It is 0
-	// if the disk is deleted at once, and absent if the host's receipt does not state a period.
+	// keepSeconds is how many seconds the host has promised to keep the disk after the guest ends.
+	// It is 0 if the disk is deleted at once, and absent if the host's receipt does not state a
+	// period.
 	KeepSeconds *int32 `json:"keepSeconds,omitempty"`
 }
 

@@ -15,9 +15,9 @@ type ContractApplyConfiguration struct {
 	// name of the contract, unique within the deployment: a DNS-1123 label (lower
 	// case letters, digits and '-', at most 63 characters).
 	Name *string `json:"name,omitempty"`
-	// state is the desired state. Staged (the default) declares the contract without requesting a guest.
-	// Requested starts the search for a bidder. Released releases the contract and its guest. An update
-	// that omits this field keeps the contract's current state.
+	// state is the desired state. With Staged (the default), the contract is declared but no guest
+	// is requested. With Requested, the search for a bidder starts. With Released, the contract and
+	// its guest are released. An update that omits this field keeps the contract's current state.
 	State *socialwebv1alpha1.ContractState `json:"state,omitempty"`
 	// vmName is the name of the guest, a DNS-1123 subdomain of at most 253 bytes.
 	VMName *string `json:"vmName,omitempty"`
@@ -33,27 +33,29 @@ type ContractApplyConfiguration struct {
 	// userData is the cloud-init data that the guest receives on first boot, at most 65536 bytes. It is
 	// public: anyone can read it in the record.
 	UserData *string `json:"userData,omitempty"`
-	// policy is the name of the policy that chooses among the bids, at most 253 bytes: first (the
-	// default), cheapest, prefer, or a policy that another fulfiller implements.
+	// policy names the policy that chooses among the bids. The built-in policies are "first" (the
+	// default), "cheapest" and "prefer". Another fulfiller may implement other policies. The name
+	// is at most 253 bytes long.
 	Policy *string `json:"policy,omitempty"`
 	// policyArgs are the arguments of the policy, in order: at most 64 strings, each at most 1024 bytes.
 	// Their meaning depends on the policy.
 	PolicyArgs []string `json:"policyArgs,omitempty"`
-	// vmReadyTimeoutSec is how long the guest may take to become ready, in seconds, 1 to 86400. If
-	// omitted, the fulfiller uses its default timeout.
+	// vmReadyTimeoutSec is how many seconds the guest may take to become ready. The range is 1 to
+	// 86400. If omitted, the fulfiller uses its default timeout.
 	VMReadyTimeoutSec *int32 `json:"vmReadyTimeoutSec,omitempty"`
 	// resources specifies the minimum resources of the guest. The bidder chooses any omitted value.
 	Resources *ComputeResourcesApplyConfiguration `json:"resources,omitempty"`
 	// image is the name of the guest's image in the bidder's offering, at most 2048 bytes. Defaults to the
 	// bidder's first image.
 	Image *string `json:"image,omitempty"`
-	// replace controls when the guest is replaced. The new guest starts with a new disk. Never (the
-	// default) disables replacement. OnFailure replaces the guest after a failure, such as a drained host,
-	// at most once every 10 minutes. OnChange also replaces it when the contract describes another guest
-	// or excludes its host, and keeps the old guest until the new one is ready.
+	// replace controls when the guest is replaced. The new guest starts with a new disk. The
+	// default, Never, disables replacement. OnFailure replaces the guest after a failure, such as a
+	// drained host. It does so at most once every 10 minutes. OnChange also replaces the guest
+	// after an edit, if the contract then describes a different guest or excludes the current host.
+	// The old guest is kept until the new one is ready.
 	Replace *socialwebv1alpha1.ReplacePolicy `json:"replace,omitempty"`
-	// ports lists the TCP ports that the guest exposes in addition to SSH, at most 32, with unique names.
-	// Each port is reachable at the endpoint with the same name.
+	// ports lists up to 32 TCP ports that the guest exposes in addition to SSH. Their names must be
+	// unique. Each port is reachable at the endpoint with the same name.
 	Ports []ContractPortApplyConfiguration `json:"ports,omitempty"`
 	// computeKind is the kind of guest, at most 64 bytes. Only vm, the default, is supported. A
 	// contract of any other kind is shown but not requested.
@@ -61,17 +63,19 @@ type ContractApplyConfiguration struct {
 	// powerState is the desired power state: Running (the default) or Stopped. A stopped guest keeps its
 	// disk and its addresses, and stays rented. Changing this field never replaces the guest.
 	PowerState *socialwebv1alpha1.PowerState `json:"powerState,omitempty"`
-	// restartToken restarts the guest whenever it changes to a value that is not empty, at most 64 bytes.
-	// This also starts a guest that has powered itself off, if onPowerOff is Stop.
+	// restartToken is a string of at most 64 bytes. Changing it to a value that is not empty
+	// restarts the guest. Such a change also starts a guest that has powered itself off, if
+	// onPowerOff is Stop.
 	RestartToken *string `json:"restartToken,omitempty"`
-	// onPowerOff controls what happens when the guest powers itself off. Release (the default) ends the
-	// contract. Stop keeps the contract and the guest. A change from Stop to Release takes effect at the
-	// guest's next start or restart.
+	// onPowerOff controls what happens when the guest powers itself off. With Release (the
+	// default), the contract ends. With Stop, the contract and the guest are kept. A change from
+	// Stop to Release takes effect at the guest's next start or restart.
 	OnPowerOff *socialwebv1alpha1.PowerOffPolicy `json:"onPowerOff,omitempty"`
-	// keepSeconds limits how long the host keeps the disk after the guest ends, in seconds, 0 to 2592000 (30
-	// days). Until then, `kubectl infra undelete` brings the guest back. With 0, the host deletes the disk at
-	// once. The default is the host's period for an Infra, and 0 for an EphemeralInfra. A change applies to the
-	// next guest, and never replaces the current one.
+	// keepSeconds limits how long the host keeps the disk after the guest ends. The range is 0 to
+	// 2592000 seconds (30 days). While the disk is kept, `kubectl infra undelete` brings the guest
+	// back. With 0, the host deletes the disk at once. For an Infra, the default is the host's own
+	// retention period. For an EphemeralInfra, it is 0. A change applies to the next guest, and
+	// never replaces the current one.
 	KeepSeconds *int32 `json:"keepSeconds,omitempty"`
 }
 

@@ -23,8 +23,8 @@ type ContractAttemptApplyConfiguration struct {
 	Holder *string `json:"holder,omitempty"`
 	// startedAt is when the attempt began.
 	StartedAt *v1.Time `json:"startedAt,omitempty"`
-	// readyWithinSeconds is how long the requester waits for bids, and then how long it waits for the
-	// guest.
+	// readyWithinSeconds is how long the requester waits for bids. After accepting a bid, the
+	// requester waits equally long for the guest.
 	ReadyWithinSeconds *int32 `json:"readyWithinSeconds,omitempty"`
 	// authorizedKey is the authorized_keys line that grants access to the guest. It is unique to this
 	// attempt.
@@ -44,13 +44,14 @@ type ContractAttemptApplyConfiguration struct {
 	Outcome *socialwebv1alpha1.ComputeContractPhase `json:"outcome,omitempty"`
 	// bids lists the bids that were considered and why they lost, at most 64. It is informational.
 	Bids []ConsideredBidApplyConfiguration `json:"bids,omitempty"`
-	// failedBidders lists the accounts (DIDs) that failed to fulfill the contract in this or an earlier
-	// attempt, at most 64. They are excluded from later attempts.
+	// failedBidders lists up to 64 accounts (DIDs) that failed to fulfill the contract in this
+	// attempt or an earlier one. They are excluded from later attempts.
 	FailedBidders []string `json:"failedBidders,omitempty"`
-	// subject identifies the contract in the award. It is absent if no deployment owns the
-	// ComputeContract.
+	// subject tells readers of the award which contract the guest is for. It is absent if no
+	// deployment owns the ComputeContract.
 	Subject *AwardSubjectApplyConfiguration `json:"subject,omitempty"`
-	// power is the power request in the award. It is absent if all values are the defaults.
+	// power contains the power settings that are published in the award. It is absent if all values
+	// are the defaults.
 	Power *AwardPowerApplyConfiguration `json:"power,omitempty"`
 	// stopDeferred is true if a stop was requested before the guest was configured. The guest is stopped
 	// after its user data finishes.

@@ -12,12 +12,14 @@ type ContractGuestApplyConfiguration struct {
 	// endpoints of the guest: one named ssh, and one for each of the contract's ports.
 	Endpoints []ContractEndpointApplyConfiguration `json:"endpoints,omitempty"`
 	// stopReason is why the guest is not running: Stopped (on request), PoweredOff (by itself) or
-	// Suspended (by its host). It is empty otherwise.
+	// Suspended (by its host). It is empty if none of these applies.
 	StopReason *string `json:"stopReason,omitempty"`
-	// award is the record key of the guest's award, which `kubectl infra undelete --award` accepts.
+	// award is the record key of the guest's award. You can pass this key to `kubectl infra
+	// undelete --award`.
 	Award *string `json:"award,omitempty"`
-	// keepSeconds is how long the host has promised to keep the disk after the guest ends, in seconds. It is 0
-	// if the disk is deleted at once, and absent if the host's receipt does not state a period.
+	// keepSeconds is how many seconds the host has promised to keep the disk after the guest ends.
+	// It is 0 if the disk is deleted at once, and absent if the host's receipt does not state a
+	// period.
 	KeepSeconds *int32 `json:"keepSeconds,omitempty"`
 }
 

@@ -9,8 +9,9 @@ import (
 // ContractRequestApplyConfiguration represents a declarative configuration of the ContractRequest type for use
 // with apply.
 //
-// ContractRequest is internal controller state that links a contract to its ComputeContract. It exists
-// from before the ComputeContract is created until after it is deleted. It is never published.
+// ContractRequest is internal controller state that links a contract to its ComputeContract. It is
+// added before the ComputeContract is created, and removed after the ComputeContract is deleted. It
+// is never published.
 type ContractRequestApplyConfiguration struct {
 	// contract is the name of the contract in spec.contracts.
 	Contract *string `json:"contract,omitempty"`
@@ -19,8 +20,8 @@ type ContractRequestApplyConfiguration struct {
 	// uid of the ComputeContract. If empty, the ComputeContract may not have been created yet.
 	UID *types.UID `json:"uid,omitempty"`
 	// superseded is true if the contract was staged, removed or replaced after this request. The
-	// ComputeContract is released, and is deleted when it finishes. The contract can then be requested
-	// again.
+	// request's ComputeContract is released, and is deleted once it has finished. The contract can
+	// then be requested again.
 	Superseded *bool `json:"superseded,omitempty"`
 }
 

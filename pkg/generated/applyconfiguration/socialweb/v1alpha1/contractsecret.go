@@ -11,10 +11,10 @@ type ContractSecretApplyConfiguration struct {
 	Contract *string `json:"contract,omitempty"`
 	// secretRef is the Secret whose data is delivered to the guest.
 	SecretRef *SecretReferenceApplyConfiguration `json:"secretRef,omitempty"`
-	// recipient is a fingerprint of the approved recipient of the Secret: the contract's bidders, keys,
-	// user data, policy and image. The server sets it when an API write attaches the Secret or changes
-	// those fields. If an external edit of the record changes them, the fingerprint no longer matches and
-	// the contract is blocked.
+	// recipient identifies who is approved to receive the Secret. It is a fingerprint of the
+	// contract's bidders, keys, user data, policy and image. The server sets the fingerprint when
+	// an API write attaches the Secret or changes those fields. If an external edit of the record
+	// changes the fields, the fingerprint no longer matches. The contract is then blocked.
 	Recipient *string `json:"recipient,omitempty"`
 }
 

@@ -14,9 +14,9 @@ import (
 // EphemeralInfraApplyConfiguration represents a declarative configuration of the EphemeralInfra type for use
 // with apply.
 //
-// EphemeralInfra is a deployment that ends automatically. When it ends, its contracts are released and
-// it is deleted. Its declaration is a record of the collection computer.socialweb.ephemeralInfra,
-// which you can edit through this API or at the PDS.
+// EphemeralInfra is a deployment that ends automatically. When it ends, its contracts are released
+// and the object is deleted. Its declaration is a record of the collection
+// computer.socialweb.ephemeralInfra, which you can edit through this API or at the PDS.
 type EphemeralInfraApplyConfiguration struct {
 	v1.TypeMetaApplyConfiguration `json:""`
 	// Standard object's metadata.

@@ -14,9 +14,8 @@ import (
 // EphemeralInfraCollectionApplyConfiguration represents a declarative configuration of the EphemeralInfraCollection type for use
 // with apply.
 //
-// EphemeralInfraCollection serves every record of the collection
-// computer.socialweb.ephemeralInfra of one repository as an EphemeralInfra of this
-// workspace.
+// EphemeralInfraCollection serves the records of one repository as EphemeralInfras in this
+// workspace. It covers every record of the collection computer.socialweb.ephemeralInfra.
 type EphemeralInfraCollectionApplyConfiguration struct {
 	v1.TypeMetaApplyConfiguration `json:""`
 	// Standard object's metadata.

@@ -15,13 +15,13 @@ type EphemeralInfraSpecApplyConfiguration struct {
 	// ttlSeconds is the maximum lifetime of the deployment, measured from its creation: 60 to 315360000
 	// seconds, 3600 by default. Published in the record.
 	TTLSeconds *int32 `json:"ttlSeconds,omitempty"`
-	// ttlSecondsAfterFinished is how long the object is kept after it ends, so that you can read the logs
-	// of its guests: 0 to 315360000 seconds. If omitted, the object is deleted immediately. Published in
-	// the record.
+	// ttlSecondsAfterFinished is how long the object is kept after the deployment ends, 0 to
+	// 315360000 seconds. You can read the logs of its guests during that time. If omitted, the
+	// object is deleted immediately. Published in the record.
 	TTLSecondsAfterFinished *int32 `json:"ttlSecondsAfterFinished,omitempty"`
-	// endWhen controls when the deployment ends. Complete (the default) ends it when every requested
-	// contract is Released or Failed, or at the deadline if that is earlier. Deadline ends it only at the
-	// deadline. Published in the record.
+	// endWhen controls when the deployment ends. With Complete (the default), it ends when every
+	// requested contract is Released or Failed, or at the deadline if that is earlier. With
+	// Deadline, it ends only at the deadline. Published in the record.
 	EndWhen *socialwebv1alpha1.EndWhen `json:"endWhen,omitempty"`
 }
 

@@ -12,8 +12,8 @@ type ExecutorClaimApplyConfiguration struct {
 	Holder *string `json:"holder,omitempty"`
 	// generation increases each time the claim is written.
 	Generation *int64 `json:"generation,omitempty"`
-	// takenOverAt is the time of the takeover, in RFC 3339 format. The executor sends
-	// heartbeats for all guests that were requested up to that time.
+	// takenOverAt is when the executor took over the account, in RFC 3339 format. The executor
+	// sends heartbeats for all guests that were requested up to that time.
 	TakenOverAt *string `json:"takenOverAt,omitempty"`
 }
 

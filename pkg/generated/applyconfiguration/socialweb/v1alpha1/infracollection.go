@@ -14,8 +14,8 @@ import (
 // InfraCollectionApplyConfiguration represents a declarative configuration of the InfraCollection type for use
 // with apply.
 //
-// InfraCollection serves every record of the collection computer.socialweb.infra of
-// one repository as an Infra of this workspace.
+// InfraCollection serves the records of one repository as Infras in this workspace. It covers every
+// record of the collection computer.socialweb.infra.
 type InfraCollectionApplyConfiguration struct {
 	v1.TypeMetaApplyConfiguration `json:""`
 	// Standard object's metadata.

@@ -13,13 +13,13 @@ import (
 type InfraCollectionSpecApplyConfiguration struct {
 	// repoRef names the AtprotoRepo whose records are served. It is immutable.
 	RepoRef *RepoReferenceApplyConfiguration `json:"repoRef,omitempty"`
-	// execution controls whether the contracts of the records run: Follow or ObserveOnly. Defaults to
-	// Follow if the repository is writable, and to ObserveOnly otherwise. Follow on a read-only repository
-	// requires the RBAC verb execute on the collection, because you pay for the guests that another
-	// account's records request.
+	// execution controls whether the server runs the contracts in the records. The value is Follow
+	// or ObserveOnly. Defaults to Follow if the repository is writable, and to ObserveOnly
+	// otherwise. To set Follow for a read-only repository, you need the RBAC verb "execute" on the
+	// collection. The reason is that another account's records then request guests at your expense.
 	Execution *socialwebv1alpha1.ExecutionPolicy `json:"execution,omitempty"`
-	// maxItems limits how many records are served, 1 to 10000, 1000 by default. The Truncated condition is
-	// True if there are more.
+	// maxItems limits how many records are served, 1 to 10000. The default is 1000. The Truncated
+	// condition is True if there are more records.
 	MaxItems *int32 `json:"maxItems,omitempty"`
 }
 

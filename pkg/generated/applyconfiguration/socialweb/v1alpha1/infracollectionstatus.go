@@ -13,11 +13,11 @@ import (
 type InfraCollectionStatusApplyConfiguration struct {
 	// observedGeneration is the metadata.generation that was most recently reconciled.
 	ObservedGeneration *int64 `json:"observedGeneration,omitempty"`
-	// executeGranted is true if a user with the execute verb set spec.execution to Follow. Only the server
-	// writes it.
+	// executeGranted is true if spec.execution was set to Follow by a user who has the RBAC verb
+	// "execute". Only the server writes this field.
 	ExecuteGranted *bool `json:"executeGranted,omitempty"`
-	// items is the number of the repository's records that are served in this workspace, including records
-	// served independently of this collection.
+	// items is how many of the repository's records are served in this workspace. The number
+	// includes records that are served independently of this collection.
 	Items *int64 `json:"items,omitempty"`
 	// children lists the records, sorted by URI. The list is truncated to 1,000,000 bytes of JSON.
 	Children []CollectionChildApplyConfiguration `json:"children,omitempty"`

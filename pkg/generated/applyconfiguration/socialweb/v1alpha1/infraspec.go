@@ -9,25 +9,26 @@ package v1alpha1
 type InfraSpecApplyConfiguration struct {
 	// description is a human-readable description, at most 4096 bytes. Published in the record.
 	Description *string `json:"description,omitempty"`
-	// contracts of the deployment, at most 128, with unique names. Published in the record. Server-side
-	// apply merges contracts and tracks their ownership by name. The contracts and description together
-	// are limited to 400,000 bytes of JSON.
+	// contracts lists up to 128 contracts with unique names. The list is published in the record.
+	// Server-side apply uses the names to merge contracts and to track their ownership. The
+	// contracts and description together are limited to 400,000 bytes of JSON.
 	Contracts []ContractApplyConfiguration `json:"contracts,omitempty"`
 	// secrets names a Secret for each contract that needs one. This field is never published.
 	Secrets []ContractSecretApplyConfiguration `json:"secrets,omitempty"`
-	// record binds the object to a record. If omitted at creation, it defaults to the workspace's default
-	// repository, if there is one. An explicit null at creation makes the object private. Removing the
-	// field later unbinds the object and keeps both the object and the record.
+	// record binds the object to a record. If you omit this field at creation, the object uses the
+	// workspace's default repository, if one exists. An explicit null at creation makes the object
+	// private. If you remove the field later, the object is unbound, but neither the object nor the
+	// record is deleted.
 	Record *RecordBindingApplyConfiguration `json:"record,omitempty"`
-	// private is true if the object has no record. Setting it on an existing object deletes the record,
-	// unless the deletion policy is Retain. Requests for guests are still public. The server sets this
-	// field on every object without a record, so that the object remains private wherever you recreate it.
-	// Binding the object to a record clears it.
+	// private is true if the object has no record. Setting this field on an existing object deletes
+	// the record, unless the deletion policy is Retain. Requests for guests are still public. The
+	// server sets this field on every object without a record, so that the object remains private
+	// wherever you recreate it. Binding the object to a record clears the field.
 	Private *bool `json:"private,omitempty"`
-	// replaceUnreachableAfterSeconds replaces a guest that has been unreachable for this
-	// long, 60 to 31536000, if its contract sets replace to OnFailure or OnChange. This
-	// ends the guest, even if the fault is in the requester's network. If absent,
-	// unreachable guests are kept. Not published.
+	// replaceUnreachableAfterSeconds is how many seconds a guest may be unreachable before it is
+	// replaced. The range is 60 to 31536000. This field applies only to contracts whose replace
+	// policy is OnFailure or OnChange. Replacement ends the guest, even if the fault is in the
+	// requester's network. If this field is absent, unreachable guests are kept. Not published.
 	ReplaceUnreachableAfterSeconds *int32 `json:"replaceUnreachableAfterSeconds,omitempty"`
 }
 

@@ -21,9 +21,10 @@ type InfraStatusApplyConfiguration struct {
 	Contracts []ContractStatusApplyConfiguration `json:"contracts,omitempty"`
 	// requests lists the ComputeContract of each contract. Not published.
 	Requests []ContractRequestApplyConfiguration `json:"requests,omitempty"`
-	// replacements lists the additional ComputeContract of each contract that is being replaced. An entry
-	// refers to the new ComputeContract until its guest is ready, and then to the superseded one until it
-	// is deleted. Not published.
+	// replacements has an entry for each contract whose guest is being replaced. Such a contract
+	// has two ComputeContracts. Until the new guest is ready, the entry refers to the new
+	// ComputeContract. It then refers to the old ComputeContract until that object is deleted. Not
+	// published.
 	Replacements []ContractRequestApplyConfiguration `json:"replacements,omitempty"`
 	// guests lists the endpoints of each contract that has a guest. Not published.
 	Guests []ContractGuestApplyConfiguration `json:"guests,omitempty"`
@@ -31,9 +32,9 @@ type InfraStatusApplyConfiguration struct {
 	Conditions []v1.ConditionApplyConfiguration `json:"conditions,omitempty"`
 	// record is the observed state of the object's record. Only the server writes it.
 	Record *RecordStatusApplyConfiguration `json:"record,omitempty"`
-	// requestedSince maps each requested contract to the revision of the repository at
-	// which the current request began. Finished awards for earlier revisions belong to
-	// earlier requests. Only the server writes this field.
+	// requestedSince maps each requested contract to a revision of the repository. The contract's
+	// current request began at that revision. If a finished award names an earlier revision, the
+	// award belongs to an earlier request. Only the server writes this field.
 	RequestedSince map[string]string `json:"requestedSince,omitempty"`
 }
 

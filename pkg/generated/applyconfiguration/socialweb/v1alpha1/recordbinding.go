@@ -14,8 +14,9 @@ type RecordBindingApplyConfiguration struct {
 	// repoRef names the AtprotoRepo whose repository holds the record. It is immutable while the object is
 	// bound.
 	RepoRef *RepoReferenceApplyConfiguration `json:"repoRef,omitempty"`
-	// uri is the at-uri of an existing record to follow, with a DID as its authority. If empty, the object
-	// has its own record, whose key is the object's name. It is immutable once it is set.
+	// uri is the at-uri of an existing record that the object follows. The URI's authority must be
+	// a DID. If this field is empty, the object has its own record, and the record key is the
+	// object's name. This field is immutable once it is set.
 	URI *string `json:"uri,omitempty"`
 	// deletionPolicy controls what happens to the record when the object is deleted: Delete (the default)
 	// or Retain.

@@ -20,11 +20,12 @@ type RecordStatusApplyConfiguration struct {
 	// rev is the revision of the repository at which the record was read or
 	// written.
 	Rev *string `json:"rev,omitempty"`
-	// declarationHash is the hex-encoded SHA-256 hash of the canonical JSON (RFC 8785) of the declaration:
-	// the part of the record that you can edit through this API or at the PDS.
+	// declarationHash is the hex-encoded SHA-256 hash of the declaration in canonical JSON (RFC
+	// 8785). The declaration is the part of the record that you can edit through this API or at the
+	// PDS.
 	DeclarationHash *string `json:"declarationHash,omitempty"`
-	// direction is the direction in which the declaration was last synchronized: Created, Pushed, Pulled,
-	// or InSync once no writes are pending.
+	// direction is the direction in which the declaration was last synchronized: Created, Pushed or
+	// Pulled. It becomes InSync once no writes are pending.
 	Direction *socialwebv1alpha1.SyncDirection `json:"direction,omitempty"`
 	// syncedAt is when direction last changed.
 	SyncedAt *v1.Time `json:"syncedAt,omitempty"`

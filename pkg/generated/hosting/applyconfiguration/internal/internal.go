@@ -143,6 +143,15 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: reason
       type:
         scalar: string
+- name: computer.socialweb.infra-apiserver.pkg.apis.hosting.v1alpha1.Eviction
+  map:
+    fields:
+    - name: at
+      type:
+        namedType: io.k8s.apimachinery.pkg.apis.meta.v1.Time
+    - name: reason
+      type:
+        scalar: string
 - name: computer.socialweb.infra-apiserver.pkg.apis.hosting.v1alpha1.GuestEndpoint
   map:
     fields:
@@ -173,6 +182,9 @@ var schemaYAML = typed.YAMLObject(`types:
 - name: computer.socialweb.infra-apiserver.pkg.apis.hosting.v1alpha1.GuestStatus
   map:
     fields:
+    - name: diskUsage
+      type:
+        namedType: io.k8s.apimachinery.pkg.api.resource.Quantity
     - name: endpoints
       type:
         list:
@@ -283,6 +295,9 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: deleteProtection
       type:
         scalar: boolean
+    - name: eviction
+      type:
+        namedType: computer.socialweb.infra-apiserver.pkg.apis.hosting.v1alpha1.Eviction
     - name: identity
       type:
         scalar: string

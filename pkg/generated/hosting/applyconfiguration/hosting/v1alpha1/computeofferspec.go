@@ -26,25 +26,28 @@ type ComputeOfferSpecApplyConfiguration struct {
 	// address is the host name or IP address at which guests are reachable. Defaults to the provider's
 	// address.
 	Address *string `json:"address,omitempty"`
-	// requesters lists the accounts (DIDs) that can request guests, at most 1024. Use "*" to allow any
-	// account, and "vouched" to allow the accounts for which the offer's account has vouched. If empty,
-	// no account is allowed.
+	// requesters lists up to 1024 accounts (DIDs) that can request guests. The entry "*" allows any
+	// account. The entry "vouched" allows every account that the offer's account has vouched for.
+	// If the list is empty, no account is allowed.
 	Requesters []string `json:"requesters,omitempty"`
 	// guestsPerRequester is the maximum number of concurrent guests per account, 1 to 10000.
 	GuestsPerRequester *int32 `json:"guestsPerRequester,omitempty"`
-	// keepUnreachableSeconds is how long a guest is kept while its requester is unreachable, in seconds:
-	// 604800 (7 days) to 315360000, 2592000 (30 days) by default.
+	// keepUnreachableSeconds is how many seconds a guest is kept while its requester is
+	// unreachable. The range is 604800 (7 days) to 315360000, and the default is 2592000 (30 days).
 	KeepUnreachableSeconds *int32 `json:"keepUnreachableSeconds,omitempty"`
-	// keepEndedSeconds is how long the disk of an ended guest is kept, so that its requester can undelete it,
-	// in seconds: 0 to 2592000 (30 days), 86400 (one day) by default. The period is seven times as long if the
-	// guest ended because its requester was gone. 0 deletes disks at once. A change applies to new guests.
+	// keepEndedSeconds is how many seconds the disk of an ended guest is kept, so that the
+	// requester can undelete the guest. The range is 0 to 2592000 (30 days), and the default is
+	// 86400 (one day). The period is seven times as long if the guest ended because its requester
+	// was gone. A value of 0 deletes disks at once. A change applies to new guests.
 	KeepEndedSeconds *int32 `json:"keepEndedSeconds,omitempty"`
-	// drain stops accepting new guests and schedules the deletion of existing guests. Their requesters are
-	// notified in advance. If omitted, guests keep running.
+	// drain closes the offer to new guests, and schedules the deletion of existing guests. The
+	// requesters of those guests are notified in advance. If this field is omitted, guests keep
+	// running.
 	Drain *DrainApplyConfiguration `json:"drain,omitempty"`
-	// warmPool lists the guests that the provider boots in advance, at most 16 entries. A request for the
-	// same image and size gets one of them. They use only the capacity that rented guests leave free, and
-	// earlier entries take precedence. If omitted, each guest boots when it is requested.
+	// warmPool lists the guests that the provider boots in advance. A request for the same image
+	// and size gets one of these guests. The pool uses only the capacity that rented guests leave
+	// free. The list has at most 16 entries, and earlier entries take precedence. If this field is
+	// omitted, each guest boots when it is requested.
 	WarmPool []WarmGuestsApplyConfiguration `json:"warmPool,omitempty"`
 }
 

@@ -24,7 +24,7 @@ type ComputeOfferStatusApplyConfiguration struct {
 	// keptDisks describes the disks of ended guests. The hosting controller writes it. It is absent if the
 	// provider cannot keep disks.
 	KeptDisks *KeptDisksStatusApplyConfiguration `json:"keptDisks,omitempty"`
-	// conditions of the offer: Ready, RecoveryNeeded, Isolated and WarmPoolReady.
+	// conditions of the offer: Ready, ProviderReady, ImagesReady, RecoveryNeeded, Isolated and WarmPoolReady.
 	Conditions []v1.ConditionApplyConfiguration `json:"conditions,omitempty"`
 }
 

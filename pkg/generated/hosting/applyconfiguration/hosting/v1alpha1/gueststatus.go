@@ -3,6 +3,7 @@
 package v1alpha1
 
 import (
+	resource "k8s.io/apimachinery/pkg/api/resource"
 	v1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	hostingv1alpha1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
@@ -31,6 +32,9 @@ type GuestStatusApplyConfiguration struct {
 	Reason *string `json:"reason,omitempty"`
 	// endsAt is the time at which the provider will stop the guest, if the provider has given notice.
 	EndsAt *v1.Time `json:"endsAt,omitempty"`
+	// diskUsage is the approximate space, in bytes, that the guest's disk occupies on the host. It is
+	// absent if the provider does not measure it.
+	DiskUsage *resource.Quantity `json:"diskUsage,omitempty"`
 }
 
 // GuestStatusApplyConfiguration constructs a declarative configuration of the GuestStatus type for use with
@@ -115,5 +119,13 @@ func (b *GuestStatusApplyConfiguration) WithReason(value string) *GuestStatusApp
 // If called multiple times, the EndsAt field is set to the value of the last call.
 func (b *GuestStatusApplyConfiguration) WithEndsAt(value v1.Time) *GuestStatusApplyConfiguration {
 	b.EndsAt = &value
+	return b
+}
+
+// WithDiskUsage sets the DiskUsage field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the DiskUsage field is set to the value of the last call.
+func (b *GuestStatusApplyConfiguration) WithDiskUsage(value resource.Quantity) *GuestStatusApplyConfiguration {
+	b.DiskUsage = &value
 	return b
 }

@@ -9,19 +9,20 @@ import (
 // KeptDiskApplyConfiguration represents a declarative configuration of the KeptDisk type for use
 // with apply.
 //
-// KeptDisk is the disk of an ended guest. It counts toward no capacity or quota.
+// KeptDisk is the disk of an ended guest. It does not count toward any capacity or quota.
 type KeptDiskApplyConfiguration struct {
-	// name is the identity of the ManagedDeployment that last had the disk.
+	// name is the spec.identity of the ManagedDeployment that last had the disk.
 	Name *string `json:"name,omitempty"`
-	// id is the identity of the ManagedDeployment that created the disk. It never changes.
+	// id is the spec.identity of the ManagedDeployment that created the disk. It never changes.
 	ID *string `json:"id,omitempty"`
 	// tenant is the account (DID) that can undelete the disk.
 	Tenant *string `json:"tenant,omitempty"`
 	// region is the provider's region in which the disk is stored.
 	Region *string `json:"region,omitempty"`
-	// host is the host that has the disk, if the provider stores its guests on one host.
+	// host is the machine that stores the disk. It is set only if the provider stores its guests on
+	// one machine.
 	Host *string `json:"host,omitempty"`
-	// size is the size of the disk's guest.
+	// size is the size of the guest that had the disk.
 	Size *GuestSizeApplyConfiguration `json:"size,omitempty"`
 	// usedBytes is the space that the disk occupies. It is 0 if that is unknown.
 	UsedBytes *int64 `json:"usedBytes,omitempty"`

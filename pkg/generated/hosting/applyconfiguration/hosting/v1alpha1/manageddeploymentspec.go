@@ -18,13 +18,14 @@ type ManagedDeploymentSpecApplyConfiguration struct {
 	// region is the provider's region, a DNS-1123 label. Leave it empty if the provider has only one
 	// region. It is immutable.
 	Region *string `json:"region,omitempty"`
-	// identity identifies the guests to the provider and is the prefix of their names. It is a DNS-1123
-	// label of at most 40 characters. It is immutable and cannot be reused after its guests are deleted.
+	// identity identifies the guests to the provider and is the prefix of their names. It is a
+	// DNS-1123 label of at most 40 characters. It is immutable, and cannot be reused after the
+	// guests are deleted.
 	Identity *string `json:"identity,omitempty"`
 	// paused prevents guests from being created, changed or restarted. It does not prevent deletion.
 	Paused *bool `json:"paused,omitempty"`
 	// deleteProtection prevents the deletion of the deployment, unless the annotation
-	// hosting.socialweb.computer/delete-generation equals its metadata.generation.
+	// hosting.socialweb.computer/delete-generation equals the deployment's metadata.generation.
 	DeleteProtection *bool `json:"deleteProtection,omitempty"`
 	// sshAuthorizedKeys lists the public keys that can log in to the guests, in authorized_keys format. At
 	// most 64 keys are allowed, each at most 8192 bytes.
@@ -32,25 +33,32 @@ type ManagedDeploymentSpecApplyConfiguration struct {
 	// workloads lists groups of identical guests, 1 to 32, with unique names. They can contain at most
 	// 1024 guests in total.
 	Workloads []WorkloadApplyConfiguration `json:"workloads,omitempty"`
-	// powerState is the desired power state of the guests: Running (the default) or Stopped. Stopped
-	// guests keep their disks and endpoints. For a rented guest, the bidder copies this field,
-	// restartToken and onPowerOff from the award.
+	// powerState is the desired power state of the guests: Running (the default) or Stopped.
+	// Stopped guests keep their disks and endpoints. For a rented guest, the bidder copies
+	// powerState, restartToken and onPowerOff from the award.
 	PowerState *hostingv1alpha1.PowerState `json:"powerState,omitempty"`
-	// restartToken restarts the guests whenever it changes to a value that is not empty, at most 64 bytes.
-	// This also starts guests that have powered themselves off.
+	// restartToken is a string of at most 64 bytes. Changing it to a value that is not empty
+	// restarts the guests. Such a change also starts guests that have powered themselves off.
 	RestartToken *string `json:"restartToken,omitempty"`
-	// onPowerOff controls the phase of a guest that powers itself off: Ended with Release (the default),
-	// or Stopped with Stop. A change from Stop to Release takes effect at the next start or restart.
+	// onPowerOff controls the phase of a guest that powers itself off. With Release (the default),
+	// the guest becomes Ended. With Stop, it becomes Stopped. A change from Stop to Release takes
+	// effect at the next start or restart.
 	OnPowerOff *hostingv1alpha1.PowerOffPolicy `json:"onPowerOff,omitempty"`
 	// suspension stops the guests regardless of powerState, and keeps their disks. A tenant cannot start
 	// a suspended guest. Remove this field to end the suspension.
 	Suspension *SuspensionApplyConfiguration `json:"suspension,omitempty"`
-	// keepSeconds is how long the guest's disk is kept after the deployment is deleted, in seconds, 0 to
-	// 2592000 (30 days). It requires exactly one guest, and a provider that can keep disks. If it was never set,
-	// the disk is deleted with the deployment.
+	// eviction ends a rented guest at a given time. The bidder first announces the time to the tenant,
+	// and then deletes the deployment. The disk is kept as for any other deletion. If the offer also
+	// has a drain, the earlier time applies. Remove this field before that time to cancel the
+	// eviction.
+	Eviction *EvictionApplyConfiguration `json:"eviction,omitempty"`
+	// keepSeconds is how many seconds the guest's disk is kept after the deployment is deleted. The
+	// range is 0 to 2592000 (30 days). This field requires exactly one guest, and a provider that
+	// can keep disks. If the field was never set, the disk is deleted with the deployment.
 	KeepSeconds *int32 `json:"keepSeconds,omitempty"`
-	// keptDisk is the id of a kept disk of the same tenant, from which the guest starts instead of from a new
-	// disk. It requires exactly one guest, and is immutable.
+	// keptDisk is the id of a disk that was kept from an ended guest of the same tenant. The guest
+	// starts from that disk instead of a new one. This field requires exactly one guest, and is
+	// immutable.
 	KeptDisk *string `json:"keptDisk,omitempty"`
 }
 
@@ -160,6 +168,14 @@ func (b *ManagedDeploymentSpecApplyConfiguration) WithOnPowerOff(value hostingv1
 // If called multiple times, the Suspension field is set to the value of the last call.
 func (b *ManagedDeploymentSpecApplyConfiguration) WithSuspension(value *SuspensionApplyConfiguration) *ManagedDeploymentSpecApplyConfiguration {
 	b.Suspension = value
+	return b
+}
+
+// WithEviction sets the Eviction field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the Eviction field is set to the value of the last call.
+func (b *ManagedDeploymentSpecApplyConfiguration) WithEviction(value *EvictionApplyConfiguration) *ManagedDeploymentSpecApplyConfiguration {
+	b.Eviction = value
 	return b
 }
 

@@ -17,19 +17,19 @@ type ManagedDeploymentStatusApplyConfiguration struct {
 	ObservedGeneration *int64 `json:"observedGeneration,omitempty"`
 	// phase of the deployment: Pending, Provisioning, Ready, Degraded, Stopped, Ended or Failed.
 	Phase *hostingv1alpha1.DeploymentPhase `json:"phase,omitempty"`
-	// fencingToken is the token of the most recent lease. A status update must include the current value.
-	// A provider rejects any token lower than the highest it has seen.
+	// fencingToken is the token of the most recent lease. A status update must include the current
+	// value. A provider rejects any token lower than the highest that it has seen.
 	FencingToken *int64 `json:"fencingToken,omitempty"`
-	// host is the host whose local disk stores the guests. Once it is set, only the controller of that
-	// host can acquire the lease.
+	// host is the machine whose local disk stores the guests. Once this field is set, only the
+	// controller on that machine can acquire the lease.
 	Host *string `json:"host,omitempty"`
 	// planFingerprint is the fingerprint of the plan most recently sent to the provider.
 	PlanFingerprint *string `json:"planFingerprint,omitempty"`
 	// diagnosticCode is a machine-readable reason why the deployment is not Ready. The provider's error
 	// message appears only in the controller's log.
 	DiagnosticCode *string `json:"diagnosticCode,omitempty"`
-	// keptUntil is until when the provider keeps the disk. It is set only if the provider's ledger shows that
-	// the guest has been deleted.
+	// keptUntil is the time until which the provider keeps the disk. It is set only if the
+	// provider's ledger shows that the guest has been deleted.
 	KeptUntil *v1.Time `json:"keptUntil,omitempty"`
 	// guests lists the status of each guest by name.
 	Guests []GuestStatusApplyConfiguration `json:"guests,omitempty"`

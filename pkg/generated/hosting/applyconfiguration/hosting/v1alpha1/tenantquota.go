@@ -14,8 +14,9 @@ import (
 // TenantQuotaApplyConfiguration represents a declarative configuration of the TenantQuota type for use
 // with apply.
 //
-// TenantQuota limits the total resources of a tenant's ManagedDeployments. Its name is the tenant's
-// DID, as set in their spec.tenant. A tenant without a TenantQuota has no limits.
+// TenantQuota limits the total resources of a tenant's ManagedDeployments. The name of a
+// TenantQuota is the tenant's DID, as set in spec.tenant of the ManagedDeployments. A tenant
+// without a TenantQuota has no limits.
 type TenantQuotaApplyConfiguration struct {
 	v1.TypeMetaApplyConfiguration `json:""`
 	// Standard object's metadata. The name is the DID of the tenant.

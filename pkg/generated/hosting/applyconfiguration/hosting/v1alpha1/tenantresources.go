@@ -13,14 +13,14 @@ import (
 type TenantResourcesApplyConfiguration struct {
 	// guests is the number of guests. If omitted from spec.hard, it is unlimited.
 	Guests *int32 `json:"guests,omitempty"`
-	// cpu is the number of CPU cores. If omitted from spec.hard, it is unlimited. If limited, every
-	// workload must specify it.
+	// cpu is the number of CPU cores. If spec.hard omits this field, CPU is unlimited. If spec.hard
+	// sets it, every workload must specify its CPU.
 	CPU *resource.Quantity `json:"cpu,omitempty"`
-	// memory in bytes. If omitted from spec.hard, it is unlimited. If limited, every workload must specify
-	// it.
+	// memory in bytes. If omitted from spec.hard, it is unlimited. If it is limited, every workload
+	// must specify a value.
 	Memory *resource.Quantity `json:"memory,omitempty"`
-	// storage in bytes. If omitted from spec.hard, it is unlimited. If limited, every workload must
-	// specify it.
+	// storage in bytes. If omitted from spec.hard, it is unlimited. If it is limited, every
+	// workload must specify a value.
 	Storage *resource.Quantity `json:"storage,omitempty"`
 }
 

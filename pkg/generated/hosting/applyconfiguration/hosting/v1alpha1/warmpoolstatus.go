@@ -7,7 +7,8 @@ package v1alpha1
 //
 // WarmPoolStatus is the observed state of an offer's warm pool.
 type WarmPoolStatusApplyConfiguration struct {
-	// host is the host that runs the pool, if the provider stores its guests on one host.
+	// host is the machine that runs the pool. It is set only if the provider stores its guests on
+	// one machine.
 	Host *string `json:"host,omitempty"`
 	// desired is the number of guests in spec.warmPool that fit in the offer's free capacity.
 	Desired *int32 `json:"desired,omitempty"`

@@ -27,8 +27,8 @@ type WorkloadApplyConfiguration struct {
 	// ports lists the ports that each guest exposes in addition to SSH, at most 32, with unique names and
 	// numbers.
 	Ports []WorkloadPortApplyConfiguration `json:"ports,omitempty"`
-	// secretReferences lists secrets in the provider's secret stores, at most 32. The provider delivers
-	// them to each guest. This field never contains secret values.
+	// secretReferences lists up to 32 secrets in the provider's secret stores. The provider
+	// delivers them to each guest. This field never contains secret values.
 	SecretReferences []SecretReferenceApplyConfiguration `json:"secretReferences,omitempty"`
 }
 
