@@ -1,17 +1,11 @@
 package kubectlinfra
 
 import (
-	"bufio"
 	"context"
-	"errors"
 	"fmt"
-	"io"
-	"os"
 	"slices"
-	"strings"
 	"time"
 
-	"golang.org/x/term"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/util/duration"
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -56,15 +50,7 @@ func (m *contractCommand) confirm(ctx context.Context, d *client.Deployment, cha
 	if !ask {
 		return nil
 	}
-	fmt.Fprint(m.Err, "Do you want to continue? (y/N): ")
-	answer, err := readLine(ctx, m.In)
-	if err != nil {
-		return err
-	}
-	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
-		return errors.New("canceled: no contract was changed")
-	}
-	return nil
+	return m.askToContinue(ctx, "no contract was changed")
 }
 
 // unknownGuest reports whether the deployment is on hold because the contract has a guest that the
@@ -83,26 +69,4 @@ func diskFate(keepSeconds *int32) string {
 		return "Its disk is deleted permanently."
 	}
 	return "Its host keeps the disk for " + duration.HumanDuration(time.Duration(*keepSeconds)*time.Second) + "."
-}
-
-func isTerminal(in io.Reader) bool {
-	f, ok := in.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd()))
-}
-
-// readLine returns the next line, or "" at the end of the input. A read from a terminal cannot be
-// interrupted. If ctx is canceled, readLine therefore returns while the read continues in the
-// background.
-func readLine(ctx context.Context, in io.Reader) (string, error) {
-	lines := make(chan string, 1)
-	go func() {
-		line, _ := bufio.NewReader(in).ReadString('\n') // After a read error, the partial line is the answer.
-		lines <- line
-	}()
-	select {
-	case line := <-lines:
-		return line, nil
-	case <-ctx.Done():
-		return "", ctx.Err()
-	}
 }
