@@ -70,6 +70,7 @@ func (h *center) backUp() centerDump {
 func (h *center) restore(dump centerDump) {
 	h.note("store of %s is restored to backup %d", short(h.pds.did), dump.number)
 	h.offer, h.deployments.items = dump.offer, maps.Clone(dump.deployments)
+	h.noteEvictions()
 	h.restart()
 }
 

@@ -19,7 +19,7 @@ import (
 // The oracle keeps its own log of the users' instructions. That log is independent of every store
 // and repository. The oracle checks these invariants:
 //
-//	C1 A guest that may hold data is ended only on a user's instruction.
+//	C1 A guest that may hold data is ended only on a user's instruction, or by an eviction.
 //	C2 The user data of a request reaches at most one guest. A second guest is permitted only in
 //	   three cases. A replace policy reacts to a failure, an operator resumes a withdrawn request,
 //	   or an operator moves the request's guest to another deployment by adopting it.
@@ -31,6 +31,8 @@ import (
 //	C7 A disk exists until the latest keptUntil time from any of its receipts, unless the disk
 //	   breaks or the host deletes it. A disk with data is kept after its guest ends, unless the
 //	   request has opted out.
+//	C8 An eviction ends a guest only after its time, and only if a receipt has announced that time.
+//	   A guest outlives its eviction only if the offer reports a problem.
 //
 // chain_exceptions_test.go lists the exceptions.
 type oracle struct {
@@ -134,7 +136,8 @@ func (c *chain) diskDeleted(g *disk) {
 	c.note("  %s is deleted", g)
 	purposes := c.purposes(g)
 	unused := g.award != "" && len(purposes) == 0 || g.previous != nil && !g.used
-	if g.runs() && !unused && c.revoked[g.award] == 0 && !slices.ContainsFunc(purposes, c.withdrawn) && !c.mayBeDeleted(g) {
+	g.evicted = g.evictionDue()
+	if g.runs() && !g.evicted && !unused && c.revoked[g.award] == 0 && !slices.ContainsFunc(purposes, c.withdrawn) && !c.mayBeDeleted(g) {
 		c.violate("C1: %s is deleted without an instruction", g)
 	}
 	g.deleted = true
@@ -146,7 +149,7 @@ func (c *chain) delivered(g *disk, userData string) {
 	r := c.requests[userData]
 	for _, earlier := range r.guests {
 		earlier = c.lastOn(earlier)
-		replaced := r.renews && (earlier.broken || ptr.Deref(earlier.exitCode, 0) != 0)
+		replaced := r.renews && (earlier.broken || earlier.evicted || ptr.Deref(earlier.exitCode, 0) != 0)
 		moved := slices.ContainsFunc(c.adoptions[earlier.award], func(to *userRequest) bool { return to.deployment != r.deployment })
 		if !replaced && !moved && !c.mayRunAgain(earlier, g) {
 			c.violate("C2: %s repeats the work of %s", g, earlier)
@@ -158,6 +161,7 @@ func (c *chain) delivered(g *disk, userData string) {
 func (c *chain) checkWrite(w reserve.Write, cid string, old *atproto.Record) {
 	if w.Key.Collection == lexicons.MarketReceipt {
 		c.notePromise(w.Key.RKey, w.Value)
+		c.noteNotice(w.Key.RKey, w.Value)
 	}
 	if w.Key.Collection != lexicons.MarketAward || old == nil || w.Value == nil {
 		return

@@ -35,6 +35,7 @@ type disk struct {
 	exitCode                 *int32
 	broken, deleted, stopped bool
 	diskFacts
+	evictionFacts
 }
 
 func (g *disk) String() string {

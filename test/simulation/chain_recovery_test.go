@@ -49,6 +49,7 @@ func (c *chain) recoverAndCheck() {
 	c.settle(afterRecovery)
 	c.checkOwnedOrReported()
 	c.checkUsable()
+	c.checkEvictions()
 	for _, s := range c.sites {
 		s.checkNothingWaits()
 	}

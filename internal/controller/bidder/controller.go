@@ -154,13 +154,20 @@ func isRelevantUpdate(was, is any) bool {
 	if before.UID != d.UID || before.Labels[v1alpha1.LabelOffer] != d.Labels[v1alpha1.LabelOffer] || awaitsLedger(before) != awaitsLedger(d) || before.Generation != d.Generation {
 		return true
 	}
-	if delayReason(before) != delayReason(d) || isolationOf(before) != isolationOf(d) || !before.Status.KeptUntil.Equal(d.Status.KeptUntil) {
+	if rebuildPending(before) != rebuildPending(d) || delayReason(before) != delayReason(d) || isolationOf(before) != isolationOf(d) || !before.Status.KeptUntil.Equal(d.Status.KeptUntil) {
 		return true
 	}
 	provisioning := isNew(d) || d.Status.Phase == v1alpha1.DeploymentProvisioning
 	return before.DeletionTimestamp.IsZero() != d.DeletionTimestamp.IsZero() || !provisioning &&
 		(before.Status.Phase != d.Status.Phase || before.Status.DiagnosticCode != d.Status.DiagnosticCode ||
-			before.Status.ObservedGeneration != d.Status.ObservedGeneration || !equality.Semantic.DeepEqual(before.Status.Guests, d.Status.Guests))
+			before.Status.ObservedGeneration != d.Status.ObservedGeneration || !slices.EqualFunc(before.Status.Guests, d.Status.Guests, sameGuest))
+}
+
+// sameGuest compares two states of a guest. It ignores the disk usage, which changes often and is
+// not part of any record.
+func sameGuest(a, b v1alpha1.GuestStatus) bool {
+	a.DiskUsage, b.DiskUsage = nil, nil
+	return equality.Semantic.DeepEqual(a, b)
 }
 
 // The method "added" handles a new offer or deployment. If provisioning of the deployment has not

@@ -1,6 +1,7 @@
 package bidder
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -17,14 +18,15 @@ const maxOpenAge = 48 * time.Hour
 // Decide returns the next action for a request.
 func Decide(s *Observed) Decision {
 	n := s.decide()
-	if drain := s.Offer.Spec.Drain; drain != nil && s.Deployment != nil && s.Now.Before(drain.At.Time) && (n.RequeueAt.IsZero() || drain.At.Time.Before(n.RequeueAt)) {
-		n.RequeueAt = drain.At.Time
+	next, missed := s.nextEnd()
+	if next != nil && s.Now.Before(next.at) && (n.RequeueAt.IsZero() || next.at.Before(n.RequeueAt)) {
+		n.RequeueAt = next.at
 	}
 	if at := s.startDeadline(); s.Now.Before(at) && (n.RequeueAt.IsZero() || at.Before(n.RequeueAt)) {
 		n.RequeueAt = at
 	}
-	if s.drainMissed() && n.Problem == "" {
-		n.Problem = reasonDrainMissed
+	if n.Problem = cmp.Or(n.Problem, missed); n.Problem == "" && needsRebuild(s.Deployment) {
+		n.Problem = reasonLedgerAhead
 	}
 	return n
 }
@@ -87,17 +89,22 @@ func (s *Observed) decideByAward() Decision {
 }
 
 // run updates the receipt of an existing guest. Once the receipt is current, the method
-// deletes the guest if the guest has failed or a drain is due. The result is nil if the next step
-// depends on the requester's records.
+// deletes the guest if the guest has failed or a scheduled end is due. The result is nil if the
+// next step depends on the requester's records.
 func (s *Observed) run() *Decision {
-	r, drain := s.Receipt.Value, s.drain()
+	r := s.Receipt.Value
 	if r.State == market.ReceiptHeld && s.Deployment.Status.DiagnosticCode == codeIdentityUsed {
 		return &Decision{Delete: true} // the ledger shows that the guest was already deleted
 	}
 	if n := s.syncReceipt(r.EndsAt, r.Reason); n.Receipt != nil {
 		return &n
 	}
-	if s.Deployment.Status.Phase == v1alpha1.DeploymentFailed || drain != nil && !s.Now.Before(drain.At.Time) {
+	next, _ := s.nextEnd()
+	switch due := next != nil && !s.Now.Before(next.at); {
+	case due && r.State == market.ReceiptClaimed:
+		// The receipt must become final first. Otherwise the claim would get a new deployment.
+		return new(s.setState(market.ReceiptFailed, next.reason))
+	case due, s.Deployment.Status.Phase == v1alpha1.DeploymentFailed:
 		return new(s.end(1))
 	}
 	return nil

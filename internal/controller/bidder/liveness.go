@@ -75,19 +75,20 @@ func (e *livenessTracker) forget(k Key) {
 // cancelNotices removes the pending deletion notices from the receipts. It is called after the
 // bidder has been down. The bidder cannot know whether a requester was absent during that downtime.
 // If a requester is still absent, it gets a new notice.
-func (r *offerReconciler) cancelNotices(ctx context.Context, o *v1alpha1.ComputeOffer, did string, own market.Own) error {
+func (r *offerReconciler) cancelNotices(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, did string, own market.Own) error {
 	receipts, err := own.List(ctx, lexicons.MarketReceipt)
 	if err != nil {
 		return err
 	}
+	guests := r.API.Guests(k)
 	for _, rkey := range slices.Sorted(maps.Keys(receipts)) {
 		key := atproto.Key{Collection: lexicons.MarketReceipt, RKey: rkey}
 		v, err := market.Decode[socialweb.MarketReceipt](key.Collection, receipts[rkey])
 		if err != nil || market.IsFinal(v.State) || v.EndsAt == nil || v.Claimant != claimant(o) {
 			continue // this installation has given no notice
 		}
-		if drain := o.Spec.Drain; drain != nil && *v.EndsAt == drain.At.UTC().Format(time.RFC3339) {
-			continue // a drain does not depend on the requester's heartbeat
+		if slices.ContainsFunc(scheduledEnds(o, named(guests, rkey)), func(e scheduledEnd) bool { return e.announcedIn(v) }) {
+			continue // a drain or an eviction does not depend on the requester's heartbeat
 		}
 		v.EndsAt, v.Reason = nil, nil
 		if _, err := market.Put(ctx, own, did, key, v, receipts[rkey].CID); err != nil {

@@ -43,8 +43,8 @@ func (r *requestReconciler) observe(ctx context.Context, k Key, o *v1alpha1.Comp
 	}
 	d := named(r.API.Guests(k), ours) // if the cache is stale, its update enqueues the request
 	switch {
-	case d != nil:
-	case s.Receipt == nil: // Create detects a deployment that is not cached yet
+	case d != nil && d.Spec.Eviction == nil: // An eviction is read live, because it may just have been canceled.
+	case d == nil && s.Receipt == nil: // Create detects a deployment that is not cached yet
 		d = named(r.API.Guests(Key{Workspace: k.Workspace}), ours)
 	default:
 		if d, err = r.API.Deployment(ctx, k.Workspace, ours); framework.IsGone(err) {

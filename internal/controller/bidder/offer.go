@@ -140,7 +140,7 @@ func (r *offerReconciler) syncPublished(ctx context.Context, k Key, o *v1alpha1.
 	now, ref := r.Clock.Now(), o.Status.Offering
 	due, collected := r.gc.due(k, o), false
 	if awake.Reached(due, now) { // otherwise only the status needs an update
-		published, err := r.publish(ctx, o, did, own)
+		published, err := r.publish(ctx, k, o, did, own)
 		if err != nil {
 			return time.Time{}, err
 		}
@@ -220,7 +220,7 @@ func (r *offerReconciler) deactivate(k Key) {
 }
 
 // publish writes the offering if it has changed or needs a refresh.
-func (r *offerReconciler) publish(ctx context.Context, o *v1alpha1.ComputeOffer, did string, own market.Own) (market.Ref, error) {
+func (r *offerReconciler) publish(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, did string, own market.Own) (market.Ref, error) {
 	was := ""
 	is, err := read[socialweb.MarketOffering](ctx, func(ctx context.Context, key atproto.Key) (*atproto.Record, error) {
 		rec, err := own.Get(ctx, key)
@@ -244,7 +244,7 @@ func (r *offerReconciler) publish(ctx context.Context, o *v1alpha1.ComputeOffer,
 		wasDown = err != nil || now.Sub(at).Abs() > downtimeThreshold
 	}
 	if wasDown { // This must precede the new offering.
-		if err := r.cancelNotices(ctx, o, did, own); err != nil {
+		if err := r.cancelNotices(ctx, k, o, did, own); err != nil {
 			return market.Ref{}, err
 		}
 	}
@@ -316,7 +316,11 @@ func (r *offerReconciler) updateStatus(ctx context.Context, k Key, o *v1alpha1.C
 	if sameStatus(&next.Status, &o.Status) {
 		return nil
 	}
-	return r.API.UpdateOffer(ctx, k.Workspace, next)
+	if err := r.API.UpdateOffer(ctx, k.Workspace, next); err != nil {
+		return err
+	}
+	logRecoveryNeeded(ctx, o, next)
+	return nil
 }
 
 // pickupTimeout is how long a hosting controller may take to pick up a new deployment.

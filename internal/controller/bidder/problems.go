@@ -1,6 +1,7 @@
 package bidder
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/klog/v2"
 
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
@@ -22,6 +24,8 @@ const (
 	reasonDeploymentMissing = "DeploymentMissing"
 	reasonUnknownClaimant   = "UnknownClaimant"
 	reasonDrainMissed       = "DrainMissed"
+	reasonEvictionMissed    = "EvictionMissed"
+	reasonLedgerAhead       = codeLedgerAhead
 )
 
 const messageRateLimited = "the account's PDS is rate limiting the bidder, so bids and receipts are delayed until the limit resets; released guests are still stopped"
@@ -111,9 +115,25 @@ func (r *offerReconciler) setProblems(k Key, o *v1alpha1.ComputeOffer, s *v1alph
 			market.BidKey(missing.rfpURI()), missing.Requester)
 	case found[reasonDrainMissed] != nil:
 		c.Reason, c.Message = reasonDrainMissed, "spec.drain.at passed before it was announced to the requesters, so their guests are kept: set a new time, or remove spec.drain"
+	case found[reasonEvictionMissed] != nil:
+		c.Reason, c.Message = reasonEvictionMissed, fmt.Sprintf(
+			"spec.eviction.at of ManagedDeployment %s passed before it was announced to the requester, so the guest is kept: set a new time, or remove spec.eviction",
+			market.BidKey(found[reasonEvictionMissed].rfpURI()))
+	case found[reasonLedgerAhead] != nil:
+		c.Reason, c.Message = reasonLedgerAhead, fmt.Sprintf(
+			"the provider's ledger is newer than ManagedDeployment %[1]s, as after a restore, so its guest is not changed or restarted: run `kubectl infra rebuild %[1]s`",
+			market.BidKey(found[reasonLedgerAhead].rfpURI()))
 	default:
 		meta.RemoveStatusCondition(&s.Conditions, c.Type)
 		return
 	}
 	meta.SetStatusCondition(&s.Conditions, c)
+}
+
+// logRecoveryNeeded logs the RecoveryNeeded condition of an offer if the condition is new or has changed.
+func logRecoveryNeeded(ctx context.Context, before, o *v1alpha1.ComputeOffer) {
+	was := meta.FindStatusCondition(before.Status.Conditions, v1alpha1.ConditionRecoveryNeeded)
+	if c := meta.FindStatusCondition(o.Status.Conditions, v1alpha1.ConditionRecoveryNeeded); c != nil && (was == nil || was.Message != c.Message) {
+		klog.FromContext(ctx).Info("The offer needs recovery", "reason", c.Reason, "message", c.Message)
+	}
 }

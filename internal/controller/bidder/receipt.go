@@ -116,8 +116,8 @@ func (s *Observed) lost() Decision {
 	return s.setState(market.ReceiptFailed, "the guest is lost")
 }
 
-// syncReceipt updates the receipt to match the guest. If both the provider and the bidder have
-// announced the guest's end, the provider's notice takes precedence.
+// syncReceipt updates the receipt to match the guest. The provider's notice takes precedence over
+// the notice in the arguments. A drain or an eviction replaces either notice if it comes first.
 func (s *Observed) syncReceipt(endsAt, reason *string) Decision {
 	r, d := *s.Receipt.Value, s.Deployment
 	r.EndsAt, r.Reason = endsAt, reason
@@ -140,13 +140,11 @@ func (s *Observed) syncReceipt(endsAt, reason *string) Decision {
 			s.describePeriod(&r)
 			describePower(&r, d)
 		}
-		if drain := s.drain(); drain != nil {
-			r.EndsAt, r.Reason = new(drain.At.UTC().Format(time.RFC3339)), new(drainReason(drain))
-		}
 		if g.EndsAt != nil {
 			r.EndsAt, r.Reason = new(g.EndsAt.UTC().Format(time.RFC3339)), &g.Reason
 		}
 	}
+	s.announceEnd(&r)
 	if at := s.startDeadline(); d.Status.Phase == v1alpha1.DeploymentFailed || !at.IsZero() && !s.Now.Before(at) {
 		why := failureReason(d, r.State == market.ReceiptHeld)
 		if r.State != market.ReceiptHeld {
@@ -170,13 +168,6 @@ func (s *Observed) syncReceipt(endsAt, reason *string) Decision {
 func canBeHeld(g *v1alpha1.GuestStatus, r *socialweb.MarketReceipt) bool {
 	return g.Phase == v1alpha1.GuestRunning ||
 		g.Phase == v1alpha1.GuestStopped && len(g.SSHHostKeys) > 0 && (len(g.Endpoints) > 0 || r.State == market.ReceiptHeld)
-}
-
-func drainReason(d *v1alpha1.Drain) string {
-	if d.Reason == "" {
-		return "the provider is draining the offer"
-	}
-	return d.Reason
 }
 
 // describe marks the receipt as held, and adds the guest's host keys and endpoints.

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
+
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/lexicons"
@@ -79,24 +81,20 @@ func (s *Observed) hostsReceiptGuest() bool {
 	return r.State == market.ReceiptHeld && len(guests) > 0 && len(r.SshHostKeys) > 0 && slices.Equal(guests[0].SSHHostKeys, r.SshHostKeys)
 }
 
-// drainGrace is how long after its scheduled time a drain can still be announced and carried out.
-const drainGrace = 15 * time.Minute
-
-// drainMissed reports whether a drain is overdue and was never announced in the receipt. For
-// example, the host schedules a drain, makes a backup, and cancels the drain. Restoring that backup
-// later brings back the canceled drain.
-func (s *Observed) drainMissed() bool {
-	drain, r := s.Offer.Spec.Drain, s.Receipt
-	if drain == nil || s.Deployment == nil || r == nil || market.IsFinal(r.Value.State) || s.Now.Sub(drain.At.Time) < drainGrace {
-		return false
-	}
-	return r.Value.EndsAt == nil || *r.Value.EndsAt != drain.At.UTC().Format(time.RFC3339)
+// needsRebuild reports whether the provider's ledger is newer than a deployment, and nobody has
+// requested a rebuild yet.
+func needsRebuild(d *v1alpha1.ManagedDeployment) bool {
+	return d != nil && d.Status.DiagnosticCode == codeLedgerAhead && !rebuildPending(d)
 }
 
-// drain returns the drain that applies to the guest, or nil.
-func (s *Observed) drain() *v1alpha1.Drain {
-	if s.drainMissed() {
-		return nil
+// rebuildPending reports whether the hosting controller may be in the middle of a rebuild. A rebuild
+// has two steps. First the controller copies the ledger's plan to the spec and removes the
+// annotation. Then the controller sees that the new spec matches the ledger, and clears the code
+// LedgerAhead. If the plan changes between these steps, the code stays.
+func rebuildPending(d *v1alpha1.ManagedDeployment) bool {
+	if d.Annotations[v1alpha1.AnnotationRebuild] != "" {
+		return true
 	}
-	return s.Offer.Spec.Drain
+	ready := meta.FindStatusCondition(d.Status.Conditions, v1alpha1.ConditionReady)
+	return d.Status.DiagnosticCode == codeLedgerAhead && ready != nil && ready.ObservedGeneration != d.Generation
 }

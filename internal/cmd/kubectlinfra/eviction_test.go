@@ -1,0 +1,53 @@
+package kubectlinfra
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
+	"socialweb.computer/infra-apiserver/lexicons"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// The host schedules an eviction, cancels it, and then evicts the guest at once. The tenant must see
+// each change, and must get its file back with an undelete.
+func TestEvictedGuestGetsNoticeAndKeepsItsDisk(t *testing.T) {
+	w := newHostWorld(t)
+	name := w.rent().Name
+	w.run(t, "ssh", "web", "front", "--", "echo kept > file")
+	setEviction := func(value string) {
+		t.Helper()
+		w.must(w.Hosting.ManagedDeployments().Patch(t.Context(), name, types.MergePatchType, []byte(`{"spec":{"eviction":`+value+`}}`), metav1.PatchOptions{}))
+	}
+	awaitEnding := func(want bool) (ending *metav1.Condition) {
+		t.Helper()
+		testwait.Until(t, "the Ending condition", func() error {
+			conditions := w.get(t, "web").Status.Conditions
+			if ending = meta.FindStatusCondition(conditions, v1alpha1.ConditionEnding); meta.IsStatusConditionTrue(conditions, v1alpha1.ConditionEnding) != want {
+				return fmt.Errorf("got %v, want Ending=%t", ending, want)
+			}
+			return nil
+		})
+		return ending
+	}
+
+	setEviction(`{"at":"2100-01-01T00:00:00Z","reason":"too loud"}`)
+	require.Regexp(t, "2100-01-01T00:00:00Z.*too loud", awaitEnding(true).Message)
+	setEviction("null")
+	awaitEnding(false)
+	w.wantFile("kept", "web", "front")
+
+	setEviction(fmt.Sprintf(`{"at":%q,"reason":"still too loud"}`, time.Now().UTC().Format(time.RFC3339)))
+	receipt := w.awaitRecord(lexicons.MarketReceipt, name, "state", "failed").Value
+	require.Equal(t, "still too loud", receipt["reason"])
+	require.NotEmpty(t, receipt["keptUntil"])
+	w.run(t, "wait", "web", "--for=contract/front=Failed")
+	w.run(t, "undelete", "web", "front")
+	w.wantFile("kept", "web", "front")
+}
