@@ -2,10 +2,12 @@ package simulation
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"testing"
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/reserve"
+	hostingv1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/deployment"
@@ -77,4 +79,37 @@ func TestChainStoppedGuestSurvivesRestores(t *testing.T) {
 		c.settle(time.Minute)
 		c.expect("stopped after a start", g.stopped, false)
 	})
+}
+
+// A host's store is restored to a state before a stop, and the tenant has requested a restart since.
+// One rebuild must resolve LedgerAhead in every order of the controllers' steps, and must keep an
+// eviction.
+func TestChainRebuildWithPendingPowerRequest(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(6) {
+		scenario(t, 1, func(c *chain, s *site) {
+			g := s.deploy("web", "")
+			h := g.center
+			dump := h.backUp()
+			c.must(s.setPower("web", socialweb.PowerStopped, ""))
+			c.settle(time.Minute)
+			h.hosting.stopped = true
+			c.must(s.setPower("web", socialweb.PowerRunning, "again"))
+			c.settle(time.Minute)
+			h.hosting.stopped = false
+			h.restore(dump)
+			c.settle(time.Minute)
+			c.expect("reason", conditionOf(h.offer.Status.Conditions, hostingv1.ConditionRecoveryNeeded).Reason, "LedgerAhead")
+
+			g.evict(time.Hour)
+			h.rebuild()
+			c.random = rand.New(rand.NewPCG(seed, 4))
+			c.interleave(200, false)
+			c.settle(time.Minute)
+			c.expect("diagnostic code", h.deployments.items[g.ref.Name].Status.DiagnosticCode, "")
+			c.expect("stopped", g.stopped, false)
+			c.settle(time.Hour)
+			c.expect("evicted", g.evicted, true)
+		})
+	}
 }

@@ -25,11 +25,11 @@ func withPower(d *v1alpha1.ManagedDeployment, award *socialweb.MarketAward) *v1a
 }
 
 // powerOutdated reports whether the award contains a power request that has not been copied to the
-// deployment. It returns false if the award is missing or unreadable. It also returns false for a
-// placeholder deployment, whose spec must first be rebuilt from the ledger.
+// deployment. It returns false if the award is missing or unreadable. It also returns false until
+// a rebuild from the ledger is complete.
 func (s *Observed) powerOutdated() bool {
 	award := s.Remote.Award
-	return award != nil && market.Same(award.Value.Bid, s.bidOf()) && s.Deployment.Annotations[v1alpha1.AnnotationRebuild] == "" &&
+	return award != nil && market.Same(award.Value.Bid, s.bidOf()) && !rebuildPending(s.Deployment) &&
 		market.ReadPower(award.Value.Power) != powerOf(s.Deployment)
 }
 
