@@ -56,7 +56,10 @@ func ParseBytes(text string) (resource.Quantity, error) {
 // toBytes applies a unit to a number, and rounds the result up to whole bytes.
 func toBytes(number *big.Rat, unit string) (resource.Quantity, error) {
 	if unit == "m" {
-		return resource.Quantity{}, errors.New("the unit m means thousandths of a byte in Kubernetes")
+		// Accept only a large number, because Kubernetes prints 1.1Gi as 1181116006400m.
+		if number, unit = number.Quo(number, big.NewRat(1000, 1)), ""; number.Sign() != 0 && number.Cmp(big.NewRat(minSize, 1)) < 0 {
+			return resource.Quantity{}, errors.New("the unit m means thousandths of a byte in Kubernetes")
+		}
 	}
 	match := byteUnit.FindStringSubmatch(longPrefixes.Replace(strings.ToLower(unit)))
 	if match == nil {
@@ -72,7 +75,7 @@ func toBytes(number *big.Rat, unit string) (resource.Quantity, error) {
 		}
 	}
 	bytes, err := scale(number, factor)
-	return *resource.NewQuantity(bytes, format), err
+	return canonical(resource.NewQuantity(bytes, format)), err
 }
 
 // ParseBandwidth parses a rate such as 10M, 10MB/s or 80Mbit/s, and returns bytes per second. It
@@ -111,7 +114,13 @@ func ParseCores(text string) (resource.Quantity, error) {
 		factor = 1e6 // Kubernetes prints 1000 cores as 1k.
 	}
 	millicores, err := scale(number, factor)
-	return *resource.NewMilliQuantity(millicores, resource.DecimalSI), withForm(err, coresForm)
+	return canonical(resource.NewMilliQuantity(millicores, resource.DecimalSI)), withForm(err, coresForm)
+}
+
+// canonical caches the text of a quantity, so that printing the quantity later does not modify it.
+func canonical(q *resource.Quantity) resource.Quantity {
+	_ = q.String()
+	return *q
 }
 
 // FormatSize formats a number of bytes for display, such as 2Gi, 1.5Gi or 20G. If no unit gives a
