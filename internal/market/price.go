@@ -45,20 +45,6 @@ func ReadPrice(p *socialweb.MarketBid_Price) (Price, error) {
 	return Price{amount.Quo(amount, new(big.Rat).SetInt64(per)), p.Currency}, nil
 }
 
-// ParsePrice parses a flag value such as "0" or "0.05 EUR/hour".
-func ParsePrice(s string) (Price, error) {
-	if s == "0" || s == "" {
-		return Price{PerHour: new(big.Rat)}, nil
-	}
-	amount, rest, _ := strings.Cut(s, " ")
-	currency, per, _ := strings.Cut(rest, "/")
-	p, err := ReadPrice(&socialweb.MarketBid_Price{Amount: amount, Currency: currency, Per: per})
-	if err != nil {
-		return Price{}, fmt.Errorf("price %q: write it like \"0.05 EUR/hour\", or 0: %w", s, err)
-	}
-	return p, nil
-}
-
 // Exceeds returns why p is not within limit, or "" if it is.
 func (p Price) Exceeds(limit Price) string {
 	switch {

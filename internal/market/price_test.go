@@ -61,11 +61,3 @@ func parse(t *testing.T, s string) market.Price {
 	}
 	return p
 }
-
-func TestParsePriceErrorShowsAnExample(t *testing.T) {
-	for _, s := range []string{"5", "5 EUR", "EUR 5/hour", "5 EUR/hours"} {
-		if _, err := market.ParsePrice(s); err == nil || !strings.Contains(err.Error(), `write it like "0.05 EUR/hour", or 0`) {
-			t.Errorf("ParsePrice(%q) returned %v, want an error with an example", s, err)
-		}
-	}
-}
