@@ -15,6 +15,10 @@ import (
 	"go.yaml.in/yaml/v3"
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/validation/field"
+
+	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/util/units"
+	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
 // parseYAML returns the only document of a file.
@@ -51,26 +55,23 @@ func decodeNode(node *yaml.Node, out reflect.Value, path *field.Path) (errs []er
 		if path == nil {
 			return []error{errors.New("the file must contain a YAML mapping, as written by infra-apiserver standalone setup")}
 		}
-		got := ""
-		if node.Kind == yaml.ScalarNode {
-			got = fmt.Sprintf(" %.100q", node.Value)
-		}
-		return []error{fmt.Errorf("line %d: %s: invalid value%s: must be %s", node.Line, path, got, want)}
+		return invalidValue(node, path, errors.New("must be "+want))
 	}
-	switch quantity, isQuantity := out.Addr().Interface().(*resource.Quantity); {
+	switch {
 	case node.Kind == yaml.AliasNode:
 		return decodeNode(node.Alias, out, path)
 	case node.Tag == "!!null":
+	case out.Type() == reflect.TypeFor[*hosting.Price]():
+		return decodePrice(node, out, path)
 	case out.Kind() == reflect.Pointer:
 		out.Set(reflect.New(out.Type().Elem()))
 		return decodeNode(node, out.Elem(), path)
-	case isQuantity:
-		// Reject exponents, because comparing a quantity that has a large exponent takes a long
-		// time.
-		parsed, err := resource.ParseQuantity(node.Value)
-		if *quantity = parsed; err != nil || len(node.Value) > 32 || strings.ContainsAny(node.Value, "eE") {
-			return invalid("a quantity, such as 4 or 8Gi")
-		}
+	case out.Type() == reflect.TypeFor[resource.Quantity]() && strings.HasSuffix(path.String(), ".cpu"):
+		return decodeText(node, out, path, units.ParseCores)
+	case out.Type() == reflect.TypeFor[resource.Quantity]():
+		return decodeText(node, out, path, units.ParseSize)
+	case out.Type() == reflect.TypeFor[int32]() && strings.HasSuffix(path.String(), "Seconds") && !isInt32(node):
+		return decodeText(node, out, path, units.ParseSeconds)
 	case out.Kind() == reflect.Struct && node.Kind == yaml.MappingNode:
 		return decodeMapping(node, out, path)
 	case out.Kind() == reflect.Struct:
@@ -86,6 +87,56 @@ func decodeNode(node *yaml.Node, out reflect.Value, path *field.Path) (errs []er
 		return invalid(cmp.Or(map[reflect.Kind]string{reflect.String: "text", reflect.Bool: "true or false"}[out.Kind()], "a whole number"))
 	}
 	return errs
+}
+
+// invalidValue returns an error that names the line, the key and the value.
+func invalidValue(node *yaml.Node, path *field.Path, reason error) []error {
+	got := ""
+	if node.Kind == yaml.ScalarNode {
+		got = fmt.Sprintf(" %.100q", node.Value)
+	}
+	return []error{fmt.Errorf("line %d: %s: invalid value%s: %w", node.Line, path, got, reason)}
+}
+
+// isInt32 reports whether a node is an integer in one of YAML's own notations, such as 86_400.
+func isInt32(node *yaml.Node) bool { return node.Tag == "!!int" && node.Decode(new(int32)) == nil }
+
+// decodeText decodes a single value with the given parser.
+func decodeText[T any](node *yaml.Node, out reflect.Value, path *field.Path, parse func(string) (T, error)) []error {
+	if node.Kind != yaml.ScalarNode {
+		return invalidValue(node, path, errors.New("must be a single value, not a list or a mapping"))
+	}
+	value, err := parse(node.Value)
+	if err != nil {
+		return invalidValue(node, path, err)
+	}
+	out.Set(reflect.ValueOf(value))
+	return nil
+}
+
+// decodePrice decodes a price from text or from a mapping. Both forms accept the same spellings.
+func decodePrice(node *yaml.Node, out reflect.Value, path *field.Path) []error {
+	if node.Kind != yaml.MappingNode {
+		return decodeText(node, out, path, parsePrice)
+	}
+	price := &hosting.Price{}
+	errs := decodeMapping(node, reflect.ValueOf(price).Elem(), path)
+	// If the parts do not form a price, validation reports the invalid key later.
+	if parsed, err := parsePrice(fmt.Sprintf("%s %s/%s", price.Amount, price.Currency, price.Per)); err == nil {
+		price = parsed
+	}
+	out.Set(reflect.ValueOf(price))
+	return errs
+}
+
+// parsePrice returns the price of an offer, or nil if the guests are free.
+func parsePrice(text string) (*hosting.Price, error) {
+	p, err := market.ParsePriceText(text)
+	if p == nil {
+		return nil, err
+	}
+	periods := map[string]hosting.PricePeriod{"hour": hosting.PerHour, "day": hosting.PerDay, "month": hosting.PerMonth}
+	return &hosting.Price{Amount: p.Amount, Currency: p.Currency, Per: periods[p.Per]}, nil
 }
 
 // fieldsOf returns the fields of a struct by their keys.
