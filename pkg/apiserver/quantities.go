@@ -5,26 +5,49 @@ import (
 	"encoding/json"
 	"fmt"
 	"regexp"
+	"slices"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"sigs.k8s.io/yaml"
 
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/registry/quantity"
 )
 
+// quantityFields lists the names of the API's quantity fields.
+var quantityFields = []string{"cpu", "memory", "storage", "diskUsage"}
+
 // hasQuantities matches the bodies that may contain a quantity and therefore need parsing.
-var hasQuantities = regexp.MustCompile(`\b(cpu|memory|storage)["']?\s*:`)
+var hasQuantities = regexp.MustCompile(`\b(` + strings.Join(quantityFields, "|") + `)["']?\s*:`)
 
 // mayHaveQuantities is a fast check that rules out most bodies. It avoids running the hasQuantities
 // regexp on them, because that regexp is as slow as decoding the body.
 func mayHaveQuantities(body []byte) bool {
-	return bytes.Contains(body, []byte("cpu")) || bytes.Contains(body, []byte("memory")) || bytes.Contains(body, []byte("storage"))
+	return slices.ContainsFunc(quantityFields, func(name string) bool { return bytes.Contains(body, []byte(name)) })
 }
 
-// quantityParents matches the paths of the fields whose cpu, memory and storage children are
-// quantities.
-var quantityParents = regexp.MustCompile(`\.(resources|capacity|largestGuest|workloads\[\d+\])$`)
+// quantityParents matches the paths of the objects that contain quantity fields. In other objects,
+// such as a map of labels, a key with the same name holds text.
+var quantityParents = regexp.MustCompile(`\.(resources|capacity|largestGuest|size|hard|used|(workloads|guests)\[\d+\])$`)
+
+// quantityForm is the remedy for an invalid quantity.
+const quantityForm = "use a value such as 2, 500m, 4Gi or 4G"
+
+// notAQuantity returns the error for a field whose value is not a quantity. If the value is a usual
+// spelling such as 2GB, the error gives the equivalent quantity.
+func notAQuantity(parent *field.Path, key string, value any, text []byte) error {
+	parse, remedy := units.ParseSize, quantityForm
+	if key == "cpu" {
+		parse = units.ParseCores
+	}
+	if q, err := parse(fmt.Sprint(value)); err == nil {
+		remedy = "in a manifest, write it as " + q.String()
+	}
+	return fmt.Errorf("%s: %s isn't a quantity: %s", parent.Child(key), printable.Truncate(string(text), 80), remedy)
+}
 
 // canonicalQuantities converts the quantities in a request body to the canonical form that the
 // server stores. Otherwise, applying `cpu: 1000m` would conflict with a field manager that owns
@@ -42,6 +65,9 @@ func canonicalQuantities(body []byte) ([]byte, error) {
 	var o map[string]any
 	if err := yaml.Unmarshal(body, &o); err != nil {
 		return body, nil //nolint:nilerr // the decoder reports malformed input
+	}
+	if _, err := canonicalize(o["status"], field.NewPath("status")); err != nil {
+		return nil, err
 	}
 	changed, err := canonicalize(o["spec"], field.NewPath("spec"))
 	if err != nil || !changed {
@@ -67,7 +93,7 @@ func canonicalize(v any, at *field.Path) (changed bool, err error) {
 		}
 	case map[string]any:
 		for key, e := range v {
-			if key != "cpu" && key != "memory" && key != "storage" || e == nil {
+			if !slices.Contains(quantityFields, key) || e == nil {
 				inner, err := canonicalize(e, at.Child(key))
 				if err != nil {
 					return false, err
@@ -86,7 +112,7 @@ func canonicalize(v any, at *field.Path) (changed bool, err error) {
 			if err := q.UnmarshalJSON(text); err != nil && !quantityParents.MatchString(at.String()) {
 				continue
 			} else if err != nil {
-				return false, fmt.Errorf("%s: %s isn't a quantity: use a value such as 2, 500m, 4Gi or 4G", at.Child(key), text)
+				return false, notAQuantity(at, key, e, text)
 			}
 			if q.String() != e {
 				v[key], changed = q.String(), true

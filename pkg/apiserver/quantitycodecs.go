@@ -2,7 +2,9 @@ package apiserver
 
 import (
 	"encoding/json"
+	"errors"
 
+	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/yaml"
@@ -29,7 +31,14 @@ func (s checkedSerializer) Decode(data []byte, defaults *schema.GroupVersionKind
 	if err := checkQuantities(data); err != nil {
 		return nil, nil, err
 	}
-	return s.Serializer.Decode(data, defaults, into)
+	object, kind, err := s.Serializer.Decode(data, defaults, into)
+	if errors.Is(err, resource.ErrFormatWrong) || errors.Is(err, resource.ErrNumeric) || errors.Is(err, resource.ErrSuffix) {
+		// The decoder's error shows a regular expression and does not name the field.
+		if _, err = canonicalQuantities(data); err == nil {
+			err = errors.New("the object contains an invalid quantity: " + quantityForm)
+		}
+	}
+	return object, kind, err
 }
 
 // storageCodec clamps excessive quantities when it decodes a stored object. Returning an error

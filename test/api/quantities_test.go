@@ -34,6 +34,7 @@ func TestExcessiveQuantitiesAreRefused(t *testing.T) {
 			{"POST", hosting + "/computeoffers", "", `{"spec":{"capacity":{"memory":"@"}}}`},
 			{"POST", hosting + "/manageddeployments", "", `{"spec":{"workloads":[{"storage":"@"}]}}`},
 			{"POST", hosting + "/tenantquotas", "", `{"status":{"used":{"cpu":"@"}}}`},
+			{"POST", hosting + "/manageddeployments", "", `{"status":{"guests":[{"diskUsage":"@"}]}}`},
 			{"PUT", infras + "/a/status", "", object},
 			{"PATCH", infras + "/a", mergePatch, object},
 			{"PATCH", infras + "/a", strategic, object},
@@ -71,4 +72,52 @@ func TestExcessiveQuantitiesAreRefused(t *testing.T) {
 	}
 	e.must(t, request{method: http.MethodPatch, path: contractsPath + "/c", kind: mergePatch, body: `{"spec":{"release":true}}`})
 	e.must(t, request{method: http.MethodDelete, path: contractsPath + "/c"})
+}
+
+// A manifest contains the size 2GB, which is not a quantity. Every kind of write must name the
+// field and give the equivalent quantity instead of a regular expression.
+func TestInvalidQuantityErrorShowsTheCorrectForm(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t, onEmbedded(t))
+	const hosting = "/apis/hosting.socialweb.computer/v1alpha1"
+	e.create(t, newInfra("a", "x"))
+	check := func(r request, path string) {
+		t.Helper()
+		a := e.do(t, r)
+		if a.status != http.StatusBadRequest && a.status != http.StatusUnprocessableEntity ||
+			!strings.Contains(a.body, path+`: \"2GB\" isn't a quantity: in a manifest, write it as 2G`) {
+			t.Errorf("%s %s %s: got %d %.500s, want 400 or 422 with the correct form of %s", r.method, r.path, r.kind, a.status, a.body, path)
+		}
+	}
+	const contracts, size = `"spec":{"contracts":[{"name":"web","resources":{"memory":"2GB"}}]}`, `{"memory":"2GB"}`
+	const offers, deployments, quotas = hosting + "/computeoffers", hosting + "/manageddeployments", hosting + "/tenantquotas"
+	for _, c := range []struct{ collection, fields, path string }{
+		{infras, contracts, "spec.contracts[0].resources.memory"},
+		{groupPath + "/ephemeralinfras", contracts, "spec.contracts[0].resources.memory"},
+		{contractsPath, `"spec":{"resources":` + size + `}`, "spec.resources.memory"},
+		{offers, `"spec":{"capacity":` + size + `}`, "spec.capacity.memory"},
+		{offers, `"spec":{"largestGuest":` + size + `}`, "spec.largestGuest.memory"},
+		{offers, `"spec":{"warmPool":[{"size":` + size + `}]}`, "spec.warmPool[0].size.memory"},
+		{deployments, `"spec":{"workloads":[` + size + `]}`, "spec.workloads[0].memory"},
+		{deployments, `"status":{"guests":[{"diskUsage":"2GB"}]}`, "status.guests[0].diskUsage"},
+		{quotas, `"spec":{"hard":` + size + `}`, "spec.hard.memory"},
+		{quotas, `"status":{"used":` + size + `}`, "status.used.memory"},
+	} {
+		body := `{"metadata":{"name":"a"},` + c.fields + `}`
+		check(request{method: http.MethodPost, path: c.collection, body: body}, c.path)
+		check(request{method: http.MethodPut, path: c.collection + "/a/status", body: body}, c.path)
+		for _, kind := range []string{mergePatch, applyPatch, "application/strategic-merge-patch+json"} {
+			check(request{method: http.MethodPatch, path: c.collection + "/a?fieldManager=t", kind: kind, body: body}, c.path)
+		}
+	}
+	check(request{
+		method: http.MethodPatch, path: infras + "/a", kind: "application/json-patch+json",
+		body: `[{"op":"add","path":"/spec/contracts/0/resources","value":{}},{"op":"add","path":"/spec/contracts/0/resources/memory","value":"2GB"}]`,
+	}, "spec.contracts[0].resources.memory")
+
+	// The decoder also parses the first value of a repeated key.
+	a := e.do(t, request{method: http.MethodPost, path: contractsPath, body: `{"spec":{"resources":{"memory":"2GB","memory":"2G"}}}`})
+	if a.status != http.StatusBadRequest || !strings.Contains(a.body, "invalid quantity: use a value such as") {
+		t.Errorf("a repeated key: got %d %s, want 400 with the correct form", a.status, a.body)
+	}
 }

@@ -4,13 +4,17 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
+// fields lists the names of the API's quantity fields.
+var fields = []string{"cpu", "memory", "storage", "diskUsage"}
+
 // isField reports whether a field of this name is a quantity when it occurs in a spec or status.
-func isField(name string) bool { return name == "cpu" || name == "memory" || name == "storage" }
+func isField(name string) bool { return slices.Contains(fields, name) }
 
 // CheckJSON returns an error that names the first excessive quantity in an object or merge patch.
 // Malformed JSON is left for the decoder to report.
@@ -42,7 +46,7 @@ func ClampJSON(data []byte) []byte {
 // suspect is a fast check that reports whether a document may contain an excessive quantity. It
 // returns false for most documents. It does not decode JSON escapes.
 func suspect(data []byte) bool {
-	named := bytes.Contains(data, []byte(`"cpu"`)) || bytes.Contains(data, []byte(`"memory"`)) || bytes.Contains(data, []byte(`"storage"`))
+	named := slices.ContainsFunc(fields, func(name string) bool { return bytes.Contains(data, []byte(`"`+name+`"`)) })
 	return named && Excessive(data)
 }
 
