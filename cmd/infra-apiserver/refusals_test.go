@@ -114,7 +114,7 @@ func TestRefusalsOfServe(t *testing.T) {
 		{with("--jetstream-url=wss://jet.example/subscribe"), []string{"--jetstream-url", "/subscribe", "only a scheme and a host"}},
 		{with("--jetstream-url=ftp://jet.example"), []string{"--jetstream-url", "ftp://jet.example", "wss"}},
 		{with("--poll-interval=-5s"), []string{"--poll-interval", "-5s", "must not be negative"}},
-		{with("--poll-interval=5"), []string{"--poll-interval", `"5"`}},
+		{with("--poll-interval=5"), []string{"--poll-interval", `"5"`, "use a duration such as 90s"}},
 		{with("--pds-request-rate=-1"), []string{"--pds-request-rate", "-1", "non-negative", "0 for no client-side limit"}},
 		{with("--pds-request-rate=NaN"), []string{"--pds-request-rate", "NaN"}},
 		{with("--pds-look-rate=-0.5"), []string{"--pds-look-rate", "-0.5", "0 to disable"}},
@@ -125,7 +125,7 @@ func TestRefusalsOfServe(t *testing.T) {
 		{[]string{"migrate-store", "--database=postgres://db.example.com/infra", "--data-dir=" + none}, []string{"--data-dir", none, "contains no etcd data"}},
 		{[]string{"migrate-store", "--database=postgres://db.example.com/infra", "--etcd-servers=etcd.example.com"}, []string{"--etcd-servers", "use a value such as https://"}},
 		{with("--no-such-flag"), []string{"--no-such-flag"}},
-		{with("--credentials-dir="+none, "--poll-interval=-5s"), []string{"--credentials-dir", "--poll-interval"}}, // All errors are reported together.
+		{with("--credentials-dir="+none, "--pds-request-rate=-1"), []string{"--credentials-dir", "--pds-request-rate"}}, // All errors are reported together.
 	} {
 		r.check(t)
 	}

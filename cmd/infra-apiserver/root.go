@@ -9,6 +9,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/cmd/standalone"
 	"socialweb.computer/infra-apiserver/internal/util/buildinfo"
 	"socialweb.computer/infra-apiserver/internal/util/flagsections"
+	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
 
@@ -23,6 +24,7 @@ func newRoot(ctx context.Context) *cobra.Command {
 	}
 	root.SetContext(ctx)
 	root.AddCommand(newServe(), newPreflight(), newDev(), standalone.NewCommand(), newEtcdCertificates(), newMigrateStore(), newKCP())
+	units.Lenient(root)
 	return root
 }
 

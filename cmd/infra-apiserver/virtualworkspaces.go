@@ -7,6 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"k8s.io/klog/v2"
+
+	"socialweb.computer/infra-apiserver/internal/util/units"
 )
 
 // virtualWorkspaces is the name under which kcp's operator starts the program for a
@@ -26,6 +28,7 @@ func newCommand(ctx context.Context, programPath string) *cobra.Command {
 	cmd.SilenceUsage = true
 	cmd.SetContext(ctx)
 	ignoreOperatorFlags(cmd)
+	units.Lenient(cmd)
 	return cmd
 }
 

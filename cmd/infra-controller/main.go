@@ -14,6 +14,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/cmd/controller"
 	"socialweb.computer/infra-apiserver/internal/util/buildinfo"
 	"socialweb.computer/infra-apiserver/internal/util/flagsections"
+	"socialweb.computer/infra-apiserver/internal/util/units"
 )
 
 func main() {
@@ -37,6 +38,7 @@ func newRoot(ctx context.Context) *cobra.Command {
 	}
 	cmd.SetContext(ctx)
 	o.AddFlags(cmd.Flags())
+	units.Lenient(cmd)
 	flagsections.Use(cmd, sections)
 	return cmd
 }

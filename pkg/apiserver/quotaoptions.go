@@ -2,13 +2,12 @@ package apiserver
 
 import (
 	"fmt"
-	"math"
 
 	"github.com/spf13/pflag"
-	"k8s.io/apimachinery/pkg/api/resource"
 
 	"socialweb.computer/infra-apiserver/internal/server/filters"
 	"socialweb.computer/infra-apiserver/internal/storage/quota"
+	"socialweb.computer/infra-apiserver/internal/util/units"
 )
 
 // defaultMaxInflight is the default value of --workspace-max-inflight.
@@ -27,7 +26,7 @@ func NewQuotaOptions() *QuotaOptions {
 type QuotaOptions struct {
 	// MaxObjects is the maximum number of objects of all kinds in a workspace. Zero means no limit.
 	MaxObjects int
-	// MaxBytes is the maximum size of a workspace's objects in etcd, as a quantity. An empty string
+	// MaxBytes is the maximum size of a workspace's objects in etcd, such as 64Mi. An empty string
 	// or zero means no limit.
 	MaxBytes string
 	// WriteRate is the maximum number of writes per second that a workspace may send through kcp.
@@ -82,9 +81,9 @@ func (o *QuotaOptions) maxBytes() (int64, error) {
 	if o.MaxBytes == "" {
 		return 0, nil
 	}
-	q, err := resource.ParseQuantity(o.MaxBytes)
-	if err != nil || q.Sign() < 0 || q.CmpInt64(math.MaxInt64) > 0 {
-		return 0, fmt.Errorf("--workspace-max-bytes %q: is not a number of bytes: use a value such as 64Mi, or leave it empty for no limit", o.MaxBytes)
+	q, err := units.ParseBytes(o.MaxBytes)
+	if err != nil {
+		return 0, fmt.Errorf("--workspace-max-bytes %.100q: %w, or leave it empty for no limit", o.MaxBytes, err)
 	}
 	return q.Value(), nil
 }

@@ -12,6 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm"
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
+	"socialweb.computer/infra-apiserver/internal/util/units"
 )
 
 // MachineLimits contains the flags that confine each guest of the qemu provider.
@@ -23,7 +24,7 @@ type MachineLimits struct {
 	NestedVirtualization bool
 	// The remaining fields set the vm.Limits fields of the same names.
 	Connections              int
-	Bandwidth, DiskBandwidth resource.QuantityValue
+	Bandwidth, DiskBandwidth units.Bandwidth
 	DiskOperations           int64
 	BlockedPorts             []int
 }
@@ -49,8 +50,8 @@ func (l *MachineLimits) addFlags(fs *pflag.FlagSet) {
 	fs.IntVar(&l.Connections, "qemu-guests-max-connections", l.Connections, "hosting: maximum number of outbound TCP connections of "+
 		"each virtual machine, and of inbound connections to each of its ports. UDP flows are limited to a quarter of it. Use 0 for no limit.")
 	fs.Var(&l.Bandwidth, "qemu-guests-bandwidth",
-		"hosting: network throughput of each virtual machine in each direction, in bytes per second. Use 0 for no limit.")
-	fs.Var(&l.DiskBandwidth, "qemu-guests-disk-bandwidth", "hosting: disk throughput of each virtual machine, in bytes per second. Use 0 for no limit.")
+		"hosting: network throughput of each virtual machine in each direction, such as 10MB/s or 80Mbit/s. Use 0 for no limit.")
+	fs.Var(&l.DiskBandwidth, "qemu-guests-disk-bandwidth", "hosting: disk throughput of each virtual machine, such as 100MB/s. Use 0 for no limit.")
 	fs.Int64Var(&l.DiskOperations, "qemu-guests-disk-iops", l.DiskOperations,
 		"hosting: disk reads and writes per second of each virtual machine. Use 0 for no limit.")
 	fs.IntSliceVar(&l.BlockedPorts, "qemu-guests-blocked-ports", l.BlockedPorts,
@@ -66,10 +67,15 @@ func (l *MachineLimits) limits() (vm.Limits, error) {
 			errs = append(errs, fmt.Errorf("--qemu-guests-%s %d: must be from %d to %d, or 0 to disable it", flag, value, least, most))
 		}
 	}
+	checkRate := func(flag string, value, least int64) {
+		if value != 0 && (value < least || value > 1e12) {
+			errs = append(errs, fmt.Errorf("--qemu-guests-%s %s/s: must be from %dkB/s to 1TB/s, or 0 to disable it", flag, units.FormatSize(value), least/1000))
+		}
+	}
 	check("first-uid", int64(l.FirstUID), 1000, math.MaxInt32-math.MaxUint16)
 	check("max-connections", int64(out.Connections), 4, 1e6)
-	check("bandwidth", out.Bandwidth, 1e4, 1e12)
-	check("disk-bandwidth", out.DiskBandwidth, 1e5, 1e12)
+	checkRate("bandwidth", out.Bandwidth, 1e4)
+	checkRate("disk-bandwidth", out.DiskBandwidth, 1e5)
 	check("disk-iops", out.DiskOperations, 1, 1e9)
 	for _, port := range l.BlockedPorts {
 		check("blocked-ports", int64(port), 1, math.MaxUint16)

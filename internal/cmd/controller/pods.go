@@ -68,19 +68,17 @@ func validatePods(c *kubernetesguests.Config) []error {
 		errs = append(errs, errors.New("--kubernetes-guests-restricted: the restricted level allows root only in a user "+
 			"namespace: remove --kubernetes-guests-host-users"))
 	}
-	if c.RuntimeClass != "" {
-		for _, wrong := range validation.IsDNS1123Subdomain(c.RuntimeClass) {
-			errs = append(errs, fmt.Errorf("--kubernetes-guests-runtime-class %q: invalid RuntimeClass name: %s", c.RuntimeClass, wrong))
-		}
+	const nameForm = "use lowercase letters, digits, '-' and '.', and start and end with a letter or digit"
+	if c.RuntimeClass != "" && len(validation.IsDNS1123Subdomain(c.RuntimeClass)) > 0 {
+		errs = append(errs, fmt.Errorf("--kubernetes-guests-runtime-class %q: invalid RuntimeClass name: %s", c.RuntimeClass, nameForm))
 	}
-	if c.StorageClass != "" {
-		for _, wrong := range validation.IsDNS1123Subdomain(c.StorageClass) {
-			errs = append(errs, fmt.Errorf("--kubernetes-guests-storage-class %q: invalid StorageClass name: %s", c.StorageClass, wrong))
-		}
+	if c.StorageClass != "" && len(validation.IsDNS1123Subdomain(c.StorageClass)) > 0 {
+		errs = append(errs, fmt.Errorf("--kubernetes-guests-storage-class %q: invalid StorageClass name: %s", c.StorageClass, nameForm))
 	}
 	for key, value := range c.NodeSelector {
-		for _, wrong := range append(validation.IsQualifiedName(key), validation.IsValidLabelValue(value)...) {
-			errs = append(errs, fmt.Errorf("--kubernetes-guests-node-selector %q: invalid label: %s", key+"="+value, wrong))
+		if len(validation.IsQualifiedName(key))+len(validation.IsValidLabelValue(value)) > 0 {
+			errs = append(errs, fmt.Errorf("--kubernetes-guests-node-selector %q: invalid label: use the form example.com/pool=guests, "+
+				"with at most 63 letters, digits, '-', '_' or '.' in the name and in the value", key+"="+value))
 		}
 	}
 	return errs
