@@ -20,12 +20,10 @@ func validateLabel(value string, limit int, path *field.Path) field.ErrorList {
 		return field.ErrorList{field.Required(path, fmt.Sprintf("specify a name: lower case letters, digits and '-', at most %d characters", limit))}
 	case len(value) > limit:
 		return field.ErrorList{field.TooLong(path, value, limit)}
+	case len(utilvalidation.IsDNS1123Label(value)) > 0:
+		return field.ErrorList{field.Invalid(path, value, "must contain only lower case letters, digits and '-', and start and end with a letter or digit, such as my-name")}
 	}
-	var errs field.ErrorList
-	for _, msg := range utilvalidation.IsDNS1123Label(value) {
-		errs = append(errs, field.Invalid(path, value, msg))
-	}
-	return errs
+	return nil
 }
 
 // validateRegion checks a region, which may be empty.

@@ -2,6 +2,7 @@ package validation
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -227,4 +228,12 @@ func TestComputeOffer(t *testing.T) {
 	want(t, ValidateComputeOfferStatusUpdate(o, newOffer(t)), "", "")
 	o.Status.Offering.CID = "x"
 	want(t, ValidateComputeOfferStatusUpdate(o, newOffer(t)), invalid, "status.offering.cid")
+}
+
+func TestInvalidNameShowsAnExample(t *testing.T) {
+	errs := validateLabel("My_Name", MaxIdentity, field.NewPath("name"))
+	want(t, errs, field.ErrorTypeInvalid, "name")
+	if !strings.HasSuffix(errs[0].Detail, "such as my-name") {
+		t.Errorf("got %q, want a message that ends with an example", errs[0].Detail)
+	}
 }
