@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
-	"syscall"
 
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/klog/v2"
@@ -165,23 +165,12 @@ func (p *Provider) tidyKept(ctx context.Context) ([]provider.KeptDisk, error) {
 	}
 	for _, e := range entries {
 		if e.bytes.Load() == 0 {
-			e.bytes.Store(max(1, diskUsage(ctx, p.keptPath(e.disk.Workspace, e.disk.ID))))
+			// A kept disk cannot grow and is measured only once, so all of its files count.
+			bytes, _ := diskUsage(ctx, p.keptPath(e.disk.Workspace, e.disk.ID), math.MaxInt)
+			e.bytes.Store(max(1, bytes))
 		}
 	}
 	return disksOf(entries), err
-}
-
-// diskUsage returns the number of bytes that the files below a directory occupy. It skips files
-// that it cannot read.
-func diskUsage(ctx context.Context, dir string) (bytes int64) {
-	_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error { // It fails only if ctx is canceled.
-		var stat syscall.Stat_t
-		if syscall.Lstat(path, &stat) == nil {
-			bytes += stat.Blocks * 512
-		}
-		return ctx.Err()
-	})
-	return bytes
 }
 
 // DeleteKept implements provider.Keeper.
