@@ -27,6 +27,8 @@ type Config struct {
 	// Host identifies this machine, or the disk that holds the guests. It must be unique, and stable
 	// across restarts.
 	Host string
+	// Handle returns the verified handle of an account for the log, or "". It may be nil.
+	Handle func(ctx context.Context, did string) string
 	// Clock is used for everything except leases. It defaults to the real clock.
 	Clock clock.WithTicker
 	// Workers is the number of workers. It defaults to framework.DefaultWorkers.
@@ -41,6 +43,7 @@ type Controller struct {
 	runner      *framework.Runner[Key]
 	orphans     *orphanReconciler
 	orphanQueue *framework.Queue[hostedKey] // guests whose orphan status may have changed
+	usageQueue  *framework.Queue[Key]       // deployments whose disks are measured
 	pools       *poolController
 	kept        *keptController
 	health      *healthController
@@ -71,6 +74,8 @@ func New(c Config) (*Controller, error) {
 	}
 	ctrl.informer = ctrl.factory.Hosting().V1alpha1().ManagedDeployments().Informer()
 	ctrl.reconciler = NewReconciler(&apiClient{clients}, ctrl.cached, ctrl.keys, c.Providers, c.Host, c.Clock)
+	ctrl.reconciler.guestLog.handle = c.Handle
+	ctrl.usageQueue = framework.NewQueue[Key]("infra_hosting_disk_usage", c.Clock)
 	RegisterMetrics()
 	ctrl.orphans = &orphanReconciler{cached: ctrl.cached, providers: c.Providers, known: sets.New[hostedKey]()}
 	ctrl.orphanQueue = framework.NewQueue[hostedKey]("infra_hosting_orphans", c.Clock)
@@ -113,7 +118,9 @@ func (c *Controller) watchProviders() (stop func()) {
 // Call it only once.
 func (c *Controller) Run(ctx context.Context) error {
 	ctx = klog.NewContext(ctx, klog.FromContext(ctx).WithName("infra-hosting"))
+	defer c.reconciler.guestLog.pending.Wait()
 	defer c.orphanQueue.ShutDown()
+	defer c.usageQueue.ShutDown()
 	defer c.pools.queue.ShutDown()
 	defer c.kept.queue.ShutDown()
 	defer c.health.queue.ShutDown()
@@ -121,7 +128,11 @@ func (c *Controller) Run(ctx context.Context) error {
 		Factories: []framework.InformerFactory{c.factory},
 		Watches:   []framework.Watch{framework.OnChange(c.informer, c.changed)},
 		Setup:     c.watchProviders,
-		Tasks:     []func(context.Context){func(ctx context.Context) { c.orphanQueue.Run(ctx, 1, c.orphans.Reconcile) }, c.pools.run, c.kept.run, c.health.run},
+		Tasks: []func(context.Context){
+			func(ctx context.Context) { c.orphanQueue.Run(ctx, 1, c.orphans.Reconcile) },
+			func(ctx context.Context) { c.usageQueue.Run(ctx, 1, c.reconciler.reconcileUsage) },
+			c.pools.run, c.kept.run, c.health.run,
+		},
 		Reconcile: c.reconciler.Reconcile,
 	})
 }

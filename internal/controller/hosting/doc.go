@@ -19,5 +19,6 @@
 // disagrees with its ledger is also left unchanged (decision/ledger.go).
 //
 // The controller also maintains the warm pools of ComputeOffers (pool.go), and lists and expires the
-// disks that providers keep for ended guests (kept.go).
+// disks that providers keep for ended guests (kept.go). It measures the disks of existing guests
+// (usage.go), and logs their start and end (guestlog.go).
 package hosting

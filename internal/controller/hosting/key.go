@@ -24,6 +24,7 @@ func (k Key) GetName() string { return k.Name }
 func (c *Controller) changed(was, is any) {
 	c.pools.changed(was, is)
 	c.kept.deploymentChanged(was, is)
+	c.usageChanged(was, is)
 	var named []hostedKey
 	for _, o := range []any{was, is} {
 		if d, ok := o.(*v1alpha1.ManagedDeployment); ok {

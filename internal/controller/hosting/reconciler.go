@@ -32,6 +32,7 @@ type Reconciler struct {
 	clock     clock.PassiveClock
 	leases    *leaseManager
 	retries   *retryTracker
+	guestLog  guestLog
 }
 
 // NewReconciler returns the Reconciler of a host. The arguments "cached" and "keys" provide access
@@ -82,7 +83,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, k Key) (time.Time, error) {
 				return time.Time{}, framework.IgnoreGone(err)
 			}
 		}
-		return time.Time{}, framework.IgnoreGone(r.api.RemoveFinalizer(ctx, d))
+		return time.Time{}, r.removeFinalizer(ctx, d)
 	}
 	var seen int64
 	if l := o.Seen.Ledger; l != nil && l.Token > d.Status.FencingToken {
@@ -100,6 +101,15 @@ func (r *Reconciler) finish(ctx context.Context, d *v1alpha1.ManagedDeployment, 
 		return time.Time{}, provider.ErrStorageUnavailable // retried with backoff
 	}
 	return next.RequeueAt, nil
+}
+
+// removeFinalizer completes the deletion of a deployment whose guests have ended.
+func (r *Reconciler) removeFinalizer(ctx context.Context, d *v1alpha1.ManagedDeployment) error {
+	err := r.api.RemoveFinalizer(ctx, d)
+	if err == nil {
+		r.guestLog.finalizerRemoved(ctx, d)
+	}
+	return framework.IgnoreGone(err)
 }
 
 // rebuild replaces a deployment's spec with a spec that matches the plan in the ledger.
@@ -164,7 +174,7 @@ func (r *Reconciler) converge(ctx context.Context, k Key, p provider.Provider, t
 		case decision.Wait, decision.Rebuild:
 			return r.finish(ctx, d, o, &next)
 		case decision.RemoveFinalizer:
-			return time.Time{}, framework.IgnoreGone(r.api.RemoveFinalizer(ctx, d))
+			return time.Time{}, r.removeFinalizer(ctx, d)
 		case decision.Apply, decision.Delete, decision.Keep, decision.Undelete:
 			if err := r.apply(ctx, k, d, p, &next, token); err != nil {
 				return time.Time{}, err
@@ -242,5 +252,9 @@ func (r *Reconciler) updateStatus(ctx context.Context, d *v1alpha1.ManagedDeploy
 	if d.Status.Phase != written.Status.Phase {
 		klog.FromContext(ctx).Info("Phase changed", "from", d.Status.Phase, "to", written.Status.Phase, "code", written.Status.DiagnosticCode)
 	}
+	if code := written.Status.DiagnosticCode; code == provider.CodeLedgerAhead && d.Status.DiagnosticCode != code {
+		klog.FromContext(ctx).Info("The provider's ledger is newer than the deployment, so its guests are not changed", "remedy", "kubectl infra rebuild "+d.Name)
+	}
+	r.guestLog.statusWritten(ctx, d, written)
 	return written, nil
 }

@@ -32,6 +32,8 @@ type world struct {
 	api typed.ManagedDeploymentInterface
 	// The controllers write their log to this writer. If it is nil, they use the process's log.
 	log io.Writer
+	// handles maps DIDs to the handles that the controllers log.
+	handles map[string]string
 	// clock is the controllers' clock. If it is nil, they use the real clock.
 	clock clock.WithTicker
 	// If transport is set, it wraps the HTTP transport of the controllers.
@@ -49,7 +51,10 @@ func (w world) startController(host string, p provider.Provider) (stop func()) {
 	w.Helper()
 	config := rest.CopyConfig(w.dev.Config)
 	config.Wrap(w.transport)
-	c, err := hosting.New(hosting.Config{Server: config, Host: host, Providers: map[string]provider.Provider{"local": p}, Clock: w.clock})
+	c, err := hosting.New(hosting.Config{
+		Server: config, Host: host, Providers: map[string]provider.Provider{"local": p}, Clock: w.clock,
+		Handle: func(_ context.Context, did string) string { return w.handles[did] },
+	})
 	if err != nil {
 		w.Fatal(err)
 	}

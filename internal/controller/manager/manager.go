@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/tools/events"
 	"k8s.io/utils/clock"
 
+	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/controller/bidder"
 	"socialweb.computer/infra-apiserver/internal/controller/hosting"
 	"socialweb.computer/infra-apiserver/internal/controller/infra"
@@ -71,6 +72,7 @@ type Manager struct {
 
 	controllers []controller
 	network     *market.Network
+	handles     *atproto.Handles
 	relay       *relay.Tunnel
 	ready       chan struct{}
 }
@@ -112,7 +114,12 @@ func New(ctx context.Context, c Config) (*Manager, error) {
 		add(m.Bidder, err)
 	}
 	if len(c.Providers) > 0 {
-		add(hosting.New(hosting.Config{Server: c.Server, Workspaces: c.Workspaces, Workers: c.Workers, Host: c.Host, Providers: c.Providers}))
+		config := hosting.Config{Server: c.Server, Workspaces: c.Workspaces, Workers: c.Workers, Host: c.Host, Providers: c.Providers}
+		if m.network != nil { // Otherwise this process contacts no other account, and logs only DIDs.
+			m.handles = c.Network.handles()
+			config.Handle = func(ctx context.Context, did string) string { return m.handles.Lookup(ctx, []string{did})[did] }
+		}
+		add(hosting.New(config))
 	}
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
@@ -146,6 +153,9 @@ func (m *Manager) Ready() <-chan struct{} { return m.ready }
 func (m *Manager) Run(ctx context.Context) error {
 	if m.network != nil {
 		defer m.network.Wait()
+	}
+	if m.handles != nil {
+		defer m.handles.Close()
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	for _, c := range m.controllers {

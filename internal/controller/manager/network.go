@@ -1,6 +1,8 @@
 package manager
 
 import (
+	"net/http"
+
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/market"
@@ -22,11 +24,16 @@ type Network struct {
 	DisablePublicJetstream bool
 }
 
+func (n Network) identities(client *http.Client) atproto.Identities {
+	if n.Identities != nil {
+		return n.Identities
+	}
+	return &atproto.DIDResolver{PLCURL: n.PLCURL, HTTP: client}
+}
+
 func (n Network) connect() *market.Network {
 	client := pdsnet.NewHTTPClient(n.AllowPrivate)
-	if n.Identities == nil {
-		n.Identities = &atproto.DIDResolver{PLCURL: n.PLCURL, HTTP: client}
-	}
+	n.Identities = n.identities(client)
 	if n.Keys == nil {
 		n.Keys = atproto.NewKeys(n.Identities, nil)
 	}

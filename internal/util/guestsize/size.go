@@ -27,3 +27,17 @@ func Effective(providerName string, requested Size) Size {
 	}
 	return size
 }
+
+// Plus returns the sum of two sizes. A missing value counts as zero, and the sum has no missing value.
+func (s Size) Plus(other Size) Size {
+	add := func(values ...*resource.Quantity) *resource.Quantity {
+		sum := &resource.Quantity{}
+		for _, q := range values {
+			if q != nil {
+				sum.Add(*q)
+			}
+		}
+		return sum
+	}
+	return Size{add(s.CPU, other.CPU), add(s.Memory, other.Memory), add(s.Storage, other.Storage)}
+}

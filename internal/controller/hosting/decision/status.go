@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/util/health"
@@ -22,9 +23,15 @@ func (out *Decision) recordGuests(o *Observed) {
 		}
 		return
 	}
+	usage := map[string]*resource.Quantity{} // The controller measures disks separately.
+	for i := range s.Guests {
+		usage[s.Guests[i].Name] = s.Guests[i].DiskUsage
+	}
 	s.Guests = nil
 	for i := range o.Seen.Guests {
-		s.Guests = append(s.Guests, *o.Seen.Guests[i].DeepCopy())
+		g := o.Seen.Guests[i].DeepCopy()
+		g.DiskUsage = usage[g.Name]
+		s.Guests = append(s.Guests, *g)
 	}
 	if l != nil && o.OwnDisk {
 		s.Host = o.Host

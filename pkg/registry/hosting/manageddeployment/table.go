@@ -5,6 +5,7 @@ import (
 	"net"
 	"strconv"
 
+	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/utils/ptr"
 
@@ -37,6 +38,7 @@ var columns = registry.Columns{
 		{Name: "Protected", Description: "Whether the deployment is protected from deletion.", Cell: func(o runtime.Object) string {
 			return strconv.FormatBool(deployment(o).Spec.DeleteProtection)
 		}},
+		{Name: "Disk-Used", Description: "Space that the guests' disks occupy on the host.", Cell: diskUsed},
 	},
 }
 
@@ -63,6 +65,22 @@ func guests(o runtime.Object) string {
 		wanted += int(ptr.Deref(d.Spec.Workloads[i].Replicas, 1))
 	}
 	return fmt.Sprintf("%d/%d", running, wanted)
+}
+
+// diskUsed returns the total disk usage of the guests, if it is known for each guest.
+func diskUsed(o runtime.Object) string {
+	var total resource.Quantity
+	all := deployment(o).Status.Guests
+	for i := range all {
+		if all[i].DiskUsage == nil {
+			return "<unknown>"
+		}
+		total.Add(*all[i].DiskUsage)
+	}
+	if len(all) == 0 {
+		return registry.OrNone("")
+	}
+	return total.String()
 }
 
 func endpoint(o runtime.Object) string {
