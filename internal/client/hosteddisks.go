@@ -21,6 +21,9 @@ import (
 // contains the ComputeOffer whose status lists the disk.
 type HostedDisk struct {
 	*v1alpha1.KeptDisk
+	// Handle is the tenant's verified handle. Only Host.AddHandles sets it.
+	Handle string `json:"handle,omitempty"`
+
 	offer *v1alpha1.ComputeOffer
 }
 
@@ -31,17 +34,21 @@ func (c *Client) HostedDisks(ctx context.Context) ([]HostedDisk, error) {
 	if err != nil {
 		return nil, err
 	}
-	var disks []HostedDisk
-	for i := range offers.Items {
-		offer := &offers.Items[i]
+	return disksOf(offers.Items), nil
+}
+
+func disksOf(offers []v1alpha1.ComputeOffer) []HostedDisk {
+	disks := []HostedDisk{}
+	for i := range offers {
+		offer := &offers[i]
 		items := cmp.Or(offer.Status.KeptDisks, &v1alpha1.KeptDisksStatus{}).Items
 		for j := range items {
 			if !slices.ContainsFunc(disks, isDisk(items[j].Name)) {
-				disks = append(disks, HostedDisk{&items[j], offer})
+				disks = append(disks, HostedDisk{KeptDisk: &items[j], offer: offer})
 			}
 		}
 	}
-	return disks, nil
+	return disks
 }
 
 func isDisk(name string) func(HostedDisk) bool {

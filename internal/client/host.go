@@ -1,0 +1,165 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/util/guestsize"
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+)
+
+// Host summarizes what a workspace hosts. Its lists are never nil.
+type Host struct {
+	Guests    []HostedGuest `json:"guests"`
+	KeptDisks []HostedDisk  `json:"keptDisks"`
+	Offers    []HostOffer   `json:"offers"`
+}
+
+// HostOffer summarizes a ComputeOffer.
+type HostOffer struct {
+	Name string `json:"name"`
+	// State is Ready, NotReady, Draining, Drained or Deleting.
+	State string `json:"state"`
+	// Used is what the offer's guests count toward Capacity. Every resource is set.
+	Used v1alpha1.OfferedCapacity `json:"used"`
+	// Capacity omits the resources that are unlimited.
+	Capacity v1alpha1.OfferedCapacity `json:"capacity"`
+	Drain    *v1alpha1.Drain          `json:"drain,omitempty"`
+	// Problems lists the conditions that require the host's attention.
+	Problems []HostProblem `json:"problems,omitempty"`
+
+	object *v1alpha1.ComputeOffer
+}
+
+// HostProblem is the reason and the message of a condition.
+type HostProblem struct {
+	Reason  string `json:"reason"`
+	Message string `json:"message,omitempty"`
+}
+
+// Host reads the workspace's guests, kept disks and offers. The result contains no handles until
+// you call AddHandles.
+func (c *Client) Host(ctx context.Context) (*Host, error) {
+	offers, err := c.hosting.ComputeOffers().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, err
+	}
+	deployments, err := c.hosting.ManagedDeployments().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, err
+	}
+	return summarizeHost(offers.Items, deployments.Items), nil
+}
+
+func summarizeHost(offers []v1alpha1.ComputeOffer, deployments []v1alpha1.ManagedDeployment) *Host {
+	h := &Host{Guests: []HostedGuest{}, KeptDisks: disksOf(offers), Offers: []HostOffer{}}
+	byName := map[string]*v1alpha1.ComputeOffer{}
+	for i := range offers {
+		byName[offers[i].Name] = &offers[i]
+		h.Offers = append(h.Offers, summarizeOffer(&offers[i], deployments))
+	}
+	for i := range deployments {
+		d := &deployments[i]
+		h.Guests = append(h.Guests, summarizeGuest(d, byName[d.Labels[v1alpha1.LabelOffer]]))
+	}
+	return h
+}
+
+// summarizeOffer counts usage as the bidder does. Each ManagedDeployment of the offer counts with
+// its effective size until the object is gone, even if its guest is stopped.
+func summarizeOffer(o *v1alpha1.ComputeOffer, deployments []v1alpha1.ManagedDeployment) HostOffer {
+	var guests int32
+	used := guestsize.Size{}.Plus(guestsize.Size{})
+	for i := range deployments {
+		if d := &deployments[i]; d.Labels[v1alpha1.LabelOffer] == o.Name {
+			guests++
+			for j := range d.Spec.Workloads {
+				used = used.Plus(effectiveSize(d, &d.Spec.Workloads[j]))
+			}
+		}
+	}
+	return HostOffer{
+		Name: o.Name, Used: v1alpha1.OfferedCapacity{CPU: used.CPU, Memory: used.Memory, Storage: used.Storage, Guests: &guests},
+		Capacity: *cmp.Or(o.Spec.Capacity, &v1alpha1.OfferedCapacity{}), Drain: o.Spec.Drain,
+		State: offerState(o, guests), Problems: offerProblems(o), object: o,
+	}
+}
+
+func offerState(o *v1alpha1.ComputeOffer, guests int32) string {
+	switch {
+	case o.DeletionTimestamp != nil:
+		return "Deleting"
+	case o.Spec.Drain != nil && guests == 0:
+		return "Drained"
+	case o.Spec.Drain != nil:
+		return "Draining"
+	case meta.IsStatusConditionTrue(o.Status.Conditions, v1alpha1.ConditionReady):
+		return "Ready"
+	}
+	return "NotReady"
+}
+
+func offerProblems(o *v1alpha1.ComputeOffer) (problems []HostProblem) {
+	if meta.FindStatusCondition(o.Status.Conditions, v1alpha1.ConditionReady) == nil {
+		problems = append(problems, HostProblem{"NotPublished", "the offer is not published yet: check that the bidder is running"})
+	}
+	for _, c := range o.Status.Conditions {
+		var failing bool
+		switch c.Type {
+		case v1alpha1.ConditionReady, v1alpha1.ConditionProviderReady, v1alpha1.ConditionImagesReady, v1alpha1.ConditionIsolated:
+			failing = c.Status != metav1.ConditionTrue
+		case v1alpha1.ConditionRecoveryNeeded:
+			failing = c.Status == metav1.ConditionTrue
+		case v1alpha1.ConditionWarmPoolReady: // The other reasons are normal states of a pool.
+			failing = c.Reason == "BootFailed" || c.Reason == "Unsupported"
+		}
+		// Ready repeats the reason of the condition that makes the offer unready.
+		if failing && !slices.ContainsFunc(problems, func(p HostProblem) bool { return p.Reason == c.Reason }) {
+			problems = append(problems, HostProblem{c.Reason, c.Message})
+		}
+	}
+	return problems
+}
+
+// GuestsOf returns the guests of an offer that are not being deleted.
+func (h *Host) GuestsOf(o *HostOffer) (guests []*HostedGuest) {
+	for i := range h.Guests {
+		if g := &h.Guests[i]; g.Offer == o.Name && !g.Deleting() {
+			guests = append(guests, g)
+		}
+	}
+	return guests
+}
+
+// KeepTenant removes the guests and kept disks of all other tenants. The offers' usage still
+// includes all guests.
+func (h *Host) KeepTenant(did string) {
+	h.Guests = slices.DeleteFunc(h.Guests, func(g HostedGuest) bool { return g.Tenant != did })
+	h.KeptDisks = slices.DeleteFunc(h.KeptDisks, func(d HostedDisk) bool { return d.Tenant != did })
+}
+
+// AddHandles adds the tenants' handles that can be verified in time. It then sorts the guests by
+// tenant, and each tenant's guests by age.
+func (h *Host) AddHandles(ctx context.Context, ids *Identities) {
+	var tenants []string
+	for i := range h.Guests {
+		tenants = append(tenants, h.Guests[i].Tenant)
+	}
+	for i := range h.KeptDisks {
+		tenants = append(tenants, h.KeptDisks[i].Tenant)
+	}
+	handles := ids.Handles(ctx, tenants)
+	for i := range h.Guests {
+		h.Guests[i].Handle = handles[h.Guests[i].Tenant]
+	}
+	for i := range h.KeptDisks {
+		h.KeptDisks[i].Handle = handles[h.KeptDisks[i].Tenant]
+	}
+	slices.SortFunc(h.Guests, func(a, b HostedGuest) int {
+		return cmp.Or(cmp.Compare(a.Account(), b.Account()), a.CreatedAt.Compare(b.CreatedAt.Time), cmp.Compare(a.Name, b.Name))
+	})
+}
