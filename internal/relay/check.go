@@ -25,15 +25,17 @@ const (
 )
 
 // Check verifies that the relay accepts the client's key and publishes ports. It returns the
-// relay's host key.
-func Check(ctx context.Context, c Config) (ssh.PublicKey, error) {
+// relay's host key. Check never forwards one of the used ports, so it can run beside a [Tunnel].
+func Check(ctx context.Context, c Config, used ...int) (ssh.PublicKey, error) {
 	client, hostKey, err := c.connect(ctx)
 	if err != nil {
 		return nil, err
 	}
 	s := newSession(ctx, client)
 	defer s.close()
-	_, err = c.checkForwarding(s, nil)
+	if len(used) <= c.LastPort-c.FirstPort { // Otherwise, no port is left for the test.
+		_, err = c.checkForwarding(s, used)
+	}
 	return hostKey, err
 }
 
@@ -68,8 +70,8 @@ func (c *Config) checkForwarding(s *session, used []int) (netip.Addr, error) {
 			return address, err
 		}
 	}
-	return netip.Addr{}, fmt.Errorf("the relay %s refuses to forward ports %d to %d: allow it with AllowTcpForwarding in sshd_config and port-forwarding in "+
-		"authorized_keys, or choose ports that are free there", c.Server.Host, c.FirstPort, c.LastPort)
+	return netip.Addr{}, c.unprepared(fmt.Sprintf("the relay %s refuses to forward ports %d to %d: allow it with AllowTcpForwarding in sshd_config and port-forwarding in "+
+		"authorized_keys, or choose ports that are free there", c.Server.Host, c.FirstPort, c.LastPort))
 }
 
 // connectThrough sends a token to a forwarded port, and waits until it arrives.
@@ -85,8 +87,8 @@ func (c *Config) connectThrough(ctx context.Context, port int, token string, arr
 		case <-ctx.Done():
 		}
 	}
-	return netip.Addr{}, fmt.Errorf("forwarded ports are not reachable at %s: set GatewayPorts clientspecified in its sshd_config, and open TCP ports %d to %d in its firewall",
-		c.Server.Host, c.FirstPort, c.LastPort)
+	return netip.Addr{}, c.unprepared(fmt.Sprintf("forwarded ports are not reachable at %s: set GatewayPorts clientspecified in its sshd_config, "+
+		"and open TCP ports %d to %d in its firewall", c.Server.Host, c.FirstPort, c.LastPort))
 }
 
 // errMoved means that the relay's name no longer leads to the server that the tunnel is connected to.

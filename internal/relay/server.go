@@ -154,8 +154,8 @@ func (c *Config) connect(ctx context.Context) (*ssh.Client, ssh.PublicKey, error
 		return nil, nil, fmt.Errorf("the relay %s has the host key %s instead of the pinned one: if you have reinstalled it, set offer.relay.hostKey to its new key",
 			address, ssh.FingerprintSHA256(presented))
 	case strings.Contains(err.Error(), "unable to authenticate"):
-		return nil, nil, fmt.Errorf("the relay %s refused the key for user %q: check the log of its sshd, and that the user's authorized_keys contains: restrict,port-forwarding %s",
-			address, c.Server.User, bytes.TrimSpace(ssh.MarshalAuthorizedKey(c.Key.PublicKey())))
+		return nil, nil, c.unprepared(fmt.Sprintf("the relay %s refused the key for user %q: check the log of its sshd, and that the user's authorized_keys "+
+			"contains: restrict,port-forwarding %s", address, c.Server.User, bytes.TrimSpace(ssh.MarshalAuthorizedKey(c.Key.PublicKey()))))
 	}
 	return nil, nil, fmt.Errorf("cannot log in to the relay %s: check that it is an SSH server (%s)", address, printable.Truncate(printable.Line(err.Error()), 300))
 }
