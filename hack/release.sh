@@ -25,6 +25,8 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 mkdir "$work/out"
 cp -r artifacts/package "$work/package"
+mkdir "$work/completions"
+GOOS='' GOARCH='' go run ./hack/completions "$work/completions" infra-apiserver kubectl-infra
 
 # archive packs a directory of $work.
 archive() { # DIRECTORY FILE
@@ -68,6 +70,8 @@ for platform in $PLATFORMS; do
 END
   [ "$os" = linux ] || continue
   install -m 644 -t "$work/$server" LICENSE artifacts/package/infra-apiserver.service
+  install -t "$work/$server" artifacts/package/kubectl_complete-infra
+  cp -r "$work/completions" "$work/$server"
   archive "$server" "$server.tar.gz"
   (cd "$work/$server" && ARCH=$arch "$root/bin/nfpm" package --config ../package/nfpm.yaml --target "../out/infra-apiserver_${VERSION#v}_$arch.deb" >/dev/null)
 done

@@ -11,12 +11,21 @@ description: |
   kubectl plugin. Run "infra-apiserver standalone setup --help" to start.
 depends: [ca-certificates, openssh-client]
 recommends: [qemu-system-x86, qemu-utils, e2fsprogs]
+suggests: [bash-completion]
 contents:
 - {src: infra-apiserver, dst: /usr/bin/infra-apiserver}
 - {src: infra-guest, dst: /usr/bin/infra-guest}
 - {src: infra-vm, dst: /usr/bin/infra-vm}
 - {src: kubectl-infra, dst: /usr/bin/kubectl-infra}
+- {src: kubectl_complete-infra, dst: /usr/bin/kubectl_complete-infra}
 - {src: infra-apiserver.service, dst: /usr/lib/systemd/system/infra-apiserver.service}
+- {src: ../package/user.service, dst: /usr/lib/systemd/user/infra-apiserver.service}
+- {src: completions/infra-apiserver.bash, dst: /usr/share/bash-completion/completions/infra-apiserver}
+- {src: completions/_infra-apiserver, dst: /usr/share/zsh/vendor-completions/_infra-apiserver}
+- {src: completions/infra-apiserver.fish, dst: /usr/share/fish/vendor_completions.d/infra-apiserver.fish}
+- {src: completions/kubectl-infra.bash, dst: /usr/share/bash-completion/completions/kubectl-infra}
+- {src: completions/_kubectl-infra, dst: /usr/share/zsh/vendor-completions/_kubectl-infra}
+- {src: completions/kubectl-infra.fish, dst: /usr/share/fish/vendor_completions.d/kubectl-infra.fish}
 - {src: LICENSE, dst: /usr/share/doc/infra-apiserver/copyright}
 scripts:
   postinstall: ../package/postinst.sh
