@@ -8,21 +8,29 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 )
 
-// WriteKubeconfig writes a kubeconfig for the server at https://HOST:PORT. The file embeds the
-// admin's certificate and key, so it still works if it is moved. Only the current user can read the
-// file.
+// WriteKubeconfig writes the result of [Kubeconfig] to a file that only the current user can read.
 func WriteKubeconfig(path, server string, pki PKI) error {
+	content, err := Kubeconfig(server, pki)
+	if err != nil {
+		return err
+	}
+	return WritePrivate(path, content)
+}
+
+// Kubeconfig returns a kubeconfig for the server at https://HOST:PORT. The kubeconfig embeds the
+// admin's certificate and key, so it works in any directory.
+func Kubeconfig(server string, pki PKI) ([]byte, error) {
 	ca, err := os.ReadFile(pki.CACert)
 	if err != nil {
-		return fmt.Errorf("kubeconfig: %w", err)
+		return nil, fmt.Errorf("kubeconfig: %w", err)
 	}
 	crt, err := os.ReadFile(pki.AdminCert)
 	if err != nil {
-		return fmt.Errorf("kubeconfig: %w", err)
+		return nil, fmt.Errorf("kubeconfig: %w", err)
 	}
 	key, err := os.ReadFile(pki.AdminKey)
 	if err != nil {
-		return fmt.Errorf("kubeconfig: %w", err)
+		return nil, fmt.Errorf("kubeconfig: %w", err)
 	}
 	const name = "infra-dev"
 	c := clientcmdapi.NewConfig()
@@ -34,7 +42,7 @@ func WriteKubeconfig(path, server string, pki PKI) error {
 	c.CurrentContext = name
 	content, err := clientcmd.Write(*c)
 	if err != nil {
-		return fmt.Errorf("kubeconfig: %w", err)
+		return nil, fmt.Errorf("kubeconfig: %w", err)
 	}
-	return WritePrivate(path, content)
+	return content, nil
 }

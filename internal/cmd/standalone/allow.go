@@ -75,13 +75,13 @@ func (c *cli) newAllow(use, section, key, short string) *cobra.Command {
 			"you have vouched for. Removing an account ends no guest.", short, section, key),
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			config, data, err := readConfig(c.configPath())
+			config, data, err := c.readConfig()
 			if err != nil {
 				return err
 			}
 			if section == "offer" && config.Offer == nil {
-				return fmt.Errorf("%s has no offer, and adding one requires the checks of setup: stop the service, move the file away, and run "+
-					"infra-apiserver standalone setup with --offer-to and your other flags", c.configPath())
+				return fmt.Errorf("%s has no offer: add one with %s, and with --relay and --relay-key if this machine is behind NAT",
+					c.configPath(), c.command("setup --offer-to "+shellWord(strings.Join(args, ","))))
 			}
 			names := newAccounts(config)
 			names.verify = !remove
@@ -94,16 +94,10 @@ func (c *cli) newAllow(use, section, key, short string) *cobra.Command {
 				return err
 			}
 			list := child(child(document.Content[0], section, yaml.MappingNode), key, yaml.SequenceNode)
-			for _, did := range dids {
-				at := slices.IndexFunc(list.Content, func(n *yaml.Node) bool { return n.Value == did })
-				switch {
-				case remove && at < 0:
-					return fmt.Errorf("%s.%s does not contain %s, so nothing was changed", section, key, did)
-				case remove:
-					list.Content = slices.Delete(list.Content, at, at+1)
-				case at < 0:
-					list.Content = append(list.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: did})
-				}
+			if !remove {
+				addAccounts(list, dids)
+			} else if missing := removeAccounts(list, dids); missing != "" {
+				return fmt.Errorf("%s.%s does not contain %s, so nothing was changed", section, key, missing)
 			}
 			if data, err = names.format(document); err != nil {
 				return err
@@ -121,6 +115,27 @@ func (c *cli) newAllow(use, section, key, short string) *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&remove, "remove", false, "Remove the accounts instead.")
 	return cmd
+}
+
+// addAccounts appends the accounts that a list lacks.
+func addAccounts(list *yaml.Node, accounts []string) {
+	for _, account := range accounts {
+		if !slices.ContainsFunc(list.Content, func(n *yaml.Node) bool { return n.Value == account }) {
+			list.Content = append(list.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: account})
+		}
+	}
+}
+
+// removeAccounts removes accounts from a list. It stops at the first account that the list lacks, and returns that account.
+func removeAccounts(list *yaml.Node, accounts []string) (missing string) {
+	for _, account := range accounts {
+		at := slices.IndexFunc(list.Content, func(n *yaml.Node) bool { return n.Value == account })
+		if at < 0 {
+			return account
+		}
+		list.Content = slices.Delete(list.Content, at, at+1)
+	}
+	return ""
 }
 
 // child returns the node for a key of a YAML mapping, and sets the node to block style. If the

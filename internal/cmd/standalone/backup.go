@@ -17,6 +17,7 @@ import (
 
 	"github.com/spf13/cobra"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.yaml.in/yaml/v3"
 
 	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/server/credentials"
@@ -51,7 +52,7 @@ func (c *cli) newBackup() *cobra.Command {
 			if _, err := readBackup(args[0]); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return fmt.Errorf("%s exists and is not a backup: choose another name", args[0])
 			}
-			config, file, err := readConfig(c.configPath())
+			config, file, err := c.readConfig()
 			if err != nil {
 				return err
 			}
@@ -125,7 +126,8 @@ func readBackup(path string) (*backup, error) {
 }
 
 func (c *cli) newRestore() *cobra.Command {
-	return &cobra.Command{
+	var dataDir string
+	cmd := &cobra.Command{
 		Use:   "restore FILE",
 		Short: "Restore the store from a backup, on this machine or a new one",
 		Long: "Restore the store from a backup. Stop the service first. The configuration, credentials and Secrets are restored only if " +
@@ -136,26 +138,65 @@ func (c *cli) newRestore() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return c.restore(cmd.Context(), b, cmd.OutOrStdout())
+			if dataDir != "" {
+				if dataDir, err = filepath.Abs(dataDir); err != nil {
+					return err
+				}
+			}
+			return c.restore(cmd.Context(), b, dataDir, cmd.OutOrStdout())
 		},
 	}
+	cmd.Flags().StringVar(&dataDir, "data-dir", "", "Directory for the store and the guests' disks, if the configuration is also restored. "+
+		"Defaults to the directory that the backup's configuration names.")
+	return cmd
 }
 
-func (c *cli) restore(ctx context.Context, b *backup, out io.Writer) error {
+// setDataDir changes the data directory in the backup's configuration file, and keeps the comments.
+func (b *backup) setDataDir(dir string) error {
+	document, err := parseYAML(b.Config)
+	if err != nil {
+		return err
+	}
+	child(document.Content[0], "dataDir", yaml.ScalarNode).SetString(dir)
+	b.Config, err = formatYAML(document)
+	return err
+}
+
+// configToRestore returns the existing configuration, or else the backup's configuration. A dataDir
+// that is not empty replaces the backup's data directory.
+func (c *cli) configToRestore(ctx context.Context, b *backup, dataDir string) (config *Config, err error) {
 	saved := &Config{}
 	if err := decodeStrict(b.Config, saved); err != nil {
-		return fmt.Errorf("the configuration in the backup: %w", err)
+		return nil, fmt.Errorf("the configuration in the backup: %w", err)
 	}
-	config := saved
-	if _, err := os.Lstat(c.configPath()); err == nil {
-		if config, err = c.load(); err != nil {
-			return err
+	if exists(c.configPath()) {
+		switch config, err = c.load(); {
+		case err != nil:
+			return nil, err
+		case config.Account != saved.Account:
+			return nil, fmt.Errorf("the backup belongs to %s, but %s uses %s: choose another backup or another --config", saved.Account, c.configPath(), config.Account)
+		case dataDir != "" && dataDir != filepath.Clean(config.DataDir):
+			return nil, fmt.Errorf("--data-dir %q: %s already uses %q: remove the flag, change dataDir in that file, or choose another --config",
+				dataDir, c.configPath(), config.DataDir)
 		}
-	} else if err := saved.validate(); err != nil {
-		return fmt.Errorf("the configuration in the backup refers to something that this machine lacks: provide it, and run the command again: %w", err)
+		return config, nil
 	}
-	if config.Account != saved.Account {
-		return fmt.Errorf("the backup belongs to %s, but %s uses %s: choose another backup or another --config", saved.Account, c.configPath(), config.Account)
+	if dataDir != "" {
+		saved.DataDir = dataDir
+		if err := b.setDataDir(dataDir); err != nil {
+			return nil, err
+		}
+	}
+	if err := saved.validate(); err != nil {
+		return nil, fmt.Errorf("the configuration in the backup refers to something that this machine lacks: provide it, and run the command again: %w", err)
+	}
+	return saved, errors.Join(c.checkDirectories(saved), saved.checkDataOwner(ctx))
+}
+
+func (c *cli) restore(ctx context.Context, b *backup, dataDir string, out io.Writer) error {
+	config, err := c.configToRestore(ctx, b, dataDir)
+	if err != nil {
+		return err
 	}
 	lock, err := installation.AcquireLock(config.DataDir)
 	if errors.Is(err, installation.ErrLocked) {
@@ -189,9 +230,9 @@ func (c *cli) restore(ctx context.Context, b *backup, out io.Writer) error {
 		fmt.Fprintf(out, "The previous store is in %s.\n", previous)
 	}
 	if _, err := os.Lstat(password); err != nil {
-		fmt.Fprintln(out, "A backup contains no OAuth session, so log in again:\n  infra-apiserver standalone login --oauth")
+		fmt.Fprintln(out, "A backup contains no OAuth session, so log in again:\n  "+c.command("login --oauth"))
 	}
-	fmt.Fprintf(out, "Start the service, and then look for guests that are newer than the backup:\n  %s\n  kubectl-infra orphans\n%s",
-		c.serviceCommand("enable --now"), config.installKubeconfig())
+	fmt.Fprintf(out, "Start the service:\n%s%sThen look for guests that are newer than the backup:\n  kubectl-infra orphans\n",
+		c.prepareStart(), c.installKubeconfig(config))
 	return nil
 }

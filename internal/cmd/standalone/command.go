@@ -2,7 +2,9 @@ package standalone
 
 import (
 	"cmp"
-	"fmt"
+	"context"
+	"net"
+	"os"
 
 	"github.com/spf13/cobra"
 
@@ -15,27 +17,20 @@ import (
 type cli struct {
 	// config is the value of --config.
 	config string
+	// root is true if the command runs as root.
+	root bool
+	// dialDNS replaces the system's nameserver for the status command in tests.
+	dialDNS func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 func (c *cli) configPath() string {
-	path, _ := defaultPaths()
+	path, _ := c.defaultPaths()
 	return cmp.Or(c.config, path)
 }
 
 func (c *cli) load() (*Config, error) {
-	config, _, err := readConfig(c.configPath())
+	config, _, err := c.readConfig()
 	return config, err
-}
-
-// serviceCommand returns the command that starts or restarts the service.
-func (c *cli) serviceCommand(systemctl string) string {
-	switch {
-	case c.configPath() == systemConfig:
-		return "sudo systemctl " + systemctl + " infra-apiserver"
-	case c.config != "":
-		return fmt.Sprintf("infra-apiserver standalone --config %q", c.config)
-	}
-	return "infra-apiserver standalone"
 }
 
 func (c *Config) identities() *atproto.DIDResolver {
@@ -43,8 +38,9 @@ func (c *Config) identities() *atproto.DIDResolver {
 }
 
 // NewCommand returns the standalone command with its subcommands.
-func NewCommand() *cobra.Command {
-	c := &cli{}
+func NewCommand() *cobra.Command { return (&cli{root: os.Geteuid() == 0}).newCommand() }
+
+func (c *cli) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "standalone",
 		Short: "Request or offer guests on one machine, without a cluster",
@@ -57,12 +53,12 @@ func NewCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return serve(cmd.Context(), config, c.configPath(), cmd.OutOrStdout())
+			return serve(cmd.Context(), c, config, cmd.OutOrStdout())
 		},
 	}
 	cmd.PersistentFlags().StringVar(&c.config, "config", "", "The configuration file. Defaults to "+systemConfig+
 		" for root, and to ~/.config/infra-apiserver/standalone.yaml for other users.")
-	cmd.AddCommand(c.newSetup(), c.newLogin(), c.newBackup(), c.newRestore(),
+	cmd.AddCommand(c.newSetup(), c.newStatus(), c.newLogin(), c.newKubeconfig(), c.newBackup(), c.newRestore(),
 		c.newAllow("offer-to", "offer", "requesters", "Allow accounts to request guests from this machine"),
 		c.newAllow("request-from", "request", "bidders", "Allow accounts to host your guests"))
 	return cmd

@@ -79,9 +79,9 @@ type Relay struct {
 
 // defaultPaths returns the paths of the configuration file and the data directory. It returns
 // system-wide paths for root, and per-user paths for other users.
-func defaultPaths() (config, data string) {
+func (c *cli) defaultPaths() (config, data string) {
 	home, err := os.UserHomeDir()
-	if os.Geteuid() == 0 || err != nil {
+	if c.root || err != nil {
 		return systemConfig, "/var/lib/infra-apiserver"
 	}
 	return filepath.Join(home, ".config", "infra-apiserver", "standalone.yaml"), filepath.Join(home, ".local", "state", "infra-apiserver")
@@ -90,20 +90,34 @@ func defaultPaths() (config, data string) {
 // systemConfig is the file that the systemd unit uses.
 const systemConfig = "/etc/infra-apiserver/standalone.yaml"
 
+// errInvalidConfig means that the configuration file is readable, but has errors.
+var errInvalidConfig = errors.New("is invalid")
+
 // readConfig returns the validated configuration and the file's content.
-func readConfig(path string) (*Config, []byte, error) {
+func (c *cli) readConfig() (*Config, []byte, error) {
+	path := c.configPath()
 	data, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && c.config != "":
+		return nil, nil, fmt.Errorf("%s does not exist: correct --config, or run %s", path, c.command("setup HANDLE"))
+	case errors.Is(err, fs.ErrNotExist) && c.root:
+		return nil, nil, fmt.Errorf("%s does not exist: run infra-apiserver standalone setup, omit sudo for a user's service, or specify --config", path)
+	case errors.Is(err, fs.ErrNotExist):
 		return nil, nil, fmt.Errorf("%s does not exist: run infra-apiserver standalone setup, use sudo for the system's service, or specify --config", path)
-	}
-	if err != nil {
+	case errors.Is(err, fs.ErrPermission):
+		return nil, nil, needsSudo(path)
+	case err != nil:
 		return nil, nil, err
 	}
-	c, err := parseConfig(data)
+	config, err := parseConfig(data)
 	if err != nil {
-		return nil, nil, fmt.Errorf("%s: %w", path, err)
+		return nil, nil, fmt.Errorf("%s %w: %w", path, errInvalidConfig, err)
 	}
-	return c, data, nil
+	return config, data, nil
+}
+
+func needsSudo(path string) error {
+	return fmt.Errorf("%s: permission denied: run the command with sudo", path)
 }
 
 func parseConfig(data []byte) (*Config, error) {
@@ -121,8 +135,10 @@ func (c *Config) path(name ...string) string {
 
 // Files in the data directory.
 const (
-	relayKeyFile   = "relay.key"
-	endpointFile   = "etcd.endpoint"
-	reserveFile    = "reserve"
-	credentialsDir = "credentials/default/" + installation.RepoName
+	relayKeyFile    = "relay.key"
+	endpointFile    = "etcd.endpoint"
+	adminKubeconfig = "admin.kubeconfig"
+	appliedFile     = "config.digest"
+	reserveFile     = "reserve"
+	credentialsDir  = "credentials/default/" + installation.RepoName
 )

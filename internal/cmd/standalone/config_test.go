@@ -83,7 +83,7 @@ func TestAllowKeepsCommentsAndRejectsBadNames(t *testing.T) {
 	m.run("request-from", "did:web:carol.example.com")
 	m.fails(`"dave": not a handle or a DID`, "offer-to", "did:web:erin.example.com", "dave")
 	m.fails("requires marketEvents", "offer-to", "*")
-	c, data, err := readConfig(m.config)
+	c, data, err := (&cli{config: m.config}).readConfig()
 	require.NoError(t, err)
 	require.Equal(t, []string{"did:web:carol.example.com", "vouched"}, c.Offer.Requesters)
 	require.Equal(t, []string{"did:web:carol.example.com"}, c.Request.Bidders)

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -25,8 +26,12 @@ import (
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/relay"
 	"socialweb.computer/infra-apiserver/internal/util/publicaddr"
+	"socialweb.computer/infra-apiserver/internal/util/units"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
+
+// defaultGuestDisk is the default size of a guest's disk in bytes.
+const defaultGuestDisk = 10 << 30
 
 // hostOptions contains the flags that describe an offer.
 type hostOptions struct{ relay, relayKey, address, ports, image string }
@@ -58,8 +63,8 @@ func (s *setup) checkHost(ctx context.Context) error {
 	if o.Images = []hosting.OfferedImage{image}; s.image == "" {
 		o.Images[0] = hosting.OfferedImage{Name: image.Name} // each release supplies the source
 	}
-	s.report("Image", "%s", cmp.Or(image.Description, image.Name))
-	if err := s.checkQEMU(ctx); err != nil {
+	s.line("Image", "%s", cmp.Or(image.Description, image.Name))
+	if err := s.config.checkQEMU(ctx, &s.report); err != nil {
 		return err
 	}
 	memory, free, err := machineSize(existingParent(s.config.DataDir))
@@ -70,7 +75,8 @@ func (s *setup) checkHost(ctx context.Context) error {
 		return err
 	}
 	o.LargestGuest = &hosting.GuestSize{CPU: o.Capacity.CPU, Memory: o.Capacity.Memory, Storage: o.Capacity.Storage}
-	s.report("Capacity", "%s cores, %s of memory and %s of disk", o.Capacity.CPU, o.Capacity.Memory, o.Capacity.Storage)
+	s.line("Capacity", "%s cores, %s of memory and %s of disk", o.Capacity.CPU,
+		units.FormatSize(o.Capacity.Memory.Value()), units.FormatSize(o.Capacity.Storage.Value()))
 	if s.relay != "" {
 		return s.checkRelay(ctx)
 	}
@@ -95,13 +101,13 @@ func checkImage(path string) error {
 }
 
 // checkQEMU boots a test machine in the same way that the service boots a guest.
-func (s *setup) checkQEMU(ctx context.Context) error {
+func (c *Config) checkQEMU(ctx context.Context, r *report) error {
 	dir, err := os.MkdirTemp("", "infra-setup-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir) //nolint:errcheck // it is empty
-	guests, err := s.config.newProvider(qemu.Config{Config: supervisor.Config{Dir: dir}})
+	guests, err := c.newProvider(qemu.Config{Config: supervisor.Config{Dir: dir}})
 	if err != nil {
 		return err
 	}
@@ -110,11 +116,11 @@ func (s *setup) checkQEMU(ctx context.Context) error {
 	case err != nil:
 		return err
 	case warning == nil:
-		s.report("QEMU", "works with KVM, and isolates each machine")
+		r.line("QEMU", "works with KVM, and isolates each machine")
 	case warning.Reason == qemu.ReasonEmulated:
-		s.report("QEMU", "Warning: %s", warning.Message)
+		r.line("QEMU", "Warning: %s", warning.Message)
 	default:
-		s.report("QEMU", "works with KVM. Warning: %s", warning.Message)
+		r.line("QEMU", "works with KVM. Warning: %s", warning.Message)
 	}
 	return nil
 }
@@ -133,7 +139,7 @@ func capacityFor(cores int, memory, freeDisk int64) (*hosting.OfferedCapacity, e
 	return &hosting.OfferedCapacity{
 		CPU:     resource.NewQuantity(int64(cores), resource.DecimalSI),
 		Memory:  resource.NewQuantity(max(1, (memory+gib/2)/2/gib)*gib, resource.BinarySI),
-		Storage: resource.NewQuantity(max(10, freeDisk/2/gib)*gib, resource.BinarySI),
+		Storage: resource.NewQuantity(max(defaultGuestDisk, freeDisk/2/gib*gib), resource.BinarySI),
 	}, nil
 }
 
@@ -153,14 +159,23 @@ func (s *setup) checkRelay(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("--relay-key %q: %w", s.relayKey, err)
 	}
-	hostKey, err := relay.Check(ctx, config)
+	hostKey, err := o.probeRelay(ctx, &s.report, config, nil)
 	if err != nil {
-		return err
+		return fmt.Errorf("%w%s", err, relayAdvice(err, server))
 	}
 	o.Relay.HostKey = string(bytes.TrimSpace(ssh.MarshalAuthorizedKey(hostKey)))
-	s.report("Relay", "%s forwards ports, and has the host key %s", server.Host, ssh.FingerprintSHA256(hostKey))
-	s.warnIfPrivate(ctx, server.Host)
 	return nil
+}
+
+// probeRelay tests the relay with a port that no guest uses, and returns the relay's host key.
+func (o *Offer) probeRelay(ctx context.Context, r *report, config relay.Config, used []int) (ssh.PublicKey, error) {
+	hostKey, err := relay.Check(ctx, config, used...)
+	if err != nil {
+		return nil, err
+	}
+	r.line("Relay", "%s forwards ports %s, and has the host key %s", o.Relay.Server, cmp.Or(o.Ports, defaultPorts), ssh.FingerprintSHA256(hostKey))
+	warnIfPrivate(ctx, r, config.Server.Host)
+	return hostKey, nil
 }
 
 // checkAddress finds and tests the address at which requesters reach this machine.
@@ -170,8 +185,18 @@ func (s *setup) checkAddress(ctx context.Context) error {
 		return errors.New("this machine has no public IPv4 address, so requesters cannot reach its guests: specify --relay USER@HOST and --relay-key, " +
 			"or --address if your router forwards the ports or the requesters are on your network")
 	}
-	first, last, _ := parsePorts(o.Ports)
-	for port := first; port <= last; port++ {
+	return o.probeAddress(ctx, &s.report, "--", nil)
+}
+
+// probeAddress connects to the offer's address at a port that no guest uses. An error names a
+// setting with the given prefix, as a flag or as a key.
+func (o *Offer) probeAddress(ctx context.Context, r *report, prefix string, used []int) error {
+	ports := cmp.Or(o.Ports, defaultPorts)
+	first, last, _ := parsePorts(ports)
+	for port := last; port >= first; port-- {
+		if slices.Contains(used, port) {
+			continue
+		}
 		listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp4", ":"+strconv.Itoa(port))
 		if err != nil {
 			continue
@@ -180,23 +205,23 @@ func (s *setup) checkAddress(ctx context.Context) error {
 		// connections from inside their own network.
 		conn, err := (&net.Dialer{Timeout: 3 * time.Second}).DialContext(ctx, "tcp4", net.JoinHostPort(o.Address, strconv.Itoa(port)))
 		if err == nil {
-			s.report("Address", "%s; open TCP ports %s in any firewall in front of it", o.Address, o.Ports)
+			r.line("Address", "%s; open TCP ports %s in any firewall in front of it", o.Address, ports)
 			err = conn.Close()
 		}
 		if dns, ok := errors.AsType[*net.DNSError](err); ok && dns.IsNotFound {
-			return errors.Join(fmt.Errorf("--address %q: no such host: specify a host name or an IPv4 address, without a port", o.Address), listener.Close())
+			return errors.Join(fmt.Errorf("%saddress %q: no such host: specify a host name or an IPv4 address, without a port", prefix, o.Address), listener.Close())
 		} else if err != nil {
-			s.report("Address", "Warning: %s does not lead to this machine from here. Check that TCP ports %s are forwarded", o.Address, o.Ports)
+			r.line("Address", "Warning: %s does not lead to this machine from here. Check that TCP ports %s are forwarded", o.Address, ports)
 		}
-		s.warnIfPrivate(ctx, o.Address)
+		warnIfPrivate(ctx, r, o.Address)
 		return listener.Close()
 	}
-	return fmt.Errorf("--ports %s: all of these ports are in use: choose another range", o.Ports)
+	return fmt.Errorf("%sports %s: all of these ports are in use: choose another range", prefix, ports)
 }
 
-func (s *setup) warnIfPrivate(ctx context.Context, host string) {
+func warnIfPrivate(ctx context.Context, r *report, host string) {
 	if addresses, err := net.DefaultResolver.LookupNetIP(ctx, "ip4", host); err == nil && !publicaddr.Is(addresses[0]) {
-		s.report("", "Warning: %s is a private address, which requesters accept only with --allow-private-addresses", host)
+		r.line("", "Warning: %s is a private address, which requesters accept only with --allow-private-addresses", host)
 	}
 }
 

@@ -38,7 +38,7 @@ func (o *loginOptions) addFlags(cmd *cobra.Command) {
 }
 
 // login returns working credentials as a map from file name to content.
-func (o *loginOptions) login(cmd *cobra.Command, c *Config) (map[string][]byte, error) {
+func (o *loginOptions) login(cmd *cobra.Command, cli *cli, c *Config) (map[string][]byte, error) {
 	ctx, ids, out := cmd.Context(), c.identities(), cmd.OutOrStdout()
 	if o.oauth || o.client != (oauth.Client{}) {
 		session, err := oauth.Login(ctx, oauth.LoginOptions{DID: c.Account, Resolver: ids, Client: o.client, In: cmd.InOrStdin(), Out: out})
@@ -49,7 +49,7 @@ func (o *loginOptions) login(cmd *cobra.Command, c *Config) (map[string][]byte, 
 		if o.client.ID != "" {
 			flags = fmt.Sprintf("--client-id %q --oauth-client-key %q", o.client.ID, o.client.KeyFile)
 		}
-		fmt.Fprintf(out, "Log in again before %s, with:\n  infra-apiserver standalone login %s\n", session.ExpiresAt.Format(time.DateOnly), flags)
+		fmt.Fprintf(out, "Log in again before %s, with:\n  %s\n", session.ExpiresAt.Format(time.DateOnly), cli.command("login "+flags))
 		data, err := json.Marshal(session) //nolint:gosec // only the service can read the file
 		return map[string][]byte{credentials.OAuthKey: data}, err
 	}
@@ -67,7 +67,7 @@ func (o *loginOptions) login(cmd *cobra.Command, c *Config) (map[string][]byte, 
 	}
 	if err == nil && client.UsesMainPassword() {
 		fmt.Fprintln(out, "Warning: this is the account's main password, with which anyone who reads the data directory or a backup can take over "+
-			"the account. To replace it, create an app password in the account's settings, and run:\n  infra-apiserver standalone login")
+			"the account. To replace it, create an app password in the account's settings, and run:\n  "+cli.command("login"))
 	}
 	return map[string][]byte{credentials.IdentifierKey: []byte(c.Account), credentials.PasswordKey: []byte(password)}, err
 }
@@ -136,7 +136,7 @@ func (c *cli) newLogin() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			files, err := o.login(cmd, config)
+			files, err := o.login(cmd, c, config)
 			if err != nil {
 				return err
 			}

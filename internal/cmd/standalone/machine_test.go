@@ -16,10 +16,12 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"socialweb.computer/infra-apiserver/internal/cmd/kubectlinfra"
+	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
+	"socialweb.computer/infra-apiserver/internal/testutil/testdns"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 	"socialweb.computer/infra-apiserver/internal/testutil/testport"
@@ -39,6 +41,7 @@ type machine struct {
 	*testing.T
 	home, config, data, port string
 	pds                      *testpds.Server
+	dns                      *testdns.Server
 
 	api     *typed.SocialwebV1alpha1Client
 	hosting *hostingclient.HostingV1alpha1Client
@@ -49,6 +52,7 @@ func newMachine(t *testing.T) *machine {
 	t.Helper()
 	m := &machine{T: t, home: t.TempDir(), pds: testpds.StartDev(t, testpds.Options{})}
 	m.config, m.data = filepath.Join(m.home, "etc", "standalone.yaml"), filepath.Join(m.home, "data")
+	m.dns = testdns.Start(t, "127.0.0.1:0", testdns.Zone{Handles: map[string]string{m.pds.Accounts[0].Handle: m.did()}})
 	address, err := testport.Free()
 	require.NoError(t, err)
 	_, m.port, _ = net.SplitHostPort(address)
@@ -59,11 +63,12 @@ func newMachine(t *testing.T) *machine {
 }
 
 func (m *machine) do(ctx context.Context, out *testbinary.Buffer, stdin string, args ...string) error {
-	cmd := NewCommand()
+	cmd := (&cli{dialDNS: m.dns.Dial}).newCommand()
 	cmd.SetArgs(append(args, "--config", m.config))
 	cmd.SetIn(strings.NewReader(stdin))
 	cmd.SetOut(out)
 	cmd.SetErr(out)
+	cmd.SilenceUsage = true
 	return cmd.ExecuteContext(ctx)
 }
 
@@ -77,6 +82,28 @@ func (m *machine) run(args ...string) string {
 func (m *machine) fails(want string, args ...string) {
 	m.Helper()
 	require.ErrorContains(m, m.do(m.Context(), &testbinary.Buffer{}, "", args...), want)
+}
+
+// needsAttention runs the status command, which must fail. It returns the output.
+func (m *machine) needsAttention() string {
+	m.Helper()
+	var out testbinary.Buffer
+	require.ErrorContains(m, m.do(m.Context(), &out, "", "status"), "attention", out.String())
+	return out.String()
+}
+
+func (m *machine) read(path string) string {
+	m.Helper()
+	data, err := os.ReadFile(path)
+	require.NoError(m, err)
+	return string(data)
+}
+
+// edit replaces text in the configuration file.
+func (m *machine) edit(old, replacement string) {
+	m.Helper()
+	require.Contains(m, m.read(m.config), old)
+	require.NoError(m, installation.WritePrivate(m.config, []byte(strings.Replace(m.read(m.config), old, replacement, 1))))
 }
 
 func (m *machine) did() string { return m.pds.Accounts[0].DID }

@@ -3,6 +3,8 @@ package standalone
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"os"
 	"slices"
@@ -91,6 +93,15 @@ func (c *Config) withAccountsOf(other *Config) *Config {
 		next.Offer.Requesters = other.Offer.Requesters
 	}
 	return &next
+}
+
+// digest identifies the settings that take effect only when the service starts.
+func (c *Config) digest() string {
+	settings := c.withAccountsOf(&Config{Request: &Request{}, Offer: &Offer{}})
+	settings.Port = c.port()
+	data, _ := json.Marshal(settings) //nolint:errchkjson // every field can be encoded
+	sum := sha256.Sum256(data)
+	return hex.EncodeToString(sum[:])
 }
 
 func setRequesters(ctx context.Context, running installation.Running, requesters []string) error {

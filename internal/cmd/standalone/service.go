@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net"
 	"os"
+	"strconv"
 	"strings"
 
 	"golang.org/x/crypto/ssh"
@@ -36,10 +38,21 @@ import (
 // directory can move.
 const name = "standalone"
 
+// checkCredentialsDir returns an error unless the data directory belongs to an installation.
+func (c *cli) checkCredentialsDir(config *Config) error {
+	_, err := os.Stat(config.path(credentialsDir))
+	if errors.Is(err, fs.ErrPermission) {
+		return needsSudo(config.DataDir)
+	} else if err != nil {
+		return fmt.Errorf("dataDir %q contains no credentials: mount its volume, restore a backup, or run %s (%w)", config.DataDir, c.command("login"), err)
+	}
+	return nil
+}
+
 // serve runs the service until ctx is canceled. Guests keep running after it returns.
-func serve(ctx context.Context, c *Config, configPath string, out io.Writer) (err error) {
-	if _, err := os.Stat(c.path(credentialsDir)); err != nil {
-		return fmt.Errorf("dataDir %q contains no credentials: mount its volume, or run infra-apiserver standalone restore or login (%w)", c.DataDir, err)
+func serve(ctx context.Context, cli *cli, c *Config, out io.Writer) (err error) {
+	if err := cli.checkCredentialsDir(c); err != nil {
+		return err
 	}
 	// Hide this variable from the API server. Otherwise, the API server would tell systemd that the
 	// service is ready before the controllers have started.
@@ -61,13 +74,16 @@ func serve(ctx context.Context, c *Config, configPath string, out io.Writer) (er
 	// On a full disk, the store can start only after the reserve has been released.
 	space := &reserve{dir: c.DataDir, space: diskSpace}
 	space.adjust(ctx, true)
+	if err := installation.WritePrivate(c.path(appliedFile), []byte(c.digest())); err != nil {
+		_ = os.Remove(c.path(appliedFile)) // an outdated file would make the status command ask for a restart
+	}
 	components, err := c.components()
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, components.Controllers.Providers.Close()) }()
 	components.Controllers.Unavailable = space.problem.Load
-	components.Tasks = append(components.Tasks, space.run, (&reloader{path: configPath, applied: c}).run)
+	components.Tasks = append(components.Tasks, space.run, (&reloader{path: cli.configPath(), applied: c}).run)
 	components.Ready = func(info installation.Info) {
 		if err := installation.WritePrivate(c.path(endpointFile), []byte(info.Etcd)); err != nil {
 			klog.FromContext(ctx).Error(err, "Backups will fail while the service runs")
@@ -116,6 +132,8 @@ func checkNoRentedGuests(ctx context.Context, server *rest.Config) error {
 }
 
 func (c *Config) port() int { return cmp.Or(c.Port, installation.DefaultPort) }
+
+func (c *Config) listenAddress() string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(c.port())) }
 
 // components returns the configuration of the components that the service runs. It also creates the
 // provider.

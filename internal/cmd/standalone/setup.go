@@ -5,13 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -30,23 +29,28 @@ type setup struct {
 	offerTo, requestFrom []string
 	offer, request       bool
 
-	out io.Writer
+	report
 }
 
 func (c *cli) newSetup() *cobra.Command {
 	s := &setup{cli: c}
 	cmd := &cobra.Command{
-		Use:   "setup (HANDLE | DID)",
+		Use:   "setup [HANDLE | DID]",
 		Short: "Check this machine, log in to your account and write the configuration",
 		Long: "Check this machine, log in to your account and write the configuration. Nothing is written unless all checks pass.\n\n" +
 			"To offer guests, the command checks KVM, QEMU, the disk and how requesters can reach the machine. It then offers all " +
-			"cores, half of the memory and half of the free disk space, to the accounts that you name and to nobody else.",
+			"cores, half of the memory and half of the free disk space, to the accounts that you name and to nobody else.\n\n" +
+			"On an existing installation, the command adds the offer or the request that the configuration lacks. It keeps the login " +
+			"and the rest of the file, so you can omit the account.",
 		Example: "  sudo infra-apiserver standalone setup alice.example.com --request-from bob.example.com\n" +
-			"  sudo infra-apiserver standalone setup bob.example.com --offer-to alice.example.com --relay tunnel@relay.example.com --relay-key relay-key",
-		Args: cobra.ExactArgs(1),
+			"  sudo infra-apiserver standalone setup bob.example.com --offer-to alice.example.com --relay tunnel@relay.example.com --relay-key relay-key\n" +
+			"  sudo infra-apiserver standalone setup --offer-to carol.example.com --address alice.example.com",
+		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			err := s.run(cmd, args[0])
-			if errors.Is(err, pdsnet.ErrAddressRefused) {
+			err := s.run(cmd, strings.Join(args, ""))
+			if refused := errors.Is(err, pdsnet.ErrAddressRefused); refused && exists(s.configPath()) {
+				return fmt.Errorf("%w; if that address is yours, set allowPrivateAddresses: true in %s", err, s.configPath())
+			} else if refused {
 				return fmt.Errorf("%w; if that address is yours, add --allow-private-addresses", err)
 			}
 			return err
@@ -69,15 +73,17 @@ func (c *cli) newSetup() *cobra.Command {
 	return cmd
 }
 
-func (s *setup) report(check, format string, args ...any) {
-	fmt.Fprintf(s.out, "%-12s %s\n", check, fmt.Sprintf(format, args...))
-}
-
 func (s *setup) run(cmd *cobra.Command, account string) error {
 	ctx, c := cmd.Context(), &s.config
 	s.out = cmd.OutOrStdout()
 	if err := s.checkFlags(); err != nil {
 		return err
+	}
+	if exists(s.configPath()) {
+		return s.extend(cmd, account)
+	}
+	if account == "" {
+		return fmt.Errorf("%s does not exist yet, so specify your account's handle or DID, or use sudo for the system's service", s.configPath())
 	}
 	if err := s.checkMachine(ctx); err != nil {
 		return err
@@ -86,10 +92,8 @@ func (s *setup) run(cmd *cobra.Command, account string) error {
 	if err := s.resolveAccounts(ctx, names, account); err != nil {
 		return err
 	}
-	// An earlier setup may have left the data directory behind. Reject the directory if it contains
-	// the credentials of another account.
-	if old, err := credentials.NewDirectory(c.path("credentials")).Get(ctx, "default", installation.RepoName); err == nil && old.Identifier != c.Account {
-		return fmt.Errorf("--data-dir %q belongs to the account %s: choose another directory", c.DataDir, old.Identifier)
+	if err := c.checkDataOwner(ctx); err != nil {
+		return err
 	}
 	if c.Offer != nil {
 		if err := s.checkHost(ctx); err != nil {
@@ -105,23 +109,21 @@ func (s *setup) run(cmd *cobra.Command, account string) error {
 	if err != nil {
 		return err
 	}
-	secrets, err := s.login(cmd, c)
+	secrets, err := s.login(cmd, s.cli, c)
 	if err != nil {
 		return err
 	}
 	if err := s.write(file, secrets); err != nil {
 		return err
 	}
-	s.report("Saved", "%s", s.configPath())
-	s.printNextSteps(cmp.Or(names.handles[c.Account], c.Account), c.installKubeconfig())
+	s.line("Saved", "%s", s.configPath())
+	fmt.Fprintf(s.out, "\nStart the service:\n%s%s", s.prepareStart(), s.installKubeconfig(c))
+	s.printNextSteps(cmp.Or(names.handles[c.Account], c.Account))
 	return nil
 }
 
 func (s *setup) checkFlags() (err error) {
 	s.offer, s.request = s.offer || len(s.offerTo) > 0, s.request || len(s.requestFrom) > 0
-	if _, err := os.Lstat(s.configPath()); err == nil {
-		return fmt.Errorf("%s already exists: edit it, use the commands offer-to, request-from and login, or move it away to set up again", s.configPath())
-	}
 	switch {
 	case !s.offer && !s.request:
 		return errors.New("specify --request-from HANDLE to request guests, --offer-to HANDLE to offer them, or both")
@@ -132,7 +134,7 @@ func (s *setup) checkFlags() (err error) {
 	case s.config.Port < 1 || s.config.Port > 65535:
 		return fmt.Errorf("--port %d: must be from 1 to 65535", s.config.Port)
 	}
-	_, dataDir := defaultPaths()
+	_, dataDir := s.defaultPaths()
 	s.config.DataDir, err = filepath.Abs(cmp.Or(s.config.DataDir, dataDir))
 	return err
 }
@@ -141,14 +143,8 @@ func (s *setup) checkFlags() (err error) {
 // so that the user does not log in for a setup that is going to fail.
 func (s *setup) checkMachine(ctx context.Context) error {
 	c := &s.config
-	for _, target := range [][2]string{{"--config", filepath.Dir(s.configPath())}, {"--data-dir", c.DataDir}} {
-		probe, err := os.MkdirTemp(existingParent(target[1]), ".infra-setup-")
-		if err == nil {
-			err = os.Remove(probe)
-		}
-		if err != nil {
-			return fmt.Errorf("cannot create %s: run the command with sudo, or choose another %s (%w)", target[1], target[0], err)
-		}
+	if err := s.checkDirectories(c); err != nil {
+		return err
 	}
 	if _, err := os.Stat(c.path("lock")); err == nil {
 		lock, err := installation.AcquireLock(c.DataDir)
@@ -159,7 +155,7 @@ func (s *setup) checkMachine(ctx context.Context) error {
 			return err
 		}
 	}
-	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp4", net.JoinHostPort("127.0.0.1", strconv.Itoa(c.Port)))
+	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp4", c.listenAddress())
 	if err != nil {
 		return fmt.Errorf("--port %d: the API server cannot listen there: stop the program that uses the port, or choose another one (%w)", c.Port, err)
 	}
@@ -169,7 +165,30 @@ func (s *setup) checkMachine(ctx context.Context) error {
 	if err := pgetcd.Check(ctx, pgetcd.Config{Database: c.Database}); err != nil {
 		return fmt.Errorf("--database: %w", err)
 	}
-	s.report("Database", "%s", pgetcd.Location(c.Database))
+	s.line("Database", "%s", pgetcd.Location(c.Database))
+	return nil
+}
+
+// checkDirectories returns an error unless the user can write the configuration file and the data directory.
+func (c *cli) checkDirectories(config *Config) error {
+	for _, target := range [][2]string{{"--config", filepath.Dir(c.configPath())}, {"--data-dir", config.DataDir}} {
+		probe, err := os.MkdirTemp(existingParent(target[1]), ".infra-setup-")
+		if err == nil {
+			err = os.Remove(probe)
+		}
+		if err != nil {
+			return fmt.Errorf("cannot create %s: run the command with sudo, or choose another %s (%w)", target[1], target[0], err)
+		}
+	}
+	return nil
+}
+
+// checkDataOwner rejects a data directory that contains the credentials of another account. An
+// earlier setup may have left such a directory behind.
+func (c *Config) checkDataOwner(ctx context.Context) error {
+	if old, err := credentials.NewDirectory(c.path("credentials")).Get(ctx, "default", installation.RepoName); err == nil && old.Identifier != c.Account {
+		return fmt.Errorf("--data-dir %q belongs to the account %s: choose another directory", c.DataDir, old.Identifier)
+	}
 	return nil
 }
 
@@ -194,7 +213,7 @@ func (s *setup) resolveAccounts(ctx context.Context, names *accounts, account st
 	if err != nil {
 		return fmt.Errorf("account %q: check the handle or DID, and the network (%w)", account, err)
 	}
-	s.report("Account", "%s at %.256q", c.Account, id.PDSEndpoint())
+	s.line("Account", "%s at %.256q", c.Account, id.PDSEndpoint())
 	if s.request {
 		c.Request = &Request{MaxPrice: "0"}
 		if c.Request.Bidders, err = names.resolve(ctx, s.requestFrom...); err != nil {
@@ -224,23 +243,29 @@ func (s *setup) write(config []byte, secrets map[string][]byte) (err error) {
 	if err := c.saveCredentials(secrets); err != nil {
 		return err
 	}
-	if c.Offer != nil && c.Offer.Relay != nil {
-		key, err := os.ReadFile(s.relayKey)
-		if err == nil {
-			err = installation.WritePrivate(c.path(relayKeyFile), key)
-		}
-		if err != nil {
-			return err
-		}
+	if err := s.saveRelayKey(); err != nil {
+		return err
 	}
 	return installation.WritePrivate(s.configPath(), config)
 }
 
-func (s *setup) printNextSteps(account, kubeconfigAdvice string) {
+// saveRelayKey copies the file of --relay-key to the data directory, if that flag is set.
+func (s *setup) saveRelayKey() error {
+	if s.relayKey == "" {
+		return nil
+	}
+	key, err := os.ReadFile(s.relayKey)
+	if err != nil {
+		return err
+	}
+	return installation.WritePrivate(s.config.path(relayKeyFile), key)
+}
+
+func (s *setup) printNextSteps(account string) {
 	c := &s.config
-	fmt.Fprintf(s.out, "\nStart the service:\n  %s\n%s", s.serviceCommand("enable --now"), kubeconfigAdvice)
+	fmt.Fprintf(s.out, "To check the service at any time, run:\n  %s\n", s.command("status"))
 	if c.Offer != nil && len(c.Offer.Requesters) == 0 {
-		fmt.Fprintln(s.out, "Nobody can use the offer yet. To allow an account, run:\n  infra-apiserver standalone offer-to HANDLE")
+		fmt.Fprintln(s.out, "Nobody can use the offer yet. To allow an account, run:\n  "+s.command("offer-to HANDLE"))
 	} else if c.Offer != nil && !slices.Equal(c.Offer.Requesters, []string{c.Account}) {
 		fmt.Fprintf(s.out, "Ask your requesters to run:\n  sudo infra-apiserver standalone setup THEIR-HANDLE --request-from %s\n", account)
 	}

@@ -81,7 +81,7 @@ func (c *Config) validateAccounts(p *problems, key, command string, accounts []s
 		case account == market.Everybody && c.MarketEvents == "":
 			p.add(`%s[%d] "*": requires marketEvents, the URL of a Jetstream`, key, i)
 		case err != nil && !isKeyword(account):
-			p.add("%s[%d] %q: must be a DID, vouched or \"*\": to add a handle, remove it here and run infra-apiserver standalone %s HANDLE", key, i, account, command)
+			p.add("%s[%d] %q: must be a DID, vouched or \"*\": to add a handle, remove it here and use the command standalone %s HANDLE", key, i, account, command)
 		}
 	}
 }

@@ -1,0 +1,120 @@
+package standalone
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+	"go.yaml.in/yaml/v3"
+
+	"socialweb.computer/infra-apiserver/internal/installation"
+)
+
+// extend adds an offer or a request to an existing installation. It keeps the login and the rest of
+// the configuration file, and the service can keep running.
+func (s *setup) extend(cmd *cobra.Command, account string) error {
+	ctx, c := cmd.Context(), &s.config
+	old, data, err := s.readConfig()
+	if err != nil {
+		return err
+	}
+	if err := s.checkExtension(cmd, old); err != nil {
+		return err
+	}
+	*c = *old
+	if err := s.checkDirectories(c); err != nil {
+		return err
+	}
+	names := newAccounts(c)
+	if err := s.resolveAccounts(ctx, names, cmp.Or(account, old.Account)); err != nil {
+		return err
+	}
+	if c.Account != old.Account {
+		return fmt.Errorf("%s already exists for the account %s, not %s: omit the account, or choose another --config", s.configPath(), old.Account, c.Account)
+	}
+	if s.offer && old.Offer == nil {
+		if err := s.checkHost(ctx); err != nil {
+			return err
+		}
+	}
+	file, err := s.extendedFile(old, data, names)
+	if err != nil {
+		return err
+	}
+	if now, err := os.ReadFile(s.configPath()); err != nil || !bytes.Equal(now, data) {
+		return fmt.Errorf("%s changed during the checks: run the command again", s.configPath())
+	}
+	if err := s.saveRelayKey(); err != nil {
+		return err
+	}
+	if err := installation.WritePrivate(s.configPath(), file); err != nil {
+		return err
+	}
+	s.line("Login", "is unchanged. To replace it, run: %s", s.command("login"))
+	s.line("Saved", "%s", s.configPath())
+	fmt.Fprintf(s.out, "\nRestart the service:\n  %s\n", s.serviceCommand("restart"))
+	s.printNextSteps(cmp.Or(names.handles[c.Account], c.Account))
+	return nil
+}
+
+// checkExtension returns an error unless the flags add a section and leave the other settings alone.
+func (s *setup) checkExtension(cmd *cobra.Command, old *Config) error {
+	if addsOffer := s.offer && old.Offer == nil; !addsOffer && (!s.request || old.Request != nil) {
+		return fmt.Errorf("%s already exists, and setup can add only an offer or a request that it lacks: edit the file, "+
+			"use the commands offer-to, request-from and login, or move the file away to set up again", s.configPath())
+	} else if !addsOffer && s.hostOptions != (hostOptions{}) {
+		return fmt.Errorf("%s already has an offer: remove --relay, --relay-key, --address, --ports and --image, and edit the file to change the offer", s.configPath())
+	}
+	var errs []error
+	for _, setting := range []struct {
+		flag, key    string
+		given, saved any
+	}{
+		{"data-dir", "dataDir", s.config.DataDir, filepath.Clean(old.DataDir)},
+		{"port", "port", s.config.Port, old.port()},
+		{"database", "database", s.config.Database, old.Database},
+		{"plc-url", "plcURL", s.config.PLCURL, old.PLCURL},
+		{"allow-private-addresses", "allowPrivateAddresses", s.config.AllowPrivateAddresses, old.AllowPrivateAddresses},
+	} {
+		// The message omits the values, because a database's URL can contain a password.
+		if cmd.Flags().Changed(setting.flag) && setting.given != setting.saved {
+			errs = append(errs, fmt.Errorf("--%s differs from the existing installation: remove the flag, or change %s in %s", setting.flag, setting.key, s.configPath()))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// extendedFile returns the configuration file with the new sections. If a section already exists,
+// extendedFile only adds the named accounts to it.
+func (s *setup) extendedFile(old *Config, data []byte, names *accounts) ([]byte, error) {
+	document, err := parseYAML(data)
+	if err != nil {
+		return nil, err
+	}
+	add := func(section, key string, existed bool, value any, accounts []string) error {
+		node := child(document.Content[0], section, yaml.MappingNode)
+		if existed {
+			addAccounts(child(node, key, yaml.SequenceNode), accounts)
+			return nil
+		}
+		added, err := toNode(value)
+		if err == nil {
+			node.Content = added.Content[0].Content
+		}
+		return err
+	}
+	if r := s.config.Request; s.request {
+		err = add("request", "bidders", old.Request != nil, r, r.Bidders)
+	}
+	if o := s.config.Offer; s.offer && err == nil {
+		err = add("offer", "requesters", old.Offer != nil, o, o.Requesters)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return names.format(document)
+}

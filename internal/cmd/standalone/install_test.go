@@ -1,0 +1,133 @@
+package standalone
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
+	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+)
+
+func TestSetupInstallsAUserUnit(t *testing.T) {
+	m := newMachine(t)
+	var out testbinary.Buffer
+	require.NoError(t, m.do(t.Context(), &out, m.pds.Accounts[0].Password,
+		"setup", m.did(), "--request", "--port", m.port, "--plc-url", m.pds.PLCURL, "--allow-private-addresses"))
+	c := &cli{config: m.config}
+	require.Contains(t, out.String(), "\n  systemctl --user enable --now "+c.userUnitName()+"\n")
+	require.Contains(t, out.String(), "loginctl enable-linger")
+	program, err := os.Executable()
+	require.NoError(t, err)
+	unit := filepath.Join(m.home, ".config", "systemd", "user", c.userUnitName()+".service")
+	require.Contains(t, m.read(unit), "\nExecStart=\""+program+`" standalone --config "`+m.config+"\"\n")
+	require.NotContains(t, m.read(unit), "AssertPathExists")
+
+	require.NoError(t, os.WriteFile(unit, []byte("mine"), 0o600))
+	require.NoError(t, c.installUserUnit())
+	require.Equal(t, "mine", m.read(unit))
+	require.Contains(t, userUnit("/opt/100%/server", `/a "b" $c`), `ExecStart="/opt/100%%/server" standalone --config "/a \"b\" $$c"`)
+}
+
+func TestHintsNameTheInstallation(t *testing.T) {
+	t.Setenv("HOME", t.TempDir())
+	t.Setenv("SUDO_UID", "1000")
+	require.Equal(t, "sudo infra-apiserver standalone login", (&cli{root: true}).command("login"))
+	require.Equal(t, "infra-apiserver standalone login", (&cli{}).command("login"))
+	require.Equal(t, `infra-apiserver standalone login --config '/it'\''s $here'`, (&cli{config: "/it's $here"}).command("login"))
+	require.Equal(t, "sudo infra-apiserver standalone --config /other", (&cli{root: true, config: "/other"}).serviceCommand("restart"))
+}
+
+func TestSetupAddsARequest(t *testing.T) {
+	m := newMachine(t)
+	m.setUpWithLocalGuests("--request")
+	m.edit("request:\n  bidders: []\n  maxPrice: \"0\"\n", "# My comment.\n")
+	before := m.read(m.config)
+	m.fails("--port differs", "setup", "--request", "--port=1")
+	m.fails("already has an offer", "setup", "--request", "--offer", "--address=127.0.0.1")
+	m.fails("already exists", "setup", "--offer")
+	m.fails("no account has this DID", "setup", "--request-from=did:plc:aaaaaaaaaaaaaaaaaaaaaaaa")
+	require.Equal(t, before, m.read(m.config))
+
+	require.Contains(t, m.run("setup", "--request-from", m.did(), "--offer-to", m.did(), "--port", m.port), "Restart the service")
+	config, err := (&cli{config: m.config}).load()
+	require.NoError(t, err)
+	require.Equal(t, []string{m.did()}, config.Request.Bidders)
+	require.Equal(t, []string{m.did()}, config.Offer.Requesters)
+	require.Contains(t, m.read(m.config), "# My comment.\n")
+}
+
+func TestSetupAddsAnOfferOnlyAfterItsChecks(t *testing.T) {
+	m := newMachine(t)
+	require.NoError(t, m.setup(m.pds.Accounts[0].Password, "--request"))
+	m.edit("request:", "# My comment.\nrequest:")
+	before := m.read(m.config)
+	m.fails("infra-apiserver standalone setup --offer-to vouched --config "+m.config, "offer-to", "vouched")
+	m.fails("neither a qcow2 file", "setup", "--offer-to=vouched", "--image=doc.go")
+	require.Equal(t, before, m.read(m.config))
+
+	// The remaining checks require QEMU, so the test supplies their result.
+	old, err := parseConfig([]byte(before))
+	require.NoError(t, err)
+	s := &setup{offer: true, config: *old}
+	s.config.Offer = &Offer{Requesters: []string{"vouched"}, Address: "127.0.0.1", Images: []hosting.OfferedImage{{Name: "debian-13"}}}
+	file, err := s.extendedFile(old, []byte(before), newAccounts(old))
+	require.NoError(t, err)
+	require.Equal(t, before+"offer:\n  requesters:\n    - vouched\n  images:\n    - name: debian-13\n  address: 127.0.0.1\n", string(file))
+}
+
+func TestKubeconfigIsWrittenAgain(t *testing.T) {
+	m := newMachine(t)
+	require.NoError(t, m.setup(m.pds.Accounts[0].Password, "--request"))
+	home, file := filepath.Join(m.home, ".kube", "config"), filepath.Join(m.home, "file")
+	m.run("kubeconfig", file)
+	m.edit("port: "+m.port, "port: 1234")
+	want := m.run("kubeconfig", "-")
+	require.Contains(t, want, "server: https://127.0.0.1:1234\n")
+	m.run("kubeconfig")
+	m.run("kubeconfig", file)
+	require.Equal(t, want, m.read(home))
+	require.Equal(t, want, m.read(file))
+	info, err := os.Stat(file)
+	require.NoError(t, err)
+	require.Equal(t, os.FileMode(0o600), info.Mode())
+
+	// The user has merged another cluster into the first file, and the second file belongs to
+	// another installation. The command must keep both files.
+	merged := strings.Replace(want, "clusters:\n", "clusters:\n- {name: work, cluster: {server: 'https://127.0.0.1:2'}}\n", 1)
+	pki, err := installation.EnsurePKI(t.TempDir())
+	require.NoError(t, err)
+	second := filepath.Join(m.home, ".kube", "infra-apiserver.config")
+	require.NoError(t, os.WriteFile(home, []byte(merged), 0o600))
+	require.NoError(t, installation.WriteKubeconfig(second, "https://127.0.0.1:3", pki))
+	require.Contains(t, m.run("kubeconfig"), "infra-apiserver-2.config")
+	m.fails("is not this installation's kubeconfig", "kubeconfig", home)
+	m.fails("is not this installation's kubeconfig", "kubeconfig", second)
+	require.Equal(t, merged, m.read(home))
+	require.Contains(t, m.read(second), "127.0.0.1:3")
+}
+
+func TestRestoreToAnotherDataDir(t *testing.T) {
+	m := newMachine(t)
+	require.NoError(t, m.setup(m.pds.Accounts[0].Password, "--request"))
+	m.edit("request:", "# My comment.\nrequest:")
+	m.start()
+	backup, moved := filepath.Join(m.home, "backup"), filepath.Join(m.home, "new: data")
+	m.run("backup", backup)
+	m.stop()
+	m.fails("already uses", "restore", backup, "--data-dir", moved)
+	require.NoDirExists(t, moved)
+
+	require.NoError(t, os.Remove(m.config))
+	require.NoError(t, os.RemoveAll(m.data))
+	m.run("restore", backup, "--data-dir", moved)
+	require.Contains(t, m.read(m.config), "# My comment.\n")
+	require.NoDirExists(t, m.data)
+	m.data = moved
+	m.start()
+	require.Contains(t, m.run("status"), "is free in "+moved)
+}

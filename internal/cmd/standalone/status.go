@@ -1,0 +1,112 @@
+package standalone
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+)
+
+const (
+	// networkTimeout limits all of the status command's requests together.
+	networkTimeout = 5 * time.Second
+	// qemuTimeout limits the start of the test machine.
+	qemuTimeout = time.Minute
+)
+
+// status contains what the checks of infra-apiserver standalone status share.
+type status struct {
+	*cli
+	config *Config
+	// service queries the service once, and returns the same result to every check.
+	service func() *serviceState
+}
+
+func (c *cli) newStatus() *cobra.Command {
+	return &cobra.Command{
+		Use:   "status",
+		Short: "Show the state of the installation, and what needs attention",
+		Long: "Show the service, the account, the login, the allowed accounts, the capacity, the disk, and the relay or address. The command " +
+			"validates the configuration and repeats the checks of setup. It changes nothing, does not log in to your account, and also " +
+			"works while the service is stopped.\n\nEach problem comes with a remedy. The exit code is 1 if there is a problem. A warning " +
+			"does not change the exit code.",
+		Example: "  sudo infra-apiserver standalone status",
+		Args:    cobra.NoArgs,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return c.printStatus(cmd.Context(), cmd.OutOrStdout()) },
+	}
+}
+
+func (c *cli) printStatus(ctx context.Context, out io.Writer) error {
+	total := &report{out: out}
+	config, _, err := c.readConfig()
+	switch {
+	case errors.Is(err, errInvalidConfig):
+		total.problem("Config", "%v\nCorrect the file. A running service keeps its settings, but cannot start again until then.", err)
+	case err != nil:
+		return err
+	default:
+		if _, err := os.ReadDir(config.DataDir); errors.Is(err, fs.ErrPermission) {
+			return needsSudo(config.DataDir)
+		}
+		(&status{cli: c, config: config}).run(ctx, total)
+	}
+	switch total.problems {
+	case 0:
+		fmt.Fprintln(out, "\nNothing needs attention.")
+		return nil
+	case 1:
+		return errors.New("1 problem needs attention")
+	}
+	return fmt.Errorf("%d problems need attention", total.problems)
+}
+
+// run runs the checks in parallel, so that their timeouts overlap. It prints the results in a fixed order.
+func (s *status) run(ctx context.Context, total *report) {
+	network, cancel := context.WithTimeout(ctx, networkTimeout)
+	defer cancel()
+	s.service = sync.OnceValue(func() *serviceState { return s.queryService(network) })
+	checks := []func(*report){
+		func(r *report) { s.reportService(network, r) },
+		s.reportConfig,
+		func(r *report) { s.reportDatabase(network, r) },
+		func(r *report) { s.reportAccount(network, r) },
+		func(r *report) { s.reportLogin(ctx, r) },
+	}
+	if request := s.config.Request; request != nil {
+		checks = append(checks, func(r *report) {
+			s.reportAllowed(network, r, allowed{"Hosts", "may host your guests", "request-from", request.Bidders})
+		})
+	}
+	if offer := s.config.Offer; offer != nil {
+		checks = append(checks,
+			func(r *report) {
+				s.reportAllowed(network, r, allowed{"Requesters", "may request guests", "offer-to", offer.Requesters})
+			},
+			s.reportOffer,
+			s.reportCapacity,
+			func(r *report) { s.reportProvider(ctx, r) },
+			func(r *report) { s.reportReachability(network, r) },
+		)
+	}
+	checks = append(checks, s.reportDisk)
+	texts, problems := make([]bytes.Buffer, len(checks)), make([]chan int, len(checks))
+	for i, check := range checks {
+		problems[i] = make(chan int, 1)
+		go func() {
+			r := &report{out: &texts[i]}
+			check(r)
+			problems[i] <- r.problems
+		}()
+	}
+	for i := range checks {
+		total.problems += <-problems[i]
+		fmt.Fprint(total.out, texts[i].String())
+	}
+}

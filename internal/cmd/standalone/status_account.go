@@ -1,0 +1,236 @@
+package standalone
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/oauth"
+	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
+	"socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/server/credentials"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/internal/util/units"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// loginWarning is how long before its end an OAuth session needs attention. The condition
+// SessionExpiring uses the same period.
+const loginWarning = 5 * 24 * time.Hour
+
+// account is the result of looking up a DID.
+type account struct {
+	// handle is empty unless the handle resolves back to the DID.
+	handle, pds string
+	err         error
+}
+
+func (s *status) lookUp(ctx context.Context, did string) account {
+	ids := s.config.identities()
+	ids.DialDNS = s.dialDNS
+	id, err := ids.Resolve(ctx, did)
+	if err != nil {
+		return account{err: err}
+	}
+	found := account{pds: id.PDSEndpoint()}
+	if handle, err := id.DeclaredHandle(); err == nil {
+		if owner, err := ids.ResolveHandle(ctx, handle.String()); err == nil && owner.DID == id.DID {
+			found.handle = handle.String()
+		}
+	}
+	return found
+}
+
+// missing reports whether the lookup proved that no account has the DID.
+func (a account) missing() bool {
+	dns, ok := errors.AsType[*net.DNSError](a.err)
+	return errors.Is(a.err, atproto.ErrRepoNotFound) || errors.Is(a.err, atproto.ErrBadData) || ok && dns.IsNotFound && strings.Contains(a.err.Error(), "did:web:")
+}
+
+// excerpt bounds a message that can contain text from another server, and keeps it on one line.
+func excerpt(message string) string { return printable.Truncate(printable.Line(message), 1000) }
+
+// networkRemedy returns the remedy for a failed request to another server.
+func (s *status) networkRemedy(err error) string {
+	if errors.Is(err, pdsnet.ErrAddressRefused) {
+		return "if that address is yours, set allowPrivateAddresses: true in " + s.configPath()
+	}
+	return "check this machine's network and clock"
+}
+
+func (s *status) reportAccount(ctx context.Context, r *report) {
+	did := s.config.Account
+	// The PDS is tested in parallel, because the lookup of a handle can use up the timeout.
+	pdsErr := make(chan error, 1)
+	go func() { pdsErr <- s.config.checkPDS(ctx) }()
+	own := s.lookUp(ctx, did)
+	switch {
+	case own.handle != "":
+		r.line("Account", "%s (%s) at %s", own.handle, did, excerpt(own.pds))
+	case own.err == nil:
+		r.line("Account", "%s at %s", did, excerpt(own.pds))
+	default:
+		r.line("Account", "%s", did)
+	}
+	switch err := <-pdsErr; {
+	case own.missing():
+		r.problem("", "no account has this DID: correct account in %s", s.configPath())
+	case err != nil:
+		r.problem("", "the account cannot be read: %s (%s)", s.networkRemedy(err), excerpt(err.Error()))
+	}
+	if repo := s.service().repo; repo != nil {
+		s.reportRepo(r, repo)
+	}
+}
+
+// checkPDS reads the head of the account's repository, which requires no login.
+func (c *Config) checkPDS(ctx context.Context) error {
+	ids := c.identities()
+	id, err := ids.Resolve(ctx, c.Account)
+	if err != nil {
+		return err
+	}
+	target := strings.TrimRight(id.PDSEndpoint(), "/") + "/xrpc/com.atproto.sync.getLatestCommit?did=" + url.QueryEscape(c.Account)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, target, http.NoBody)
+	if err != nil {
+		return err
+	}
+	response, err := ids.HTTP.Do(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close() //nolint:errcheck // only the status code is used
+	if response.StatusCode != http.StatusOK {
+		return fmt.Errorf("the PDS answered with status %d, so it may be down or the account may be deactivated", response.StatusCode)
+	}
+	return nil
+}
+
+// reportRepo prints the problems of the AtprotoRepo, except for those of the login.
+func (s *status) reportRepo(r *report, repo *v1alpha1.AtprotoRepo) {
+	conditions := repo.Status.Conditions
+	if ready := meta.FindStatusCondition(conditions, v1alpha1.ConditionReady); ready == nil {
+		r.problem("", "the service has not connected to the account yet: wait a minute")
+	} else if ready.Status != metav1.ConditionTrue && !meta.IsStatusConditionFalse(conditions, v1alpha1.ConditionAuthorized) {
+		r.problem("", "the service cannot use the account: %s\nThe service keeps trying. If this lasts, check the network and your PDS.", explain(ready))
+	} else if c := meta.FindStatusCondition(conditions, v1alpha1.ConditionStreaming); c != nil && c.Status == metav1.ConditionFalse {
+		r.line("", "Warning: %s", explain(c))
+	}
+	if c := meta.FindStatusCondition(conditions, v1alpha1.ConditionTruncated); c != nil && c.Status == metav1.ConditionTrue {
+		r.problem("", "%s", explain(c))
+	}
+	if s.config.Request != nil && repo.Spec.Default && repo.Spec.Execution == v1alpha1.ExecutionObserveOnly {
+		r.line("", "Warning: the service requests no guests until you set spec.execution of the AtprotoRepo %s to Follow", repo.Name)
+	}
+}
+
+// explain returns a condition's message and reason.
+func explain(c *metav1.Condition) string {
+	return excerpt(strings.TrimSpace(c.Message + " (" + c.Reason + ")"))
+}
+
+// reportLogin describes the stored credentials. It never uses them, because a PDS allows few logins
+// a day, and an OAuth token works only once.
+func (s *status) reportLogin(ctx context.Context, r *report) {
+	stored, err := credentials.NewDirectory(installation.CredentialsDir(s.config.DataDir)).Get(ctx, "default", installation.RepoName)
+	if err != nil {
+		r.problem("Login", "the credentials are missing or damaged. Log in with: %s", s.command("login"))
+		return
+	}
+	if strings.HasPrefix(stored.Identifier, "did:") && stored.Identifier != s.config.Account {
+		r.problem("Login", "the credentials belong to %s: correct account or dataDir in %s", excerpt(stored.Identifier), s.configPath())
+		return
+	}
+	var conditions []metav1.Condition
+	if repo := s.service().repo; repo != nil {
+		conditions = repo.Status.Conditions
+	}
+	login := s.command("login")
+	if session, err := oauth.ParseSession([]byte(stored.OAuth)); err == nil {
+		if login = s.command("login --oauth"); session.ClientKey != "" {
+			login = s.command("login --client-id " + shellWord(session.ClientID) + " --oauth-client-key FILE")
+		}
+		s.reportSession(r, session.ExpiresAt, login, meta.IsStatusConditionTrue(conditions, v1alpha1.ConditionSessionExpiring))
+	} else {
+		r.line("Login", "password, which does not expire")
+	}
+	if c := meta.FindStatusCondition(conditions, v1alpha1.ConditionAuthorized); c != nil && c.Status == metav1.ConditionFalse {
+		r.problem("", "the service cannot log in: %s\nUnless the PDS is down, log in again with: %s", explain(c), login)
+	} else if s.service().repo == nil {
+		r.line("", "Only a running service can tell whether the PDS accepts this login.")
+	}
+}
+
+// reportSession prints when the stored OAuth session ends. The argument expiring is the running
+// service's opinion of the session that the service uses.
+func (s *status) reportSession(r *report, end time.Time, login string, expiring bool) {
+	left, date := time.Until(end), end.Local().Format("2006-01-02 15:04 MST")
+	if left <= 0 {
+		r.problem("Login", "the OAuth session expired on %s, so hosts will end your guests. Log in again with: %s", date, login)
+		return
+	}
+	r.line("Login", "OAuth session, which expires on %s (in %s)", date, units.FormatDuration(cmp.Or(left.Truncate(time.Hour), left.Round(time.Minute))))
+	if left < loginWarning {
+		r.problem("", "the session expires soon, and hosts then end your guests. Log in again with: %s", login)
+	} else if expiring {
+		r.problem("", "the service still uses the previous session. Restart it with: %s", s.serviceCommand("restart"))
+	}
+}
+
+// allowed describes a list of accounts in the configuration.
+type allowed struct {
+	label, permission string
+	// command is the subcommand that edits the list.
+	command  string
+	accounts []string
+}
+
+func (s *status) reportAllowed(ctx context.Context, r *report, list allowed) {
+	if len(list.accounts) == 0 {
+		r.line(list.label, "no account is listed. To add one that %s, run: %s", list.permission, s.command(list.command+" HANDLE"))
+		return
+	}
+	names, found := slices.Clone(list.accounts), make([]account, len(list.accounts))
+	var lookups errgroup.Group
+	lookups.SetLimit(32)
+	for i, did := range list.accounts {
+		switch did {
+		case market.Everybody:
+			names[i] = "any account"
+		case market.Vouched:
+			names[i] = "the accounts that you have vouched for"
+		default:
+			lookups.Go(func() error {
+				found[i] = s.lookUp(ctx, did)
+				names[i] = cmp.Or(found[i].handle, did)
+				return nil
+			})
+		}
+	}
+	_ = lookups.Wait() // each result has its own error
+	r.line(list.label, "%s %s", strings.Join(names, ", "), list.permission)
+	var failed []error
+	for i, a := range found {
+		if did := list.accounts[i]; a.missing() {
+			r.problem("", "no account has the DID %s: correct it in %s, or run: %s", did, s.configPath(), s.command(list.command+" --remove "+shellWord(did)))
+		} else if a.err != nil {
+			failed = append(failed, a.err)
+		}
+	}
+	if len(failed) > 0 {
+		r.problem("", "%d of these accounts cannot be looked up: %s (%s)", len(failed), s.networkRemedy(failed[0]), excerpt(failed[0].Error()))
+	}
+}

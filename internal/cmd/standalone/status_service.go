@@ -1,0 +1,143 @@
+package standalone
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"syscall"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
+	"socialweb.computer/infra-apiserver/internal/util/freespace"
+	"socialweb.computer/infra-apiserver/internal/util/units"
+	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
+	hostingclient "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned/typed/hosting/v1alpha1"
+)
+
+// serviceState is what the service's API reports. If err is set, the objects are nil.
+type serviceState struct {
+	// server is the URL at which the service last listened.
+	server string
+	err    error
+	repo   *v1alpha1.AtprotoRepo
+	// offer is nil if the service has no offer.
+	offer  *hosting.ComputeOffer
+	guests []hosting.ManagedDeployment
+}
+
+// stopped reports whether the service has never started, or no longer listens.
+func (s *serviceState) stopped() bool {
+	return errors.Is(s.err, fs.ErrNotExist) || errors.Is(s.err, syscall.ECONNREFUSED)
+}
+
+// queryService reads the service's objects. None of these requests depends on the PDS. The function
+// does not test the data directory's lock, because that could make a start of the service fail.
+func (s *status) queryService(ctx context.Context) *serviceState {
+	// The service writes this file at each start, so the file has the port that is in effect.
+	data, err := os.ReadFile(s.config.path(adminKubeconfig))
+	if err != nil {
+		return &serviceState{err: err}
+	}
+	server, err := clientcmd.RESTConfigFromKubeConfig(data)
+	if err != nil {
+		return &serviceState{err: fmt.Errorf("%s is damaged", s.config.path(adminKubeconfig))}
+	}
+	state := &serviceState{server: server.Host}
+	if err := state.read(ctx, server); err != nil {
+		return &serviceState{server: server.Host, err: err}
+	}
+	return state
+}
+
+func (s *serviceState) read(ctx context.Context, server *rest.Config) error {
+	api, err := typed.NewForConfig(server)
+	if err != nil {
+		return err
+	}
+	hosts, err := hostingclient.NewForConfig(server)
+	if err != nil {
+		return err
+	}
+	if s.repo, err = api.AtprotoRepos().Get(ctx, installation.RepoName, metav1.GetOptions{}); err != nil {
+		return err
+	}
+	offer, err := hosts.ComputeOffers().Get(ctx, name, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	guests, err := hosts.ManagedDeployments().List(ctx, metav1.ListOptions{LabelSelector: hosting.LabelOffer + "=" + name})
+	if err == nil {
+		s.offer, s.guests = offer, guests.Items
+	}
+	return err
+}
+
+func (s *status) reportService(ctx context.Context, r *report) {
+	state := s.service()
+	switch {
+	case state.err == nil:
+		r.line("Service", "is running at %s", state.server)
+		return
+	case state.stopped():
+		r.problem("Service", "the service is not running. Start it with: %s", s.serviceCommand("enable --now"))
+		if conn, err := (&net.Dialer{}).DialContext(ctx, "tcp4", s.config.listenAddress()); err == nil {
+			_ = conn.Close() // it has no data
+			r.problem("", "another program uses port %d: stop that program, or change port in %s", s.config.port(), s.configPath())
+		}
+	default:
+		r.problem("Service", "the service does not answer: %v\nIt may still be starting, or another program may use its port. If this lasts, restart it with: %s",
+			state.err, s.serviceCommand("restart"))
+	}
+	if command := s.logCommand(); command != "" {
+		r.line("", "If it does not start, this command shows the reason: %s", command)
+	}
+}
+
+func (s *status) reportConfig(r *report) {
+	r.line("Config", "%s is valid", s.configPath())
+	// A service of an earlier version has not written the file.
+	if applied, err := os.ReadFile(s.config.path(appliedFile)); err == nil && s.service().err == nil && string(applied) != s.config.digest() {
+		r.problem("", "the file has changes that require a restart of the service: %s", s.serviceCommand("restart"))
+		if s.service().server != "https://"+s.config.listenAddress() {
+			r.line("", "The port has changed, so also run: %s", s.command("kubeconfig"))
+		}
+	}
+}
+
+func (s *status) reportDatabase(ctx context.Context, r *report) {
+	if database := s.config.Database; database != "" {
+		r.line("Database", "%s", pgetcd.Location(database))
+		r.check("", pgetcd.Check(ctx, pgetcd.Config{Database: database}))
+	}
+}
+
+func (s *status) reportDisk(r *report) {
+	dir := s.config.DataDir
+	space, err := freespace.Of(dir)
+	if err != nil {
+		r.problem("Disk", "dataDir %q: %v: mount its volume, or correct %s", dir, err, s.configPath())
+		return
+	}
+	r.line("Disk", "%s of %s is free in %s", units.FormatSize(space.Free), units.FormatSize(space.Total), dir)
+	const writable = 2 // W_OK in access(2)
+	switch err := syscall.Access(dir, writable); {
+	case err != nil:
+		r.problem("", "the directory is not writable (%v): check its owner, and that its disk is mounted read-write", err)
+	case space.Usable() <= 0 || space.Inodes > 0 && space.FreeInodes == 0:
+		r.problem("", "the disk is full: delete files until more than %s is free", units.FormatSize(space.Floor()))
+	case s.config.Offer != nil && space.Free < defaultGuestDisk:
+		r.line("", "Warning: one guest's disk can grow to %s by default, and guests pause when the disk is full", units.FormatSize(defaultGuestDisk))
+	}
+}
