@@ -76,9 +76,9 @@ func TestStatusOfAStoppedService(t *testing.T) {
 	require.Equal(t, before, modificationTimes(t, m.home))
 
 	const mistyped = "did:plc:aaaaaaaaaaaaaaaaaaaaaaaa"
-	m.edit("requesters: [", `requesters: ["`+mistyped+`", `)
+	m.edit("bidders:\n", "bidders:\n    - "+mistyped+"\n")
 	require.Contains(t, m.needsAttention(), "no account has the DID "+mistyped)
-	m.run("offer-to", "--remove", mistyped)
+	m.run("request-from", "--remove", mistyped)
 
 	// The directory is unreachable. The outage must not look like a mistyped DID.
 	m.edit(m.pds.PLCURL, "http://127.0.0.1:1")
