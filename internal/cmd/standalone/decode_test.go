@@ -31,7 +31,7 @@ func TestConfigAcceptsUsualSpellings(t *testing.T) {
 	m := &machine{T: t, config: filepath.Join(t.TempDir(), "standalone.yaml")}
 	require.NoError(t, os.WriteFile(m.config, []byte(typedConfig), 0o600))
 	m.run("offer-to", "vouched")
-	c, data, err := readConfig(m.config)
+	c, data, err := (&cli{config: m.config}).readConfig()
 	require.NoError(t, err)
 	require.Contains(t, string(data), "memory: 16 GiB")
 

@@ -64,14 +64,11 @@ func (s *status) reportCapacity(r *report) {
 	if offered == nil {
 		offered = &hosting.OfferedCapacity{}
 	}
-	var cpu, memory, storage resource.Quantity
+	used := guestsize.Size{}.Plus(guestsize.Size{})
 	for i := range state.guests {
 		spec := &state.guests[i].Spec
 		for _, w := range spec.Workloads {
-			size := guestsize.Effective(spec.Provider, guestsize.Size{CPU: w.CPU, Memory: w.Memory, Storage: w.Storage})
-			cpu.Add(*size.CPU)
-			memory.Add(*size.Memory)
-			storage.Add(*size.Storage)
+			used = used.Plus(guestsize.Effective(spec.Provider, guestsize.Size{CPU: w.CPU, Memory: w.Memory, Storage: w.Storage}))
 		}
 	}
 	size := func(q *resource.Quantity) string { return units.FormatSize(q.Value()) }
@@ -85,8 +82,8 @@ func (s *status) reportCapacity(r *report) {
 		}
 		return format(used) + " of " + text
 	}
-	text := fmt.Sprintf("%s cores, %s memory and %s disk", usage(&cpu, offered.CPU, (*resource.Quantity).String),
-		usage(&memory, offered.Memory, size), usage(&storage, offered.Storage, size))
+	text := fmt.Sprintf("%s cores, %s memory and %s disk", usage(used.CPU, offered.CPU, (*resource.Quantity).String),
+		usage(used.Memory, offered.Memory, size), usage(used.Storage, offered.Storage, size))
 	switch guests := len(state.guests); {
 	case state.offer == nil:
 		r.line("Capacity", "%s are offered. Only a running service can tell how much is used.", text)
