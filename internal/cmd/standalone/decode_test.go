@@ -21,7 +21,7 @@ offer:
   largestGuest: {cpu: 2.5, memory: 4gb, storage: 100G}
   warmPool: [{guests: 1, size: {cpu: 500m, memory: 512MiB}}]
   price: EUR 0,05 per hour
-  keepUnreachableSeconds: 2 days
+  keepUnreachableSeconds: 2 weeks
   keepEndedSeconds: 86_400
 `
 
@@ -42,7 +42,7 @@ func TestConfigAcceptsUsualSpellings(t *testing.T) {
 	require.Contains(t, strings.Join(strings.Fields(strings.ReplaceAll(string(standard), `"`, "")), " "),
 		"capacity: cpu: 8 memory: 16Gi storage: 1500G largestGuest: cpu: 2500m memory: 4G storage: 100G "+
 			"warmPool: - guests: 1 size: cpu: 500m memory: 512Mi price: amount: 0.05 currency: EUR per: Hour "+
-			"keepUnreachableSeconds: 172800 keepEndedSeconds: 86400")
+			"keepUnreachableSeconds: 1209600 keepEndedSeconds: 86400")
 }
 
 func TestConfigPriceForms(t *testing.T) {
@@ -64,7 +64,7 @@ func TestConfigErrorsNameKeyValueAndForm(t *testing.T) {
 		{"100G", "100", `offer.largestGuest.storage: invalid value "100": means only 100 bytes: use a size`},
 		{"8 cores", "8Gi", `offer.capacity.cpu: invalid value "8Gi": "Gi" is not a known unit: use a number of cores`},
 		{"4gb", "[4gb]", "offer.largestGuest.memory: invalid value: must be a single value"},
-		{"2 days", "1 month", `offer.keepUnreachableSeconds: invalid value "1 month": months and years vary in length: use a number of seconds`},
+		{"2 weeks", "1 month", `offer.keepUnreachableSeconds: invalid value "1 month": months and years vary in length: use a number of seconds`},
 		{"86_400", "9999999999", `offer.keepEndedSeconds: invalid value "9999999999": is too large`},
 		{"EUR 0,05 per hour", "$5/month", `offer.price: invalid value "$5/month": $ is the sign of several currencies`},
 		{"EUR 0,05 per hour", "{amount: 5, currency: EUR, per: Week}", "offer.price.per"},
