@@ -2,6 +2,7 @@ package deployment
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -29,7 +30,7 @@ func columns(p parts) registry.Columns {
 	}
 	return registry.Columns{
 		Narrow: []registry.Column{
-			{Name: "Phase", Description: "Summary of the contracts' phases, followed by OnHold and GuestStopped if these conditions are True, and by any problem that the phase Deployed would hide.", Cell: func(o runtime.Object) string {
+			{Name: "Phase", Description: "Summary of the contracts' phases, followed by OnHold, GuestStopped, Suspended, GuestUnreachable and GuestEnding if they apply, and by any other problem that the phase Deployed would hide.", Cell: func(o runtime.Object) string {
 				_, status := p(o)
 				phase := []string{registry.OrNone(string(status.Phase))}
 				for _, kind := range []string{v1alpha1.ConditionOnHold, v1alpha1.ConditionGuestStopped} {
@@ -40,7 +41,7 @@ func columns(p parts) registry.Columns {
 				if problem := hiddenProblem(status); problem != "" && len(phase) == 1 {
 					phase = append(phase, problem)
 				}
-				return strings.Join(phase, ",")
+				return strings.Join(append(phase, guestProblems(status)...), ",")
 			}},
 			{Name: "Contracts", Description: "Deployed contracts out of declared contracts.", Cell: func(o runtime.Object) string {
 				return contracts(p(o))
@@ -59,6 +60,21 @@ func columns(p parts) registry.Columns {
 			{Name: "Direction", Description: "Direction in which the declaration was last synchronized.", Cell: record(func(r socialweb.RecordStatus) string { return string(r.Direction) })},
 		},
 	}
+}
+
+// guestProblems returns a word for each problem that affects a guest without changing the phase.
+func guestProblems(status *socialweb.InfraStatus) []string {
+	var words []string
+	if slices.ContainsFunc(status.Guests, func(g socialweb.ContractGuest) bool { return g.StopReason == v1alpha1.ReasonSuspended }) {
+		words = append(words, v1alpha1.ReasonSuspended)
+	}
+	if meta.IsStatusConditionFalse(status.Conditions, v1alpha1.ConditionGuestReachable) {
+		words = append(words, v1alpha1.ReasonGuestUnreachable)
+	}
+	if meta.IsStatusConditionTrue(status.Conditions, v1alpha1.ConditionEnding) {
+		words = append(words, "GuestEnding") // Ending is also the name of a phase.
+	}
+	return words
 }
 
 // hiddenProblem returns a problem that the phase Deployed does not reveal, or "" if there is none.

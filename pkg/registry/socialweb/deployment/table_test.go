@@ -91,6 +91,28 @@ func TestTable(t *testing.T) {
 	}
 }
 
+func TestPhaseColumnShowsProblemsOfGuests(t *testing.T) {
+	unreachable := metav1.Condition{Type: "GuestReachable", Status: metav1.ConditionFalse}
+	ending := metav1.Condition{Type: "Ending", Status: metav1.ConditionTrue}
+	for want, status := range map[string]socialweb.InfraStatus{
+		"Deployed":                              {Conditions: []metav1.Condition{{Type: "GuestReachable", Status: metav1.ConditionTrue}}},
+		"Deployed,GuestUnreachable":             {Conditions: []metav1.Condition{unreachable}},
+		"Deployed,GuestUnreachable,GuestEnding": {Conditions: []metav1.Condition{ending, unreachable}},
+		"Deployed,UserDataFailed,GuestEnding":   {Conditions: []metav1.Condition{ending, {Type: "ContractsConfigured", Status: metav1.ConditionFalse}}},
+		"Deployed,GuestStopped,Suspended": {
+			Conditions: []metav1.Condition{{Type: "GuestStopped", Status: metav1.ConditionTrue}},
+			Guests:     []socialweb.ContractGuest{{StopReason: "Stopped"}, {StopReason: "Suspended"}},
+		},
+	} {
+		status.Phase = socialweb.PhaseDeployed
+		infra := Infra().Columns.Narrow[0].Cell(&socialweb.Infra{Status: status})
+		job := EphemeralInfra().Columns.Narrow[0].Cell(&socialweb.EphemeralInfra{Status: socialweb.EphemeralInfraStatus{InfraStatus: status}})
+		if infra != want || job != want {
+			t.Errorf("phase = %q for an Infra and %q for an EphemeralInfra, want %q", infra, job, want)
+		}
+	}
+}
+
 // Converting a list to a table keeps the list's metadata, which clients need for paging and
 // watching.
 func TestTableOfAListKeepsItsMetadata(t *testing.T) {
