@@ -26,6 +26,8 @@ type Client struct {
 	// API is the typed client for socialweb.computer.
 	API     typed.SocialwebV1alpha1Interface
 	hosting hosting.HostingV1alpha1Interface
+	// failFast limits the retries of reads. See FailFast.
+	failFast bool
 }
 
 // New returns a client for the workspace that config selects.
@@ -41,10 +43,26 @@ func New(config *rest.Config) (*Client, error) {
 	return &Client{API: api, hosting: hosts}, nil
 }
 
+// FailFast returns a client whose Get and Each retry only once if the server asks for a retry. By
+// default, client-go retries ten times, which hides an outage from a waiting user.
+func (c *Client) FailFast() *Client {
+	quick := *c
+	quick.failFast = true
+	return &quick
+}
+
+func (c *Client) read(k *Kind) *rest.Request {
+	r := c.API.RESTClient().Get().Resource(k.resource)
+	if c.failFast {
+		r.MaxRetries(1)
+	}
+	return r
+}
+
 // Get reads an object of any kind.
 func (c *Client) Get(ctx context.Context, t Target) (runtime.Object, error) {
 	obj := t.Kind.new()
-	err := c.API.RESTClient().Get().Resource(t.Kind.resource).Name(t.Name).Do(ctx).Into(obj)
+	err := c.read(t.Kind).Name(t.Name).Do(ctx).Into(obj)
 	return obj, err
 }
 
@@ -71,22 +89,27 @@ const pageSize = 500
 
 // Each calls the given function for every object of the kind k that matches the list options.
 func (c *Client) Each(ctx context.Context, k *Kind, o metav1.ListOptions, do func(runtime.Object)) error {
+	_, err := c.each(ctx, k, o, do)
+	return err
+}
+
+// each is like Each, but also returns the resourceVersion of the list.
+func (c *Client) each(ctx context.Context, k *Kind, o metav1.ListOptions, do func(runtime.Object)) (string, error) {
 	o.Limit = pageSize
 	for {
 		list := k.newList()
-		err := c.API.RESTClient().Get().Resource(k.resource).VersionedParams(&o, clientscheme.ParameterCodec).Do(ctx).Into(list)
-		if err != nil {
-			return err
+		if err := c.read(k).VersionedParams(&o, clientscheme.ParameterCodec).Do(ctx).Into(list); err != nil {
+			return "", err
 		}
 		if err := meta.EachListItem(list, func(obj runtime.Object) error { do(obj); return nil }); err != nil {
-			return err
+			return "", err
 		}
 		m, err := meta.ListAccessor(list)
 		if err != nil {
-			return err
+			return "", err
 		}
 		if o.Continue = m.GetContinue(); o.Continue == "" {
-			return nil
+			return m.GetResourceVersion(), nil
 		}
 	}
 }

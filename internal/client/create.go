@@ -12,7 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// GuestContract is the name of the only contract of a temporary deployment.
+// GuestContract is the name of the only contract of a deployment from TemporaryDeployment or
+// LastingDeployment.
 const GuestContract = "guest"
 
 // GuestOptions describes a guest to request.
@@ -25,7 +26,7 @@ type GuestOptions struct {
 	Bidders []string
 	// Resources is the size of the guest. The bidder chooses a value for each field that is nil.
 	Resources v1alpha1.ComputeResources
-	// ReadyTimeout is how long the guest may take to become ready.
+	// ReadyTimeout is how long the guest may take to become ready. Zero selects the requester's default.
 	ReadyTimeout time.Duration
 }
 
@@ -33,7 +34,9 @@ type GuestOptions struct {
 func (o *GuestOptions) contract() v1alpha1.Contract {
 	c := v1alpha1.Contract{
 		Name: GuestContract, State: v1alpha1.ContractRequested, Image: o.Image, UserData: o.UserData, BidderDIDs: o.Bidders,
-		VMReadyTimeoutSec: new(int32(o.ReadyTimeout.Seconds())),
+	}
+	if o.ReadyTimeout > 0 {
+		c.VMReadyTimeoutSec = new(int32(o.ReadyTimeout.Seconds()))
 	}
 	if o.Resources != (v1alpha1.ComputeResources{}) {
 		c.Resources = new(o.Resources)

@@ -12,8 +12,8 @@ import (
 // Goal is a state of a deployment that a caller can wait for.
 type Goal struct {
 	deleted bool
-	// contract is the name of the contract that must reach the goal's phase. If it is empty, the
-	// deployment itself must reach that phase.
+	// contract is the name of the contract that must reach the goal's phase or be deleted. If it is
+	// empty, the goal applies to the deployment itself.
 	contract string
 	phase    string
 	// If the "guest" field is true, the phase is ignored. Instead, the goal is reached when the
@@ -36,16 +36,23 @@ var (
 	}
 )
 
-// ParseGoals parses conditions of the form phase=PHASE, contract/CONTRACT=PHASE or delete.
-func ParseGoals(wanted []string) ([]Goal, error) {
+// ParseGoals parses conditions of the form phase=PHASE, contract/CONTRACT=PHASE or delete. If a
+// contract is given, phase=PHASE and delete refer to that contract instead of its deployment.
+func ParseGoals(wanted []string, contract string) ([]Goal, error) {
 	if len(wanted) == 0 {
 		return nil, errors.New("--for is required: phase=PHASE, contract/CONTRACT=PHASE or delete")
 	}
 	goals := make([]Goal, len(wanted))
 	for i, w := range wanted {
 		var err error
+		if phase, ok := strings.CutPrefix(w, "phase="); ok && contract != "" {
+			w = "contract/" + contract + "=" + phase
+		}
 		if goals[i], err = parseGoal(w); err != nil {
 			return nil, err
+		}
+		if goals[i].deleted {
+			goals[i].contract = contract
 		}
 	}
 	return goals, nil
@@ -77,7 +84,7 @@ func parseGoal(wanted string) (Goal, error) {
 
 // check returns an error if the goal names a contract that the deployment does not have.
 func (g Goal) check(d *Deployment) error {
-	if g.contract == "" || slices.Contains(d.ContractNames(), g.contract) || d.PhaseOf(g.contract) != "" {
+	if g.contract == "" || g.deleted || d.hasContract(g.contract) {
 		return nil
 	}
 	return NoSuchContract(d, fmt.Sprintf("%q", g.contract))
@@ -107,7 +114,10 @@ func (g Goal) reached(d *Deployment) bool {
 	if g.guest {
 		return !d.AwaitsGuest(g.contract)
 	}
-	if g.deleted || d.Status.ObservedGeneration != 0 && d.Status.ObservedGeneration < d.Meta.Generation {
+	if g.deleted {
+		return g.contract != "" && !d.hasContract(g.contract)
+	}
+	if d.Status.ObservedGeneration != 0 && d.Status.ObservedGeneration < d.Meta.Generation {
 		return false
 	}
 	if g.contract != "" {

@@ -27,11 +27,12 @@ type GuestRef interface {
 	replaceAdvice() string
 }
 
-// Guest returns a reference to the target's guest. The target is a ComputeContract or a deployment.
-// For a deployment, the last argument selects the contract. It can be omitted if the deployment has
-// only one contract. The argument "contracts" is the client for the cluster that serves
+// Guest returns a reference to the guest of a ComputeContract or a deployment. For a deployment,
+// either the reference or the last argument selects the contract. The contract can be omitted if
+// the deployment has only one. The argument "contracts" is the client for the cluster that serves
 // ComputeContracts.
-func (c *Client) Guest(ctx context.Context, contracts *Client, t Target, contract ...string) (GuestRef, error) {
+func (c *Client) Guest(ctx context.Context, contracts *Client, r Reference, contract ...string) (GuestRef, error) {
+	t := r.Target
 	if t.Kind == ComputeContracts {
 		if len(contract) > 0 {
 			return nil, fmt.Errorf("%s has only one guest: remove the argument %q, or put a command after --", t.Describe(), contract[0])
@@ -39,7 +40,11 @@ func (c *Client) Guest(ctx context.Context, contracts *Client, t Target, contrac
 		cc, err := contracts.ComputeContract(ctx, t.Name)
 		return DirectGuest{cc}, err
 	}
-	d, err := c.Deployment(ctx, t)
+	if r.Contract != "" && len(contract) > 0 {
+		return nil, fmt.Errorf("%s/%s already names a contract: remove the argument %q, or put a command after --", r.Name, r.Contract, contract[0])
+	}
+	contract = r.Contracts(contract...)
+	d, err := c.FindDeclared(ctx, r)
 	if err != nil {
 		return nil, err
 	}

@@ -22,7 +22,7 @@ type Progress struct {
 	ready    bool
 }
 
-// progressOf returns the progress of a temporary deployment, or an error if its guest cannot become
+// progressOf returns the progress of a deployment with one guest, or an error if its guest cannot become
 // usable.
 func progressOf(d *Deployment) (Progress, error) {
 	var status v1alpha1.ContractStatus
@@ -33,10 +33,14 @@ func progressOf(d *Deployment) (Progress, error) {
 	switch configured := meta.FindStatusCondition(d.Status.Conditions, v1alpha1.ConditionContractsConfigured); {
 	case status.Phase == v1alpha1.ContractPhaseFailed:
 		return Progress{}, fmt.Errorf("no guest was provided: %s", printable.Line(status.Message))
+	case d.Kind == Infras && (status.Phase == v1alpha1.ContractPhaseReleased || d.Meta.DeletionTimestamp != nil), len(d.Spec.Contracts) == 0:
+		return Progress{}, errors.New("the guest was released or deleted before it was ready")
 	case status.Phase == v1alpha1.ContractPhaseReleased || d.Meta.DeletionTimestamp != nil:
 		return Progress{}, errors.New("the guest ended before the command started: check that the user data does not power it off, and that --ttl is long enough")
 	case configured != nil && configured.Status == metav1.ConditionFalse:
 		return Progress{}, errors.New(printable.Line(configured.Message))
+	case status.Phase == v1alpha1.ContractPhaseDeployed && meta.IsStatusConditionTrue(d.Status.Conditions, v1alpha1.ConditionGuestStopped):
+		return Progress{}, errors.New(printable.Line(conditionMessage(d, v1alpha1.ConditionGuestStopped)))
 	case status.Phase == v1alpha1.ContractPhaseDeployed && configured == nil && d.Spec.Contracts[0].UserData != "":
 		return Progress{Step: "Applying the user data"}, nil
 	case status.Phase == v1alpha1.ContractPhaseDeployed:
@@ -53,7 +57,7 @@ func progressOf(d *Deployment) (Progress, error) {
 	}
 }
 
-// AwaitReady waits until the guest of a temporary deployment is ready, and returns the deployment.
+// AwaitReady waits until the only guest of a deployment is ready, and returns the deployment.
 // Each time the deployment changes, AwaitReady calls the given function with the progress. It
 // returns an error if the guest cannot become usable.
 func (c *Client) AwaitReady(ctx context.Context, t Target, report func(Progress)) (*Deployment, error) {

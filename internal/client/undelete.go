@@ -23,6 +23,8 @@ const unnamedContract = "main"
 // UndeleteOptions selects a kept disk and the contract that receives its guest.
 type UndeleteOptions struct {
 	Target Target
+	// EitherKind is true if the user gave no type. See Reference.
+	EitherKind bool
 	// Contract is the name of the contract that receives the guest. If it is empty, the contract
 	// that last used the disk is chosen.
 	Contract string
@@ -50,20 +52,56 @@ func (c *Client) Undelete(ctx context.Context, o UndeleteOptions) (t Target, con
 	return u.Target, u.Contract, err
 }
 
-// AmbiguousDiskError means that several kept disks match an undelete.
+// AmbiguousDiskError means that an undelete requires --award to choose among kept disks.
 type AmbiguousDiskError struct {
 	Disks []KeptDisk
 	// Deployment is nil if the deployment does not exist.
 	Deployment *Deployment
 	selection  string
+	// nameless is true if the disks belonged to private deployments, whose names are not recorded.
+	nameless bool
 }
 
 // Error implements error.
 func (e *AmbiguousDiskError) Error() string {
+	if e.nameless {
+		award := "AWARD"
+		if len(e.Disks) == 1 {
+			award = e.Disks[0].Key
+		}
+		return fmt.Sprintf("no kept disk matches %s, but the disk of a deleted private deployment has no name: "+
+			"if a listed disk is the right one, run `kubectl infra undelete %[1]s --award %s`", e.selection, award)
+	}
 	return fmt.Sprintf("%d kept disks match %s: choose one with --award", len(e.Disks), e.selection)
 }
 
+// chooseKind changes the target to the EphemeralInfra if the name refers only to that kind. A
+// deleted Infra keeps its name for as long as one of its disks is kept.
+func (u *undeletion) chooseKind(ctx context.Context) error {
+	if !u.EitherKind {
+		return nil
+	}
+	d, err := u.client.Find(ctx, Reference{Target: u.Target, EitherKind: true})
+	if err != nil && !IsAbsent(err) || d != nil && d.Kind == Infras {
+		return err
+	}
+	disks, err := u.client.KeptDisks(ctx, u.Award)
+	if err != nil {
+		return err
+	}
+	hasDisk := func(t Target, d *Deployment) bool {
+		return slices.ContainsFunc(disks, func(disk KeptDisk) bool { return disk.contractIn(t, d, u.Contract) != "" })
+	}
+	if job := (Target{EphemeralInfras, u.Target.Name}); !hasDisk(u.Target, nil) && (hasDisk(job, d) || d != nil && u.Award == "") {
+		u.Target = job
+	}
+	return nil
+}
+
 func (u *undeletion) run(ctx context.Context) error {
+	if err := u.chooseKind(ctx); err != nil {
+		return err
+	}
 	d, disk, err := u.findDisk(ctx)
 	if err != nil {
 		return err
@@ -132,11 +170,15 @@ func (u *undeletion) findDisk(ctx context.Context) (d *Deployment, disk *KeptDis
 	if err := u.settleOwner(ctx); err != nil {
 		return nil, nil, err
 	}
-	var matches []KeptDisk
+	var matches, private []KeptDisk
 	err = u.poll(ctx, "the host to confirm that the guest has ended", func(ctx context.Context) (bool, error) {
 		if matches, err = u.client.KeptDisks(ctx, u.Award); err != nil {
 			return false, err
 		}
+		private = slices.DeleteFunc(slices.Clone(matches), func(disk KeptDisk) bool {
+			_, public := disk.recordTarget()
+			return public
+		})
 		matches = slices.DeleteFunc(matches, func(disk KeptDisk) bool {
 			contract := disk.contractIn(u.Target, d, u.Contract)
 			return u.Award == "" && (contract == "" || u.Contract != "" && contract != u.Contract)
@@ -153,6 +195,8 @@ func (u *undeletion) findDisk(ctx context.Context) (d *Deployment, disk *KeptDis
 		return nil, nil, &AmbiguousDiskError{Disks: matches, Deployment: d, selection: what}
 	case u.Award != "":
 		return nil, nil, fmt.Errorf("--award %q is not the award of a guest: run `kubectl infra undelete` to list the kept disks", u.Award)
+	case d == nil && len(private) > 0:
+		return nil, nil, &AmbiguousDiskError{Disks: private, selection: what, nameless: true}
 	}
 	return nil, nil, fmt.Errorf("no kept disk matches %s: run `kubectl infra undelete` to list the kept disks, and choose one with --award", what)
 }

@@ -22,15 +22,21 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Await waits for each goal in order. If timeout is zero, it checks the goals only once.
-func (c *Client) Await(ctx context.Context, t Target, goals []Goal, timeout time.Duration) error {
-	d, err := c.Deployment(ctx, t)
+// Await waits for each goal in order. If timeout is zero, it checks the goals only once. It
+// returns the deployment that the reference names.
+func (c *Client) Await(ctx context.Context, r Reference, goals []Goal, timeout time.Duration) (Target, error) {
+	d, err := c.FindDeclared(ctx, r)
 	switch {
-	case apierrors.IsNotFound(err) && goals[0].deleted:
-		return nil
+	case IsAbsent(err) && goals[0].deleted:
+		return r.Target, nil
 	case err != nil:
-		return err
+		return r.Target, err
 	}
+	return d.Target, c.awaitAll(ctx, d, goals, timeout)
+}
+
+func (c *Client) awaitAll(ctx context.Context, d *Deployment, goals []Goal, timeout time.Duration) error {
+	t := d.Target
 	for _, g := range goals {
 		if err := g.check(d); err != nil {
 			return err
@@ -97,7 +103,7 @@ func (c *Client) awaitOne(ctx context.Context, t Target, uid types.UID, g Goal) 
 		}
 		d := AsDeployment(e.Object)
 		if g.deleted {
-			return e.Type == watch.Deleted || d.Meta.UID != uid, nil
+			return e.Type == watch.Deleted || d.Meta.UID != uid || g.reached(d), nil
 		}
 		if g.custom != nil {
 			return g.custom(d)

@@ -13,14 +13,14 @@ import (
 func newAdopt(f *factory, s Streams) *cobra.Command {
 	var o client.AdoptOptions
 	cmd := &cobra.Command{
-		Use:   "adopt (NAME | TYPE/NAME) CONTRACT",
+		Use:   "adopt (NAME | TYPE/NAME) [CONTRACT]",
 		Short: "Bind an orphaned guest to a contract",
 		Long: "Bind an orphaned guest to a contract, with its disk and login, and set the contract's state to Requested.\n\n" +
 			"The guest receives no user data and no Secrets, and it counts as current even if the contract has changed.",
 		Example: "  kubectl infra adopt web front\n  kubectl infra adopt web front --award AWARD",
-		Args:    cobra.ExactArgs(2),
+		Args:    cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, t, err := f.open(args[0])
+			c, g, err := f.contract(cmd.Context(), args)
 			if err != nil {
 				return err
 			}
@@ -28,10 +28,10 @@ func newAdopt(f *factory, s Streams) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := c.Adopt(cmd.Context(), contracts, t, args[1], o); err != nil {
+			if err := c.Adopt(cmd.Context(), contracts, g.Deployment.Target, g.Contract, o); err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(s.Out, "%s contract/%s adopted and requested\n", t, args[1])
+			_, err = fmt.Fprintf(s.Out, "%s contract/%s adopted and requested\n", g.Deployment.Target, g.Contract)
 			return err
 		},
 		ValidArgsFunction: f.completeContracts(client.Infras, client.EphemeralInfras),

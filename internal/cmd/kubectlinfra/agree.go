@@ -17,18 +17,18 @@ import (
 func newAgree(f *factory, s Streams) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
-		Use:   "agree (NAME | TYPE/NAME) CONTRACT",
+		Use:   "agree (NAME | TYPE/NAME) [CONTRACT]",
 		Short: "Approve the recipients of a contract's Secret after they changed in the record",
 		Long: "Approve the recipients of a contract's Secret after they changed in the record. Without --yes, the command only " +
 			"shows the recipients. You need read access to the Secret.",
 		Example: "  kubectl infra agree web front\n  kubectl infra agree web front --yes",
-		Args:    cobra.ExactArgs(2),
+		Args:    cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, t, err := f.open(args[0])
+			c, g, err := f.contract(cmd.Context(), args)
 			if err != nil {
 				return err
 			}
-			return agree(cmd.Context(), c, t, args[1], yes, s)
+			return agree(cmd.Context(), c, g.Deployment, g.Contract, yes, s)
 		},
 		ValidArgsFunction: f.completeContracts(client.Infras, client.EphemeralInfras),
 	}
@@ -36,11 +36,7 @@ func newAgree(f *factory, s Streams) *cobra.Command {
 	return cmd
 }
 
-func agree(ctx context.Context, c *client.Client, t client.Target, contract string, yes bool, s Streams) error {
-	d, err := c.Deployment(ctx, t)
-	if err != nil {
-		return err
-	}
+func agree(ctx context.Context, c *client.Client, d *client.Deployment, contract string, yes bool, s Streams) error {
 	var declared *v1alpha1.Contract
 	for i := range d.Spec.Contracts {
 		if d.Spec.Contracts[i].Name == contract {

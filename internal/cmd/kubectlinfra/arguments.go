@@ -2,31 +2,72 @@ package kubectlinfra
 
 import (
 	"context"
+	"fmt"
+	"time"
 
 	"socialweb.computer/infra-apiserver/internal/client"
 )
 
-// target parses a NAME or TYPE/NAME argument. With --ephemeral, NAME is an EphemeralInfra.
-func (f *factory) target(arg string, allowed ...*client.Kind) (client.Target, error) {
+// slowNoticeDelay is how long a command waits for the server before it says so.
+const slowNoticeDelay = 5 * time.Second
+
+// reference parses a [TYPE/]NAME[/CONTRACT] argument. With --ephemeral, NAME is an EphemeralInfra.
+func (f *factory) reference(arg string, allowed ...*client.Kind) (client.Reference, error) {
 	if f.ephemeral {
-		return client.ParseTarget(arg, client.EphemeralInfras, allowed...)
+		return client.ParseReference(arg, client.EphemeralInfras, allowed...)
 	}
-	return client.ParseTarget(arg, client.Infras, allowed...)
+	return client.ParseReference(arg, client.Infras, allowed...)
 }
 
-// open returns a client, and the deployment that a NAME or TYPE/NAME argument refers to.
-func (f *factory) open(arg string) (c *client.Client, t client.Target, err error) {
-	if t, err = f.target(arg, client.Infras, client.EphemeralInfras); err == nil {
+// references parses arguments that each name a deployment or one of its guests.
+func (f *factory) references(args []string) ([]client.Reference, error) {
+	refs := make([]client.Reference, len(args))
+	for i, arg := range args {
+		var err error
+		if refs[i], err = f.reference(arg, client.Infras, client.EphemeralInfras); err != nil {
+			return nil, err
+		}
+	}
+	return refs, nil
+}
+
+// open returns a client, and the parsed form of an argument that names a deployment or one of its guests.
+func (f *factory) open(arg string) (c *client.Client, r client.Reference, err error) {
+	if r, err = f.reference(arg, client.Infras, client.EphemeralInfras); err == nil {
 		c, err = f.client()
 	}
-	return c, t, err
+	return c, r, err
+}
+
+// deployment returns a client, and the deployment that an argument refers to.
+func (f *factory) deployment(ctx context.Context, arg string) (*client.Client, *client.Deployment, error) {
+	c, r, err := f.open(arg)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer f.reportSlowServer()()
+	d, err := c.FindDeclared(ctx, r)
+	return c, d, err
+}
+
+// contract returns a client, and the contract that the arguments name. The contract's name is
+// optional if the deployment has only one contract.
+func (f *factory) contract(ctx context.Context, args []string) (*client.Client, client.DeclaredGuest, error) {
+	c, r, err := f.open(args[0])
+	if err != nil {
+		return nil, client.DeclaredGuest{}, err
+	}
+	defer f.reportSlowServer()()
+	g, err := c.Guest(ctx, nil, r, args[1:]...)
+	declared, _ := g.(client.DeclaredGuest) // The reference cannot be a ComputeContract.
+	return c, declared, err
 }
 
 // guest returns the client for ComputeContracts and the guest that the arguments identify. The
 // arguments name either a ComputeContract, or a deployment and one of its contracts. The contract's
 // name is optional if the deployment has only one contract.
 func (f *factory) guest(ctx context.Context, args []string) (*client.Client, client.GuestRef, error) {
-	t, err := f.target(args[0], client.Infras, client.EphemeralInfras, client.ComputeContracts)
+	r, err := f.reference(args[0], client.Infras, client.EphemeralInfras, client.ComputeContracts)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -38,6 +79,21 @@ func (f *factory) guest(ctx context.Context, args []string) (*client.Client, cli
 	if err != nil {
 		return nil, nil, err
 	}
-	g, err := c.Guest(ctx, contracts, t, args[1:]...)
+	defer f.reportSlowServer()()
+	g, err := c.FailFast().Guest(ctx, contracts, r, args[1:]...)
 	return contracts, g, err
+}
+
+// reportSlowServer prints a warning unless the caller calls the returned function in time.
+func (f *factory) reportSlowServer() (stop func()) {
+	printed := make(chan struct{})
+	timer := time.AfterFunc(slowNoticeDelay, func() {
+		defer close(printed)
+		fmt.Fprintln(f.warnings, "Warning: still waiting for the API server, which may be waiting for an unavailable PDS; to check, run kubectl get atprotorepos")
+	})
+	return func() {
+		if !timer.Stop() {
+			<-printed
+		}
+	}
 }

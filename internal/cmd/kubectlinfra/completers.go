@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
@@ -40,34 +41,53 @@ func (f *factory) completeNames(limit int, kinds ...*client.Kind) completer {
 			plain = client.EphemeralInfras
 		}
 		var out []string
+		// infras contains the names that cannot refer to an EphemeralInfra without its type. It is
+		// nil until all Infras have been listed.
+		var infras sets.Set[string]
 		for _, k := range kinds {
-			prefix := k.Short + "/"
-			if k == plain {
-				prefix = ""
-			}
-			if typed, _, ok := strings.Cut(toComplete, "/"); ok && k.Matches(typed) {
-				prefix = typed + "/"
-			}
 			from := c
 			if k == client.ComputeContracts {
 				if from, err = f.contracts(c); err != nil {
 					continue
 				}
 			}
+			names := sets.New[string]()
 			// Completion cannot report errors, so a kind that cannot be listed is skipped.
-			_ = from.Each(ctx, k, metav1.ListOptions{}, func(o runtime.Object) {
-				name := prefix + object(o).GetName()
-				if slices.Contains(args, name) {
-					return
+			err := from.Each(ctx, k, metav1.ListOptions{}, func(o runtime.Object) {
+				name := object(o).GetName()
+				names.Insert(name)
+				switch typed, _, ok := strings.Cut(toComplete, "/"); {
+				case ok && k.Matches(typed):
+					name = typed + "/" + name
+				case k != plain && (k != client.EphemeralInfras || infras == nil || infras.Has(name)):
+					name = k.Short + "/" + name
 				}
-				if d := client.AsDeployment(o); d != nil && d.Status.Phase != "" {
-					name += "\t" + string(d.Status.Phase)
+				if !slices.Contains(args, name) {
+					out = append(out, nameCompletions(name, client.AsDeployment(o), toComplete)...)
 				}
-				out = append(out, name)
 			})
+			if err == nil && k == client.Infras {
+				infras = names
+			}
 		}
 		return out, cobra.ShellCompDirectiveNoFileComp
 	}
+}
+
+// nameCompletions returns an object's name with its description. After the user has typed the name
+// of a deployment and a slash, it returns the names of the deployment's guests instead.
+func nameCompletions(name string, d *client.Deployment, toComplete string) []string {
+	switch {
+	case d != nil && strings.HasPrefix(toComplete, name+"/") && !client.IsType(name):
+		guests := d.ContractNames()
+		for i := range guests {
+			guests[i] = name + "/" + guests[i]
+		}
+		return guests
+	case d != nil && d.Status.Phase != "":
+		return []string{name + "\t" + string(d.Status.Phase)}
+	}
+	return []string{name}
 }
 
 // completeContracts completes the first argument to a deployment, and later arguments to its
@@ -112,11 +132,11 @@ func (f *factory) completeGoals(cmd *cobra.Command, args []string, _ string) ([]
 func (f *factory) deploymentForCompletion(ctx context.Context, arg string) *client.Deployment {
 	ctx, cancel := context.WithTimeout(ctx, completionTimeout)
 	defer cancel()
-	c, t, err := f.open(arg)
+	c, r, err := f.open(arg)
 	if err != nil {
 		return nil
 	}
-	d, err := c.Deployment(ctx, t)
+	d, err := c.Find(ctx, r)
 	if err != nil {
 		return nil
 	}

@@ -84,12 +84,12 @@ func TestTargetAcceptsEveryNameOfAKind(t *testing.T) {
 		"infcol/theirs":                          {Kind: client.InfraCollections, Name: "theirs"},
 		"ephemeralinfracollection/theirs":        {Kind: client.EphemeralInfraCollections, Name: "theirs"},
 	} {
-		got, err := f.target(arg, client.Infras, client.EphemeralInfras, client.InfraCollections, client.EphemeralInfraCollections)
-		if err != nil || got != want {
+		got, err := f.reference(arg, client.Infras, client.EphemeralInfras, client.InfraCollections, client.EphemeralInfraCollections)
+		if err != nil || got.Target != want {
 			t.Errorf("target(%q) = %v, %v, want %v", arg, got, err, want)
 		}
 	}
-	if got, err := (&factory{ephemeral: true}).target("web", client.Infras); err != nil || got.Kind.Name != "EphemeralInfra" {
+	if got, err := (&factory{ephemeral: true}).reference("web", client.Infras); err != nil || got.Kind.Name != "EphemeralInfra" {
 		t.Errorf("--ephemeral web = %v, %v, want an EphemeralInfra", got, err)
 	}
 	if want := v1alpha1.SchemeGroupVersion.Group; !strings.HasSuffix((client.Target{Kind: client.Infras, Name: "web"}).String(), want+"/web") {

@@ -2,17 +2,14 @@ package kubectlinfra
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/sets"
-	"sigs.k8s.io/yaml"
 
 	"socialweb.computer/infra-apiserver/internal/client"
-	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -40,30 +37,41 @@ func newContractCommand(f *factory, s Streams, v verb) *cobra.Command {
 func (m *contractCommand) command(f *factory) *cobra.Command {
 	v := m.verb
 	cmd := &cobra.Command{
-		Use:   v.name + " (NAME | TYPE/NAME) (CONTRACT... | --all)",
+		Use:   v.name + " (NAME | TYPE/NAME) [CONTRACT... | --all]",
 		Short: v.short,
 		Long: v.short + ".\n\n" +
-			"Only the state of the named contracts changes. If another client changes the deployment at the same time, the " +
+			"You can omit the contract if the deployment has only one. Only the state of the named contracts changes. If another client changes the deployment at the same time, the " +
 			"command reads it again and retries.",
-		Example: fmt.Sprintf("  kubectl infra %[1]s web front back\n  kubectl infra %[1]s einf/batch --all", v.name),
+		Example: fmt.Sprintf("  kubectl infra %[1]s dev\n  kubectl infra %[1]s web front back\n  kubectl infra %[1]s batch --all", v.name),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case len(args) == 0:
 				return usage(cmd, "required deployment not specified")
-			case m.all && len(args) > 1:
-				return usage(cmd, "contracts cannot be named when --all is set")
-			case !m.all && len(args) == 1:
-				return usage(cmd, "required contract not specified")
 			case !slices.Contains([]string{"", "name", "json", "yaml"}, m.output):
 				return usage(cmd, "unable to match a printer suitable for the output format %q, allowed formats are: json,name,yaml", m.output)
 			case !slices.Contains([]string{"none", "client", "server"}, m.dryRun):
 				return usage(cmd, `Invalid dry-run value (%v). Must be "none", "server", or "client".`, m.dryRun)
 			}
-			c, t, err := f.open(args[0])
+			c, r, err := f.open(args[0])
 			if err != nil {
 				return err
 			}
-			return m.run(cmd.Context(), c, t, args[1:])
+			contracts := r.Contracts(args[1:]...)
+			if m.all && len(contracts) > 0 {
+				return usage(cmd, "contracts cannot be named when --all is set")
+			}
+			stop := f.reportSlowServer()
+			d, err := c.FindDeclared(cmd.Context(), r)
+			stop()
+			if err != nil {
+				return err
+			}
+			if !m.all && len(contracts) == 0 {
+				if contracts = d.ContractNames(); len(contracts) > 1 {
+					return usage(cmd, "required contract not specified: use --all, or some of %s", strings.Join(contracts, ", "))
+				}
+			}
+			return m.run(cmd.Context(), c, d.Target, contracts)
 		},
 		ValidArgsFunction: f.completeContracts(client.Infras, client.EphemeralInfras),
 	}
@@ -105,15 +113,7 @@ func (m *contractCommand) printResult(d *client.Deployment, contracts, changed [
 		_, err := fmt.Fprintln(m.Out, d)
 		return err
 	case "json", "yaml":
-		text, err := manifest(d.Object, d.Kind, m.output)
-		out := m.Out
-		if m.output == "yaml" {
-			out = m.raw().Out // YAML escapes control characters in its own way
-		}
-		if err == nil {
-			_, err = out.Write(text)
-		}
-		return err
+		return m.encode(manifest(d), m.output)
 	}
 	suffix := map[string]string{"client": " (dry run)", "server": " (server dry run)"}[m.dryRun]
 	for _, name := range contracts {
@@ -143,22 +143,4 @@ func (m *contractCommand) warn(d *client.Deployment, contracts []string) {
 			fmt.Fprintf(m.Err, "Warning: contract %s is %s, which is final: stage it first to request it again\n", name, phase)
 		}
 	}
-}
-
-// manifest formats an object as `kubectl get -o json` or `-o yaml` does.
-func manifest(obj runtime.Object, k *client.Kind, format string) ([]byte, error) {
-	obj = obj.DeepCopyObject()
-	obj.GetObjectKind().SetGroupVersionKind(v1alpha1.SchemeGroupVersion.WithKind(k.Name))
-	object(obj).SetManagedFields(nil)
-	if format == "yaml" {
-		text, err := json.Marshal(obj)
-		if err != nil {
-			return nil, err
-		}
-		// JSONToYAML rejects some control characters that encoding/json leaves unescaped, so
-		// printable.Line escapes them first.
-		return yaml.JSONToYAML([]byte(printable.Line(string(text))))
-	}
-	text, err := json.MarshalIndent(obj, "", "    ")
-	return append(text, '\n'), err
 }

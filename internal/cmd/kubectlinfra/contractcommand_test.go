@@ -150,9 +150,10 @@ func testRefusals(t *testing.T, p plugin) {
 		{`error: infra refusals has no contract "db", "web": its contracts are front, back`, []string{"release", "refusals", "front", "db", "web"}},
 		{`error: infra empty declares no contract`, []string{"stage", "empty", "--all"}},
 		{`error: required deployment not specified` + help, []string{"request"}},
-		{`error: required contract not specified` + help, []string{"request", "refusals"}},
+		{`error: required contract not specified: use --all, or some of front, back` + help, []string{"request", "refusals"}},
 		{`error: contracts cannot be named when --all is set` + help, []string{"request", "refusals", "front", "--all"}},
-		{`error: unsupported resource type "pods": must be one of infra, ephemeralinfra`, []string{"record", "pods/web"}},
+		{`error: unsupported resource type "cc": must be one of infra, ephemeralinfra`, []string{"record", "cc/web"}},
+		{`error: "pods" is neither a deployment nor a supported resource type: to see the names of your guests, run kubectl infra list`, []string{"record", "pods/web"}},
 		{`error: arguments in resource/name form must have a single resource and name: "infra/"`, []string{"record", "infra/"}},
 		{"error: unknown flag: --al\nSee 'kubectl infra stage --help' for usage.", []string{"stage", "refusals", "--al"}},
 		{`error: unknown command "trees" for "kubectl infra"; similar commands: tree` + "\nSee 'kubectl infra -h' for help and examples", []string{"trees"}},
@@ -165,7 +166,7 @@ func testRefusals(t *testing.T, p plugin) {
 		p.fails(t, 1, c.want, c.args...)
 	}
 	refused := p.do(t.Context(), "tree", "refusals", "--server", "https://127.0.0.1:1")
-	if want := "The connection to the server 127.0.0.1:1 was refused - did you specify the right host or port?\n"; refused.code != 1 || refused.err != want {
+	if want := "The connection to the server 127.0.0.1:1 was refused: the service is not running, or the kubeconfig has the wrong address.\n" + startAdvice + "\n"; refused.code != 1 || refused.err != want {
 		t.Errorf("without a server: got %+v, want exit code 1 and %q", refused, want)
 	}
 	if r := p.do(t.Context(), "request", "refusals", "front", "--as", "nobody"); r.code != 1 || !strings.HasPrefix(r.err, "Error from server (Forbidden): ") {

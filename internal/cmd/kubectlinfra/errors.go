@@ -9,6 +9,16 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/clientcmd"
+
+	"socialweb.computer/infra-apiserver/internal/client"
+)
+
+const (
+	startAdvice = "  For a standalone service, run: sudo systemctl start infra-apiserver (without root: systemctl --user start infra-apiserver)\n" +
+		"  For the dev server, run in the source directory: make run"
+	kubeconfigAdvice = "Set KUBECONFIG, --kubeconfig or --context to select an installation of infra-apiserver.\n" +
+		"  For a standalone service, run: infra-apiserver standalone kubeconfig (the first time: infra-apiserver standalone setup)\n" +
+		"  For the dev server of `make run`, run in the source directory: export KUBECONFIG=$PWD/.infra/admin.kubeconfig"
 )
 
 // exit is an error that sets the plugin's exit code.
@@ -47,15 +57,26 @@ func errorMessage(err error) string {
 	var status apierrors.APIStatus
 	var dial *url.Error
 	switch {
+	case client.IsNotServed(err):
+		return fmt.Sprintf("error: the cluster that the kubeconfig selects does not serve this API: %v\n%s", err, kubeconfigAdvice)
+	case clientcmd.IsEmptyConfig(err):
+		return "error: no kubeconfig selects a server\n" + kubeconfigAdvice
+	case apierrors.IsServiceUnavailable(err) && apierrors.IsUnexpectedServerError(err):
+		return fmt.Sprintf("Error from server (ServiceUnavailable): %v\n"+
+			"The service infra-apiserver does not answer. In a cluster, run: kubectl describe apiservice v1alpha1.socialweb.computer", err)
 	case errors.As(err, &status):
 		return statusMessage(err, status.Status())
 	case clientcmd.IsConfigurationInvalid(err):
 		return "Error in configuration: " + err.Error()
 	case errors.As(err, &dial):
-		if strings.Contains(dial.Err.Error(), "connection refused") {
+		if strings.Contains(dial.Err.Error(), "connection refused") || strings.Contains(dial.Err.Error(), "actively refused") {
 			host := dial.URL
 			if u, err := url.Parse(dial.URL); err == nil {
 				host = u.Host
+			}
+			if strings.Contains(dial.URL, "/apis/") { // Other URLs belong to a PDS or a directory.
+				return fmt.Sprintf("The connection to the server %s was refused: the service is not running, or the kubeconfig has the wrong address.\n%s",
+					host, startAdvice)
 			}
 			return fmt.Sprintf("The connection to the server %s was refused - did you specify the right host or port?", host)
 		}

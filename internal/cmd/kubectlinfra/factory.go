@@ -2,9 +2,11 @@ package kubectlinfra
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
+	"os"
 
 	"github.com/spf13/pflag"
 	"k8s.io/client-go/rest"
@@ -68,6 +70,9 @@ func (f *factory) contracts(main *client.Client) (*client.Client, error) {
 
 func (f *factory) connect(loading clientcmd.ClientConfig) (*client.Client, error) {
 	config, err := loading.ClientConfig()
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, fmt.Errorf("%w\n%s", err, kubeconfigAdvice)
+	}
 	if err != nil {
 		return nil, err
 	}

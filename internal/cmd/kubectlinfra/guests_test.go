@@ -71,6 +71,7 @@ func TestGuests(t *testing.T) {
 		t.Errorf("the offers lack the image this-machine:\n%s", offers)
 	}
 
+	t.Run("a lasting guest", func(t *testing.T) { testLastingGuest(t, p) })
 	t.Run("ComputeContracts", func(t *testing.T) { testComputeContractGuests(t, p) })
 
 	if err := infras.Delete(t.Context(), "web", metav1.DeleteOptions{}); err != nil {

@@ -29,7 +29,7 @@ func runOffline(t *testing.T, args ...string) result {
 
 func TestHelpGroupsTheCommands(t *testing.T) {
 	help := runOffline(t, "--help").out
-	assert.Regexp(t, `\nBasic commands:\n  run .*\n  ssh `, help)
+	assert.Regexp(t, `\nBasic commands:\n  create .*\n  list .*\n  ssh .*\n  exec .*\n  delete .*\n  run `, help)
 	assert.Regexp(t, `\nOther commands:\n  completion .*\n  help .*\n  options .*\n\n`, help, "add each new command to a group")
 	for _, cmd := range newRoot(Streams{}).Commands() {
 		listed := regexp.MustCompile(`(?m)^  `+cmd.Name()+`  `).FindAllString(help, -1)

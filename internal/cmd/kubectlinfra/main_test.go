@@ -140,6 +140,9 @@ func TestPlugin(t *testing.T) {
 		"logs of a canceled request": testFollowCanceledRequest,
 		"completion":                 testCompletion,
 		"tree of a collection":       testTreeCollection,
+		"names of guests":            testGuestNames,
+		"delete":                     testDelete,
+		"create without waiting":     testCreateWithoutController,
 		"tree":                       testTree,
 	} {
 		t.Run(name, func(t *testing.T) { run(t, p) })

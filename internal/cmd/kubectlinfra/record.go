@@ -39,11 +39,11 @@ func newRecord(f *factory, s Streams) *cobra.Command {
 				case !slices.Contains([]string{"", "json"}, output):
 					return false, usage(cmd, "unable to match a printer suitable for the output format %q, allowed formats are: json", output)
 				}
-				c, t, err := f.open(args[0])
+				c, d, err := f.deployment(cmd.Context(), args[0])
 				if err != nil {
 					return false, err
 				}
-				return showRecord(cmd.Context(), c, t, s.Out, output)
+				return showRecord(cmd.Context(), c, d.Target, s.Out, output)
 			}()
 			switch {
 			case !exitCode:

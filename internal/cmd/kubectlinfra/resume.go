@@ -15,19 +15,17 @@ import (
 func newResume(f *factory, s Streams) *cobra.Command {
 	var republish, accept bool
 	cmd := &cobra.Command{
-		Use:     "resume (NAME | TYPE/NAME) (--republish | --accept)",
-		Short:   "End the hold on a deployment that differs from its record",
+		Use:   "resume (NAME | TYPE/NAME) (--republish | --accept)",
+		Short: "End the hold on a deployment that differs from its record",
+		Long: "End the hold on a deployment that differs from its record.\n\n" +
+			"To start a stopped guest, use `kubectl infra start`. To end the suspension of a guest that you host, use `kubectl infra host resume`.",
 		Example: "  kubectl infra resume web --republish",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if republish == accept {
 				return usage(cmd, "specify either --republish or --accept")
 			}
-			c, t, err := f.open(args[0])
-			if err != nil {
-				return err
-			}
-			d, err := c.Deployment(cmd.Context(), t)
+			c, d, err := f.deployment(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}
@@ -42,10 +40,10 @@ func newResume(f *factory, s Streams) *cobra.Command {
 				choice = "accept"
 			}
 			patch := fmt.Appendf(nil, `{"metadata":{"uid":%q,"annotations":{%q:%q}}}`, d.Meta.UID, v1alpha1.AnnotationResume, choice)
-			if _, err := c.Patch(cmd.Context(), t, patch, metav1.PatchOptions{FieldManager: "kubectl-infra"}); err != nil {
+			if _, err := c.Patch(cmd.Context(), d.Target, patch, metav1.PatchOptions{FieldManager: "kubectl-infra"}); err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(s.Out, "%s resumed\n", t)
+			_, err = fmt.Fprintf(s.Out, "%s resumed\n", d.Target)
 			return err
 		},
 		ValidArgsFunction: f.completeNames(1, client.Infras, client.EphemeralInfras),

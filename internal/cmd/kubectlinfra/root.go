@@ -14,6 +14,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/util/buildinfo"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/internal/util/units"
 )
 
 // Streams contains the plugin's standard streams and its clock.
@@ -65,9 +66,10 @@ func newRoot(s Streams) *cobra.Command {
 	root := &cobra.Command{
 		Version: buildinfo.Version(),
 		Use:     "kubectl-infra",
-		Short:   "Inspect deployments, manage their contracts and connect to their guests",
-		Long: "Inspect deployments, manage their contracts and connect to their guests.\n\n" +
-			"Specify a deployment as NAME for an Infra, or as einf/NAME for an EphemeralInfra.",
+		Short:   "Create, list and log in to guests, and manage their deployments",
+		Long: "Create, list and log in to guests, and manage their deployments.\n\n" +
+			"Every command accepts the names that `kubectl infra list` shows: NAME, or NAME/CONTRACT if a deployment has several " +
+			"contracts. If an Infra and an EphemeralInfra have the same name, NAME is the Infra and einf/NAME is the EphemeralInfra.",
 		Annotations:   map[string]string{cobra.CommandDisplayNameAnnotation: "kubectl infra"},
 		Args:          noCommand,
 		RunE:          func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
@@ -85,7 +87,8 @@ func newRoot(s Streams) *cobra.Command {
 	klog.InitFlags(&logs)
 	root.PersistentFlags().AddGoFlag(logs.Lookup("v"))
 	addGroups(root, []commandGroup{
-		{"Basic commands", []*cobra.Command{newRun(f, s), newSSH(f, s), newLogs(f, s), newTree(f, s), newWait(f, s), newOffers(f, s)}},
+		{"Basic commands", []*cobra.Command{newCreate(f, s), newList(f, s), newSSH(f, s), newExec(f, s), newDelete(f, s), newRun(f, s)}},
+		{"Inspection commands", []*cobra.Command{newLogs(f, s), newTree(f, s), newWait(f, s), newOffers(f, s)}},
 		{"Guest lifecycle commands", []*cobra.Command{
 			newStart(f, s), newStop(f, s), newRestart(f, s), newRequest(f, s), newRelease(f, s), newStage(f, s), newUndelete(f, s),
 		}},
@@ -96,6 +99,7 @@ func newRoot(s Streams) *cobra.Command {
 	})
 	root.AddCommand(newCompletion(s), newOptions())
 	f.completeConfig(root)
+	units.Lenient(root)
 	return root
 }
 

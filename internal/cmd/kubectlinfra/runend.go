@@ -29,7 +29,7 @@ func (r *runSession) explainKept(flags *pflag.FlagSet) {
 }
 
 func (r *runSession) deleteCommand(flags *pflag.FlagSet) string {
-	return "kubectl delete " + r.target.Arg() + repeatFlags(flags, serverFlags...)
+	return "kubectl infra delete " + r.target.Arg() + repeatFlags(flags, serverFlags...)
 }
 
 // release deletes the deployment. If the deployment is known to exist, release retries during an outage.

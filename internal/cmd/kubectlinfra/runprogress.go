@@ -16,7 +16,7 @@ import (
 // obstacles are normal.
 const obstacleDelay = 2 * time.Second
 
-// progress prints the steps of `kubectl infra run`.
+// progress prints the steps of `kubectl infra run` and `kubectl infra create`.
 type progress struct {
 	out     io.Writer
 	clock   clock.PassiveClock

@@ -123,7 +123,7 @@ func TestRunOutlivesItsConnection(t *testing.T) {
 	kept := func(t *testing.T, r *runProcess) {
 		t.Helper()
 		suffix := regexp.QuoteMeta(name(t, r) + " --kubeconfig='" + p.Kubeconfig + "'")
-		r.shows(t, `To return to it: kubectl infra ssh `+suffix+`\s+To end it now: +kubectl delete `+suffix)
+		r.shows(t, `To return to it: kubectl infra ssh `+suffix+`\s+To end it now: +kubectl infra delete `+suffix)
 		testwait.Until(t, "a login", func() error {
 			if got := p.do(t.Context(), "ssh", name(t, r), "--", "cat history"); got.out != "once\n" {
 				return fmt.Errorf("got %+v, want the output of one run", got)

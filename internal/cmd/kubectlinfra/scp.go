@@ -2,11 +2,13 @@ package kubectlinfra
 
 import (
 	"context"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/util/validation"
 
 	"socialweb.computer/infra-apiserver/internal/client"
 )
@@ -18,13 +20,19 @@ func newSCP(f *factory, s Streams) *cobra.Command {
 		Use:   "scp SOURCE... TARGET",
 		Short: "Copy files to and from a contract's guest",
 		Long: "Copy files to and from a contract's guest, using OpenSSH's scp. Specify a file in the guest as " +
-			"NAME/CONTRACT:PATH, einf/NAME/CONTRACT:PATH or, for a ComputeContract, cc/NAME:PATH.",
-		Example: "  kubectl infra scp site.tar web/front:/root/\n  kubectl infra scp -r web/front:/var/log .",
+			"NAME:PATH, with a name that `kubectl infra list` shows, or as cc/NAME:PATH for a ComputeContract. Put ./ before the name of a " +
+			"local file that contains a colon.",
+		Example: "  kubectl infra scp site.tar dev:/root/\n  kubectl infra scp -r web/front:/var/log .",
 		Args:    cobra.MinimumNArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			// If one argument has the longer form NAME/CONTRACT:PATH, a:b is the name of a local file.
+			bare := !slices.ContainsFunc(args, func(arg string) bool {
+				_, _, isGuest := cutGuest(arg, false)
+				return isGuest
+			})
 			guest := ""
 			for i, arg := range args {
-				of, path, isGuest := cutGuest(arg)
+				of, path, isGuest := cutGuest(arg, bare)
 				switch {
 				case !isGuest:
 					continue
@@ -34,7 +42,7 @@ func newSCP(f *factory, s Streams) *cobra.Command {
 				guest, args[i] = of, path
 			}
 			if guest == "" {
-				return usage(cmd, "no argument refers to a guest: use NAME/CONTRACT:PATH")
+				return usage(cmd, "no argument refers to a guest: use NAME:PATH or NAME/CONTRACT:PATH")
 			}
 			target, err := f.scpGuest(cmd.Context(), guest)
 			if err != nil {
@@ -67,29 +75,29 @@ func newSCP(f *factory, s Streams) *cobra.Command {
 const guestMark = "\x00"
 
 // cutGuest splits NAME/CONTRACT:PATH into the guest and the path. It prefixes the path with
-// guestMark.
-func cutGuest(arg string) (guest, path string, ok bool) {
+// guestMark. If bare is true, it also accepts NAME:PATH.
+func cutGuest(arg string, bare bool) (guest, path string, ok bool) {
 	guest, path, ok = strings.Cut(arg, ":")
-	if !ok || strings.HasPrefix(guest, ".") || strings.HasPrefix(guest, "/") || !strings.Contains(guest, "/") {
+	isName := bare && filepath.VolumeName(arg) == "" && len(validation.IsDNS1123Subdomain(guest)) == 0
+	if !ok || strings.HasPrefix(guest, ".") || strings.HasPrefix(guest, "/") || !strings.Contains(guest, "/") && !isName {
 		return "", "", false
 	}
 	return guest, guestMark + path, true
 }
 
 // scpGuest converts the guest part of an scp argument to the arguments of `kubectl infra ssh`. The
-// form cc/NAME usually means a ComputeContract. However, if a deployment named "cc" has a contract
-// named NAME, that contract takes precedence.
+// form TYPE/NAME usually means an object. However, if a deployment named like the type has a
+// contract named NAME, that contract takes precedence.
 func (f *factory) scpGuest(ctx context.Context, guest string) ([]string, error) {
-	at := strings.LastIndexByte(guest, '/')
-	declared := []string{guest[:at], guest[at+1:]}
-	if !client.ComputeContracts.Matches(declared[0]) {
-		return declared, nil
+	declared := strings.Split(guest, "/")
+	if len(declared) != 2 || !client.IsType(declared[0]) {
+		return []string{guest}, nil
 	}
-	c, t, err := f.open(declared[0])
+	c, r, err := f.open(declared[0])
 	if err != nil {
 		return nil, err
 	}
-	switch d, err := c.Deployment(ctx, t); {
+	switch d, err := c.FailFast().Deployment(ctx, r.Target); {
 	case err == nil && slices.Contains(d.ContractNames(), declared[1]):
 		return declared, nil
 	case err == nil, apierrors.IsNotFound(err), apierrors.IsForbidden(err):

@@ -17,10 +17,10 @@ func newSSH(f *factory, s Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ssh (NAME | TYPE/NAME) [CONTRACT] [-- COMMAND...]",
 		Short: "Log in to a contract's guest, or run a command in it",
-		Long: "Log in to a contract's guest, or run a command in it, using OpenSSH's ssh.\n\n" +
+		Long: "Log in to a contract's guest, or run a command in it, using OpenSSH's ssh.\n\n" + joinHelp + "\n\n" +
 			"You do not need your own key. The command generates one, and the API server signs a certificate that is valid " +
 			"for ten minutes. The guest is verified against the host key in the bidder's receipt.",
-		Example: "  kubectl infra ssh web front\n  kubectl infra ssh web front -- uname -a\n  kubectl infra ssh web front -l app -t -- top\n" +
+		Example: "  kubectl infra ssh dev\n  kubectl infra ssh web front -- uname -a\n  kubectl infra ssh web front -l app -t -- top\n" +
 			"  kubectl infra ssh web front -L 8080:localhost:80 -N\n  kubectl infra ssh computecontract/scratch",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			target, command := args, []string(nil)
@@ -30,6 +30,7 @@ func newSSH(f *factory, s Streams) *cobra.Command {
 			if len(target) == 0 || len(target) > 2 {
 				return usage(cmd, "specify a deployment and a contract, and put any command after --")
 			}
+			warnIfSplit(s.Err, command, "kubectl infra exec")
 			var options []string
 			for flag, values := range map[string][]string{"-L": forward, "-R": remote, "-D": dynamic} {
 				for _, v := range values {

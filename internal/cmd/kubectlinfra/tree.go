@@ -31,10 +31,10 @@ func newTree(f *factory, s Streams) *cobra.Command {
 			if len(args) == 0 {
 				return usage(cmd, "required deployment not specified")
 			}
-			targets := make([]client.Target, len(args))
+			refs := make([]client.Reference, len(args))
 			for i, arg := range args {
 				var err error
-				if targets[i], err = f.target(arg, allowed...); err != nil {
+				if refs[i], err = f.reference(arg, allowed...); err != nil {
 					return err
 				}
 			}
@@ -47,7 +47,11 @@ func newTree(f *factory, s Streams) *cobra.Command {
 				return err
 			}
 			forest := &forest{client: c, contracts: contracts, now: s.Clock.Now()}
-			for _, t := range targets {
+			for _, r := range refs {
+				t, err := c.Resolve(cmd.Context(), r)
+				if err != nil {
+					return err
+				}
 				if err := forest.add(cmd.Context(), t); err != nil {
 					return err
 				}

@@ -32,7 +32,7 @@ func newUndelete(f *factory, s Streams) *cobra.Command {
 			"The guest of an EphemeralInfra that has ended also returns in an Infra.",
 		Example: "  kubectl infra undelete\n  kubectl infra undelete web front\n  kubectl infra undelete web front --award AWARD --replace",
 		Args:    cobra.MaximumNArgs(2),
-		RunE: func(cmd *cobra.Command, args []string) (err error) {
+		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case len(args) == 0 && (u.Award != "" || u.Replace):
 				return usage(cmd, "specify the deployment that gets the guest, as in `kubectl infra undelete NAME --award AWARD`")
@@ -45,10 +45,14 @@ func newUndelete(f *factory, s Streams) *cobra.Command {
 			case len(args) == 2:
 				u.Contract = args[1]
 			}
-			var c *client.Client
-			if c, u.Target, err = f.open(args[0]); err != nil {
+			c, r, err := f.open(args[0])
+			if err != nil {
 				return err
 			}
+			if r.Contract != "" && (u.Contract != "" || len(validation.IsDNS1123Label(r.Contract)) > 0) {
+				return usage(cmd, "specify one contract, whose name has at most 63 lower case letters, digits and '-'")
+			}
+			u.Target, u.EitherKind, u.Contract = r.Target, r.EitherKind, cmp.Or(u.Contract, r.Contract)
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
 			return runUndelete(ctx, c, u, s)

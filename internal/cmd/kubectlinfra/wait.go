@@ -20,7 +20,7 @@ func newWait(f *factory, s Streams) *cobra.Command {
 		Use:   "wait (NAME | TYPE/NAME) --for=(phase=PHASE | contract/CONTRACT=PHASE | delete)",
 		Short: "Wait for a deployment or contract to reach a phase, or for a deployment to be deleted",
 		Long: "Wait for a deployment or contract to reach a phase, or for a deployment to be deleted. If you repeat --for, the " +
-			"command waits for each condition in order.\n\n" +
+			"command waits for each condition in order. For NAME/CONTRACT, phase=PHASE and delete refer to that contract.\n\n" +
 			"A phase that was observed before the deployment last changed is ignored.",
 		Example: "  kubectl infra wait web --for=phase=Deployed --timeout=5m\n" +
 			"  kubectl infra wait web --for=contract/front=Deployed\n  kubectl infra wait einf/batch --for=delete --timeout=1h",
@@ -29,18 +29,23 @@ func newWait(f *factory, s Streams) *cobra.Command {
 			if len(args) != 1 {
 				return usage(cmd, "exactly one deployment is required, got %d", len(args))
 			}
-			goals, err := client.ParseGoals(wanted)
+			r, err := f.reference(args[0], client.Infras, client.EphemeralInfras)
 			if err != nil {
 				return err
 			}
-			c, t, err := f.open(args[0])
+			goals, err := client.ParseGoals(wanted, r.Contract)
+			if err != nil {
+				return err
+			}
+			c, err := f.client()
 			if err != nil {
 				return err
 			}
 			if timeout < 0 {
 				timeout = week
 			}
-			if err := c.Await(cmd.Context(), t, goals, timeout); err != nil {
+			t, err := c.Await(cmd.Context(), r, goals, timeout)
+			if err != nil {
 				return err
 			}
 			_, err = fmt.Fprintf(s.Out, "%s condition met\n", t)

@@ -1,0 +1,114 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+	clientscheme "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/scheme"
+)
+
+// LastingOptions describes a guest that survives a power-off and outlives the command that creates it.
+type LastingOptions struct {
+	GuestOptions
+	// Name is the name of the deployment, and the host name of the guest.
+	Name  string
+	Ports []v1alpha1.ContractPort
+	// Public publishes the deployment as a record.
+	Public bool
+	// TTL is the guest's lifetime. If it is zero, the guest has no deadline.
+	TTL time.Duration
+}
+
+// LastingDeployment returns an Infra that has one guest. If the options include a TTL, it returns
+// an EphemeralInfra instead. It fails if the name is invalid.
+func LastingDeployment(o *LastingOptions) (*Deployment, error) {
+	if len(validation.IsDNS1123Subdomain(o.Name)) > 0 {
+		return nil, fmt.Errorf("invalid name %q: use at most 253 lower case letters, digits, '-' and '.', "+
+			"and start and end with a letter or a digit, as in web-1", o.Name)
+	}
+	contract := o.contract()
+	contract.Ports, contract.OnPowerOff = o.Ports, v1alpha1.PowerOffStop
+	if len(o.Name) <= validation.DNS1123LabelMaxLength { // Linux limits the length of a host name.
+		contract.VMName = o.Name
+	}
+	spec := v1alpha1.InfraSpec{Contracts: []v1alpha1.Contract{contract}}
+	if !o.Public {
+		spec.Private = new(true)
+	}
+	meta := metav1.ObjectMeta{Name: o.Name}
+	if o.TTL == 0 {
+		return AsDeployment(&v1alpha1.Infra{ObjectMeta: meta, Spec: spec}), nil
+	}
+	// A failed deployment is kept long enough for the caller to read why it failed.
+	return AsDeployment(&v1alpha1.EphemeralInfra{ObjectMeta: meta, Spec: v1alpha1.EphemeralInfraSpec{
+		InfraSpec: spec, TTLSeconds: new(int32(o.TTL.Seconds())), TTLSecondsAfterFinished: new(int32(60)),
+	}}), nil
+}
+
+// ParsePorts parses ports of the form NUMBER or NAME=NUMBER. A port without a name gets a name such
+// as port-80.
+func ParsePorts(specs []string) ([]v1alpha1.ContractPort, error) {
+	var ports []v1alpha1.ContractPort
+	for _, spec := range specs {
+		name, text, named := strings.Cut(strings.TrimSpace(spec), "=")
+		if !named {
+			text = name
+		}
+		number, err := strconv.ParseUint(strings.TrimSuffix(text, "/tcp"), 10, 16)
+		if !named {
+			name = fmt.Sprintf("port-%d", number)
+		}
+		switch {
+		case strings.Contains(text, ":"):
+			return nil, fmt.Errorf("%q: the host chooses the public port, so specify only the port in the guest, such as 80 or http=80", spec)
+		case err != nil || number == 0:
+			return nil, fmt.Errorf("%q: use a TCP port from 1 to 65535, with an optional name, such as 80 or http=8080", spec)
+		case name == "ssh":
+			return nil, fmt.Errorf("%q: every guest already has a port named ssh, so omit the port or choose another name", spec)
+		case len(validation.IsDNS1123Label(name)) > 0:
+			return nil, fmt.Errorf("%q: use a name of at most 63 lower case letters, digits and '-', such as http=8080", spec)
+		case slices.ContainsFunc(ports, func(p v1alpha1.ContractPort) bool { return p.Name == name || p.Port == int32(number) }):
+			return nil, fmt.Errorf("%q: specify each name and each port only once", spec)
+		}
+		ports = append(ports, v1alpha1.ContractPort{Name: name, Port: int32(number)})
+	}
+	return ports, nil
+}
+
+// CheckNameIsFree returns an error if a deployment of either kind has the name. A second deployment
+// with that name could change which guest the name refers to.
+func (c *Client) CheckNameIsFree(ctx context.Context, name string) error {
+	d, err := c.Find(ctx, Reference{Target: Target{Infras, name}, EitherKind: true})
+	switch {
+	case IsAbsent(err), apierrors.IsForbidden(err): // The create request still detects a conflict within its kind.
+		return nil
+	case err != nil:
+		return err
+	case d.Meta.DeletionTimestamp != nil:
+		return fmt.Errorf("%s is still being deleted: choose another name, or first run kubectl infra wait %s --for=delete", d.Describe(), name)
+	}
+	return fmt.Errorf("%s already exists: choose another name, or first run kubectl infra delete %s", d.Describe(), name)
+}
+
+// Create creates a deployment, and returns the server's version of it.
+func (c *Client) Create(ctx context.Context, d *Deployment, serverDryRun bool) (*Deployment, error) {
+	o := metav1.CreateOptions{FieldManager: "kubectl-infra"}
+	if serverDryRun {
+		o.DryRun = []string{metav1.DryRunAll}
+	}
+	obj := d.Kind.new()
+	err := c.API.RESTClient().Post().Resource(d.Kind.resource).VersionedParams(&o, clientscheme.ParameterCodec).Body(d.Object).Do(ctx).Into(obj)
+	if err != nil {
+		return nil, err
+	}
+	return AsDeployment(obj), nil
+}

@@ -1,0 +1,134 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+)
+
+// Reference is an object as a user names it: [TYPE/]NAME[/CONTRACT].
+type Reference struct {
+	Target
+	// Contract is empty if the reference names a whole object.
+	Contract string
+	// EitherKind is true if the user gave no type. The reference then means the Infra, or the
+	// EphemeralInfra if no Infra has the name.
+	EitherKind bool
+	// typed is true if the user gave a type.
+	typed bool
+}
+
+// allKinds lists the kinds whose names count as a TYPE in a reference.
+var allKinds = []*Kind{Infras, EphemeralInfras, InfraCollections, EphemeralInfraCollections, ComputeContracts}
+
+// IsType reports whether a word is one of the names of a kind, such as einf.
+func IsType(word string) bool {
+	return slices.ContainsFunc(allKinds, func(k *Kind) bool { return k.Matches(word) })
+}
+
+// ParseReference parses [TYPE/]NAME[/CONTRACT]. TYPE must be one of the allowed kinds. An argument
+// with two parts is TYPE/NAME if its first part is a type, and NAME/CONTRACT otherwise.
+func ParseReference(arg string, defaultKind *Kind, allowed ...*Kind) (Reference, error) {
+	parts := strings.Split(arg, "/")
+	switch {
+	case arg == "":
+		return Reference{}, fmt.Errorf("the name is empty: %s", listAdvice)
+	case len(parts) > 3 || slices.Contains(parts, ""):
+		return Reference{}, fmt.Errorf("arguments in resource/name form must have a single resource and name: %q", arg)
+	case len(parts) == 1:
+		return Reference{Target: Target{defaultKind, arg}, EitherKind: defaultKind == Infras}, nil
+	case len(parts) == 2 && !IsType(parts[0]):
+		return Reference{Target: Target{defaultKind, parts[0]}, Contract: parts[1], EitherKind: defaultKind == Infras}, nil
+	}
+	t, err := ParseTarget(parts[0]+"/"+parts[1], defaultKind, allowed...)
+	if err != nil || len(parts) == 2 {
+		return Reference{Target: t, typed: true}, err
+	}
+	if !t.Kind.isDeployment() {
+		return Reference{}, fmt.Errorf("%s has no contracts: remove /%s", t.Describe(), parts[2])
+	}
+	return Reference{Target: t, Contract: parts[2], typed: true}, nil
+}
+
+const listAdvice = "to see the names of your guests, run kubectl infra list"
+
+func (k *Kind) isDeployment() bool { return k == Infras || k == EphemeralInfras }
+
+// Find reads the deployment that a reference names. It tries the EphemeralInfra only after the
+// server has confirmed that the Infra does not exist, so an outage never selects another guest.
+func (c *Client) Find(ctx context.Context, r Reference) (*Deployment, error) {
+	d, err := c.Deployment(ctx, r.Target)
+	if !r.EitherKind || !IsAbsent(err) {
+		return d, err
+	}
+	d, other := c.Deployment(ctx, Target{EphemeralInfras, r.Name})
+	if apierrors.IsNotFound(other) || apierrors.IsForbidden(other) {
+		return nil, err
+	}
+	return d, other
+}
+
+// FindDeclared is like Find, but also checks that the deployment has the reference's contract.
+func (c *Client) FindDeclared(ctx context.Context, r Reference) (*Deployment, error) {
+	d, err := c.Find(ctx, r)
+	switch {
+	case !r.typed && r.Contract != "" && IsAbsent(err):
+		return nil, &absentError{fmt.Sprintf("%q is neither a deployment nor a supported resource type: %s", r.Name, listAdvice)}
+	case err == nil && r.Contract != "" && !d.hasContract(r.Contract):
+		return nil, &absentError{NoSuchContract(d, strconv.Quote(r.Contract)).Error()}
+	}
+	return d, err
+}
+
+// Resolve returns the object that a reference names. It calls the API only if the kind or the
+// contract is in doubt.
+func (c *Client) Resolve(ctx context.Context, r Reference) (Target, error) {
+	if !r.EitherKind && r.Contract == "" {
+		return r.Target, nil
+	}
+	d, err := c.FindDeclared(ctx, r)
+	if err != nil {
+		return r.Target, err
+	}
+	return d.Target, nil
+}
+
+// Contracts returns the reference's contract, followed by the contracts that further arguments
+// name. Each of these arguments is either CONTRACT or NAME/CONTRACT.
+func (r Reference) Contracts(args ...string) []string {
+	var names []string
+	if r.Contract != "" {
+		names = append(names, r.Contract)
+	}
+	for _, arg := range args {
+		other, err := ParseReference(arg, r.Kind, Infras, EphemeralInfras)
+		if err == nil && other.Target == r.Target && other.Contract != "" {
+			arg = other.Contract
+		}
+		names = append(names, arg)
+	}
+	return names
+}
+
+// GuestName returns the shortest argument that names the guest of a contract. The argument
+// "shadowed" is true for an EphemeralInfra that has the same name as an Infra.
+func (d *Deployment) GuestName(contract string, shadowed bool) string {
+	name, only := d.Name, slices.Equal(d.ContractNames(), []string{contract})
+	if shadowed || !only && IsType(name) {
+		name = d.Kind.Short + "/" + name
+	}
+	if only {
+		return name
+	}
+	return name + "/" + contract
+}
+
+// hasContract reports whether the spec or the status lists a contract. The status lists a removed
+// contract until its guest has ended.
+func (d *Deployment) hasContract(name string) bool {
+	return slices.Contains(d.ContractNames(), name) || d.PhaseOf(name) != ""
+}

@@ -1,0 +1,234 @@
+package client
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// GuestState is the state of a guest in plain words.
+type GuestState string
+
+// These are the states of a guest. The user guide explains them.
+const (
+	StateStaged         GuestState = "Staged"
+	StateRequesting     GuestState = "Requesting"
+	StateStarting       GuestState = "Starting"
+	StateRunning        GuestState = "Running"
+	StateStopping       GuestState = "Stopping"
+	StateStopped        GuestState = "Stopped"
+	StateSuspended      GuestState = "Suspended"
+	StateUnreachable    GuestState = "Unreachable"
+	StateBootFailed     GuestState = "Boot failed"
+	StateUserDataFailed GuestState = "User data failed"
+	StateEnding         GuestState = "Ending"
+	StateEnded          GuestState = "Ended"
+	StateFailed         GuestState = "Failed"
+	StateOnHold         GuestState = "On hold"
+	StateElsewhere      GuestState = "Managed elsewhere"
+	// StateDeleted appears only in a watch.
+	StateDeleted GuestState = "Deleted"
+)
+
+// GuestSummary describes the guest of one contract. Its text can come from other accounts.
+type GuestSummary struct {
+	// Name is the argument that names the guest in the plugin's commands.
+	Name string `json:"name"`
+	// Kind, Deployment and Contract identify the contract.
+	Kind       string     `json:"kind"`
+	Deployment string     `json:"deployment"`
+	Contract   string     `json:"contract"`
+	State      GuestState `json:"state"`
+	// Message explains the state, if an explanation is known.
+	Message string `json:"message,omitempty"`
+	// Host is the host's DID. HostHandle is its verified handle, which the caller looks up.
+	Host       string `json:"host,omitempty"`
+	HostHandle string `json:"hostHandle,omitempty"`
+	// Image and Resources are the requested values. The host chooses the omitted ones.
+	Image     string                      `json:"image,omitempty"`
+	Resources v1alpha1.ComputeResources   `json:"resources,omitzero"`
+	Endpoints []v1alpha1.ContractEndpoint `json:"endpoints,omitempty"`
+	// Price is "free" or the agreed price. It is empty if no price is known.
+	Price string `json:"price,omitempty"`
+	// EndsAt is the deployment's deadline or the end that the host has announced, whichever is earlier.
+	EndsAt    *metav1.Time `json:"endsAt,omitempty"`
+	CreatedAt metav1.Time  `json:"createdAt"`
+	Private   bool         `json:"private"`
+}
+
+// guestView contains what is known about the guest of one contract.
+type guestView struct {
+	d        *Deployment
+	contract v1alpha1.Contract
+	status   v1alpha1.ContractStatus
+	guest    v1alpha1.ContractGuest
+	// cc is nil if the contract has no ComputeContract, or if the user cannot read it.
+	cc *v1alpha1.ComputeContract
+}
+
+// first returns the first matching item, or the zero value.
+func first[T any](items []T, matches func(T) bool) (item T) {
+	if i := slices.IndexFunc(items, matches); i >= 0 {
+		return items[i]
+	}
+	return item
+}
+
+// summarize returns one summary for each contract in a deployment's spec or status. The map
+// contains ComputeContracts by name.
+func summarize(d *Deployment, shadowed bool, contracts map[string]*v1alpha1.ComputeContract) []GuestSummary {
+	names := d.ContractNames()
+	for i := range d.Status.Contracts {
+		if name := d.Status.Contracts[i].Name; !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	out := make([]GuestSummary, len(names))
+	for i, name := range names {
+		v := guestView{
+			d:        d,
+			contract: first(d.Spec.Contracts, func(c v1alpha1.Contract) bool { return c.Name == name }),
+			status:   first(d.Status.Contracts, func(c v1alpha1.ContractStatus) bool { return c.Name == name }),
+			guest:    first(d.Status.Guests, func(g v1alpha1.ContractGuest) bool { return g.Contract == name }),
+		}
+		request := first(d.Status.Requests, func(r v1alpha1.ContractRequest) bool { return r.Contract == name })
+		if cc := contracts[request.ComputeContract]; cc != nil && cc.UID == request.UID {
+			v.cc = cc
+		}
+		out[i] = v.summary()
+		out[i].Name, out[i].Contract = d.GuestName(name, shadowed), name
+	}
+	return out
+}
+
+func (v *guestView) summary() GuestSummary {
+	s := GuestSummary{
+		Kind: v.d.Kind.Name, Deployment: v.d.Name, Host: v.status.Winner, Image: v.contract.Image,
+		CreatedAt: v.d.Meta.CreationTimestamp, Private: v.d.Spec.Record == nil,
+	}
+	s.State, s.Message = v.state()
+	size := v.contract.Resources
+	if v.cc != nil && !isFinal(v.status.Phase) { // An edit of the contract does not change its current guest.
+		size, s.Image = v.cc.Spec.Resources, v.cc.Spec.Image
+	}
+	if size != nil {
+		s.Resources = *size
+	}
+	if isFinal(v.status.Phase) {
+		return s
+	}
+	s.Endpoints, s.Price, s.EndsAt = v.guest.Endpoints, v.price(), v.endsAt()
+	return s
+}
+
+// condition returns a condition of the guest if it has the given status. Without a ComputeContract,
+// it uses the deployment's copy of the condition, whose message names the affected contracts.
+func (v *guestView) condition(kind string, status metav1.ConditionStatus) *metav1.Condition {
+	conditions := v.d.Status.Conditions
+	if v.cc != nil {
+		conditions = v.cc.Status.Conditions
+	}
+	c := meta.FindStatusCondition(conditions, kind)
+	if c == nil || c.Status != status {
+		return nil
+	}
+	if v.cc == nil && len(v.d.Status.Contracts) > 1 && !strings.Contains(", "+c.Message, ", "+v.status.Name+" (") {
+		return nil
+	}
+	return c
+}
+
+func (v *guestView) state() (state GuestState, message string) {
+	phase, wanted := v.status.Phase, v.contract.State == v1alpha1.ContractRequested
+	elsewhere := v.d.managedElsewhere()
+	switch {
+	case v.d.Meta.DeletionTimestamp != nil:
+		return StateEnding, "the deployment is being deleted"
+	case meta.IsStatusConditionTrue(v.d.Status.Conditions, v1alpha1.ConditionOnHold):
+		return StateOnHold, conditionMessage(v.d, v1alpha1.ConditionOnHold)
+	case phase == v1alpha1.ContractPhaseFailed:
+		return StateFailed, v.status.Message
+	case phase == v1alpha1.ContractPhaseReleased:
+		return StateEnded, v.status.Message
+	case phase == v1alpha1.ContractPhaseReleasing:
+		return StateEnding, v.status.Message
+	case wanted && elsewhere != nil && v.cc == nil:
+		return StateElsewhere, elsewhere.Error()
+	case phase == v1alpha1.ContractPhaseDeployed:
+		return v.deployedState()
+	case HasEnded(v.d):
+		return StateEnded, v.status.Message
+	case !wanted:
+		return StateStaged, ""
+	case v.status.Winner != "":
+		return StateStarting, ""
+	}
+	return StateRequesting, cmp.Or(v.status.Message, conditionMessage(v.d, v1alpha1.ConditionReady))
+}
+
+// deployedState returns the state of a guest whose contract is Deployed. The host's notice comes
+// first, because the user must act before the announced time.
+func (v *guestView) deployedState() (state GuestState, message string) {
+	if c := v.condition(v1alpha1.ConditionEnding, metav1.ConditionTrue); c != nil {
+		return StateEnding, c.Message
+	}
+	if c := v.condition(v1alpha1.ConditionGuestStopped, metav1.ConditionTrue); c != nil {
+		if cmp.Or(v.guest.StopReason, c.Reason) == v1alpha1.ReasonSuspended {
+			return StateSuspended, c.Message
+		}
+		return StateStopped, c.Message
+	}
+	if c := v.condition(v1alpha1.ConditionGuestReachable, metav1.ConditionFalse); c != nil {
+		return StateUnreachable, c.Message
+	}
+	if c := v.condition(v1alpha1.ConditionGuestBooted, metav1.ConditionFalse); c != nil {
+		return StateBootFailed, c.Message
+	}
+	if c := v.condition(v1alpha1.ConditionPowerApplied, metav1.ConditionFalse); c != nil &&
+		c.Reason != v1alpha1.ReasonPowerUnsupported && v.contract.PowerState == v1alpha1.PowerStopped {
+		return StateStopping, c.Message
+	}
+	configured := v1alpha1.ConditionContractsConfigured
+	if v.cc != nil {
+		configured = v1alpha1.ConditionConfigured
+	}
+	if c := v.condition(configured, metav1.ConditionFalse); c != nil {
+		return StateUserDataFailed, c.Message
+	}
+	return StateRunning, ""
+}
+
+func (v *guestView) price() string {
+	if v.cc == nil || v.cc.Status.Attempt == nil {
+		return ""
+	}
+	accepted := first(v.cc.Status.Attempt.Bids, func(b v1alpha1.ConsideredBid) bool { return b.Bidder == v.status.Winner && b.Lost == "" })
+	if accepted.Price == "0" {
+		return "free"
+	}
+	return accepted.Price
+}
+
+// announcedEnd matches the time in the message of the condition Ending.
+var announcedEnd = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:\d\d)`)
+
+func (v *guestView) endsAt() *metav1.Time {
+	var end *metav1.Time
+	if job, ok := v.d.Object.(*v1alpha1.EphemeralInfra); ok {
+		end = job.Status.ExpiresAt
+	}
+	if c := v.condition(v1alpha1.ConditionEnding, metav1.ConditionTrue); c != nil {
+		at, err := time.Parse(time.RFC3339, announcedEnd.FindString(c.Message))
+		if err == nil && (end == nil || at.Before(end.Time)) {
+			end = &metav1.Time{Time: at}
+		}
+	}
+	return end
+}

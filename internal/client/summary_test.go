@@ -1,0 +1,72 @@
+package client
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// deployedPair returns a job with the deployed contracts a and b, and the ComputeContracts by name.
+func deployedPair() (*v1alpha1.EphemeralInfra, map[string]*v1alpha1.ComputeContract) {
+	job, contracts := &v1alpha1.EphemeralInfra{}, map[string]*v1alpha1.ComputeContract{}
+	for _, name := range []string{"a", "b"} {
+		job.Spec.Contracts = append(job.Spec.Contracts, v1alpha1.Contract{Name: name, State: v1alpha1.ContractRequested})
+		job.Status.Contracts = append(job.Status.Contracts, v1alpha1.ContractStatus{Name: name, Phase: v1alpha1.ContractPhaseDeployed, Winner: "did:plc:host"})
+		job.Status.Requests = append(job.Status.Requests, v1alpha1.ContractRequest{Contract: name, ComputeContract: name})
+		contracts[name] = &v1alpha1.ComputeContract{}
+	}
+	return job, contracts
+}
+
+// One of two guests has a condition. Only that guest's state must change, whether or not the user
+// can read ComputeContracts.
+func TestStateFollowsTheConditionsOfEachGuest(t *testing.T) {
+	for want, c := range map[GuestState]metav1.Condition{
+		StateStopped:     {Type: v1alpha1.ConditionGuestStopped, Status: metav1.ConditionTrue, Reason: v1alpha1.ReasonPoweredOff},
+		StateSuspended:   {Type: v1alpha1.ConditionGuestStopped, Status: metav1.ConditionTrue, Reason: v1alpha1.ReasonSuspended},
+		StateUnreachable: {Type: v1alpha1.ConditionGuestReachable, Status: metav1.ConditionFalse},
+		StateBootFailed:  {Type: v1alpha1.ConditionGuestBooted, Status: metav1.ConditionFalse},
+		StateEnding:      {Type: v1alpha1.ConditionEnding, Status: metav1.ConditionTrue},
+	} {
+		job, contracts := deployedPair()
+		c.Message = "b (the cause)"
+		job.Status.Conditions, contracts["b"].Status.Conditions = []metav1.Condition{c}, []metav1.Condition{c}
+		for _, readable := range []map[string]*v1alpha1.ComputeContract{contracts, nil} {
+			guests := summarize(AsDeployment(job), false, readable)
+			assert.Equal(t, []GuestState{StateRunning, want}, []GuestState{guests[0].State, guests[1].State})
+		}
+	}
+}
+
+func TestStateFollowsThePhaseAndTheHold(t *testing.T) {
+	job, contracts := deployedPair()
+	for phase, want := range map[v1alpha1.ContractPhase]GuestState{
+		v1alpha1.ContractPhaseRequesting: StateStarting, v1alpha1.ContractPhaseReleasing: StateEnding,
+		v1alpha1.ContractPhaseReleased: StateEnded, v1alpha1.ContractPhaseFailed: StateFailed,
+	} {
+		job.Status.Contracts[0].Phase = phase
+		assert.Equal(t, want, summarize(AsDeployment(job), false, contracts)[0].State)
+	}
+	job.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionOnHold, Status: metav1.ConditionTrue}}
+	assert.Equal(t, StateOnHold, summarize(AsDeployment(job), false, contracts)[1].State)
+}
+
+func TestSummaryHasTheAcceptedPriceAndTheEarliestEnd(t *testing.T) {
+	job, contracts := deployedPair()
+	job.Status.ExpiresAt = new(metav1.Date(2030, 1, 2, 0, 0, 0, 0, time.UTC))
+	contracts["a"].Status.Attempt = &v1alpha1.ContractAttempt{Bids: []v1alpha1.ConsideredBid{
+		{Bidder: "did:plc:other", Price: "9 EUR/hour", Lost: "too expensive"}, {Bidder: "did:plc:host", Price: "0.05 EUR/hour"},
+	}}
+	contracts["a"].Status.Conditions = []metav1.Condition{{
+		Type: v1alpha1.ConditionEnding, Status: metav1.ConditionTrue, Message: "the bidder will end the guest at 2030-01-01T12:00:00.000Z: moving",
+	}}
+	guests := summarize(AsDeployment(job), false, contracts)
+	require.Equal(t, "0.05 EUR/hour", guests[0].Price)
+	require.Equal(t, time.Date(2030, 1, 1, 12, 0, 0, 0, time.UTC), guests[0].EndsAt.UTC())
+	require.Equal(t, job.Status.ExpiresAt, guests[1].EndsAt)
+}

@@ -1,0 +1,182 @@
+package kubectlinfra
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/util/units"
+)
+
+// createOptions contains the flags of `kubectl infra create`.
+type createOptions struct {
+	guestFlags
+	Streams
+	ports        []string
+	public, wait bool
+	ttl          time.Duration
+	dryRun       dryRunMode
+	output       string
+}
+
+// newCreate returns `kubectl infra create`.
+func newCreate(f *factory, s Streams) *cobra.Command {
+	o := &createOptions{Streams: s}
+	cmd := &cobra.Command{
+		Use:   "create NAME",
+		Short: "Create a guest that stays until you delete it",
+		Long: "Create a guest that stays until you delete it, and wait until you can log in. The guest belongs to a private Infra, " +
+			"and keeps its disk if it powers off. Its host, size and addresses are public in any case.\n\n" +
+			"If you press Ctrl-C or --timeout expires, the Infra stays and the request continues.",
+		Example: "  kubectl infra create dev\n  kubectl infra create web --cpu 2 --memory 4Gi --port 80 --port admin=8080 --user-data setup.sh\n" +
+			"  kubectl infra create web --dry-run -o yaml > web.yaml",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			d, err := o.deployment(cmd, f, args)
+			if err != nil {
+				return err
+			}
+			return o.run(cmd, f, d)
+		},
+		ValidArgsFunction: cobra.NoFileCompletions,
+	}
+	flags := cmd.Flags()
+	o.addFlags(flags, "How long to wait until the guest is ready.")
+	flags.StringSliceVarP(&o.ports, "port", "p", nil, "TCP port of the guest to expose, such as 80 or http=8080. The host chooses the public port. You can repeat the flag.")
+	flags.BoolVar(&o.public, "public", false, "Publish the deployment, including its user data, as a record that anyone can read.")
+	flags.DurationVar(&o.ttl, "ttl", 0, "Delete the guest and its disk after this time. The deployment is then an EphemeralInfra. By default, there is no deadline.")
+	flags.BoolVar(&o.wait, "wait", true, "Wait until the guest is ready.")
+	flags.StringVarP(&o.output, "output", "o", "", "Output format. One of: (json, name, yaml).")
+	completeFlag(cmd, "output", oneOf("json", "name", "yaml"))
+	o.dryRun.addFlag(cmd)
+	return cmd
+}
+
+// deployment validates the command line, and returns the deployment to create.
+func (o *createOptions) deployment(cmd *cobra.Command, f *factory, args []string) (*client.Deployment, error) {
+	switch {
+	case len(args) == 0:
+		return nil, usage(cmd, "specify a name for the guest, as in `kubectl infra create dev`")
+	case len(args) > 1 && o.dryRun != dryRunNone:
+		return nil, usage(cmd, "specify exactly one name, got %q: a value of --dry-run requires '=', as in --dry-run=server", args)
+	case len(args) > 1:
+		return nil, usage(cmd, "specify exactly one name, got %q: to run a program in the guest, use kubectl infra exec afterwards", args)
+	case !slices.Contains([]string{"", "name", "json", "yaml"}, o.output):
+		return nil, usage(cmd, "unable to match a printer suitable for the output format %q, allowed formats are: json,name,yaml", o.output)
+	case f.ephemeral && o.ttl == 0:
+		return nil, usage(cmd, "--ephemeral requires --ttl, such as --ttl 8h")
+	case o.ttl != 0 && checkTTL(cmd, o.ttl) != nil:
+		return nil, checkTTL(cmd, o.ttl)
+	}
+	if err := o.checkTimeout(cmd); err != nil {
+		return nil, err
+	}
+	ports, err := client.ParsePorts(o.ports)
+	if err != nil {
+		return nil, usage(cmd, "invalid --port %v", err)
+	}
+	guest, err := o.guest(cmd, f)
+	if err != nil {
+		return nil, err
+	}
+	// A short --timeout limits only this command. It must not make the request fail.
+	if o.timeout <= defaultReadyTimeout {
+		guest.ReadyTimeout = 0
+	}
+	if o.public && guest.UserData != "" {
+		fmt.Fprintf(o.Err, "Warning: with --public, anyone can read the user data from %s; if it contains a secret, omit --public\n", o.userData)
+	}
+	return client.LastingDeployment(&client.LastingOptions{GuestOptions: guest, Name: args[0], Ports: ports, Public: o.public, TTL: o.ttl})
+}
+
+func (o *createOptions) run(cmd *cobra.Command, f *factory, d *client.Deployment) error {
+	if o.dryRun == dryRunClient {
+		return o.printResult(d)
+	}
+	ctx, p := cmd.Context(), o.progress(o.Streams)
+	c, err := f.client()
+	if err != nil {
+		return err
+	}
+	stop := f.reportSlowServer()
+	err = c.FailFast().CheckNameIsFree(ctx, d.Name)
+	stop()
+	if err != nil {
+		return err
+	}
+	args := d.Name + repeatFlags(cmd.Flags(), serverFlags...)
+	created, err := c.Create(ctx, d, o.dryRun == dryRunServer)
+	switch {
+	case client.IsOutage(err) && o.dryRun == dryRunNone:
+		fmt.Fprintf(o.Err, "Warning: %s may have been created; to check, run kubectl infra list %s\n", d.Describe(), args)
+		return err
+	case err != nil:
+		return err
+	case o.dryRun == dryRunServer:
+		return o.printResult(d)
+	case !o.wait:
+		return o.printResult(created)
+	}
+	p.show("Requesting a guest for " + d.Describe())
+	ready, err := o.await(ctx, c, d.Target, p)
+	p.show("")
+	if err != nil {
+		return notReady(ctx, d, args, err)
+	}
+	if err := o.printResult(ready); err != nil || o.output != "" || o.quiet {
+		return err
+	}
+	o.printAccess(ready, args+repeatFlags(cmd.Flags(), "contracts-kubeconfig"))
+	return nil
+}
+
+// notReady returns the error for a deployment that was created, but whose guest is not ready.
+func notReady(ctx context.Context, d *client.Deployment, args string, cause error) error {
+	if client.IsAbsent(cause) {
+		return cause
+	}
+	advice := fmt.Sprintf("The %s was not deleted.\n  To follow it: kubectl infra list -o wide -w %s\n"+
+		"  To see the output of its user data: kubectl infra logs %[2]s\n  To delete it: kubectl infra delete %[2]s", d.Describe(), args)
+	if ctx.Err() != nil {
+		return &exit{code: interrupted, err: fmt.Errorf("interrupted before the guest was ready\n%s", advice)}
+	}
+	return fmt.Errorf("%w\n%s", cause, advice)
+}
+
+func (o *createOptions) printResult(d *client.Deployment) (err error) {
+	switch {
+	case o.output == "":
+		_, err = fmt.Fprintf(o.Out, "%s created%s\n", d.Target, o.dryRun.suffix())
+		return err
+	case o.output == "name":
+		_, err = fmt.Fprintln(o.Out, d.Target)
+		return err
+	case o.dryRun == dryRunNone:
+		return o.encode(manifest(d), o.output)
+	}
+	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(manifest(d))
+	if err != nil {
+		return err
+	}
+	delete(fields, "status")
+	return o.encode(fields, o.output)
+}
+
+// printAccess prints the guest's ports and the command that logs in to it.
+func (o *createOptions) printAccess(d *client.Deployment, args string) {
+	for i := range d.Status.Guests {
+		for _, e := range d.Status.Guests[i].Endpoints {
+			if e.Name != sshEndpoint {
+				fmt.Fprintf(o.Out, "The port %s is reachable at %s.\n", e.Name, addressCell(e))
+			}
+		}
+	}
+	if o.ttl != 0 {
+		fmt.Fprintf(o.Out, "The guest and its disk are deleted after %s.\n", units.FormatDuration(o.ttl))
+	}
+	fmt.Fprintf(o.Out, "To log in, run: kubectl infra ssh %s\n", args)
+}

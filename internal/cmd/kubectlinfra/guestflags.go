@@ -1,0 +1,101 @@
+package kubectlinfra
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"time"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"k8s.io/apimachinery/pkg/api/resource"
+
+	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/util/units"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// defaultReadyTimeout is the default of --timeout. The requester has the same default.
+const defaultReadyTimeout = 10 * time.Minute
+
+// guestFlags contains the flags that `kubectl infra run` and `kubectl infra create` share.
+type guestFlags struct {
+	image, userData      string
+	cpu, memory, storage resource.QuantityValue
+	bidders              []string
+	timeout              time.Duration
+	quiet                bool
+}
+
+func (o *guestFlags) addFlags(flags *pflag.FlagSet, timeoutHelp string) {
+	flags.StringVar(&o.image, "image", "", "Name of the image in the bidder's offering. Defaults to the bidder's first image.")
+	flags.Var(&o.cpu, "cpu", "Number of cores. By default, the bidder chooses.")
+	flags.Var(&o.memory, "memory", "Memory, such as 2Gi. By default, the bidder chooses.")
+	flags.Var(&o.storage, "storage", "Size of the disk, such as 20Gi. By default, the bidder chooses.")
+	flags.StringSliceVar(&o.bidders, "bidder", nil, "Accounts (handles or DIDs) that may host the guest. Defaults to those that the installation allows.")
+	flags.StringVar(&o.userData, "user-data", "", "File with a cloud-config or a script that the guest applies at its first start.")
+	flags.DurationVar(&o.timeout, "timeout", defaultReadyTimeout, timeoutHelp)
+	flags.BoolVarP(&o.quiet, "quiet", "q", false, "Do not print progress messages.")
+}
+
+func checkTTL(cmd *cobra.Command, ttl time.Duration) error {
+	if ttl < time.Minute || ttl > 365*24*time.Hour {
+		return usage(cmd, "invalid --ttl %s: use 1m to 365d", units.FormatDuration(ttl))
+	}
+	return nil
+}
+
+func (o *guestFlags) checkTimeout(cmd *cobra.Command) error {
+	if o.timeout < time.Second || o.timeout > 24*time.Hour {
+		return usage(cmd, "invalid --timeout %s: use 1s to 24h", units.FormatDuration(o.timeout))
+	}
+	return nil
+}
+
+func (o *guestFlags) progress(s Streams) *progress {
+	p := &progress{out: s.Err, clock: s.Clock, started: s.Clock.Now()}
+	if o.quiet {
+		p.out = io.Discard
+	}
+	return p
+}
+
+// guest returns the guest that the flags describe.
+func (o *guestFlags) guest(cmd *cobra.Command, f *factory) (client.GuestOptions, error) {
+	guest := client.GuestOptions{Image: o.image, ReadyTimeout: o.timeout}
+	var err error
+	if guest.Bidders, err = f.clusterIdentities().ResolveAccounts(cmd.Context(), o.bidders); err != nil {
+		return guest, fmt.Errorf("--bidder %w", err)
+	}
+	if o.userData != "" {
+		data, err := os.ReadFile(o.userData)
+		if err != nil {
+			return guest, fmt.Errorf("--user-data: %w: specify a readable file", err)
+		}
+		if !utf8.Valid(data) {
+			return guest, fmt.Errorf("--user-data %q is not UTF-8 text: specify a cloud-config or a script", o.userData)
+		}
+		guest.UserData = string(data)
+	}
+	given := func(flag string, value *resource.QuantityValue) *resource.Quantity {
+		if !cmd.Flags().Changed(flag) {
+			return nil
+		}
+		return &value.Quantity
+	}
+	guest.Resources = v1alpha1.ComputeResources{CPU: given("cpu", &o.cpu), Memory: given("memory", &o.memory), Storage: given("storage", &o.storage)}
+	return guest, nil
+}
+
+// await reports the progress until the guest is ready, and returns the deployment.
+func (o *guestFlags) await(ctx context.Context, c *client.Client, t client.Target, p *progress) (*client.Deployment, error) {
+	ctx, cancel := context.WithTimeout(ctx, o.timeout)
+	defer cancel()
+	current, err := c.AwaitReady(ctx, t, p.update)
+	if err != nil && ctx.Err() != nil {
+		return nil, fmt.Errorf("the guest was not ready after %s: raise --timeout, or fix the cause%s", o.timeout, c.NotReadyReason(ctx, t))
+	}
+	return current, err
+}

@@ -1,0 +1,210 @@
+package kubectlinfra
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"text/template"
+	"unicode/utf8"
+
+	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/util/duration"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/client-go/util/jsonpath"
+
+	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// sshEndpoint is the name of the endpoint that every guest has.
+const sshEndpoint = "ssh"
+
+// guestPrinter prints the output of `kubectl infra list`.
+type guestPrinter struct {
+	*listOptions
+	identities *client.Identities
+	// template is set for the formats jsonpath and go-template.
+	template interface {
+		Execute(w io.Writer, data any) error
+	}
+	// handles caches the handles of hosts by DID. A host without a verified handle has an empty entry.
+	handles map[string]string
+	// shown contains the guests that a watch has printed last.
+	shown map[string]client.GuestSummary
+	// widths keeps the columns of a watch aligned. It is nil until the first row is printed.
+	widths map[int]int
+}
+
+func newGuestPrinter(o *listOptions, identities *client.Identities) (*guestPrinter, error) {
+	p := &guestPrinter{listOptions: o, identities: identities, handles: map[string]string{}}
+	var err error
+	switch format, text, _ := strings.Cut(o.output, "="); {
+	case format == "jsonpath" && text != "":
+		path := jsonpath.New("output").AllowMissingKeys(true)
+		p.template, err = path, path.Parse(text)
+	case format == "go-template" && text != "":
+		p.template, err = template.New("output").Parse(text)
+	case !slices.Contains([]string{"", "wide", "name", "json", "yaml"}, o.output):
+		return nil, fmt.Errorf("unable to match a printer suitable for the output format %q, allowed formats are: "+
+			"go-template=TEMPLATE,json,jsonpath=TEMPLATE,name,wide,yaml", o.output)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("invalid template in --output %q: %w", o.output, err)
+	}
+	return p, nil
+}
+
+func (p *guestPrinter) isTable() bool { return p.output == "" || p.output == "wide" }
+
+// printAll prints a list of guests.
+func (p *guestPrinter) printAll(ctx context.Context, guests []client.GuestSummary) error {
+	if p.output == "name" {
+		for i := range guests {
+			if _, err := fmt.Fprintln(p.Out, guests[i].Name); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	p.addHandles(ctx, guests)
+	switch {
+	case p.isTable():
+		return p.printRows(guests)
+	case !p.watch:
+		return p.printValue(map[string]any{"items": guests})
+	}
+	for i := range guests { // Like kubectl, a watch prints one document for each item.
+		if p.output == "yaml" {
+			fmt.Fprintln(p.Out, "---")
+		}
+		if err := p.printValue(guests[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// printChanges prints the guests that have appeared, changed or disappeared since the last call.
+func (p *guestPrinter) printChanges(ctx context.Context, guests []client.GuestSummary) error {
+	var changed []client.GuestSummary
+	current := make(map[string]client.GuestSummary, len(guests))
+	for _, g := range guests {
+		key := g.Kind + "/" + g.Deployment + "/" + g.Contract
+		current[key] = g
+		before := p.shown[key]
+		if p.output == "" { // The default table does not show the message.
+			before.Message = g.Message
+		}
+		if !equality.Semantic.DeepEqual(before, g) {
+			changed = append(changed, g)
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(p.shown)) {
+		if _, exists := current[key]; !exists {
+			g := p.shown[key]
+			g.State, g.Message, g.Endpoints, g.Price, g.EndsAt = client.StateDeleted, "", nil, "", nil
+			changed = append(changed, g)
+		}
+	}
+	p.shown = current
+	return p.printAll(ctx, changed)
+}
+
+// addHandles sets the handle of each guest's host. It looks up each host only once.
+func (p *guestPrinter) addHandles(ctx context.Context, guests []client.GuestSummary) {
+	unknown := sets.New[string]()
+	for i := range guests {
+		if _, known := p.handles[guests[i].Host]; !known && guests[i].Host != "" {
+			unknown.Insert(guests[i].Host)
+		}
+	}
+	if unknown.Len() > 0 {
+		found := p.identities.Handles(ctx, sets.List(unknown))
+		for did := range unknown {
+			p.handles[did] = found[did]
+		}
+	}
+	for i := range guests {
+		guests[i].HostHandle = p.handles[guests[i].Host]
+	}
+}
+
+func (p *guestPrinter) printValue(value any) error {
+	if p.template == nil {
+		return p.encode(value, p.output)
+	}
+	text, err := json.Marshal(value) // Templates use the names of the JSON fields.
+	if err != nil {
+		return err
+	}
+	var fields any
+	if err := json.Unmarshal(text, &fields); err != nil {
+		return err
+	}
+	return p.template.Execute(p.Out, fields)
+}
+
+func (p *guestPrinter) printRows(guests []client.GuestSummary) error {
+	if len(guests) == 0 {
+		return nil
+	}
+	var rows [][]string
+	if p.widths == nil {
+		p.widths = map[int]int{}
+		if !p.noHeaders {
+			head := []string{"NAME", "STATE", "HOST", "SIZE", "ADDRESS", "PRICE", "TIME LEFT"}
+			if p.output == "wide" {
+				head = append(head, "AGE", "KIND", "IMAGE", "PORTS", "MESSAGE")
+			}
+			rows = append(rows, head)
+		}
+	}
+	for i := range guests {
+		rows = append(rows, p.cells(&guests[i]))
+	}
+	for _, row := range rows {
+		for i := range row {
+			row[i] = printable.Line(row[i])
+			p.widths[i] = max(p.widths[i], utf8.RuneCountInString(row[i]))
+			row[i] = fmt.Sprintf("%-*s", p.widths[i], row[i])
+		}
+	}
+	return table(p.Out, rows)
+}
+
+func (p *guestPrinter) cells(g *client.GuestSummary) []string {
+	now := p.Clock.Now()
+	address, left := none, none
+	var ports []string
+	for _, e := range g.Endpoints {
+		if e.Name == sshEndpoint {
+			address = addressCell(e)
+		} else {
+			ports = append(ports, e.Name+"="+addressCell(e))
+		}
+	}
+	if g.EndsAt != nil {
+		left = duration.HumanDuration(max(g.EndsAt.Sub(now), 0))
+	}
+	cells := []string{
+		g.Name, string(g.State), cmp.Or(g.HostHandle, printable.Truncate(g.Host, 100), none),
+		sizeCell(g.Resources.CPU, g.Resources.Memory, g.Resources.Storage), address, cmp.Or(g.Price, none), left,
+	}
+	if p.output != "wide" {
+		return cells
+	}
+	return append(cells, duration.HumanDuration(max(now.Sub(g.CreatedAt.Time), 0)), g.Kind, cmp.Or(printable.Truncate(g.Image, 60), "default"),
+		cmp.Or(strings.Join(ports, ","), none), printable.Truncate(g.Message, 300))
+}
+
+func addressCell(e v1alpha1.ContractEndpoint) string {
+	return net.JoinHostPort(e.Address, strconv.Itoa(int(e.Port)))
+}
