@@ -10,6 +10,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -27,7 +28,7 @@ func parseYAML(data []byte) (*yaml.Node, error) {
 	if err := decoder.Decode(document); errors.Is(err, io.EOF) {
 		return nil, errors.New("the file is empty: remove it, and run infra-apiserver standalone setup")
 	} else if err != nil {
-		return nil, fmt.Errorf("%w: check the YAML syntax, and indent only with ordinary spaces", err)
+		return nil, fmt.Errorf("%w: %s", err, syntaxRemedy(data))
 	}
 	for {
 		var next any
@@ -38,6 +39,22 @@ func parseYAML(data []byte) (*yaml.Node, error) {
 			return nil, errors.New("the file contains more than one YAML document: remove the --- between them")
 		}
 	}
+}
+
+// syntaxRemedy returns the remedy for a file that is not valid YAML. It names the first line with a
+// typical mistake of copying and pasting, because the parser's error does not identify these.
+func syntaxRemedy(data []byte) string {
+	for i, line := range strings.Split(string(data), "\n") {
+		switch line, _, _ = strings.Cut(line, "#"); {
+		case strings.HasPrefix(line, "```"):
+			return fmt.Sprintf("remove the ``` in line %d", i+1)
+		case strings.HasPrefix(strings.TrimLeft(line, " "), "\t") && strings.TrimSpace(line) != "":
+			return fmt.Sprintf("replace the tab in line %d with spaces", i+1)
+		case strings.ContainsRune(line, '\u00a0'):
+			return fmt.Sprintf("replace the non-breaking space in line %d with an ordinary space", i+1)
+		}
+	}
+	return "check the YAML syntax, and indent only with ordinary spaces"
 }
 
 // decodeStrict decodes YAML into a struct with JSON tags. Unlike the usual decoders, it reports every unknown
@@ -83,10 +100,26 @@ func decodeNode(node *yaml.Node, out reflect.Value, path *field.Path) (errs []er
 		}
 	case out.Kind() == reflect.Slice:
 		return invalid("a list, such as [a, b]")
-	case node.Tag == "!!float" && out.CanInt() || node.Decode(out.Addr().Interface()) != nil:
+	case !decodeScalar(node, out):
 		return invalid(cmp.Or(map[reflect.Kind]string{reflect.String: "text", reflect.Bool: "true or false"}[out.Kind()], "a whole number"))
 	}
 	return errs
+}
+
+// decodeScalar decodes text, a Boolean or a whole number, and reports whether the value is valid.
+// Quotes make no difference, and a number with a leading zero is decimal.
+func decodeScalar(node *yaml.Node, out reflect.Value) bool {
+	switch number, err := strconv.ParseInt(node.Value, 10, 64); {
+	case out.CanInt() && err == nil:
+		out.SetInt(number)
+		return !out.OverflowInt(number)
+	case out.CanInt() && node.Tag == "!!float":
+		return false
+	case out.Kind() == reflect.Bool && (node.Value == "true" || node.Value == "false"):
+		out.SetBool(node.Value == "true")
+		return true
+	}
+	return node.Decode(out.Addr().Interface()) == nil
 }
 
 // invalidValue returns an error that names the line, the key and the value.

@@ -58,6 +58,14 @@ func TestConfigPriceForms(t *testing.T) {
 	require.Nil(t, withPrice("0").Offer.Price)
 }
 
+func TestConfigAcceptsQuotedAndPaddedValues(t *testing.T) {
+	c, err := parseConfig([]byte(typedConfig + "  guestsPerRequester: 010\n  nestedVirtualization: 'true'\nport: \"6443\"\n"))
+	require.NoError(t, err)
+	require.EqualValues(t, 10, *c.Offer.GuestsPerRequester)
+	require.True(t, c.Offer.NestedVirtualization)
+	require.Equal(t, 6443, c.Port)
+}
+
 func TestConfigErrorsNameKeyValueAndForm(t *testing.T) {
 	for _, c := range []struct{ old, new, want string }{
 		{"512MiB", "512m", `line 11: offer.warmPool[0].size.memory: invalid value "512m": the unit m means thousandths of a byte in Kubernetes: use a size`},
@@ -69,6 +77,10 @@ func TestConfigErrorsNameKeyValueAndForm(t *testing.T) {
 		{"EUR 0,05 per hour", "$5/month", `offer.price: invalid value "$5/month": $ is the sign of several currencies`},
 		{"EUR 0,05 per hour", "{amount: 5, currency: EUR, per: Week}", "offer.price.per"},
 		{"EUR 0,05 per hour", "{currency: EUR, per: Day}", "offer.price.amount"},
+		{"guests: 1", "guests: 4294967297", `offer.warmPool[0].guests: invalid value "4294967297": must be a whole number`},
+		{"  maxPrice", "\tmaxPrice", "replace the tab in line 4 with spaces"},
+		{"account: ", "account:\u00a0", "replace the non-breaking space in line 1"},
+		{"account: ", "```yaml\naccount: ", "remove the ``` in line 1"},
 		{"5€/mo", "5", `request.maxPrice: price "5": the currency is missing: write it like`},
 	} {
 		_, err := parseConfig([]byte(strings.Replace(typedConfig, c.old, c.new, 1)))
