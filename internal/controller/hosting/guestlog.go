@@ -2,6 +2,7 @@ package hosting
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/util/guestsize"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // handleTimeout is how long a log line waits for the tenant's handle.
@@ -24,13 +26,26 @@ type guestLog struct {
 	pending sync.WaitGroup
 }
 
-// statusWritten logs the start if the new status is the first to show an applied plan. A deployment
-// that is rebuilt from its ledger has guests that started earlier.
+// statusWritten logs the start if the new status is the first to show an applied plan. It also logs
+// a new LedgerAhead problem, unless a rebuild is about to resolve the problem.
 func (l *guestLog) statusWritten(ctx context.Context, was, is *v1alpha1.ManagedDeployment) {
-	rebuilt := was.Annotations[v1alpha1.AnnotationRebuild] != "" || was.Status.Phase == v1alpha1.DeploymentReady
-	if was.Status.ObservedGeneration == 0 && is.Status.ObservedGeneration > 0 && !rebuilt {
+	if was.Annotations[v1alpha1.AnnotationRebuild] != "" {
+		return
+	}
+	if was.Status.ObservedGeneration == 0 && is.Status.ObservedGeneration > 0 && !startedEarlier(was) {
 		l.write(ctx, "Guest started", is)
 	}
+	if code := is.Status.DiagnosticCode; code == provider.CodeLedgerAhead && was.Status.DiagnosticCode != code {
+		klog.FromContext(ctx).Info("The provider's ledger is newer than the deployment, so its guests are not changed", "remedy", "kubectl infra rebuild "+is.Name)
+	}
+}
+
+// startedEarlier reports whether a deployment without an applied plan has guests that already ran.
+// That is the case after a rebuild from the ledger. The host keys of an undeleted guest prove
+// nothing, because they come from the kept disk.
+func startedEarlier(d *v1alpha1.ManagedDeployment) bool {
+	hasKeys := func(g v1alpha1.GuestStatus) bool { return len(g.SSHHostKeys) > 0 }
+	return d.Status.Phase == v1alpha1.DeploymentReady || d.Spec.KeptDisk == "" && slices.ContainsFunc(d.Status.Guests, hasKeys)
 }
 
 // finalizerRemoved logs the end, unless the guests never started.

@@ -252,9 +252,6 @@ func (r *Reconciler) updateStatus(ctx context.Context, d *v1alpha1.ManagedDeploy
 	if d.Status.Phase != written.Status.Phase {
 		klog.FromContext(ctx).Info("Phase changed", "from", d.Status.Phase, "to", written.Status.Phase, "code", written.Status.DiagnosticCode)
 	}
-	if code := written.Status.DiagnosticCode; code == provider.CodeLedgerAhead && d.Status.DiagnosticCode != code {
-		klog.FromContext(ctx).Info("The provider's ledger is newer than the deployment, so its guests are not changed", "remedy", "kubectl infra rebuild "+d.Name)
-	}
 	r.guestLog.statusWritten(ctx, d, written)
 	return written, nil
 }
