@@ -79,8 +79,10 @@ func (c *cli) newAllow(use, section, key, short string) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if section == "offer" && config.Offer == nil {
-				return fmt.Errorf("%s has no offer: add one with %s, and with --relay and --relay-key if this machine is behind NAT",
+			if noOffer := section == "offer" && config.Offer == nil; noOffer && remove {
+				return fmt.Errorf("%s has no offer, so nothing was changed", c.configPath())
+			} else if noOffer {
+				return fmt.Errorf("%s has no offer. To add one, run this command, and add --relay and --relay-key if this machine is behind NAT:\n  %s",
 					c.configPath(), c.command("setup --offer-to "+shellWord(strings.Join(args, ","))))
 			}
 			names := newAccounts(config)

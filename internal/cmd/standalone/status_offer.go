@@ -85,8 +85,10 @@ func (s *status) reportCapacity(r *report) {
 	text := fmt.Sprintf("%s cores, %s memory and %s disk", usage(used.CPU, offered.CPU, (*resource.Quantity).String),
 		usage(used.Memory, offered.Memory, size), usage(used.Storage, offered.Storage, size))
 	switch guests := len(state.guests); {
-	case state.offer == nil:
+	case state.err != nil:
 		r.line("Capacity", "%s are offered. Only a running service can tell how much is used.", text)
+	case state.offer == nil:
+		r.line("Capacity", "%s will be offered", text)
 	case offered.Guests != nil:
 		r.line("Capacity", "%d of %d guests use %s", guests, *offered.Guests, text)
 	case guests == 1:
