@@ -22,6 +22,13 @@ infra-apiserver standalone setup dave.test --request-from dave.test --password-f
 config=/etc/infra-apiserver/standalone.yaml
 echo "offer: {provider: local, requesters: [\"$(cat did)\"], images: [{name: host}]}" >>$config
 systemctl enable --now infra-apiserver
+infra-apiserver standalone status
+for program in infra-apiserver kubectl-infra; do
+  . /usr/share/bash-completion/completions/$program
+  complete -p $program
+done
+[[ $(kubectl_complete-infra cre) = create* ]]
+[ -f /usr/lib/systemd/user/infra-apiserver.service ]
 
 systemd-run --setenv=HOME=/root --property=StandardOutput=file:/root/run.log kubectl-infra run --ttl=3h -- 'echo kept >file; echo started; exec sleep 9999'
 for i in $(seq 600); do grep -qs started run.log && break; sleep 1; done

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -62,8 +63,8 @@ func testTutorial(t *testing.T, w *world) {
 	// Use a local image, because the default image would have to be downloaded from the real
 	// internet.
 	page = strings.Replace(page, " --offer-to ", " --image "+filepath.Join(w.root, "bin", "machine")+" --offer-to ", 1)
-	commands := regexp.MustCompile(`(?m)^(alice|bob)\$ ((?:.*\\\n)*.*)$`).FindAllStringSubmatch(page, -1)
-	require.LessOrEqual(t, len(commands), 5)
+	commands := commandsIn(page)
+	require.Less(t, slices.IndexFunc(commands, func(c command) bool { return c.line == "kubectl-infra run" }), 5, "the first shell takes more than five commands")
 	alice, bob := w.newMachine(t), w.newMachine(t)
 	bob.useOwnDisk()
 	clients := w.pds.Clients()
@@ -72,7 +73,8 @@ func testTutorial(t *testing.T, w *world) {
 	stopStranger := clients["stranger1"].KeepPosting(t, strangersTraffic)
 
 	bob.run(`ssh-keygen -q -t ed25519 -N "" -f relay-key`)
-	sh(t, `rm -f /etc/ssh/sshd_config.d/*; mkdir /run/sshd; useradd --no-log-init --create-home --home-dir /run/tunnel --shell /usr/sbin/nologin tunnel; ssh-keygen -A`)
+	sh(t, `rm -f /etc/ssh/sshd_config.d/*; mkdir /run/sshd; ssh-keygen -A
+		useradd --defaults --base-dir /run; mount -t tmpfs tmpfs /var/log`)
 	r := &relay{T: t}
 	r.start()
 	t.Cleanup(r.stop)
@@ -83,28 +85,36 @@ func testTutorial(t *testing.T, w *world) {
 		require.Empty(t, bob.run("find /etc/infra-apiserver /var/lib -mindepth 1"), "setup left files behind")
 		return out
 	}
-	setup := commands[0][2]
+	setup := commands[0].line
 	refuses(strings.Replace(setup, "alice.test", "alcie.test", 1), `--offer-to "alcie.test": no account has this handle`)
 	refuses(regexp.MustCompile(`--relay(-key)? \S+`).ReplaceAllString(setup, ""), "no public IPv4 address")
-	_, line, _ := strings.Cut(refuses(setup, "refused the key"), "authorized_keys contains: ")
-	sh(t, `install -d -o tunnel /run/tunnel/.ssh; echo "$1" >/run/tunnel/.ssh/authorized_keys`, strings.Trim(strings.SplitN(line, "\n", 2)[0], `"`))
-	refuses(setup, "set GatewayPorts")
-	r.stop()
-	sh(t, `echo "$1" >/etc/ssh/sshd_config.d/infra.conf`, regexp.MustCompile("(?s)```\n(Match User.*?)```").FindStringSubmatch(page)[1])
-	sh(t, `echo "$1" >/proc/sys/net/ipv4/tcp_retries2`, regexp.MustCompile(`net.ipv4.tcp_retries2=(\d+)`).FindStringSubmatch(page)[1])
-	r.start()
-
-	var last string
-	for _, c := range commands {
-		stdin := w.account(c[1]).Password + "\n"
-		if !strings.Contains(c[2], "setup") {
-			stdin = "uname -r\n"
-		}
-		last, err = map[string]*machine{"alice": alice, "bob": bob}[c[1]].do(c[2], stdin)
-		require.NoError(t, err)
-		t.Logf("%s$ %s\n%s", c[1], c[2], last)
+	// Bob pastes the page's block. After the relay has lost its configuration, he pastes the block that setup prints.
+	block := regexp.MustCompile(`(?s)\$\(command -v sudo\).*?\nEND\n`)
+	paste := func(text string) {
+		r.stop()
+		require.Contains(t, sh(t, block.FindString(text)), "The relay is ready")
+		r.start()
 	}
-	require.Contains(t, last, "-cloud-amd64\n", "the shell did not run on the machine's kernel")
+	require.Regexp(t, block, refuses(setup, "refused the key"))
+	paste(strings.Replace(page, "THE LINE IN relay-key.pub\n", bob.run("cat relay-key.pub"), 1))
+	r.stop()
+	sh(t, "rm /etc/ssh/sshd_config.d/*")
+	r.start()
+	paste(refuses(setup, "set GatewayPorts"))
+
+	for _, c := range commands {
+		m := map[string]*machine{"alice": alice, "bob": bob}[c.user]
+		if c.line == "kubectl-infra run" {
+			out, err := m.do(withoutKubectl+c.line, "uname -r\n")
+			require.NoError(t, err)
+			require.Contains(t, out, "-cloud-amd64\n", "the shell did not run on the machine's kernel")
+			bob.await("kubectl get mdep", "No resources found")
+			continue
+		}
+		c.run(m, w.account(c.user).Password)
+	}
+	require.NotContains(t, alice.run(withoutKubectl+"kubectl-infra list"), "Running")
+	bob.await(withoutKubectl+"kubectl-infra host", "KEPT DISK")
 	bob.await("kubectl get mdep", "No resources found")
 
 	request := func(name string) {

@@ -60,9 +60,13 @@ var shims = map[string]string{
   pid=$(cat ~/service.pid) && kill "$pid"
   while grep -qs '^State:.[^Z]' "/proc/$pid/status"; do sleep 0.1; done
   rm ~/service.log ;;
+"reload ssh") ;; # the test restarts sshd
 *) echo "unexpected arguments: $*" >&2; exit 1 ;;
 esac`,
 }
+
+// withoutKubectl is a prefix for a script that must use only the programs of the release.
+const withoutKubectl = "PATH=${PATH#*:}; "
 
 // world is a simulated internet. It has a nameserver, a Jetstream, a website, and a
 // reference PDS with its DID directory. The PDS and the directory are served over TLS.
@@ -110,11 +114,12 @@ func newWorld(t *testing.T) *world {
 	w.serveHTTPS(t, certificate)
 	w.release(t, version)
 	programs := filepath.Join(w.dir, "infra-apiserver_"+version+"_linux_amd64")
-	sh(t, `cd "$1"; (cd release && sha256sum --check --quiet SHA256SUMS); tar -xf "release/${2##*/}.tar.gz"; cp "$3/bin/kubectl" "$2"`, w.dir, programs, root)
+	sh(t, `cd "$1"; (cd release && sha256sum --check --quiet SHA256SUMS); tar -xf release/infra-apiserver_*_linux_amd64.tar.gz; install -D "$2/bin/kubectl" kubectl/kubectl`, w.dir, root)
 	for name, script := range shims {
 		require.NoError(t, os.WriteFile(filepath.Join(programs, name), []byte("#!/bin/sh\n"+script), 0o755))
 	}
-	t.Setenv("PATH", programs+":"+os.Getenv("PATH"))
+	// The release has no kubectl. Its directory comes first, so that withoutKubectl can remove it.
+	t.Setenv("PATH", filepath.Join(w.dir, "kubectl")+":"+programs+":"+os.Getenv("PATH"))
 	return w
 }
 

@@ -1,0 +1,16 @@
+package docs
+
+import (
+	"os"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestTutorialShowsTheRelayScriptThatSetupPrints(t *testing.T) {
+	page, err := os.ReadFile("../../docs/tutorial.md")
+	require.NoError(t, err)
+	script, err := os.ReadFile("../../internal/relay/prepare.txt")
+	require.NoError(t, err)
+	require.Contains(t, string(page), string(script))
+}
