@@ -16,7 +16,7 @@ import (
 )
 
 // HowToOffer tells a user without an offer how to create one.
-const HowToOffer = "run `infra-apiserver standalone setup --offer-to HANDLE` on this machine, or create a ComputeOffer"
+const HowToOffer = "run `sudo infra-apiserver standalone setup --offer-to HANDLE` on the host, or create a ComputeOffer"
 
 // maxListedNames limits the names in the error for an ambiguous prefix.
 const maxListedNames = 5

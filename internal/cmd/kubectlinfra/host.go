@@ -2,14 +2,11 @@ package kubectlinfra
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 
 	"github.com/spf13/cobra"
-	"sigs.k8s.io/yaml"
 
 	"socialweb.computer/infra-apiserver/internal/client"
-	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 // newHost returns `kubectl infra host`.
@@ -34,7 +31,7 @@ func newHost(f *factory, s Streams) *cobra.Command {
 			}
 			h.AddHandles(cmd.Context(), f.clusterIdentities())
 			if output == "json" || output == "yaml" {
-				return encodeHost(s, h, output)
+				return s.encode(h, output)
 			}
 			return printHost(s, h, output == "wide")
 		},
@@ -45,26 +42,6 @@ func newHost(f *factory, s Streams) *cobra.Command {
 	selection.addFlag(cmd, "Show only the guests and kept disks of this account (a handle or a DID).")
 	cmd.AddCommand(newHostSuspend(f, s), newHostResume(f, s), newHostEvict(f, s), newHostDrain(f, s))
 	return cmd
-}
-
-func encodeHost(s Streams, h *client.Host, format string) error {
-	text, err := json.MarshalIndent(h, "", "    ")
-	if err != nil {
-		return err
-	}
-	if format == "json" {
-		_, err = fmt.Fprintf(s.Out, "%s\n", text)
-		return err
-	}
-	if text, err = json.Marshal(h); err != nil {
-		return err
-	}
-	// JSONToYAML rejects some control characters that encoding/json leaves unescaped.
-	if text, err = yaml.JSONToYAML([]byte(printable.Line(string(text)))); err != nil {
-		return err
-	}
-	_, err = s.Out.Write(text)
-	return err
 }
 
 // hostSelection selects hosted guests by their names and by --tenant.
