@@ -183,6 +183,10 @@ func (v *guestView) deployedState() (state GuestState, message string) {
 		if cmp.Or(v.guest.StopReason, c.Reason) == v1alpha1.ReasonSuspended {
 			return StateSuspended, c.Message
 		}
+		// Start reads the stop reason from the deployment, whose status follows the ComputeContract's.
+		if v.guest.Contract != "" && v.guest.StopReason == "" && v.contract.PowerState != v1alpha1.PowerStopped {
+			return StateStopping, c.Message
+		}
 		return StateStopped, c.Message
 	}
 	if c := v.condition(v1alpha1.ConditionGuestReachable, metav1.ConditionFalse); c != nil {

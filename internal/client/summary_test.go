@@ -56,6 +56,19 @@ func TestStateFollowsThePhaseAndTheHold(t *testing.T) {
 	assert.Equal(t, StateOnHold, summarize(AsDeployment(job), false, contracts)[1].State)
 }
 
+// A guest has powered off, but its deployment does not show that yet. The guest must count as
+// Stopped only when Start would restart it.
+func TestAStoppedGuestCanBeStarted(t *testing.T) {
+	job, contracts := deployedPair()
+	contracts["a"].Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionGuestStopped, Status: metav1.ConditionTrue, Reason: v1alpha1.ReasonPoweredOff}}
+	for reason, want := range map[string]GuestState{"": StateStopping, v1alpha1.ReasonPoweredOff: StateStopped} {
+		job.Status.Guests = []v1alpha1.ContractGuest{{Contract: "a", StopReason: reason}}
+		d := AsDeployment(job)
+		assert.Equal(t, want, summarize(d, false, contracts)[0].State)
+		assert.Equal(t, want == StateStopped, Start(d, &d.Spec.Contracts[0]) != nil)
+	}
+}
+
 func TestSummaryHasTheAcceptedPriceAndTheEarliestEnd(t *testing.T) {
 	job, contracts := deployedPair()
 	job.Status.ExpiresAt = new(metav1.Date(2030, 1, 2, 0, 0, 0, 0, time.UTC))

@@ -70,7 +70,7 @@ func (e *AmbiguousDiskError) Error() string {
 			award = e.Disks[0].Key
 		}
 		return fmt.Sprintf("no kept disk matches %s, but the disk of a deleted private deployment has no name: "+
-			"if a listed disk is the right one, run `kubectl infra undelete %[1]s --award %s`", e.selection, award)
+			"check the list, and choose one with --award, as in `kubectl infra undelete %[1]s --award %s`", e.selection, award)
 	}
 	return fmt.Sprintf("%d kept disks match %s: choose one with --award", len(e.Disks), e.selection)
 }

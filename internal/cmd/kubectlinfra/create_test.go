@@ -74,12 +74,6 @@ func testLastingGuest(t *testing.T, p plugin) {
 
 	p.do(t.Context(), "exec", "dev", "--", "poweroff") // The guest may close the connection first.
 	watch.shows(t, `\ndev +Stopped `)
-	testwait.Until(t, "the stop in the Infra's status", func() error {
-		if guests := p.get(t, "dev").Status.Guests; guests[0].StopReason == "" {
-			return fmt.Errorf("the guests are %+v", guests)
-		}
-		return nil
-	})
 	p.run(t, "start", "dev")
 	deleted := p.do(t.Context(), "delete", "dev")
 	require.Equal(t, "infra.socialweb.computer/dev deleted\n", deleted.out, deleted.err)

@@ -17,7 +17,8 @@ const (
 	startAdvice = "  For a standalone service, run: sudo systemctl start infra-apiserver (without root: systemctl --user start infra-apiserver)\n" +
 		"  For the dev server, run in the source directory: make run"
 	kubeconfigAdvice = "Set KUBECONFIG, --kubeconfig or --context to select an installation of infra-apiserver.\n" +
-		"  For a standalone service, run: infra-apiserver standalone kubeconfig (the first time: infra-apiserver standalone setup)\n" +
+		"  For a standalone service, run: sudo infra-apiserver standalone kubeconfig (omit sudo if you set it up without root)\n" +
+		"  To install a standalone service, run: infra-apiserver standalone setup --help\n" +
 		"  For the dev server of `make run`, run in the source directory: export KUBECONFIG=$PWD/.infra/admin.kubeconfig"
 )
 

@@ -110,8 +110,8 @@ func TestListIsEmptyOnlyWhileThePDSAnswers(t *testing.T) {
 	require.JSONEq(t, `{"items": []}`, p.run(t, "list", "-o", "json"))
 	pds.Stop()
 	r := p.do(t.Context(), "list")
-	t.Log(r.err)
 	require.Equal(t, 1, r.code)
 	require.Empty(t, r.out)
-	require.Contains(t, r.err, "Error from server (ServiceUnavailable)")
+	require.Contains(t, r.err, "PDS unavailable")
+	require.Contains(t, p.do(t.Context(), "ssh", "dev").err, "PDS unavailable")
 }

@@ -80,7 +80,8 @@ func TestRun(t *testing.T) {
 			"put the command after --":      {"uname"},
 			"invalid --ttl 5s":              {"--ttl=5s"},
 			`--bidder "bob": not a handle`:  {"--bidder=bob"},
-			"resources.memory":              {"--memory=1"},
+			"resources.memory":              {"--memory=0"},
+			"use a size such as":            {"--memory=1"},
 		} {
 			r := p.do(t.Context(), append([]string{"run"}, args...)...)
 			require.Equal(t, 1, r.code, r.err)

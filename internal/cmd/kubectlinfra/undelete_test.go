@@ -162,6 +162,6 @@ func TestUndeleteMovesAnEndedJobToAnInfra(t *testing.T) {
 	}}
 	w.must(w.Client.SocialwebV1alpha1().EphemeralInfras().Create(t.Context(), job, metav1.CreateOptions{}))
 	w.run(t, "wait", "einf/job", "--for=contract/vm=Released")
-	require.Equal(t, "infra.socialweb.computer/job contract/vm undeleted\n", w.run(t, "undelete", "einf/job"))
+	require.Equal(t, "infra.socialweb.computer/job contract/vm undeleted\n", w.run(t, "undelete", "job"))
 	w.wantFile("result", "job")
 }
