@@ -117,7 +117,7 @@ func (f *faultRun) succeeds(t *testing.T, name string, statuses ...int) {
 	})
 }
 
-// The type "shown" holds the fields that the tests compare between an Infra and its record.
+// shown holds the fields that the tests compare between an Infra and its record.
 type shown struct{ description, cid string }
 
 // objects returns the Infras from a consistent list.

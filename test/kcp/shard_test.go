@@ -124,7 +124,7 @@ func (s *shard) open(ctx context.Context, r request) (*http.Response, error) {
 	return s.sender().Open(ctx, r.plain())
 }
 
-// The function "or" returns its first argument, or its second argument if the first is empty.
+// or returns its first argument, or its second argument if the first is empty.
 func or(a, b string) string {
 	if a != "" {
 		return a

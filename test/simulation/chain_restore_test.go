@@ -20,7 +20,7 @@ import (
 // The tests in this file restore a backup as Velero does: they recreate the objects through the API
 // of an empty installation.
 
-// The function "exported" returns the part of an object's metadata that is preserved when the
+// exported returns the part of an object's metadata that is preserved when the
 // object is recreated from a backup.
 func exported(o metav1.Object) metav1.ObjectMeta {
 	return metav1.ObjectMeta{Name: o.GetName(), Labels: o.GetLabels(), Annotations: o.GetAnnotations()}

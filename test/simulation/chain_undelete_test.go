@@ -20,7 +20,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// The method "first" returns the first guest that used g's disk.
+// first returns the first guest that used g's disk.
 func (g *disk) first() *disk {
 	for g.previous != nil {
 		g = g.previous

@@ -211,7 +211,7 @@ func (m *model) checkConverged() {
 	}
 }
 
-// The method "held" looks for an unfinished contract whose current attempt uses the given record
+// held looks for an unfinished contract whose current attempt uses the given record
 // key. It returns nil if there is none.
 func (a *requesterSite) held(rkey string) *contract {
 	for _, c := range a.contracts {

@@ -109,7 +109,7 @@ func (a *requesterReplica) UpdateStatus(ctx context.Context, c *contract) (*cont
 	return out, err
 }
 
-// The method "announced" returns the DIDs of all hosts that have published a bid with the given
+// announced returns the DIDs of all hosts that have published a bid with the given
 // record key. It simulates an event stream that covers the whole network.
 func (a *requesterSite) announced(rkey string) (dids []string) {
 	for _, h := range a.hosts {

@@ -53,7 +53,7 @@ func begin(what string, reconcile func(context.Context) (time.Time, error)) *run
 	return r
 }
 
-// The function "call" wraps every simulated API call. It first pauses the reconciler. The scheduler
+// call wraps every simulated API call. It first pauses the reconciler. The scheduler
 // then decides whether the call succeeds, fails or loses its response. If the function "do" returns
 // an error, it must not have changed anything.
 func call(ctx context.Context, what string, do func() error) error {

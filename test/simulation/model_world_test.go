@@ -120,7 +120,7 @@ func (w *world) addHost(name string, skew time.Duration) *host {
 	return h
 }
 
-// The method "changed" notifies an account's followers that a record has changed. If the key is the
+// changed notifies an account's followers that a record has changed. If the key is the
 // zero value, the followers learn instead that they may have missed events.
 func (w *world) changed(did string, key atproto.Key) {
 	for _, a := range w.requesters {

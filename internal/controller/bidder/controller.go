@@ -170,7 +170,7 @@ func sameGuest(a, b v1alpha1.GuestStatus) bool {
 	return equality.Semantic.DeepEqual(a, b)
 }
 
-// The method "added" handles a new offer or deployment. If provisioning of the deployment has not
+// added handles a new offer or deployment. If provisioning of the deployment has not
 // started yet, only the offer's guest count needs an update. In that case, the method enqueues only
 // the offer.
 func (c *Controller) added(o any) {

@@ -62,7 +62,7 @@ func (p *problems) get(k Key) string {
 	return p.reasons[k]
 }
 
-// The method "of" returns an offer's problems as a map from each reason to one affected key. It
+// of returns an offer's problems as a map from each reason to one affected key. It
 // picks the smallest key for each reason, so that the status messages stay stable.
 func (p *problems) of(offer Key) map[string]*Key {
 	p.mu.Lock()

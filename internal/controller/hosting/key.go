@@ -19,7 +19,7 @@ func (k Key) GetNamespace() string { return k.Workspace }
 // GetName implements klog.KMetadata.
 func (k Key) GetName() string { return k.Name }
 
-// The method "changed" enqueues a deployment after an informer event. Either argument may be nil.
+// changed enqueues a deployment after an informer event. Either argument may be nil.
 // After a gap in the watch, the arguments may be different objects with the same name.
 func (c *Controller) changed(was, is any) {
 	c.pools.changed(was, is)

@@ -60,7 +60,7 @@ func (p *poolController) cached(k poolKey) *v1alpha1.ComputeOffer {
 	return framework.Get[*v1alpha1.ComputeOffer](p.offers, k.cacheKey())
 }
 
-// The method "changed" handles an informer event. For an offer, it enqueues the offer. For a
+// changed handles an informer event. For an offer, it enqueues the offer. For a
 // deployment, it enqueues the deployment's offer if that offer has a pool. Either argument may be
 // nil.
 func (p *poolController) changed(was, is any) {

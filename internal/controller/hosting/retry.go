@@ -53,7 +53,7 @@ func (m *retryTracker) of(k Key, d *v1alpha1.ManagedDeployment) retryState {
 	return retryState{uid: d.UID, generation: d.Generation, deleting: d.DeletionTimestamp != nil}
 }
 
-// The method "since" returns the time at which the controller first saw the deployment's current
+// since returns the time at which the controller first saw the deployment's current
 // generation. If the deployment is being deleted, it returns the time at which the controller first
 // saw the deletion.
 func (m *retryTracker) since(k Key, d *v1alpha1.ManagedDeployment, now time.Time) time.Time {

@@ -132,7 +132,7 @@ func recordURI(d *lifecycle.Deployment) string {
 	return d.Status.Record.URI
 }
 
-// The function "regarding" returns the object reference for an Event. For a contract, the reference
+// regarding returns the object reference for an Event. For a contract, the reference
 // includes a field path, like a reference to a Pod's container. The field path prevents the
 // recorder from aggregating the Events of different contracts.
 func regarding(d *lifecycle.Deployment, contract string) runtime.Object {

@@ -32,7 +32,7 @@ const (
 	batchPerContract = 10 * time.Millisecond
 )
 
-// The method "progressed" enqueues a deployment after a change that the user did not make, such as
+// progressed enqueues a deployment after a change that the user did not make, such as
 // a status update. The argument d is nil if the deployment is not cached.
 func (w eventHandlers) progressed(k Key, d *lifecycle.Deployment) {
 	if d == nil || len(d.Spec.Contracts) <= batchAbove {

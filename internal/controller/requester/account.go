@@ -157,7 +157,7 @@ func (a *accountPass) deleteExpired(ctx context.Context, rkey string) error {
 	return a.own.Delete(ctx, atproto.Key{Collection: lexicons.MarketAward, RKey: rkey}, a.awards[rkey].CID)
 }
 
-// The method "confirmed" reads the bidder's repository to check an award. It reports whether the
+// confirmed reads the bidder's repository to check an award. It reports whether the
 // guest has ended and the retention period of its disk is over.
 func (a *accountPass) confirmed(ctx context.Context, award *socialweb.MarketAward) bool {
 	if award.Bid == nil {

@@ -148,7 +148,7 @@ func (d *decider) fail(why string) {
 // maxFailed limits the lists of bidders in an attempt.
 const maxFailed = 64
 
-// The method "closed" handles an attempt that has been closed. It starts the next attempt or ends
+// closed handles an attempt that has been closed. It starts the next attempt or ends
 // the contract.
 //
 // At this point, the requester has written the release and then read the receipt. A bidder first

@@ -16,7 +16,7 @@ import (
 // This file prevents an object that was recreated from an export or a manifest from requesting a
 // second guest.
 
-// The function "copied" returns a divergence if the contract is a copy of another contract. The API
+// copied returns a divergence if the contract is a copy of another contract. The API
 // server marks most copies as failed when they are created, but it misses two cases:
 //   - The copy is created first, and its status is restored afterwards.
 //   - The contracts are stored on another server.

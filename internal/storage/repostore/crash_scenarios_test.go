@@ -2,7 +2,7 @@ package repostore
 
 import "context"
 
-// The function "is" returns a check for an object and its record. Both must have the given text,
+// is returns a check for an object and its record. Both must have the given text,
 // and the object must have the given labels.
 func is(text string, labels ...string) func(*widget, map[string]any) bool {
 	return func(obj *widget, record map[string]any) bool {

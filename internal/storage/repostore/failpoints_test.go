@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// The type gates pauses goroutines at failpoints, so that a test controls the order of their steps.
+// gates pauses goroutines at failpoints, so that a test controls the order of their steps.
 // It also shortens the backoff of retry loops to a millisecond.
 type gates struct {
 	mu     sync.Mutex

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// The type choices holds the list of numbers that determines a schedule. A new schedule draws the
+// choices holds the list of numbers that determines a schedule. A new schedule draws the
 // numbers from a seed and records them. A replayed schedule reads them from the list, and uses 0
 // when the list ends. Smaller numbers and shorter lists give simpler schedules.
 type choices struct {

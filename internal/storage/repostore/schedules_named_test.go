@@ -13,7 +13,7 @@ import (
 // Each test in this file forces an order of steps that a simpler protocol would handle incorrectly.
 // A and B are replicas of one server. A gate pauses a write at the named failpoint.
 
-// The function "public" returns a change that sets the declaration's text. The change also adds a
+// public returns a change that sets the declaration's text. The change also adds a
 // label that identifies the writer.
 func public(text, label string) func(*widget) error {
 	return func(w *widget) error {

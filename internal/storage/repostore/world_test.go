@@ -160,6 +160,6 @@ func (w *world) keysBelow(part string) []string {
 	return out
 }
 
-// The function "synchronously" calls f directly. Pass it to sweep, so that sweep finishes its work
+// synchronously calls f directly. Pass it to sweep, so that sweep finishes its work
 // before it returns.
 func synchronously(f func()) { f() }

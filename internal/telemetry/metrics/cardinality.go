@@ -15,7 +15,7 @@ const MaxRepositories = 1000
 // all repositories beyond MaxRepositories. The value is not a valid workspace name.
 const Others = "*"
 
-// The function "bounded" sorts repositories and merges duplicates. It also merges all repositories
+// bounded sorts repositories and merges duplicates. It also merges all repositories
 // beyond MaxRepositories into one entry. The result n is the number of distinct repositories.
 func bounded(all []Repository) (out []Repository, n int) {
 	slices.SortStableFunc(all, func(a, b Repository) int {

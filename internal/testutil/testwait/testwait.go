@@ -31,7 +31,7 @@ func Within(t testing.TB, timeout time.Duration, what string, ok func() error) {
 	}
 }
 
-// The function "until" calls ok repeatedly, and returns when ok succeeds or the end time has
+// until calls ok repeatedly, and returns when ok succeeds or the end time has
 // passed. A single slow call can use up all of the time. The function therefore gives up only if a
 // call starts after the end time and still fails.
 func until(end time.Time, ok func() error) error {

@@ -54,7 +54,7 @@ func newNode(t *testing.T) *node {
 	return &node{t, root, config, kubernetes.NewForConfigOrDie(config), versioned.NewForConfigOrDie(config)}
 }
 
-// The method "in" returns a copy of n for a subtest.
+// in returns a copy of n for a subtest.
 func (n *node) in(t *testing.T) *node {
 	part := *n
 	part.T = t
