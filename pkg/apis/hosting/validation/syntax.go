@@ -102,7 +102,12 @@ func validateRange(value *int32, least, most int32, path *field.Path) field.Erro
 	if value == nil || (*value >= least && *value <= most) {
 		return nil
 	}
-	return field.ErrorList{field.Invalid(path, *value, fmt.Sprintf("must be %d to %d", least, most))}
+	detail := fmt.Sprintf("must be %d to %d", least, most)
+	if strings.HasSuffix(path.String(), "Seconds") {
+		const day = 24 * 60 * 60
+		detail += fmt.Sprintf(" seconds (%d to %d days)", least/day, most/day)
+	}
+	return field.ErrorList{field.Invalid(path, *value, detail)}
 }
 
 func validateEnum[T ~string](value T, known []T, path *field.Path) field.ErrorList {
