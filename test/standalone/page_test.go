@@ -3,7 +3,9 @@
 package standalone
 
 import (
+	"errors"
 	"fmt"
+	"os/exec"
 	"regexp"
 	"strings"
 	"time"
@@ -38,6 +40,9 @@ func (c command) run(m *machine, password string) {
 	if c.output == "" {
 		var err error
 		out, err = m.do(withoutKubectl+c.line, password+"\n")
+		if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == 255 && strings.HasSuffix(c.line, " poweroff") {
+			err = nil // The guest closed the connection before the program exited.
+		}
 		require.NoError(m, err)
 	} else {
 		want := c.outputPattern()
