@@ -1,7 +1,9 @@
 package relay
 
 import (
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -23,6 +25,34 @@ func TestUnpublishedPortsComeWithAScript(t *testing.T) {
 	_, body, _ := strings.Cut(strings.TrimSuffix(unprepared.Script, "END\n"), "\n")
 	out, err := exec.Command("sh", "-n", "-c", body).CombinedOutput()
 	require.NoError(t, err, "%s", out)
+}
+
+// The test runs the part of the script that installs the key, with stubs for the system's programs. The
+// script must refuse a user that can log in. For any other user, the key must not get a shell.
+func TestScriptRequiresADedicatedUser(t *testing.T) {
+	t.Parallel()
+	_, body, _ := strings.Cut(preparation, "\n")
+	body, _, found := strings.Cut(body, `printf '%s\n' "Match User`)
+	require.True(t, found)
+	const stubs = `getent() { test -n "$ENTRY" && echo "$ENTRY"; }; sshd() { :; }; id() { :; }; useradd() { :; }; runuser() { shift 3; "$@"; }
+`
+	for entry, accepted := range map[string]bool{
+		"": true, "u:x:9:9::/u:/usr/sbin/nologin": true, "u:x:9:9::/u:/bin/false": true, "u:x:9:9::/u:/bin/bash": false, "u:x:9:9::/u:": false,
+	} {
+		home := t.TempDir()
+		cmd := exec.Command("sh", "-euc", stubs+strings.Replace(body, "ssh-keygen -lf -", "cat", 1))
+		cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + home, "ENTRY=" + entry}
+		out, err := cmd.CombinedOutput()
+		keys, _ := os.ReadFile(filepath.Join(home, ".ssh", "authorized_keys"))
+		if accepted {
+			require.NoError(t, err, "%s", out)
+			require.Equal(t, "\nrestrict,port-forwarding,command=\"/usr/sbin/nologin\" THE LINE\n", string(keys))
+		} else {
+			require.Error(t, err, entry)
+			require.Contains(t, string(out), "Use a dedicated user")
+			require.Empty(t, keys)
+		}
+	}
 }
 
 func TestUnusualUserGetsNoScript(t *testing.T) {

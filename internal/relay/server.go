@@ -155,7 +155,7 @@ func (c *Config) connect(ctx context.Context) (*ssh.Client, ssh.PublicKey, error
 			address, ssh.FingerprintSHA256(presented))
 	case strings.Contains(err.Error(), "unable to authenticate"):
 		return nil, nil, c.unprepared(fmt.Sprintf("the relay %s refused the key for user %q: check the log of its sshd, and that the user's authorized_keys "+
-			"contains: restrict,port-forwarding %s", address, c.Server.User, bytes.TrimSpace(ssh.MarshalAuthorizedKey(c.Key.PublicKey()))))
+			"contains: restrict,port-forwarding,command=\"/usr/sbin/nologin\" %s", address, c.Server.User, bytes.TrimSpace(ssh.MarshalAuthorizedKey(c.Key.PublicKey()))))
 	}
 	return nil, nil, fmt.Errorf("cannot log in to the relay %s: check that it is an SSH server (%s)", address, printable.Truncate(printable.Line(err.Error()), 300))
 }
