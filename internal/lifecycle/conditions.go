@@ -94,7 +94,7 @@ func outdated(results []result) (reason, message string) {
 		reason, follows string
 		is              func(result) bool
 	}{
-		{"Changed", "; stage and request them again to apply the changes", func(r result) bool { return !r.replaced }},
+		{"Changed", "; stage and request them again to apply the changes, which gives them new, empty disks", func(r result) bool { return !r.replaced }},
 		{"ReplacementFailed", "; the new guest failed, so the old guest is kept. The replacement is retried 10 minutes after the last request, or when the contract changes", func(r result) bool { return r.replaced && r.replacementFailure != "" }},
 		{"Replacing", "; the old guest is deleted when the new one is ready", func(r result) bool { return r.replaced && r.replacementFailure == "" }},
 	} {

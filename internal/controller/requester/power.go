@@ -78,9 +78,9 @@ func (d *decider) reportStop(receipt *socialweb.MarketReceipt) {
 	reason, message := v1alpha1.ReasonSuspended, "the host has suspended the guest"+reasonOf(receipt.Stop.Reason)+"; ask the host to resume it"
 	switch receipt.Stop.Cause {
 	case market.StoppedByRequester:
-		reason, message = v1alpha1.ReasonStopped, "the guest is stopped; start it with `kubectl infra start`"
+		reason, message = v1alpha1.ReasonStopped, "the guest is stopped; start it with `kubectl infra start NAME`"
 	case market.StoppedByGuest:
-		reason, message = v1alpha1.ReasonPoweredOff, "the guest has powered itself off; start it with `kubectl infra start`"
+		reason, message = v1alpha1.ReasonPoweredOff, "the guest has powered itself off; start it with `kubectl infra start NAME`"
 	}
 	d.setCondition(v1alpha1.ConditionGuestStopped, metav1.ConditionTrue, reason, message)
 	if d.status.Phase == v1alpha1.ComputeHeld {
