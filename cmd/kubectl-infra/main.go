@@ -13,7 +13,8 @@ import (
 
 func main() {
 	ctx, stop := kubectlinfra.SignalContext(context.Background())
-	code := kubectlinfra.Run(ctx, os.Args[1:], kubectlinfra.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr})
+	streams := kubectlinfra.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, WithoutKubectl: kubectlinfra.KubectlIsMissing()}
+	code := kubectlinfra.Run(ctx, os.Args[1:], streams)
 	stop()
 	os.Exit(code)
 }

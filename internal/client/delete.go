@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
+	"path"
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -28,27 +30,34 @@ func (x *Deletion) covers(d *Deployment) bool {
 }
 
 // PlanDeletions returns one Deletion for each deployment that the references name. It changes
-// nothing. A name that does not exist is an error, unless ignoreAbsent is true.
-func (c *Client) PlanDeletions(ctx context.Context, refs []Reference, ignoreAbsent bool) ([]*Deletion, error) {
+// nothing. A name that does not exist is an error, unless ignoreAbsent is true. In that case, a name
+// without a type never selects an EphemeralInfra, so that a repeated command deletes nothing more.
+func (c *Client) PlanDeletions(ctx context.Context, refs []Reference, ignoreAbsent bool, warnings io.Writer) ([]*Deletion, error) {
 	var plan []*Deletion
-	var previous *Deployment // the last deployment that was named without a contract
 	for _, r := range refs {
-		// Other commands accept `NAME CONTRACT`. Here, that form would delete all guests of NAME.
-		if previous != nil && r.Contract == "" && !r.typed && r.Name != previous.Name &&
-			len(previous.Spec.Contracts) > 1 && previous.hasContract(r.Name) {
-			return nil, fmt.Errorf("%q is a contract of %s, so nothing was deleted: to delete only its guest, specify %s as one argument",
-				r.Name, previous.Describe(), previous.GuestName(r.Name, previous.Kind != Infras))
+		for _, x := range plan {
+			if d := x.Deployment; r.mayMeanContractOf(d, refs) {
+				return nil, fmt.Errorf("%q is a contract of %s, so nothing was deleted: to delete only its guest, specify %s as one argument; "+
+					"to delete a deployment with that name, specify infra/%[1]s or einf/%[1]s", r.Name, d.Describe(), d.GuestName(r.Name, d.Kind != Infras))
+			}
 		}
 		d, err := c.FindDeclared(ctx, r)
-		if ignoreAbsent && IsAbsent(err) {
+		switch {
+		case ignoreAbsent && IsAbsent(err):
+			if isMistyped(err) || isUnchecked(err) {
+				fmt.Fprintf(warnings, "Warning: %v\n", err)
+			}
 			continue
-		}
-		if err != nil {
+		case err != nil:
 			return nil, err
+		case ignoreAbsent && d.Kind != r.Kind:
+			fmt.Fprintf(warnings, "Warning: %s was not deleted, because --ignore-not-found requires its type: specify %s\n",
+				d.Describe(), path.Join(d.Arg(), r.Contract))
+			continue
 		}
 		contracts := []string{r.Contract}
 		if r.Contract == "" {
-			contracts, previous = d.ContractNames(), d
+			contracts = d.ContractNames()
 		}
 		at := slices.IndexFunc(plan, func(x *Deletion) bool { return x.Deployment.Meta.UID == d.Meta.UID })
 		if at < 0 {
@@ -61,6 +70,14 @@ func (c *Client) PlanDeletions(ctx context.Context, refs []Reference, ignoreAbse
 		}
 	}
 	return plan, nil
+}
+
+// mayMeanContractOf reports whether a single word could name a contract of the deployment, as it
+// does in the form `NAME CONTRACT` of other commands. The word is unambiguous if one of the other
+// references already names that contract.
+func (r Reference) mayMeanContractOf(d *Deployment, others []Reference) bool {
+	return r.Contract == "" && !r.typed && r.Name != d.Name && len(d.Spec.Contracts) > 1 && d.hasContract(r.Name) &&
+		!slices.ContainsFunc(others, func(o Reference) bool { return o.Name == d.Name && o.Contract == r.Name })
 }
 
 // Delete carries out a planned deletion. It fails if the deployment was recreated since the plan

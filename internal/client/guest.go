@@ -43,7 +43,10 @@ func (c *Client) Guest(ctx context.Context, contracts *Client, r Reference, cont
 	if r.Contract != "" && len(contract) > 0 {
 		return nil, fmt.Errorf("%s/%s already names a contract: remove the argument %q, or put a command after --", r.Name, r.Contract, contract[0])
 	}
-	contract = r.Contracts(contract...)
+	contract, err := r.Contracts(contract...)
+	if err != nil {
+		return nil, err
+	}
 	d, err := c.FindDeclared(ctx, r)
 	if err != nil {
 		return nil, err

@@ -145,20 +145,14 @@ func (h *Host) KeepTenant(did string) {
 // AddHandles adds the tenants' handles that can be verified in time. It then sorts the guests by
 // tenant, and each tenant's guests by age.
 func (h *Host) AddHandles(ctx context.Context, ids *Identities) {
-	var tenants []string
+	var items []handleHolder
 	for i := range h.Guests {
-		tenants = append(tenants, h.Guests[i].Tenant)
+		items = append(items, &h.Guests[i])
 	}
 	for i := range h.KeptDisks {
-		tenants = append(tenants, h.KeptDisks[i].Tenant)
+		items = append(items, &h.KeptDisks[i])
 	}
-	handles := ids.Handles(ctx, tenants)
-	for i := range h.Guests {
-		h.Guests[i].Handle = handles[h.Guests[i].Tenant]
-	}
-	for i := range h.KeptDisks {
-		h.KeptDisks[i].Handle = handles[h.KeptDisks[i].Tenant]
-	}
+	AddHandles(ctx, ids, items)
 	slices.SortFunc(h.Guests, func(a, b HostedGuest) int {
 		return cmp.Or(cmp.Compare(a.Account(), b.Account()), a.CreatedAt.Compare(b.CreatedAt.Time), cmp.Compare(a.Name, b.Name))
 	})

@@ -57,12 +57,15 @@ func TestHostSummarizesOffersAndGuests(t *testing.T) {
 
 func TestHostSelectsOnlyUnambiguousNames(t *testing.T) {
 	h := sampleHost(t)
-	for name, want := range map[string]string{"ab": "ab", "abc": "abc", "m": "manual"} {
+	h.Guests = append(h.Guests, HostedGuest{Name: "5a1d07", Offer: "first"}, HostedGuest{Name: "5a1d99", Offer: "first"}, HostedGuest{Name: "77e0c4", Offer: "first"})
+	for name, want := range map[string]string{"ab": "ab", "abc": "abc", "manual": "manual", "77e0": "77e0c4"} {
 		g, err := h.Guest(name)
 		require.NoError(t, err)
 		require.Equal(t, want, g.Name)
 	}
-	for name, want := range map[string]string{"a": "including ab, abc", "": "no hosted guest", "x": "no hosted guest"} {
+	for name, want := range map[string]string{
+		"5a1d": "including 5a1d07, 5a1d99", "77e": "at least 4 characters", "manu": "no hosted guest", "": "no hosted guest", "x": "no hosted guest",
+	} {
 		_, err := h.Guest(name)
 		require.ErrorContains(t, err, want)
 	}

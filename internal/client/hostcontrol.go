@@ -21,7 +21,11 @@ const HowToOffer = "run `sudo infra-apiserver standalone setup --offer-to HANDLE
 // maxListedNames limits the names in the error for an ambiguous prefix.
 const maxListedNames = 5
 
-// Guest returns the guest that has the given name, or the only guest whose name starts with it.
+// minPrefixLength is the number of characters that a shortened name requires.
+const minPrefixLength = 4
+
+// Guest returns the guest that has the given name, or the only rented guest whose name starts with
+// it. Other guests require their full names, because people choose similar names such as web and web-2.
 func (h *Host) Guest(name string) (*HostedGuest, error) {
 	var match *HostedGuest
 	var names []string
@@ -29,7 +33,7 @@ func (h *Host) Guest(name string) (*HostedGuest, error) {
 		switch g := &h.Guests[i]; {
 		case g.Name == name:
 			return g, nil
-		case name != "" && strings.HasPrefix(g.Name, name):
+		case g.Offer != "" && len(name) >= minPrefixLength && strings.HasPrefix(g.Name, name):
 			match, names = g, append(names, g.Name)
 		}
 	}
@@ -39,6 +43,8 @@ func (h *Host) Guest(name string) (*HostedGuest, error) {
 	case len(names) > 1:
 		return nil, fmt.Errorf("%q is the start of %d guests' names, including %s: type more of the name",
 			name, len(names), strings.Join(names[:min(len(names), maxListedNames)], ", "))
+	case len(name) < minPrefixLength:
+		return nil, fmt.Errorf("no hosted guest is named %q: type at least %d characters of a name that `kubectl infra host` lists", name, minPrefixLength)
 	case strings.ContainsAny(name, ".:"):
 		return nil, fmt.Errorf("no hosted guest is named %q: to select the guests of an account, pass it with --tenant", name)
 	}

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"maps"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -31,12 +32,14 @@ type Identities struct {
 
 	once  sync.Once
 	local []*atproto.PDSIdentity
+	// verified contains the handles that earlier lookups have found, by DID.
+	verified map[string]string
 }
 
 // NewIdentities returns a resolver for accounts. The resolver calls connect() at most once, to find
 // the cluster's private PDSes. If connect is nil, all lookups use the given DIDResolver.
 func NewIdentities(resolver *atproto.DIDResolver, connect func() (*Client, error)) *Identities {
-	return &Identities{DIDResolver: resolver, connect: connect}
+	return &Identities{DIDResolver: resolver, connect: connect, verified: map[string]string{}}
 }
 
 // ResolveAccounts returns the DIDs for a list of handles and DIDs.
@@ -51,13 +54,16 @@ func (c *Identities) ResolveAccounts(ctx context.Context, names []string) (dids 
 	return dids, nil
 }
 
-// Handles returns the verified handles of accounts by DID.
+// Handles returns the verified handles of accounts by DID. A later call repeats only the lookups that
+// have found no handle. Handles is not safe for concurrent use.
 func (c *Identities) Handles(ctx context.Context, dids []string) map[string]string {
 	ctx, cancel := context.WithTimeout(ctx, handleTimeout)
 	defer cancel()
 	handles := atproto.NewHandles(c)
 	defer handles.Close()
-	return handles.Lookup(ctx, dids)
+	unknown := slices.DeleteFunc(slices.Clone(dids), func(did string) bool { return c.verified[did] != "" })
+	maps.Copy(c.verified, handles.Lookup(ctx, unknown))
+	return maps.Clone(c.verified)
 }
 
 // localPDSes returns the cluster's PDSes at private addresses. It returns none if the cluster cannot

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -54,20 +55,29 @@ func ParseReference(arg string, defaultKind *Kind, allowed ...*Kind) (Reference,
 	return Reference{Target: t, Contract: parts[2], typed: true}, nil
 }
 
+// MayBeMistyped reports whether the argument was NAME/CONTRACT without a type. If no deployment has
+// that name, the user may have meant TYPE/NAME and misspelled the type.
+func (r Reference) MayBeMistyped() bool { return !r.typed && r.Contract != "" }
+
 const listAdvice = "to see the names of your guests, run kubectl infra list"
 
 func (k *Kind) isDeployment() bool { return k == Infras || k == EphemeralInfras }
 
 // Find reads the deployment that a reference names. It tries the EphemeralInfra only after the
 // server has confirmed that the Infra does not exist, so an outage never selects another guest.
+// A user may have access only to Infras. A missing Infra then still counts as absent, and the error
+// says that the EphemeralInfras were not checked.
 func (c *Client) Find(ctx context.Context, r Reference) (*Deployment, error) {
 	d, err := c.Deployment(ctx, r.Target)
 	if !r.EitherKind || !IsAbsent(err) {
 		return d, err
 	}
 	d, other := c.Deployment(ctx, Target{EphemeralInfras, r.Name})
-	if apierrors.IsNotFound(other) || apierrors.IsForbidden(other) {
+	switch {
+	case IsAbsent(other):
 		return nil, err
+	case IsNotServed(other), apierrors.IsForbidden(other):
+		return nil, &uncheckedError{absent: err, cause: other}
 	}
 	return d, other
 }
@@ -76,10 +86,14 @@ func (c *Client) Find(ctx context.Context, r Reference) (*Deployment, error) {
 func (c *Client) FindDeclared(ctx context.Context, r Reference) (*Deployment, error) {
 	d, err := c.Find(ctx, r)
 	switch {
-	case !r.typed && r.Contract != "" && IsAbsent(err):
-		return nil, &absentError{fmt.Sprintf("%q is neither a deployment nor a supported resource type: %s", r.Name, listAdvice)}
+	case r.MayBeMistyped() && IsAbsent(err):
+		unknown := &absentError{message: fmt.Sprintf("%q is neither a deployment nor a supported resource type: %s", r.Name, listAdvice), mistyped: true}
+		if unchecked, ok := errors.AsType[*uncheckedError](err); ok {
+			return nil, &uncheckedError{absent: unknown, cause: unchecked.cause}
+		}
+		return nil, unknown
 	case err == nil && r.Contract != "" && !d.hasContract(r.Contract):
-		return nil, &absentError{NoSuchContract(d, strconv.Quote(r.Contract)).Error()}
+		return nil, &absentError{message: NoSuchContract(d, strconv.Quote(r.Contract)).Error()}
 	}
 	return d, err
 }
@@ -98,20 +112,24 @@ func (c *Client) Resolve(ctx context.Context, r Reference) (Target, error) {
 }
 
 // Contracts returns the reference's contract, followed by the contracts that further arguments
-// name. Each of these arguments is either CONTRACT or NAME/CONTRACT.
-func (r Reference) Contracts(args ...string) []string {
+// name. Each of these arguments is either CONTRACT or NAME/CONTRACT. If the reference has a contract,
+// only NAME/CONTRACT is allowed, because a single word could also name another deployment.
+func (r Reference) Contracts(args ...string) ([]string, error) {
 	var names []string
 	if r.Contract != "" {
 		names = append(names, r.Contract)
 	}
 	for _, arg := range args {
-		other, err := ParseReference(arg, r.Kind, Infras, EphemeralInfras)
-		if err == nil && other.Target == r.Target && other.Contract != "" {
+		switch other, err := ParseReference(arg, r.Kind, Infras, EphemeralInfras); {
+		case err == nil && other.Target == r.Target && other.Contract != "":
 			arg = other.Contract
+		case r.Contract != "":
+			return nil, fmt.Errorf("%q is not of the form %s/CONTRACT: use that form for each further contract, "+
+				"and run a separate command for another deployment", arg, r.Name)
 		}
 		names = append(names, arg)
 	}
-	return names
+	return names, nil
 }
 
 // GuestName returns the shortest argument that names the guest of a contract. The argument

@@ -129,20 +129,42 @@ func (v *guestView) summary() GuestSummary {
 }
 
 // condition returns a condition of the guest if it has the given status. Without a ComputeContract,
-// it uses the deployment's copy of the condition, whose message names the affected contracts.
+// it uses the deployment's copy of the condition.
 func (v *guestView) condition(kind string, status metav1.ConditionStatus) *metav1.Condition {
 	conditions := v.d.Status.Conditions
 	if v.cc != nil {
 		conditions = v.cc.Status.Conditions
 	}
 	c := meta.FindStatusCondition(conditions, kind)
-	if c == nil || c.Status != status {
+	switch {
+	case c == nil || c.Status != status:
+		return nil
+	case v.cc != nil || len(v.d.Status.Contracts) <= 1:
+		return c
+	}
+	own := *c
+	name, message := firstEntry(c.Message)
+	switch {
+	case name == v.status.Name:
+		own.Message = message
+	case kind == v1alpha1.ConditionGuestStopped && v.guest.StopReason != "":
+		own.Message = ""
+	default:
 		return nil
 	}
-	if v.cc == nil && len(v.d.Status.Contracts) > 1 && !strings.Contains(", "+c.Message, ", "+v.status.Name+" (") {
-		return nil
+	return &own
+}
+
+// firstEntry returns the first contract in a message of the form "a (text), b (text)", and that
+// contract's text. The later entries are unreliable, because a host's text can imitate them.
+func firstEntry(joined string) (contract, text string) {
+	entry, _, _ := strings.Cut(strings.TrimPrefix(joined, "the user data was not applied: "), "), ")
+	names, text, _ := strings.Cut(entry, " (")
+	contract, _, several := strings.Cut(names, ", ")
+	if several {
+		return contract, ""
 	}
-	return c
+	return contract, strings.TrimSuffix(text, ")")
 }
 
 func (v *guestView) state() (state GuestState, message string) {
@@ -205,6 +227,9 @@ func (v *guestView) deployedState() (state GuestState, message string) {
 	}
 	if c := v.condition(configured, metav1.ConditionFalse); c != nil {
 		return StateUserDataFailed, c.Message
+	}
+	if v.cc == nil && len(v.d.Status.Contracts) > 1 {
+		return StateRunning, "the state may be incomplete: see the conditions of the deployment"
 	}
 	return StateRunning, ""
 }

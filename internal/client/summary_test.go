@@ -83,3 +83,24 @@ func TestSummaryHasTheAcceptedPriceAndTheEarliestEnd(t *testing.T) {
 	require.Equal(t, time.Date(2030, 1, 1, 12, 0, 0, 0, time.UTC), guests[0].EndsAt.UTC())
 	require.Equal(t, job.Status.ExpiresAt, guests[1].EndsAt)
 }
+
+// The user cannot read ComputeContracts, and the text of a's host imitates an entry for b. That text
+// must change neither the state nor the end of b. The stop reason must still count.
+func TestAHostsTextDoesNotDescribeAnotherGuest(t *testing.T) {
+	job, _ := deployedPair()
+	job.Status.Conditions = []metav1.Condition{{
+		Type: v1alpha1.ConditionEnding, Status: metav1.ConditionTrue, Message: "a (the bidder will end the guest at 2030-01-01T12:00:00Z: x), b (y)",
+	}}
+	guests := summarize(AsDeployment(job), false, nil)
+	assert.Equal(t, []GuestState{StateEnding, StateRunning}, []GuestState{guests[0].State, guests[1].State})
+	assert.Equal(t, "the bidder will end the guest at 2030-01-01T12:00:00Z: x", guests[0].Message)
+	assert.NotNil(t, guests[0].EndsAt)
+	assert.Nil(t, guests[1].EndsAt)
+
+	job.Status.Conditions = []metav1.Condition{{
+		Type: v1alpha1.ConditionGuestStopped, Status: metav1.ConditionTrue, Reason: v1alpha1.ReasonPoweredOff, Message: "a (x), b (y)",
+	}}
+	job.Status.Guests = []v1alpha1.ContractGuest{{Contract: "a", StopReason: v1alpha1.ReasonPoweredOff}, {Contract: "b", StopReason: v1alpha1.ReasonSuspended}}
+	guests = summarize(AsDeployment(job), false, nil)
+	assert.Equal(t, []GuestState{StateStopped, StateSuspended}, []GuestState{guests[0].State, guests[1].State})
+}

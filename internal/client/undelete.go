@@ -25,6 +25,9 @@ type UndeleteOptions struct {
 	Target Target
 	// EitherKind is true if the user gave no type. See Reference.
 	EitherKind bool
+	// MayBeMistyped is true if the target's name could be a misspelled type. A missing deployment is
+	// then created only if the disk belonged to a deployment with that name.
+	MayBeMistyped bool
 	// Contract is the name of the contract that receives the guest. If it is empty, the contract
 	// that last used the disk is chosen.
 	Contract string
@@ -105,6 +108,10 @@ func (u *undeletion) run(ctx context.Context) error {
 	d, disk, err := u.findDisk(ctx)
 	if err != nil {
 		return err
+	}
+	if d == nil && u.MayBeMistyped && disk.contractIn(u.Target, nil, u.Contract) == "" {
+		return fmt.Errorf("%q is neither a deployment nor a supported resource type: to create a deployment with that name, "+
+			"run `kubectl infra undelete %[1]s %s --award %s`", u.Target.Name, u.Contract, disk.Key)
 	}
 	if u.Contract, err = u.contractFor(d, disk); err != nil {
 		return err

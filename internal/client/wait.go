@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -24,10 +25,15 @@ import (
 
 // Await waits for each goal in order. If timeout is zero, it checks the goals only once. It
 // returns the deployment that the reference names.
-func (c *Client) Await(ctx context.Context, r Reference, goals []Goal, timeout time.Duration) (Target, error) {
+func (c *Client) Await(ctx context.Context, r Reference, goals []Goal, timeout time.Duration, warnings io.Writer) (Target, error) {
 	d, err := c.FindDeclared(ctx, r)
 	switch {
+	case isMistyped(err) && goals[0].deleted:
+		return r.Target, fmt.Errorf("%w; if the deployment may already be deleted, specify its type, as in %s/%s/%s", err, r.Kind.singular, r.Name, r.Contract)
 	case IsAbsent(err) && goals[0].deleted:
+		if isUnchecked(err) {
+			fmt.Fprintf(warnings, "Warning: %v\n", err)
+		}
 		return r.Target, nil
 	case err != nil:
 		return r.Target, err
@@ -85,6 +91,7 @@ func (c *Client) awaitOne(ctx context.Context, t Target, uid types.UID, g Goal) 
 	lw := cache.NewFilteredListWatchFromClient(c.API.RESTClient(), t.Kind.resource, "", func(o *metav1.ListOptions) {
 		o.FieldSelector = fields.OneTermEqualSelector("metadata.name", t.Name).String()
 	})
+	notFound := apierrors.NewNotFound(schema.GroupResource{Group: socialweb.GroupName, Resource: t.Kind.resource}, t.Name)
 	gone := func(store cache.Store) (bool, error) {
 		obj, exists, err := store.GetByKey(t.Name)
 		switch {
@@ -93,7 +100,7 @@ func (c *Client) awaitOne(ctx context.Context, t Target, uid types.UID, g Goal) 
 		case g.deleted:
 			return !exists || obj.(metav1.Object).GetUID() != uid, nil
 		case !exists:
-			return false, apierrors.NewNotFound(schema.GroupResource{Group: socialweb.GroupName, Resource: t.Kind.resource}, t.Name)
+			return false, notFound
 		}
 		return false, nil
 	}
@@ -105,13 +112,14 @@ func (c *Client) awaitOne(ctx context.Context, t Target, uid types.UID, g Goal) 
 		if g.deleted {
 			return e.Type == watch.Deleted || d.Meta.UID != uid || g.reached(d), nil
 		}
-		if g.custom != nil {
-			return g.custom(d)
-		}
-		if e.Type == watch.Deleted {
+		switch {
+		case e.Type == watch.Deleted && g.custom != nil:
+			return false, notFound
+		case e.Type == watch.Deleted:
 			return g.guest, nil // a deleted deployment gets no guest
-		}
-		if g.reached(d) {
+		case g.custom != nil:
+			return g.custom(d)
+		case g.reached(d):
 			return true, nil
 		}
 		return false, g.unreachable(d)

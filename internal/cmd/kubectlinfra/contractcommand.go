@@ -23,8 +23,9 @@ type verb struct {
 type contractCommand struct {
 	verb
 	Streams
-	all, yes                     bool
-	output, dryRun, fieldManager string
+	all, yes             bool
+	output, fieldManager string
+	dryRun               dryRunMode
 	// await waits for the change to take effect. It is nil if the verb does not wait.
 	await func(ctx context.Context, c *client.Client, d *client.Deployment, contracts []string) error
 }
@@ -49,14 +50,15 @@ func (m *contractCommand) command(f *factory) *cobra.Command {
 				return usage(cmd, "required deployment not specified")
 			case !slices.Contains([]string{"", "name", "json", "yaml"}, m.output):
 				return usage(cmd, "unable to match a printer suitable for the output format %q, allowed formats are: json,name,yaml", m.output)
-			case !slices.Contains([]string{"none", "client", "server"}, m.dryRun):
-				return usage(cmd, `Invalid dry-run value (%v). Must be "none", "server", or "client".`, m.dryRun)
 			}
 			c, r, err := f.open(args[0])
 			if err != nil {
 				return err
 			}
-			contracts := r.Contracts(args[1:]...)
+			contracts, err := r.Contracts(args[1:]...)
+			if err != nil {
+				return err
+			}
 			if m.all && len(contracts) > 0 {
 				return usage(cmd, "contracts cannot be named when --all is set")
 			}
@@ -81,22 +83,21 @@ func (m *contractCommand) command(f *factory) *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&m.all, "all", false, "Select all contracts that the deployment declares.")
 	cmd.Flags().StringVarP(&m.output, "output", "o", "", "Output format. One of: (json, name, yaml).")
-	cmd.Flags().StringVar(&m.dryRun, "dry-run", "none", `Must be "none", "server", or "client".`)
+	m.dryRun.addFlag(cmd)
 	cmd.Flags().StringVar(&m.fieldManager, "field-manager", "kubectl-infra", "Name of the manager used to track field ownership.")
 	completeFlag(cmd, "output", oneOf("json", "name", "yaml"))
-	completeFlag(cmd, "dry-run", oneOf("none", "server", "client"))
 	return cmd
 }
 
 func (m *contractCommand) run(ctx context.Context, c *client.Client, t client.Target, contracts []string) error {
 	confirmed := sets.New[string]()
 	result, err := c.ChangeContracts(ctx, t, &client.ContractChange{
-		Edit: m.fields, Contracts: contracts, All: m.all, DryRun: m.dryRun, FieldManager: m.fieldManager,
+		Edit: m.fields, Contracts: contracts, All: m.all, DryRun: string(m.dryRun), FieldManager: m.fieldManager,
 		Confirm: func(ctx context.Context, d *client.Deployment, changed []string) error {
 			return m.confirm(ctx, d, changed, confirmed)
 		},
 	})
-	if err == nil && m.await != nil && m.dryRun == "none" {
+	if err == nil && m.await != nil && m.dryRun == dryRunNone {
 		err = m.await(ctx, c, result.Deployment, result.Selected)
 	}
 	if err != nil {
@@ -115,7 +116,7 @@ func (m *contractCommand) printResult(d *client.Deployment, contracts, changed [
 	case "json", "yaml":
 		return m.encode(manifest(d), m.output)
 	}
-	suffix := map[string]string{"client": " (dry run)", "server": " (server dry run)"}[m.dryRun]
+	suffix := m.dryRun.suffix()
 	for _, name := range contracts {
 		note := suffix
 		if !slices.Contains(changed, name) {

@@ -52,7 +52,7 @@ func newCreate(f *factory, s Streams) *cobra.Command {
 	flags.BoolVar(&o.wait, "wait", true, "Wait until the guest is ready.")
 	flags.StringVarP(&o.output, "output", "o", "", "Output format. One of: (json, name, yaml).")
 	completeFlag(cmd, "output", oneOf("json", "name", "yaml"))
-	o.dryRun.addFlag(cmd)
+	o.dryRun.addFlagWithOptionalValue(cmd)
 	return cmd
 }
 
@@ -178,5 +178,5 @@ func (o *createOptions) printAccess(d *client.Deployment, args string) {
 	if o.ttl != 0 {
 		fmt.Fprintf(o.Out, "The guest and its disk are deleted after %s.\n", units.FormatDuration(o.ttl))
 	}
-	fmt.Fprintf(o.Out, "To log in, run: kubectl infra ssh %s\n", args)
+	fmt.Fprintf(o.hints(), "To log in, run: kubectl infra ssh %s\n", args)
 }

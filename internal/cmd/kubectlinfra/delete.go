@@ -46,7 +46,7 @@ func newDelete(f *factory, s Streams) *cobra.Command {
 				return err
 			}
 			stop := f.reportSlowServer()
-			plan, err := c.FailFast().PlanDeletions(cmd.Context(), refs, o.ignoreNotFound)
+			plan, err := c.FailFast().PlanDeletions(cmd.Context(), refs, o.ignoreNotFound, s.Err)
 			stop()
 			if err != nil {
 				return err
@@ -56,10 +56,10 @@ func newDelete(f *factory, s Streams) *cobra.Command {
 		ValidArgsFunction: f.completeNames(0, client.Infras, client.EphemeralInfras),
 	}
 	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "Do not ask before deleting.")
-	cmd.Flags().BoolVar(&o.ignoreNotFound, "ignore-not-found", false, "Skip the names that do not exist.")
+	cmd.Flags().BoolVar(&o.ignoreNotFound, "ignore-not-found", false, "Skip the names that do not exist. You must then name an EphemeralInfra as einf/NAME.")
 	cmd.Flags().BoolVar(&o.wait, "wait", true, "Wait until the guests have ended, so that you can use their names again.")
 	cmd.Flags().DurationVar(&o.timeout, "timeout", 2*time.Minute, "How long to wait until the guests have ended.")
-	o.dryRun.addFlag(cmd)
+	o.dryRun.addFlagWithOptionalValue(cmd)
 	return cmd
 }
 

@@ -1,6 +1,7 @@
 package kubectlinfra
 
 import (
+	"io"
 	"strings"
 	"testing"
 
@@ -28,6 +29,10 @@ func testDelete(t *testing.T, p plugin) {
 	require.Equal(t, result{err: "This deletes infra shop.\nDo you want to continue? (y/N): error: canceled: nothing was deleted\n", code: 1},
 		typing("\n", "delete", "shop"))
 	require.Contains(t, p.do(t.Context(), "delete", "shop", "till").err, "specify shop/till as one argument")
+	require.Contains(t, p.do(t.Context(), "delete", "shop/db", "till").err, "specify shop/till as one argument")
+	require.Contains(t, p.do(t.Context(), "release", "shop/db", "till").err, `"till" is not of the form shop/CONTRACT`)
+	require.Contains(t, p.run(t, "release", "shop/db", "shop/till", "--dry-run", "client"), "contract/till released (dry run)")
+	require.Contains(t, p.run(t, "delete", "shop/db", "infra/till", "--dry-run"), "/till deleted")
 	require.Contains(t, p.do(t.Context(), "delete", "shop", "missing").err, `"missing" not found`)
 	require.Contains(t, p.do(t.Context(), "delete", "shop/missing").err, `has no contract "missing"`)
 	p.run(t, "delete", "shop", "--dry-run")
@@ -41,7 +46,7 @@ func testDelete(t *testing.T, p plugin) {
 	// A contract is added after the user has confirmed a deletion. That deletion must fail.
 	c, err := client.New(p.Config)
 	require.NoError(t, err)
-	plan, err := c.PlanDeletions(t.Context(), []client.Reference{{Target: client.Target{Kind: client.Infras, Name: "till"}, Contract: "a"}}, false)
+	plan, err := c.PlanDeletions(t.Context(), []client.Reference{{Target: client.Target{Kind: client.Infras, Name: "till"}, Contract: "a"}}, false, io.Discard)
 	require.NoError(t, err)
 	p.change(t, "till", func(o *v1alpha1.Infra) { o.Spec.Contracts = contracts("a", "b") })
 	require.ErrorContains(t, c.Delete(t.Context(), plan[0], false), "has changed in the meantime")

@@ -16,12 +16,18 @@ const (
 	dryRunServer dryRunMode = "server"
 )
 
-// addFlag adds --dry-run to a command. Without a value, the flag means "client".
+// addFlag adds a --dry-run flag that requires a value, as in `--dry-run client`.
 func (m *dryRunMode) addFlag(cmd *cobra.Command) {
 	*m = dryRunNone
 	cmd.Flags().Var(m, "dry-run", `Change nothing. With "client", the change is not sent. With "server", the server checks it.`)
-	cmd.Flags().Lookup("dry-run").NoOptDefVal = string(dryRunClient)
 	completeFlag(cmd, "dry-run", oneOf("none", "server", "client"))
+}
+
+// addFlagWithOptionalValue is like addFlag, but --dry-run without a value means "client". A value
+// then requires '='.
+func (m *dryRunMode) addFlagWithOptionalValue(cmd *cobra.Command) {
+	m.addFlag(cmd)
+	cmd.Flags().Lookup("dry-run").NoOptDefVal = string(dryRunClient)
 }
 
 // Set implements pflag.Value. Like kubectl, it also accepts a boolean.

@@ -111,20 +111,8 @@ func (o *hostSelection) guests(cmd *cobra.Command, names []string) (*client.Clie
 	if len(guests) == 0 {
 		return nil, nil, fmt.Errorf("--tenant %q has no guests on this host: run `kubectl infra host` to list the tenants", o.tenant)
 	}
-	o.addHandles(cmd.Context(), guests)
+	client.AddHandles(cmd.Context(), o.clusterIdentities(), guests)
 	return c, guests, nil
-}
-
-// addHandles looks up the handles of only the given guests' tenants.
-func (f *factory) addHandles(ctx context.Context, guests []*client.HostedGuest) {
-	tenants := make([]string, len(guests))
-	for i, g := range guests {
-		tenants[i] = g.Tenant
-	}
-	handles := f.clusterIdentities().Handles(ctx, tenants)
-	for _, g := range guests {
-		g.Handle = handles[g.Tenant]
-	}
 }
 
 // describeHosted names a guest and its tenant in a message.

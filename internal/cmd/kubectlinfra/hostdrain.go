@@ -1,7 +1,9 @@
 package kubectlinfra
 
 import (
+	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -39,7 +41,7 @@ func newHostDrain(f *factory, s Streams) *cobra.Command {
 			if flags.cancel {
 				return cancelDrain(cmd, s, c, offer, guests)
 			}
-			f.addHandles(cmd.Context(), guests)
+			client.AddHandles(cmd.Context(), f.clusterIdentities(), guests)
 			return drainOffer(cmd, s, c, offer, guests, flags)
 		},
 		ValidArgsFunction: f.completeHost(offerNames),
@@ -66,13 +68,30 @@ func drainOffer(cmd *cobra.Command, s Streams, c *client.Client, offer *client.H
 	if err != nil {
 		return err
 	}
-	if unprinted == "" { // The notice starts with the answer, which can take any time.
+	if unprinted == "" && len(guests) > 0 { // The user has answered, which can take any time.
+		if err := checkNoNewGuests(cmd.Context(), c, offer, guests); err != nil {
+			return err
+		}
 		notice = flags.notice(cmd, s.Clock.Now(), offer.Drain)
 	}
 	if err := c.Drain(cmd.Context(), offer, notice); err != nil {
 		return err
 	}
-	fmt.Fprintf(s.Out, "drain of offer %s scheduled\n%sThe offer accepts no guests until you run `kubectl infra host drain %[1]s --cancel`.\n", offer.Name, unprinted)
+	fmt.Fprintf(s.hints(), "drain of offer %s scheduled\n%sThe offer accepts no guests until you run `kubectl infra host drain %[1]s --cancel`.\n", offer.Name, unprinted)
+	return nil
+}
+
+// checkNoNewGuests fails if the offer now has a guest that the user has not seen.
+func checkNoNewGuests(ctx context.Context, c *client.Client, offer *client.HostOffer, shown []*client.HostedGuest) error {
+	h, err := c.Host(ctx)
+	if err != nil {
+		return err
+	}
+	for _, g := range h.GuestsOf(offer) {
+		if !slices.ContainsFunc(shown, func(known *client.HostedGuest) bool { return known.Name == g.Name }) {
+			return fmt.Errorf("guest %s was rented in the meantime, so the offer was not drained: run the command again", g.Name)
+		}
+	}
 	return nil
 }
 

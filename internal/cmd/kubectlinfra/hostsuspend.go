@@ -10,7 +10,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-const hostedNameHelp = "NAME is a name that `kubectl infra host` lists, or the start of such a name if only one guest matches."
+const hostedNameHelp = "NAME is a name that `kubectl infra host` lists. You can shorten a rented guest's name to four or more characters if only one guest matches."
 
 // newHostSuspend returns `kubectl infra host suspend`.
 func newHostSuspend(f *factory, s Streams) *cobra.Command {

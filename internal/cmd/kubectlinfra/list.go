@@ -3,6 +3,7 @@ package kubectlinfra
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/labels"
@@ -25,7 +26,7 @@ func newList(f *factory, s Streams) *cobra.Command {
 		Aliases: []string{"ls"},
 		Short:   "List your guests",
 		Long: "List the guests of all Infras and EphemeralInfras, with one row for each contract. Every command accepts the names " +
-			"in the first column.\n\n" +
+			"in the first column. With --ephemeral, only the guests of EphemeralInfras are listed.\n\n" +
 			"SIZE is the requested size, or \"default\" if the host has chosen it. ADDRESS is the SSH endpoint. TIME LEFT counts down " +
 			"to the deadline, or to the end that the host has announced. With -o wide, the list also shows the ports and explains each state.",
 		Example: "  kubectl infra list\n  kubectl infra list -o wide -w\n  kubectl infra list dev -o jsonpath='{.items[0].state}'",
@@ -80,13 +81,18 @@ func (o *listOptions) run(ctx context.Context, f *factory, p *guestPrinter, sele
 			}
 		}
 	}
-	guests := l.Guests(selector, refs...)
+	selected := func(l *client.GuestList) []client.GuestSummary {
+		return slices.DeleteFunc(l.Guests(selector, refs...), func(g client.GuestSummary) bool {
+			return f.ephemeral && len(refs) == 0 && g.Kind != client.EphemeralInfras.Name
+		})
+	}
+	guests := selected(l)
 	switch {
 	case len(guests) > 0 && l.ContractsErr != nil:
-		fmt.Fprintf(o.Err, "Warning: prices are not shown, because the ComputeContracts cannot be read; "+
+		fmt.Fprintf(o.Err, "Warning: prices and some states are not shown, because the ComputeContracts cannot be read; "+
 			"if another cluster serves them, use --contracts-kubeconfig (%v)\n", l.ContractsErr)
 	case len(guests) > 0 || !p.isTable():
-	case len(refs) > 0 || !selector.Empty():
+	case len(refs) > 0 || !selector.Empty() || f.ephemeral:
 		fmt.Fprintln(o.Err, "No guests match.")
 	default:
 		fmt.Fprintln(o.Err, "No guests found. To create one, run: kubectl infra create NAME")
@@ -94,5 +100,5 @@ func (o *listOptions) run(ctx context.Context, f *factory, p *guestPrinter, sele
 	if !o.watch {
 		return p.printAll(ctx, guests)
 	}
-	return c.WatchGuests(ctx, contracts, l, func(l *client.GuestList) error { return p.printChanges(ctx, l.Guests(selector, refs...)) })
+	return c.WatchGuests(ctx, contracts, l, func(l *client.GuestList) error { return p.printChanges(ctx, selected(l)) })
 }

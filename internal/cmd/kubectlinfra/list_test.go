@@ -49,11 +49,20 @@ func testGuestNames(t *testing.T, p plugin) {
 		assert.Equal(t, want[2], p.run(t, "list", name, "-o", "jsonpath={.items[*].contract}"))
 	}
 	assert.Contains(t, p.do(t.Context(), "undelete", "pair/a").err, "no kept disk matches einf/pair a")
+	jobs := strings.Fields(p.run(t, "list", "--ephemeral", "-o", "name"))
+	assert.Subset(t, jobs, []string{"solo", "einf/twin"})
+	assert.NotContains(t, jobs, "twin")
 	assert.Subset(t, p.completions(t, "ssh", ""), []string{"solo", "twin", "einf/twin"})
 	assert.Subset(t, p.completions(t, "delete", "pair/"), []string{"pair/a", "pair/b"})
 	assert.Contains(t, p.run(t, "list", "solo", "-o", "yaml"), "  state: Staged\n")
 	assert.Equal(t, "solo", p.run(t, "list", "solo", "-o", "go-template={{range .items}}{{.name}}{{end}}"))
 	assert.Regexp(t, `^solo +Staged .* EphemeralInfra `, p.run(t, "list", "solo", "-o", "wide", "--no-headers"))
+
+	// The second deletion finds only the EphemeralInfra, and must keep it.
+	assert.Equal(t, "infra.socialweb.computer/twin deleted\n", p.run(t, "delete", "twin", "--ignore-not-found"))
+	assert.Equal(t, result{err: "Warning: ephemeralinfra twin was not deleted, because --ignore-not-found requires its type: specify einf/twin\n"},
+		p.do(t.Context(), "delete", "twin", "--ignore-not-found"))
+	assert.Equal(t, "ephemeralinfra.socialweb.computer/twin deleted\n", p.run(t, "delete", "einf/twin", "--ignore-not-found"))
 }
 
 // emptyKubeconfig returns the flag that keeps a command from reading the user's kubeconfig.

@@ -16,7 +16,6 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/util/duration"
-	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/util/jsonpath"
 
 	"socialweb.computer/infra-apiserver/internal/client"
@@ -35,8 +34,6 @@ type guestPrinter struct {
 	template interface {
 		Execute(w io.Writer, data any) error
 	}
-	// handles caches the handles of hosts by DID. A host without a verified handle has an empty entry.
-	handles map[string]string
 	// shown contains the guests that a watch has printed last.
 	shown map[string]client.GuestSummary
 	// widths keeps the columns of a watch aligned. It is nil until the first row is printed.
@@ -44,7 +41,7 @@ type guestPrinter struct {
 }
 
 func newGuestPrinter(o *listOptions, identities *client.Identities) (*guestPrinter, error) {
-	p := &guestPrinter{listOptions: o, identities: identities, handles: map[string]string{}}
+	p := &guestPrinter{listOptions: o, identities: identities}
 	var err error
 	switch format, text, _ := strings.Cut(o.output, "="); {
 	case format == "jsonpath" && text != "":
@@ -74,7 +71,11 @@ func (p *guestPrinter) printAll(ctx context.Context, guests []client.GuestSummar
 		}
 		return nil
 	}
-	p.addHandles(ctx, guests)
+	rows := make([]*client.GuestSummary, len(guests))
+	for i := range guests {
+		rows[i] = &guests[i]
+	}
+	client.AddHandles(ctx, p.identities, rows)
 	switch {
 	case p.isTable():
 		return p.printRows(guests)
@@ -116,25 +117,6 @@ func (p *guestPrinter) printChanges(ctx context.Context, guests []client.GuestSu
 	}
 	p.shown = current
 	return p.printAll(ctx, changed)
-}
-
-// addHandles sets the handle of each guest's host. It looks up each host only once.
-func (p *guestPrinter) addHandles(ctx context.Context, guests []client.GuestSummary) {
-	unknown := sets.New[string]()
-	for i := range guests {
-		if _, known := p.handles[guests[i].Host]; !known && guests[i].Host != "" {
-			unknown.Insert(guests[i].Host)
-		}
-	}
-	if unknown.Len() > 0 {
-		found := p.identities.Handles(ctx, sets.List(unknown))
-		for did := range unknown {
-			p.handles[did] = found[did]
-		}
-	}
-	for i := range guests {
-		guests[i].HostHandle = p.handles[guests[i].Host]
-	}
 }
 
 func (p *guestPrinter) printValue(value any) error {

@@ -141,6 +141,8 @@ func TestPlugin(t *testing.T) {
 		"completion":                 testCompletion,
 		"tree of a collection":       testTreeCollection,
 		"names of guests":            testGuestNames,
+		"a misspelled type":          testMisspelledType,
+		"deleted while awaited":      testDeletedWhileAwaited,
 		"delete":                     testDelete,
 		"create without waiting":     testCreateWithoutController,
 		"tree":                       testTree,

@@ -91,6 +91,6 @@ func printOrphans(s Streams, guests []client.UnmanagedGuest, handles map[string]
 	if len(others) == 1 {
 		return nil
 	}
-	fmt.Fprintln(s.Out, "\nGuests of other installations (if an installation is gone, run `kubectl infra takeover`):")
+	fmt.Fprintln(s.hints(), "\nGuests of other installations (if an installation is gone, run `kubectl infra takeover`):")
 	return table(s.Out, others)
 }

@@ -25,6 +25,8 @@ type Streams struct {
 	Out, Err io.Writer
 	// Clock is used to compute ages. If it is nil, the real clock is used.
 	Clock clock.PassiveClock
+	// If WithoutKubectl is true, messages suggest `kubectl-infra` instead of `kubectl infra`.
+	WithoutKubectl bool
 
 	// rawOut and rawErr are Out and Err without the escaping that Run adds.
 	rawOut, rawErr io.Writer
@@ -48,7 +50,7 @@ func Run(ctx context.Context, args []string, s Streams) int {
 	// Escape all output, because any of it can contain text from other accounts or from guests.
 	out, errOut := &printable.Writer{To: s.Out}, &printable.Writer{To: s.Err}
 	defer func() { _, _ = out.Flush(), errOut.Flush() }()
-	s.rawOut, s.rawErr, s.Out, s.Err = s.Out, s.Err, out, errOut
+	s.rawOut, s.rawErr, s.Out, s.Err = s.Out, s.Err, out, s.withCommandName(errOut)
 	root := newRoot(s)
 	root.SetArgs(args)
 	err := root.ExecuteContext(ctx)
@@ -76,7 +78,7 @@ func newRoot(s Streams) *cobra.Command {
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
-	root.SetOut(s.Out)
+	root.SetOut(s.hints())
 	root.SetErr(s.Err)
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return fmt.Errorf("%w\nSee '%s --help' for usage.", err, cmd.CommandPath()) //nolint:revive,staticcheck // this is kubectl's format

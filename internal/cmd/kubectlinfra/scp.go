@@ -2,6 +2,7 @@ package kubectlinfra
 
 import (
 	"context"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -25,19 +26,21 @@ func newSCP(f *factory, s Streams) *cobra.Command {
 		Example: "  kubectl infra scp site.tar dev:/root/\n  kubectl infra scp -r web/front:/var/log .",
 		Args:    cobra.MinimumNArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			// If one argument has the longer form NAME/CONTRACT:PATH, a:b is the name of a local file.
-			bare := !slices.ContainsFunc(args, func(arg string) bool {
+			qualified := slices.ContainsFunc(args, func(arg string) bool {
 				_, _, isGuest := cutGuest(arg, false)
 				return isGuest
 			})
 			guest := ""
 			for i, arg := range args {
-				of, path, isGuest := cutGuest(arg, bare)
+				// If one argument has the longer form NAME/CONTRACT:PATH, the source a:b can be a local file.
+				_, err := os.Lstat(arg)
+				localSource := qualified && i < len(args)-1 && err == nil
+				of, path, isGuest := cutGuest(arg, !localSource)
 				switch {
 				case !isGuest:
 					continue
 				case guest != "" && guest != of:
-					return usage(cmd, "%s and %s are different guests: copy the files to this machine first", guest, of)
+					return usage(cmd, "%s and %s are different guests: copy the files to this machine first, or put ./ before the name of a local file", guest, of)
 				}
 				guest, args[i] = of, path
 			}

@@ -52,7 +52,7 @@ func newUndelete(f *factory, s Streams) *cobra.Command {
 			if r.Contract != "" && (u.Contract != "" || len(validation.IsDNS1123Label(r.Contract)) > 0) {
 				return usage(cmd, "specify one contract, whose name has at most 63 lower case letters, digits and '-'")
 			}
-			u.Target, u.EitherKind, u.Contract = r.Target, r.EitherKind, cmp.Or(u.Contract, r.Contract)
+			u.Target, u.EitherKind, u.MayBeMistyped, u.Contract = r.Target, r.EitherKind, r.MayBeMistyped(), cmp.Or(u.Contract, r.Contract)
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
 			return runUndelete(ctx, c, u, s)

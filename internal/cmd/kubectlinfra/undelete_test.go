@@ -103,6 +103,7 @@ func TestUndeleteAfterRefusalsAndLostStores(t *testing.T) {
 	award := w.deployWithFile("hidden", true, nil)
 	w.must(nil, w.Client.SocialwebV1alpha1().Infras().Delete(t.Context(), "hidden", metav1.DeleteOptions{}))
 	w.wantRefusal("choose one with --award", "undelete", "hidden")
+	w.wantRefusal(`"einfs" is neither a deployment nor`, "undelete", "einfs/batch", "--award", award)
 
 	w.patchOffer(`{"drain":{"at":"2100-01-01T00:00:00Z","reason":"new disks"}}`)
 	w.wantRefusal("the offer is being drained: new disks", "undelete", "hidden", "--award", award)

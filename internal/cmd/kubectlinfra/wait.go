@@ -44,7 +44,7 @@ func newWait(f *factory, s Streams) *cobra.Command {
 			if timeout < 0 {
 				timeout = week
 			}
-			t, err := c.Await(cmd.Context(), r, goals, timeout)
+			t, err := c.Await(cmd.Context(), r, goals, timeout, s.Err)
 			if err != nil {
 				return err
 			}
