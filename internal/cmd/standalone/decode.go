@@ -107,10 +107,10 @@ func decodeNode(node *yaml.Node, out reflect.Value, path *field.Path) (errs []er
 }
 
 // decodeScalar decodes text, a Boolean or a whole number, and reports whether the value is valid.
-// Quotes make no difference, and a number with a leading zero is decimal.
+// The value can be quoted. An unquoted integer follows YAML's rules, so 010 is octal.
 func decodeScalar(node *yaml.Node, out reflect.Value) bool {
 	switch number, err := strconv.ParseInt(node.Value, 10, 64); {
-	case out.CanInt() && err == nil:
+	case out.CanInt() && err == nil && node.Tag != "!!int":
 		out.SetInt(number)
 		return !out.OverflowInt(number)
 	case out.CanInt() && node.Tag == "!!float":

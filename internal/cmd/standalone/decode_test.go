@@ -59,11 +59,19 @@ func TestConfigPriceForms(t *testing.T) {
 }
 
 func TestConfigAcceptsQuotedAndPaddedValues(t *testing.T) {
-	c, err := parseConfig([]byte(typedConfig + "  guestsPerRequester: 010\n  nestedVirtualization: 'true'\nport: \"6443\"\n"))
+	c, err := parseConfig([]byte(typedConfig + "  guestsPerRequester: 09\n  nestedVirtualization: 'true'\nport: \"6443\"\n"))
 	require.NoError(t, err)
-	require.EqualValues(t, 10, *c.Offer.GuestsPerRequester)
+	require.EqualValues(t, 9, *c.Offer.GuestsPerRequester)
 	require.True(t, c.Offer.NestedVirtualization)
 	require.Equal(t, 6443, c.Port)
+}
+
+// Earlier releases read a leading zero as YAML does. Their configurations must keep their meaning.
+func TestConfigKeepsOctalNumbers(t *testing.T) {
+	c, err := parseConfig([]byte(strings.Replace(typedConfig, "86_400", "010000", 1) + "  guestsPerRequester: 010\n"))
+	require.NoError(t, err)
+	require.EqualValues(t, 8, *c.Offer.GuestsPerRequester)
+	require.EqualValues(t, 4096, *c.Offer.KeepEndedSeconds)
 }
 
 func TestConfigErrorsNameKeyValueAndForm(t *testing.T) {
