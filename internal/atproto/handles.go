@@ -169,11 +169,17 @@ func (h *Handles) find(did string) string {
 	if err != nil {
 		return ""
 	}
+	return VerifiedHandle(ctx, h.ids, id)
+}
+
+// VerifiedHandle returns the handle that an account declares, if that handle resolves back to the
+// account. Otherwise, it returns "".
+func VerifiedHandle(ctx context.Context, ids Identities, id *identity.Identity) string {
 	handle, err := id.DeclaredHandle()
 	if err != nil {
 		return ""
 	}
-	if owner, err := h.ids.ResolveHandle(ctx, handle.String()); err != nil || owner.DID.String() != did {
+	if owner, err := ids.ResolveHandle(ctx, handle.String()); err != nil || owner.DID != id.DID {
 		return ""
 	}
 	return handle.String()

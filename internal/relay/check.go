@@ -36,6 +36,9 @@ func Check(ctx context.Context, c Config, used ...int) (ssh.PublicKey, error) {
 	if len(used) <= c.LastPort-c.FirstPort { // Otherwise, no port is left for the test.
 		_, err = c.checkForwarding(s, used)
 	}
+	if err != nil && s.ctx.Err() != nil { // An interrupted test says nothing about the relay's settings.
+		err = fmt.Errorf("the relay %s did not complete the check: check this machine's network, and try again", c.Server.Host)
+	}
 	return hostKey, err
 }
 

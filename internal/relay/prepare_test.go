@@ -1,6 +1,8 @@
 package relay
 
 import (
+	"context"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -53,6 +55,29 @@ func TestScriptRequiresADedicatedUser(t *testing.T) {
 			require.Empty(t, keys)
 		}
 	}
+}
+
+// The caller gives up while the check waits for its test connection. The error must not blame the
+// relay's settings.
+func TestInterruptedCheckGetsNoScript(t *testing.T) {
+	t.Parallel()
+	config, _ := fakeRelay(t)
+	silent, err := net.Listen("tcp4", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer silent.Close() //nolint:errcheck // it has no data
+	config.FirstPort = silent.Addr().(*net.TCPAddr).Port
+	config.LastPort = config.FirstPort
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	go func() {
+		if conn, err := silent.Accept(); err == nil {
+			_ = conn.Close()
+		}
+		cancel()
+	}()
+	_, err = Check(ctx, config)
+	require.ErrorContains(t, err, "did not complete the check")
+	require.NotErrorAs(t, err, new(*UnpreparedError))
 }
 
 func TestUnusualUserGetsNoScript(t *testing.T) {

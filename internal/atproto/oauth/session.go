@@ -20,6 +20,10 @@ const (
 	confidentialLifetime = 730 * 24 * time.Hour
 )
 
+// ExpiryWarning is how long before its end a session needs attention. The alert
+// InfraAPIServerSessionExpiring uses the same duration.
+const ExpiryWarning = 5 * 24 * time.Hour
+
 // errInvalidSession has a fixed message, because the session is secret.
 var errInvalidSession = errors.New("not a valid OAuth session: log in again to replace it")
 

@@ -12,11 +12,15 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
 const (
-	// networkTimeout limits all of the status command's requests together.
+	// networkTimeout limits all of the status command's requests together, except for those to the relay.
 	networkTimeout = 5 * time.Second
+	// relayTimeout limits the check of the relay, which requires many round trips.
+	relayTimeout = 30 * time.Second
 	// qemuTimeout limits the start of the test machine.
 	qemuTimeout = time.Minute
 )
@@ -25,6 +29,7 @@ const (
 type status struct {
 	*cli
 	config *Config
+	ids    *atproto.DIDResolver
 	// service queries the service once, and returns the same result to every check.
 	service func() *serviceState
 }
@@ -71,9 +76,13 @@ func (c *cli) printStatus(ctx context.Context, out io.Writer) error {
 func (s *status) run(ctx context.Context, total *report) {
 	network, cancel := context.WithTimeout(ctx, networkTimeout)
 	defer cancel()
+	s.ids = s.config.identities()
+	s.ids.DialDNS = s.dialDNS
+	defer s.ids.HTTP.CloseIdleConnections()
 	s.service = sync.OnceValue(func() *serviceState { return s.queryService(network) })
 	checks := []func(*report){
 		func(r *report) { s.reportService(network, r) },
+		func(r *report) { s.reportLingering(r, lingerDir) },
 		s.reportConfig,
 		func(r *report) { s.reportDatabase(network, r) },
 		func(r *report) { s.reportAccount(network, r) },
@@ -92,7 +101,7 @@ func (s *status) run(ctx context.Context, total *report) {
 			s.reportOffer,
 			s.reportCapacity,
 			func(r *report) { s.reportProvider(ctx, r) },
-			func(r *report) { s.reportReachability(network, r) },
+			func(r *report) { s.reportReachability(ctx, r) },
 		)
 	}
 	checks = append(checks, s.reportDisk)

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -27,10 +25,6 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// loginWarning is how long before its end an OAuth session needs attention. The condition
-// SessionExpiring uses the same period.
-const loginWarning = 5 * 24 * time.Hour
-
 // account is the result of looking up a DID.
 type account struct {
 	// handle is empty unless the handle resolves back to the DID.
@@ -39,25 +33,17 @@ type account struct {
 }
 
 func (s *status) lookUp(ctx context.Context, did string) account {
-	ids := s.config.identities()
-	ids.DialDNS = s.dialDNS
-	id, err := ids.Resolve(ctx, did)
+	id, err := s.ids.Resolve(ctx, did)
 	if err != nil {
 		return account{err: err}
 	}
-	found := account{pds: id.PDSEndpoint()}
-	if handle, err := id.DeclaredHandle(); err == nil {
-		if owner, err := ids.ResolveHandle(ctx, handle.String()); err == nil && owner.DID == id.DID {
-			found.handle = handle.String()
-		}
-	}
-	return found
+	return account{handle: atproto.VerifiedHandle(ctx, s.ids, id), pds: id.PDSEndpoint()}
 }
 
 // missing reports whether the lookup proved that no account has the DID.
 func (a account) missing() bool {
 	dns, ok := errors.AsType[*net.DNSError](a.err)
-	return errors.Is(a.err, atproto.ErrRepoNotFound) || errors.Is(a.err, atproto.ErrBadData) || ok && dns.IsNotFound && strings.Contains(a.err.Error(), "did:web:")
+	return errors.Is(a.err, atproto.ErrRepoNotFound) || ok && dns.IsNotFound && strings.Contains(a.err.Error(), "did:web:")
 }
 
 // excerpt bounds a message that can contain text from another server, and keeps it on one line.
@@ -75,7 +61,7 @@ func (s *status) reportAccount(ctx context.Context, r *report) {
 	did := s.config.Account
 	// The PDS is tested in parallel, because the lookup of a handle can use up the timeout.
 	pdsErr := make(chan error, 1)
-	go func() { pdsErr <- s.config.checkPDS(ctx) }()
+	go func() { pdsErr <- s.checkPDS(ctx) }()
 	own := s.lookUp(ctx, did)
 	switch {
 	case own.handle != "":
@@ -97,24 +83,17 @@ func (s *status) reportAccount(ctx context.Context, r *report) {
 }
 
 // checkPDS reads the head of the account's repository, which requires no login.
-func (c *Config) checkPDS(ctx context.Context) error {
-	ids := c.identities()
-	id, err := ids.Resolve(ctx, c.Account)
+func (s *status) checkPDS(ctx context.Context) error {
+	id, err := s.ids.Resolve(ctx, s.config.Account)
 	if err != nil {
 		return err
 	}
-	target := strings.TrimRight(id.PDSEndpoint(), "/") + "/xrpc/com.atproto.sync.getLatestCommit?did=" + url.QueryEscape(c.Account)
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, target, http.NoBody)
+	client, err := atproto.NewClient(atproto.Config{PDS: id.PDSEndpoint(), DID: s.config.Account, HTTP: s.ids.HTTP, ReadAttempts: 1})
 	if err != nil {
 		return err
 	}
-	response, err := ids.HTTP.Do(request)
-	if err != nil {
-		return err
-	}
-	defer response.Body.Close() //nolint:errcheck // only the status code is used
-	if response.StatusCode != http.StatusOK {
-		return fmt.Errorf("the PDS answered with status %d, so it may be down or the account may be deactivated", response.StatusCode)
+	if _, err := client.LatestCommit(ctx); err != nil {
+		return fmt.Errorf("the PDS may be down, or the account may be deactivated: %w", err)
 	}
 	return nil
 }
@@ -183,7 +162,7 @@ func (s *status) reportSession(r *report, end time.Time, login string, expiring 
 		return
 	}
 	r.line("Login", "OAuth session, which expires on %s (in %s)", date, units.FormatDuration(cmp.Or(left.Truncate(time.Hour), left.Round(time.Minute))))
-	if left < loginWarning {
+	if left < oauth.ExpiryWarning {
 		r.problem("", "the session expires soon, and hosts then end your guests. Log in again with: %s", login)
 	} else if expiring {
 		r.problem("", "the service still uses the previous session. Restart it with: %s", s.serviceCommand("restart"))
@@ -231,6 +210,6 @@ func (s *status) reportAllowed(ctx context.Context, r *report, list allowed) {
 		}
 	}
 	if len(failed) > 0 {
-		r.problem("", "%d of these accounts cannot be looked up: %s (%s)", len(failed), s.networkRemedy(failed[0]), excerpt(failed[0].Error()))
+		r.line("", "Warning: %d of these accounts cannot be looked up: %s (%s)", len(failed), s.networkRemedy(failed[0]), excerpt(failed[0].Error()))
 	}
 }

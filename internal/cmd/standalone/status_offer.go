@@ -123,6 +123,8 @@ func (s *status) reportProvider(ctx context.Context, r *report) {
 
 // reportReachability repeats the check of the relay or the address. It leaves the guests' ports alone.
 func (s *status) reportReachability(ctx context.Context, r *report) {
+	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
+	defer cancel()
 	o := s.config.Offer
 	used, err := supervisor.ClaimedPorts(s.config.path(o.provider()))
 	switch {

@@ -7,6 +7,9 @@ import (
 	"io/fs"
 	"net"
 	"os"
+	"os/user"
+	"path/filepath"
+	"strings"
 	"syscall"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -102,6 +105,17 @@ func (s *status) reportService(ctx context.Context, r *report) {
 	}
 	if command := s.logCommand(); command != "" {
 		r.line("", "If it does not start, this command shows the reason: %s", command)
+	}
+}
+
+// reportLingering warns if systemd stops the user's service at logout. The argument dir is lingerDir.
+func (s *status) reportLingering(r *report, dir string) {
+	u, err := user.Current()
+	if err != nil || !s.hasUserUnit() {
+		return
+	}
+	if _, err := os.Stat(filepath.Join(dir, u.Username)); errors.Is(err, fs.ErrNotExist) {
+		r.line("", "Warning: %s", strings.TrimSpace(lingerAdvice))
 	}
 }
 

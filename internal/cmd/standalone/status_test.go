@@ -4,7 +4,10 @@ import (
 	"errors"
 	"io/fs"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
+	"os/user"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -90,6 +93,40 @@ func TestStatusOfAStoppedService(t *testing.T) {
 	require.Contains(t, m.needsAttention(), "Log in with: infra-apiserver standalone login --config "+m.config)
 	m.edit("dataDir:", "dataDri:")
 	require.Contains(t, m.needsAttention(), `unknown key "dataDri"`)
+}
+
+func TestStatusWarnsWithoutLingering(t *testing.T) {
+	t.Setenv("HOME", t.TempDir())
+	s, dir := &status{cli: &cli{config: filepath.Join(t.TempDir(), "standalone.yaml")}}, t.TempDir()
+	output := func() string {
+		var out strings.Builder
+		r := &report{out: &out}
+		s.reportLingering(r, dir)
+		require.Zero(t, r.problems)
+		return out.String()
+	}
+	require.Empty(t, output(), "the installation has no user unit")
+	require.NoError(t, s.installUserUnit())
+	require.Contains(t, output(), "loginctl enable-linger")
+	u, err := user.Current()
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(filepath.Join(dir, u.Username), nil, 0o600))
+	require.Empty(t, output())
+}
+
+// The directory fails, or answers with a web page. The status must only warn about the other account.
+func TestStatusWarnsAboutAFailedLookup(t *testing.T) {
+	t.Parallel()
+	for _, code := range []int{http.StatusServiceUnavailable, http.StatusOK} {
+		directory := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "<html>", code) }))
+		t.Cleanup(directory.Close)
+		s := &status{cli: &cli{config: systemConfig}, ids: (&Config{PLCURL: directory.URL, AllowPrivateAddresses: true}).identities()}
+		var out strings.Builder
+		r := &report{out: &out}
+		s.reportAllowed(t.Context(), r, allowed{accounts: []string{"did:plc:aaaaaaaaaaaaaaaaaaaaaaaa"}})
+		require.Contains(t, out.String(), "Warning: 1 of these accounts cannot be looked up")
+		require.Zero(t, r.problems, out.String())
+	}
 }
 
 func TestStatusReportsConditions(t *testing.T) {

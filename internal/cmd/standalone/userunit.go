@@ -18,6 +18,8 @@ const (
 	// The Debian package installs packagedUnit, which runs packagedProgram.
 	packagedUnit    = "/usr/lib/systemd/user/infra-apiserver.service"
 	packagedProgram = "/usr/bin/infra-apiserver"
+	// lingerDir contains a file for each user whose services run without a login session.
+	lingerDir = "/var/lib/systemd/linger"
 	// unitHeader marks a unit that setup and restore may replace.
 	unitHeader = "# infra-apiserver standalone wrote this file. Use systemctl --user edit to change the unit.\n"
 )

@@ -15,10 +15,6 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The SessionExpiring condition becomes True when an OAuth session has less than sessionWarning
-// left. The alert InfraAPIServerSessionExpiring uses the same duration.
-const sessionWarning = 5 * 24 * time.Hour
-
 // sessionAuth is the Auth of an OAuth session.
 type sessionAuth struct {
 	*oauth.Auth
@@ -91,7 +87,7 @@ func (c conditions) sessionExpiring(end time.Time) {
 		meta.RemoveStatusCondition(c.list, v1alpha1.ConditionSessionExpiring)
 	case left <= 0:
 		c.set(v1alpha1.ConditionSessionExpiring, yes, v1alpha1.ReasonSessionExpired, "the OAuth session ended at "+at+remedy)
-	case left < sessionWarning:
+	case left < oauth.ExpiryWarning:
 		c.set(v1alpha1.ConditionSessionExpiring, yes, v1alpha1.ReasonSessionExpiresSoon, "the OAuth session ends at "+at+remedy)
 	default:
 		c.set(v1alpha1.ConditionSessionExpiring, no, v1alpha1.ReasonSessionValid, "the OAuth session ends at "+at)
