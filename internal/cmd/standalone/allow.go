@@ -75,7 +75,7 @@ func (c *cli) newAllow(use, section, key, short string) *cobra.Command {
 			"you have vouched for. Removing an account ends no guest.", short, section, key),
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			config, data, err := c.readConfig()
+			config, data, err := c.readConfigForUpdate()
 			if err != nil {
 				return err
 			}

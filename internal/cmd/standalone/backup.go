@@ -170,7 +170,7 @@ func (c *cli) configToRestore(ctx context.Context, b *backup, dataDir string) (c
 		return nil, fmt.Errorf("the configuration in the backup: %w", err)
 	}
 	if exists(c.configPath()) {
-		switch config, err = c.load(); {
+		switch config, _, err = c.readConfigForUpdate(); {
 		case err != nil:
 			return nil, err
 		case config.Account != saved.Account:

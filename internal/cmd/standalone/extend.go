@@ -18,8 +18,11 @@ import (
 // the configuration file, and the service can keep running.
 func (s *setup) extend(cmd *cobra.Command, account string) error {
 	ctx, c := cmd.Context(), &s.config
-	old, data, err := s.readConfig()
+	old, data, err := s.readConfigForUpdate()
 	if err != nil {
+		return err
+	}
+	if err := s.checkCredentialsDir(old); err != nil {
 		return err
 	}
 	if err := s.checkExtension(cmd, old); err != nil {
@@ -45,6 +48,10 @@ func (s *setup) extend(cmd *cobra.Command, account string) error {
 	if err != nil {
 		return err
 	}
+	saved, err := parseConfig(file)
+	if err != nil {
+		return err
+	}
 	if now, err := os.ReadFile(s.configPath()); err != nil || !bytes.Equal(now, data) {
 		return fmt.Errorf("%s changed during the checks: run the command again", s.configPath())
 	}
@@ -57,7 +64,7 @@ func (s *setup) extend(cmd *cobra.Command, account string) error {
 	s.line("Login", "is unchanged. To replace it, run: %s", s.command("login"))
 	s.line("Saved", "%s", s.configPath())
 	fmt.Fprintf(s.out, "\nRestart the service:\n  %s\n", s.serviceCommand("restart"))
-	s.printNextSteps(cmp.Or(names.handles[c.Account], c.Account))
+	s.printNextSteps(saved, cmp.Or(names.handles[c.Account], c.Account))
 	return nil
 }
 

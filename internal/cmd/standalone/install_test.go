@@ -53,6 +53,18 @@ func TestSetupAddsARequest(t *testing.T) {
 	m.fails("no account has this DID", "setup", "--request-from=did:plc:aaaaaaaaaaaaaaaaaaaaaaaa")
 	require.Equal(t, before, m.read(m.config))
 
+	// The volume of the data directory is not mounted.
+	require.NoError(t, os.Rename(m.data, m.data+".unmounted"))
+	m.fails("mount its volume", "setup", "--request")
+	require.NoDirExists(t, m.data)
+	require.NoError(t, os.Rename(m.data+".unmounted", m.data))
+
+	// The offer already has a requester, so the next steps must not ask for one.
+	out := m.run("setup", "--request-from", m.did(), "--offer", "--port", m.port)
+	require.Contains(t, out, "Restart the service")
+	require.NotContains(t, out, "Nobody can use the offer")
+	require.NoError(t, installation.WritePrivate(m.config, []byte(before)))
+
 	require.Contains(t, m.run("setup", "--request-from", m.did(), "--offer-to", m.did(), "--port", m.port), "Restart the service")
 	config, err := (&cli{config: m.config}).load()
 	require.NoError(t, err)

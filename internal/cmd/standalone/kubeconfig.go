@@ -26,7 +26,7 @@ func (c *cli) newKubeconfig() *cobra.Command {
 		Example: "  sudo infra-apiserver standalone kubeconfig\n  sudo infra-apiserver standalone kubeconfig infra.kubeconfig",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			config, err := c.load()
+			config, _, err := c.readConfigForUpdate()
 			if err != nil {
 				return err
 			}
@@ -171,13 +171,40 @@ func copyToFile(content []byte, path string) (advice string, err error) {
 	}
 	defer root.Close() //nolint:errcheck // it only anchors paths
 	name := filepath.Base(path)
-	if info, err := root.Lstat(name); err == nil && (!info.Mode().IsRegular() || info.Size() > 0 && !belongsTo(content, root, name)) {
+	old, _ := root.Lstat(name) // The write reports any error.
+	if old != nil && (!old.Mode().IsRegular() || old.Size() > 0 && !belongsTo(content, root, name)) {
 		return "", fmt.Errorf("%s exists and is not this installation's kubeconfig: choose another file, or specify - to print the kubeconfig", path)
+	}
+	if os.Geteuid() == 0 {
+		dir, err := root.Stat(".")
+		if err != nil {
+			return "", err
+		}
+		if to, err = to.forFile(dir, old); err != nil {
+			return "", fmt.Errorf("%s %w", path, err)
+		}
 	}
 	if err := to.replace(root, name, content); err != nil {
 		return "", fmt.Errorf("writing %s: %w", path, installation.WithoutPath(err))
 	}
 	return fmt.Sprintf("Saved the kubeconfig. Select it with:\n  export KUBECONFIG=%s\n", shellWord(path)), nil
+}
+
+// forFile returns the owner of a kubeconfig that root writes for o. An existing file keeps its owner.
+// A new file, for which old is nil, belongs to o only if o owns the directory.
+func (o owner) forFile(dir, old fs.FileInfo) (owner, error) {
+	if old == nil {
+		if uid, _ := ownerOf(dir); uid == o.uid {
+			return o, nil
+		}
+		return owner{uid: -1, gid: -1}, nil
+	}
+	// In a directory such as /tmp, anyone could create the file in advance to obtain the kubeconfig.
+	uid, gid := ownerOf(old)
+	if uid != 0 && uid != o.uid && dir.Mode()&0o002 != 0 {
+		return owner{}, errors.New("belongs to another user, and anyone can write to its directory: choose another file")
+	}
+	return owner{uid: uid, gid: gid}, nil
 }
 
 // belongsTo reports whether a regular file contains only a kubeconfig of the installation that own

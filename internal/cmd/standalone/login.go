@@ -132,7 +132,7 @@ func (c *cli) newLogin() *cobra.Command {
 		Short: "Replace the account's app password or OAuth session",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			config, err := c.load()
+			config, _, err := c.readConfigForUpdate()
 			if err != nil {
 				return err
 			}

@@ -118,7 +118,7 @@ func (s *setup) run(cmd *cobra.Command, account string) error {
 	}
 	s.line("Saved", "%s", s.configPath())
 	fmt.Fprintf(s.out, "\nStart the service:\n%s%s", s.prepareStart(), s.installKubeconfig(c))
-	s.printNextSteps(cmp.Or(names.handles[c.Account], c.Account))
+	s.printNextSteps(c, cmp.Or(names.handles[c.Account], c.Account))
 	return nil
 }
 
@@ -261,8 +261,7 @@ func (s *setup) saveRelayKey() error {
 	return installation.WritePrivate(s.config.path(relayKeyFile), key)
 }
 
-func (s *setup) printNextSteps(account string) {
-	c := &s.config
+func (s *setup) printNextSteps(c *Config, account string) {
 	fmt.Fprintf(s.out, "To check the service at any time, run:\n  %s\n", s.command("status"))
 	if c.Offer != nil && len(c.Offer.Requesters) == 0 {
 		fmt.Fprintln(s.out, "Nobody can use the offer yet. To allow an account, run:\n  "+s.command("offer-to HANDLE"))
