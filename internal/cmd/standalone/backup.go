@@ -232,6 +232,13 @@ func (c *cli) restore(ctx context.Context, b *backup, dataDir string, out io.Wri
 	if _, err := os.Lstat(password); err != nil {
 		fmt.Fprintln(out, "A backup contains no OAuth session, so log in again:\n  "+c.command("login --oauth"))
 	}
+	if o := config.Offer; o != nil {
+		fmt.Fprintln(out, "A backup does not contain the disks of the guests that you host.")
+		if entries, _ := os.ReadDir(config.path(o.provider())); len(entries) == 0 {
+			fmt.Fprintf(out, "Warning: %s is missing or empty. If you host guests, copy %s from the previous data directory before you start the service.\n",
+				config.path(o.provider()), o.provider())
+		}
+	}
 	fmt.Fprintf(out, "Start the service:\n%s%sThen look for guests that are newer than the backup:\n  kubectl-infra orphans\n",
 		c.prepareStart(), c.installKubeconfig(config))
 	return nil

@@ -142,4 +142,9 @@ func TestRestoreToAnotherDataDir(t *testing.T) {
 	m.data = moved
 	m.start()
 	require.Contains(t, m.run("status"), "is free in "+moved)
+
+	// The installation now has an offer, but the data directory has no guests.
+	m.stop()
+	m.edit("request:", "offer: {provider: local, requesters: [], images: [{name: host}]}\nrequest:")
+	require.Contains(t, m.run("restore", backup), filepath.Join(moved, "local")+" is missing or empty")
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/market"
 )
 
 const (
@@ -91,6 +92,11 @@ func (s *status) run(ctx context.Context, total *report) {
 	if request := s.config.Request; request != nil {
 		checks = append(checks, func(r *report) {
 			s.reportAllowed(network, r, allowed{"Hosts", "may host your guests", "request-from", request.Bidders})
+			if limit, _ := market.ParsePriceText(request.MaxPrice); limit != nil {
+				r.line("Max price", "%s for each guest that you request", request.MaxPrice)
+			} else {
+				r.line("Max price", "0, so you request only free guests")
+			}
 		})
 	}
 	if offer := s.config.Offer; offer != nil {
@@ -99,7 +105,9 @@ func (s *status) run(ctx context.Context, total *report) {
 				s.reportAllowed(network, r, allowed{"Requesters", "may request guests", "offer-to", offer.Requesters})
 			},
 			s.reportOffer,
+			s.reportTerms,
 			s.reportCapacity,
+			s.reportGuests,
 			func(r *report) { s.reportProvider(ctx, r) },
 			func(r *report) { s.reportReachability(ctx, r) },
 		)

@@ -3,20 +3,24 @@ package standalone
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/util/guestsize"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // reportOffer prints the conditions of the ComputeOffer.
@@ -51,6 +55,66 @@ func (s *status) reportOffer(r *report) {
 			}
 		case hosting.ConditionWarmPoolReady + "=False":
 			r.line("", "Warning: the warm pool is not ready: %s", explain(c))
+		}
+	}
+}
+
+// reportTerms prints the offer's price, and how long the offer keeps disks and guests.
+func (s *status) reportTerms(r *report) {
+	offer := s.service().offer
+	if offer == nil {
+		offer = s.config.computeOffer()
+		hosting.SetObjectDefaults_ComputeOffer(offer)
+	}
+	if p := offer.Spec.Price; p != nil {
+		r.line("Price", "%s %s/%s for each guest", p.Amount, p.Currency, strings.ToLower(string(p.Per)))
+	} else {
+		r.line("Price", "guests are free")
+	}
+	period := func(seconds *int32) string {
+		return units.FormatDuration(time.Duration(ptr.Deref(seconds, 0)) * time.Second)
+	}
+	disk := "is deleted at once"
+	if ptr.Deref(offer.Spec.KeepEndedSeconds, 0) > 0 {
+		disk = "is kept for " + period(offer.Spec.KeepEndedSeconds)
+	}
+	r.line("Retention", "an ended guest's disk %s, and an unreachable requester's guests are kept for %s", disk, period(offer.Spec.KeepUnreachableSeconds))
+}
+
+// hostCodes are the diagnostic codes that the host must act on. The other codes are temporary, or a
+// requester can cause them.
+var hostCodes = []string{
+	provider.CodeLedgerMissing, provider.CodeLedgerAhead, provider.CodeDiskLost, provider.CodeHostDiskFull, provider.CodeHostDiskReadOnly,
+	provider.CodeHostLost, provider.CodeHypervisorUnavailable, provider.CodeSandboxUnavailable, provider.CodeImageUnavailable,
+	provider.CodeProviderUnknown, provider.CodeIdentityTaken,
+}
+
+// reportGuests prints each diagnostic code of the hosted guests once.
+func (s *status) reportGuests(r *report) {
+	byCode := map[string][]*hosting.ManagedDeployment{}
+	guests := s.service().guests
+	for i := range guests {
+		if code := guests[i].Status.DiagnosticCode; code != "" {
+			byCode[code] = append(byCode[code], &guests[i])
+		}
+	}
+	for _, code := range slices.Sorted(maps.Keys(byCode)) {
+		first := byCode[code][0]
+		text := first.Name + " reports " + code
+		if n := len(byCode[code]); n > 1 {
+			text = fmt.Sprintf("%d guests, such as %s, report %s", n, first.Name, code)
+		}
+		if ready := meta.FindStatusCondition(first.Status.Conditions, hosting.ConditionReady); ready != nil {
+			text += ": " + excerpt(ready.Message)
+		}
+		if code == provider.CodeLedgerMissing {
+			text += fmt.Sprintf("\nA backup contains no disks. After a restore, stop the service and copy the previous data directory's %s to %s.",
+				first.Spec.Provider, s.config.path(first.Spec.Provider))
+		}
+		if slices.Contains(hostCodes, code) {
+			r.problem("Guests", "%s", text)
+		} else {
+			r.line("Guests", "Warning: %s", text)
 		}
 	}
 }

@@ -54,6 +54,7 @@ func TestStatusOfARunningService(t *testing.T) {
 	for _, want := range []string{
 		"is running at https://127.0.0.1:" + m.port, handle + " (" + m.did() + ")", handle + " may host your guests", handle + " may request guests",
 		"1 guest uses 1 of 4 cores, 1Gi of 2Gi memory and 10Gi of unlimited disk", "is free in " + m.data, "does not expire", "Nothing needs attention.",
+		"guests are free", "disk is kept for 1d", "you request only free guests",
 	} {
 		require.Contains(t, out.String(), want)
 	}
@@ -150,6 +151,36 @@ func TestStatusReportsConditions(t *testing.T) {
 	require.Contains(t, out.String(), "correct the image")
 	require.NotContains(t, out.String(), "\x1b")
 	require.NotContains(t, out.String(), "\n             no")
+}
+
+func TestStatusShowsTheTerms(t *testing.T) {
+	t.Parallel()
+	config, err := parseConfig([]byte(strings.NewReplacer("86_400", "2", "EUR 0,05 per hour", "€5/mo", "2 weeks", "").Replace(typedConfig)))
+	require.NoError(t, err)
+	var out strings.Builder
+	(&status{config: config, service: func() *serviceState { return &serviceState{} }}).reportTerms(&report{out: &out})
+	require.Contains(t, out.String(), "5 EUR/month for each guest")
+	require.Contains(t, out.String(), "disk is kept for 2s, and an unreachable requester's guests are kept for 30d")
+}
+
+// Two guests have lost their ledgers, one keeps stopping, and one is healthy. Only the lost ledgers
+// are a problem, and the status must report them once.
+func TestStatusReportsHostedGuests(t *testing.T) {
+	t.Parallel()
+	state := &serviceState{}
+	for _, code := range []string{"LedgerMissing", "StopsAtOnce", "", "LedgerMissing"} {
+		state.guests = append(state.guests, hosting.ManagedDeployment{
+			ObjectMeta: metav1.ObjectMeta{Name: "web"}, Spec: hosting.ManagedDeploymentSpec{Provider: "qemu"},
+			Status: hosting.ManagedDeploymentStatus{DiagnosticCode: code, Conditions: []metav1.Condition{{Type: hosting.ConditionReady, Message: "remedy"}}},
+		})
+	}
+	var out strings.Builder
+	r := &report{out: &out}
+	(&status{config: &Config{DataDir: "/data"}, service: func() *serviceState { return state }}).reportGuests(r)
+	require.Equal(t, 1, r.problems, out.String())
+	require.Contains(t, out.String(), "Problem: 2 guests, such as web, report LedgerMissing: remedy")
+	require.Contains(t, out.String(), "/data/qemu")
+	require.Contains(t, out.String(), "Warning: web reports StopsAtOnce: remedy")
 }
 
 func TestStatusReportsTheEndOfASession(t *testing.T) {
