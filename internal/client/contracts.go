@@ -110,7 +110,7 @@ func (change *ContractChange) toChange(d *Deployment, contracts []string) ([]str
 		}
 	}
 	if len(unknown) > 0 {
-		return nil, NoSuchContract(d, unknown...)
+		return nil, fmt.Errorf("%w; to change several deployments, run the command once for each", NoSuchContract(d, unknown...))
 	}
 	return changed, nil
 }

@@ -91,6 +91,11 @@ func (d *Deployment) IsReplacement(uid types.UID) bool {
 	return slices.ContainsFunc(d.Status.Replacements, func(r v1alpha1.ContractRequest) bool { return r.UID == uid && !r.Superseded })
 }
 
+// HasGuest reports whether a contract is deployed.
+func (d *Deployment) HasGuest(contract string) bool {
+	return d.PhaseOf(contract) == v1alpha1.ContractPhaseDeployed
+}
+
 // AwaitsGuest reports whether a contract is requested and is still waiting for its guest.
 func (d *Deployment) AwaitsGuest(contract string) bool {
 	requested := slices.ContainsFunc(d.Spec.Contracts, func(c v1alpha1.Contract) bool {

@@ -48,6 +48,9 @@ func (c *Client) Guest(ctx context.Context, contracts *Client, r Reference, cont
 		return nil, err
 	}
 	d, err := c.FindDeclared(ctx, r)
+	if IsAbsent(err) && !r.typed && r.Contract == "" {
+		return nil, fmt.Errorf("%w; %s", err, listAdvice)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -63,6 +66,9 @@ type DeclaredGuest struct {
 	Deployment *Deployment
 	Contract   string
 }
+
+// Exists reports whether the deployment has the contract.
+func (g DeclaredGuest) Exists() bool { return g.Deployment.hasContract(g.Contract) }
 
 // String implements GuestRef.
 func (g DeclaredGuest) String() string {

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
@@ -26,8 +27,9 @@ type HostedGuest struct {
 	Offer string `json:"offer,omitempty"`
 	// State is Pending, Starting, Running, Degraded, Stopped, Suspending, Suspended, Ended, Failed or Deleting.
 	State string `json:"state"`
-	// Problem is the deployment's diagnostic code.
+	// Problem is the deployment's diagnostic code. Remedy explains that code.
 	Problem string `json:"problem,omitempty"`
+	Remedy  string `json:"remedy,omitempty"`
 	// Count is the number of guests, and Size is their effective size.
 	Count int32              `json:"count"`
 	Size  v1alpha1.GuestSize `json:"size"`
@@ -67,6 +69,9 @@ func summarizeGuest(d *v1alpha1.ManagedDeployment, offer *v1alpha1.ComputeOffer)
 		Name: d.Name, Tenant: d.Spec.Tenant, Offer: d.Labels[v1alpha1.LabelOffer], State: hostedState(d), Problem: d.Status.DiagnosticCode,
 		DiskUsage: totalDiskUsage(d), CreatedAt: d.CreationTimestamp, Suspension: d.Spec.Suspension, Eviction: d.Spec.Eviction,
 		Protected: d.Spec.DeleteProtection, object: d,
+	}
+	if ready := meta.FindStatusCondition(d.Status.Conditions, v1alpha1.ConditionReady); ready != nil && g.Problem != "" {
+		g.Remedy = ready.Message
 	}
 	var size guestsize.Size
 	for i := range d.Spec.Workloads {

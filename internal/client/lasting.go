@@ -96,6 +96,11 @@ func (c *Client) CheckNameIsFree(ctx context.Context, name string) error {
 	case d.Meta.DeletionTimestamp != nil:
 		return fmt.Errorf("%s is still being deleted: choose another name, or first run kubectl infra wait %s --for=delete", d.Describe(), name)
 	}
+	for _, contract := range d.ContractNames() {
+		if ended := d.EndedError(contract); ended != nil {
+			return fmt.Errorf("%s already exists, so choose another name or reuse it: %w", d.Describe(), ended)
+		}
+	}
 	return fmt.Errorf("%s already exists: choose another name, or first run kubectl infra delete %s", d.Describe(), name)
 }
 

@@ -11,8 +11,11 @@ import (
 	"strings"
 
 	"golang.org/x/crypto/ssh"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -27,6 +30,8 @@ type SSHAccess struct {
 	Port          int32
 	HostKeys      []ssh.PublicKey
 	Certificate   string
+	// Notice is the host's announcement of the guest's end, if there is one.
+	Notice string
 }
 
 // SSHAccess requests a certificate for key that is valid for the current guest of a contract.
@@ -38,8 +43,14 @@ func (c *Client) SSHAccess(ctx context.Context, g GuestRef, key ssh.PublicKey) (
 	if err != nil {
 		return nil, err
 	}
-	if cc, err := c.ComputeContract(ctx, name); err == nil && StoppedError(cc) != nil { // a login does not require this read
-		return nil, fmt.Errorf("%s: %w", g, StoppedError(cc))
+	var notice string
+	if cc, err := c.ComputeContract(ctx, name); err == nil { // a login does not require this read
+		if err := StoppedError(cc); err != nil {
+			return nil, fmt.Errorf("%s: %w", g, err)
+		}
+		if ending := meta.FindStatusCondition(cc.Status.Conditions, v1alpha1.ConditionEnding); ending != nil && ending.Status == metav1.ConditionTrue {
+			notice = printable.Line(ending.Message)
+		}
 	}
 	answer := &v1alpha1.SSHCertificateRequest{}
 	err = c.API.RESTClient().Post().Resource("computecontracts").Name(name).SubResource("ssh").
@@ -55,7 +66,16 @@ func (c *Client) SSHAccess(ctx context.Context, g GuestRef, key ssh.PublicKey) (
 	if err != nil {
 		return nil, fmt.Errorf("the guest of %s is unusable: %w; to get another guest: %s", g, err, g.replaceAdvice())
 	}
+	a.Notice = notice
 	return a, nil
+}
+
+// CutUser splits [USER@]NAME. The user is empty if the argument has none.
+func CutUser(arg string) (user, name string) {
+	if user, name, found := strings.Cut(arg, "@"); found && userName.MatchString(user) {
+		return user, name
+	}
+	return "", arg
 }
 
 // NewSSHAccess validates the response to a certificate request. The response must contain an

@@ -22,6 +22,7 @@ const (
 	StateRequesting     GuestState = "Requesting"
 	StateStarting       GuestState = "Starting"
 	StateRunning        GuestState = "Running"
+	StateChanged        GuestState = "Changed"
 	StateStopping       GuestState = "Stopping"
 	StateStopped        GuestState = "Stopped"
 	StateSuspended      GuestState = "Suspended"
@@ -104,6 +105,9 @@ func summarize(d *Deployment, shadowed bool, contracts map[string]*v1alpha1.Comp
 		}
 		out[i] = v.summary()
 		out[i].Name, out[i].Contract = d.GuestName(name, shadowed), name
+		if s := &out[i]; v.status.Winner != "" && (s.State == StateEnded || s.State == StateFailed) {
+			s.Message = strings.TrimPrefix(s.Message+"; if its host has kept the disk, run: kubectl infra undelete "+s.Name, "; ")
+		}
 	}
 	return out
 }
@@ -199,6 +203,9 @@ func (v *guestView) state() (state GuestState, message string) {
 // first, because the user must act before the announced time.
 func (v *guestView) deployedState() (state GuestState, message string) {
 	if c := v.condition(v1alpha1.ConditionEnding, metav1.ConditionTrue); c != nil {
+		if v.condition(v1alpha1.ConditionGuestStopped, metav1.ConditionTrue) != nil {
+			return StateEnding, "the guest is stopped, and " + c.Message
+		}
 		return StateEnding, c.Message
 	}
 	if c := v.condition(v1alpha1.ConditionGuestStopped, metav1.ConditionTrue); c != nil {
@@ -228,10 +235,25 @@ func (v *guestView) deployedState() (state GuestState, message string) {
 	if c := v.condition(configured, metav1.ConditionFalse); c != nil {
 		return StateUserDataFailed, c.Message
 	}
+	if v.changed() {
+		return StateChanged, "the contract has changed, but the change applies only to a new guest with a new disk: to get one, stage and request the contract"
+	}
 	if v.cc == nil && len(v.d.Status.Contracts) > 1 {
 		return StateRunning, "the state may be incomplete: see the conditions of the deployment"
 	}
 	return StateRunning, ""
+}
+
+// changed reports whether the contract has changed in a way that requires a new guest. With the
+// reason Changed, the first part of the condition's message contains only names of contracts.
+func (v *guestView) changed() bool {
+	c := meta.FindStatusCondition(v.d.Status.Conditions, v1alpha1.ConditionContractsCurrent)
+	if c == nil || c.Reason != "Changed" {
+		return false
+	}
+	part, _, _ := strings.Cut(c.Message, "; ")
+	_, names, _ := strings.Cut(part, ": ")
+	return slices.Contains(strings.Split(names, ", "), v.status.Name)
 }
 
 func (v *guestView) price() string {

@@ -104,3 +104,20 @@ func TestAHostsTextDoesNotDescribeAnotherGuest(t *testing.T) {
 	guests = summarize(AsDeployment(job), false, nil)
 	assert.Equal(t, []GuestState{StateStopped, StateSuspended}, []GuestState{guests[0].State, guests[1].State})
 }
+
+// The contract b was edited, and the guest of a is both stopped and evicted. The list must show all three facts.
+func TestSummaryShowsAnEditAndAStoppedGuestThatEnds(t *testing.T) {
+	job, contracts := deployedPair()
+	job.Status.Conditions = []metav1.Condition{{
+		Type: v1alpha1.ConditionContractsCurrent, Status: metav1.ConditionFalse, Reason: "Changed",
+		Message: "these contracts changed after they were requested: b; stage and request them again to apply the changes",
+	}}
+	guests := summarize(AsDeployment(job), false, contracts)
+	assert.Equal(t, []GuestState{StateRunning, StateChanged}, []GuestState{guests[0].State, guests[1].State})
+
+	contracts["a"].Status.Conditions = []metav1.Condition{
+		{Type: v1alpha1.ConditionEnding, Status: metav1.ConditionTrue, Message: "it ends soon"},
+		{Type: v1alpha1.ConditionGuestStopped, Status: metav1.ConditionTrue},
+	}
+	assert.Equal(t, "the guest is stopped, and it ends soon", summarize(AsDeployment(job), false, contracts)[0].Message)
+}

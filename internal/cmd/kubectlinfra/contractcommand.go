@@ -118,11 +118,14 @@ func (m *contractCommand) printResult(d *client.Deployment, contracts, changed [
 	}
 	suffix := m.dryRun.suffix()
 	for _, name := range contracts {
-		note := suffix
+		done, note := m.done, suffix
+		if m.name == "restart" && !d.HasGuest(name) {
+			done = "has no guest to restart"
+		}
 		if !slices.Contains(changed, name) {
 			note = " (no change)" + suffix
 		}
-		if _, err := fmt.Fprintf(m.Out, "%s contract/%s %s%s\n", d, name, m.done, note); err != nil {
+		if _, err := fmt.Fprintf(m.Out, "%s contract/%s %s%s\n", d, name, done, note); err != nil {
 			return err
 		}
 	}

@@ -147,7 +147,8 @@ func testRefusals(t *testing.T, p plugin) {
 	}{
 		{`Error from server (NotFound): infras.socialweb.computer "none" not found`, []string{"request", "none", "a"}},
 		{`Error from server (NotFound): ephemeralinfras.socialweb.computer "none" not found`, []string{"tree", "einf/none"}},
-		{`error: infra refusals has no contract "db", "web": its contracts are front, back`, []string{"release", "refusals", "front", "db", "web"}},
+		{`error: infra refusals has no contract "db", "web": its contracts are front, back; to change several deployments, run the command once for each`,
+			[]string{"release", "refusals", "front", "db", "web"}},
 		{`error: infra empty declares no contract`, []string{"stage", "empty", "--all"}},
 		{`error: required deployment not specified` + help, []string{"request"}},
 		{`error: required contract not specified: use --all, or some of front, back` + help, []string{"request", "refusals"}},

@@ -39,6 +39,12 @@ func TestEvictedGuestGetsNoticeAndKeepsItsDisk(t *testing.T) {
 
 	setEviction(`{"at":"2100-01-01T00:00:00Z","reason":"too loud"}`)
 	require.Regexp(t, "2100-01-01T00:00:00Z.*too loud", awaitEnding(true).Message)
+	require.Regexp(t, "^Warning: .*2100-01-01T00:00:00Z.*too loud\n$", w.do(t.Context(), "exec", "root@web", "--", "true").err)
+	w.run(t, "scp", "root@web:file", t.TempDir())
+	require.NotZero(t, w.do(t.Context(), "exec", "stranger@web", "--", "true").code, "the login must use the given user")
+	require.Contains(t, w.do(t.Context(), "ssh", "web", "hostname").err, "put -- before it")
+	require.Contains(t, w.do(t.Context(), "exec", "wbe", "--", "true").err, "run kubectl infra list")
+	require.Contains(t, w.do(t.Context(), "resume", "web").err, "kubectl infra host resume")
 	setEviction("null")
 	awaitEnding(false)
 	w.wantFile("kept", "web", "front")
@@ -48,6 +54,11 @@ func TestEvictedGuestGetsNoticeAndKeepsItsDisk(t *testing.T) {
 	require.Equal(t, "still too loud", receipt["reason"])
 	require.NotEmpty(t, receipt["keptUntil"])
 	w.run(t, "wait", "web", "--for=contract/front=Failed")
+	for _, args := range [][]string{{"start", "web"}, {"create", "web"}, {"list", "-o", "wide"}} {
+		r := w.do(t.Context(), args...)
+		require.Contains(t, r.out+r.err, "kubectl infra undelete web", args)
+		require.NotContains(t, r.out+r.err, "kubectl infra delete", args)
+	}
 	w.run(t, "undelete", "web", "front")
 	w.wantFile("kept", "web", "front")
 }

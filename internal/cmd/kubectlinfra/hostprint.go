@@ -16,7 +16,11 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/units"
 )
 
-// printHost prints the tables of `kubectl infra host`, followed by the offers' drains and problems.
+// maxRemedyLength limits the explanation of a guest's problem.
+const maxRemedyLength = 600
+
+// printHost prints the tables of `kubectl infra host`. It then explains the guests' problems, and
+// the offers' drains and problems.
 func printHost(s Streams, h *client.Host, wide bool) error {
 	now := s.Clock.Now()
 	if len(h.Guests) == 0 {
@@ -33,9 +37,16 @@ func printHost(s Streams, h *client.Host, wide bool) error {
 		}
 		separator = "\n"
 	}
+	explained := map[string]bool{}
+	for i := range h.Guests {
+		if g := &h.Guests[i]; g.Remedy != "" && !explained[g.Problem] {
+			explained[g.Problem] = true
+			fmt.Fprintf(s.hints(), "\n%s: %s\n", quote(g.Problem), printable.Truncate(printable.Line(g.Remedy), maxRemedyLength))
+		}
+	}
 	for i := range h.Offers {
 		for _, note := range offerNotes(&h.Offers[i], now) {
-			fmt.Fprintf(s.Out, "\nOffer %s %s\n", h.Offers[i].Name, printable.Line(note))
+			fmt.Fprintf(s.hints(), "\nOffer %s %s\n", h.Offers[i].Name, printable.Line(note))
 		}
 	}
 	if len(h.Offers) == 0 {

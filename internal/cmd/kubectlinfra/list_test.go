@@ -49,6 +49,7 @@ func testGuestNames(t *testing.T, p plugin) {
 		assert.Equal(t, want[2], p.run(t, "list", name, "-o", "jsonpath={.items[*].contract}"))
 	}
 	assert.Contains(t, p.do(t.Context(), "undelete", "pair/a").err, "no kept disk matches einf/pair a")
+	assert.Contains(t, p.run(t, "restart", "pair/a"), "contract/a has no guest to restart")
 	jobs := strings.Fields(p.run(t, "list", "--ephemeral", "-o", "name"))
 	assert.Subset(t, jobs, []string{"solo", "einf/twin"})
 	assert.NotContains(t, jobs, "twin")

@@ -1,6 +1,7 @@
 package kubectlinfra
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,15 +27,17 @@ func newPower(f *factory, s Streams, v verb) *cobra.Command {
 		for i := range d.Spec.Contracts {
 			contract := &d.Spec.Contracts[i]
 			request := slices.IndexFunc(d.Status.Requests, func(r v1alpha1.ContractRequest) bool { return r.Contract == contract.Name })
-			switch {
+			switch ended := d.EndedError(contract.Name); {
 			case !slices.Contains(contracts, contract.Name):
+			case ended != nil && (request < 0 || contract.State != v1alpha1.ContractRequested):
+				fmt.Fprintf(s.Err, "Warning: contract %s has no guest, so only its spec has changed: %v\n", contract.Name, ended)
 			case request < 0 || contract.State != v1alpha1.ContractRequested:
-				fmt.Fprintf(s.Err, "Warning: contract %s has no guest, so only its spec has changed; to get a guest, run kubectl infra request %s %s\n",
-					contract.Name, d.Arg(), contract.Name)
+				fmt.Fprintf(s.Err, "Warning: contract %s has no guest, so only its spec has changed; to get a guest, run kubectl infra request %s %[1]s; "+
+					"to bring an ended guest back, run kubectl infra undelete %[2]s %[1]s\n", contract.Name, d.Arg())
 			default:
 				warn := func(message string) { fmt.Fprintf(s.Err, "Warning: contract %s: %s\n", contract.Name, message) }
 				if err := c.AwaitPower(ctx, d.Status.Requests[request].ComputeContract, contract.Power(), warn); err != nil {
-					errs = append(errs, fmt.Errorf("the change is saved for all selected contracts, but contract %s was not %s: %w", contract.Name, v.done, err))
+					errs = append(errs, fmt.Errorf("the change is saved for all selected contracts, but contract %s was not %s: %w", contract.Name, v.done, cmp.Or(ended, err)))
 				}
 			}
 		}

@@ -11,6 +11,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
+const resumeAdvice = "to start a stopped guest, run `kubectl infra start`; to end a suspension, the host runs `kubectl infra host resume`"
+
 // newResume returns `kubectl infra resume`.
 func newResume(f *factory, s Streams) *cobra.Command {
 	var republish, accept bool
@@ -23,7 +25,7 @@ func newResume(f *factory, s Streams) *cobra.Command {
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if republish == accept {
-				return usage(cmd, "specify either --republish or --accept")
+				return usage(cmd, "specify either --republish or --accept to end a hold; %s", resumeAdvice)
 			}
 			c, d, err := f.deployment(cmd.Context(), args[0])
 			if err != nil {
@@ -31,7 +33,7 @@ func newResume(f *factory, s Streams) *cobra.Command {
 			}
 			switch hold := meta.FindStatusCondition(d.Status.Conditions, v1alpha1.ConditionOnHold); {
 			case hold == nil:
-				return fmt.Errorf("%s is not on hold", d.Describe())
+				return fmt.Errorf("%s is not on hold; %s", d.Describe(), resumeAdvice)
 			case hold.Reason != v1alpha1.ReasonRepositoryRolledBack && hold.Reason != v1alpha1.ReasonChangedWhileObserveOnly:
 				return fmt.Errorf("%s is on hold for another reason: %s", d.Describe(), hold.Message)
 			}

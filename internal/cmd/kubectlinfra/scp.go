@@ -21,7 +21,7 @@ func newSCP(f *factory, s Streams) *cobra.Command {
 		Use:   "scp SOURCE... TARGET",
 		Short: "Copy files to and from a contract's guest",
 		Long: "Copy files to and from a contract's guest, using OpenSSH's scp. Specify a file in the guest as " +
-			"NAME:PATH, with a name that `kubectl infra list` shows, or as cc/NAME:PATH for a ComputeContract. Put ./ before the name of a " +
+			"[USER@]NAME:PATH, with a name that `kubectl infra list` shows, or as cc/NAME:PATH for a ComputeContract. Put ./ before the name of a " +
 			"local file that contains a colon.",
 		Example: "  kubectl infra scp site.tar dev:/root/\n  kubectl infra scp -r web/front:/var/log .",
 		Args:    cobra.MinimumNArgs(2),
@@ -81,7 +81,8 @@ const guestMark = "\x00"
 // guestMark. If bare is true, it also accepts NAME:PATH.
 func cutGuest(arg string, bare bool) (guest, path string, ok bool) {
 	guest, path, ok = strings.Cut(arg, ":")
-	isName := bare && filepath.VolumeName(arg) == "" && len(validation.IsDNS1123Subdomain(guest)) == 0
+	_, name := client.CutUser(guest)
+	isName := bare && filepath.VolumeName(arg) == "" && len(validation.IsDNS1123Subdomain(name)) == 0
 	if !ok || strings.HasPrefix(guest, ".") || strings.HasPrefix(guest, "/") || !strings.Contains(guest, "/") && !isName {
 		return "", "", false
 	}

@@ -18,7 +18,7 @@ func newSSH(f *factory, s Streams) *cobra.Command {
 		Use:   "ssh (NAME | TYPE/NAME) [CONTRACT] [-- COMMAND...]",
 		Short: "Log in to a contract's guest, or run a command in it",
 		Long: "Log in to a contract's guest, or run a command in it, using OpenSSH's ssh.\n\n" + joinHelp + "\n\n" +
-			"You do not need your own key. The command generates one, and the API server signs a certificate that is valid " +
+			"To log in as another user than root, use USER@NAME or -l. You do not need your own key. The command generates one, and the API server signs a certificate that is valid " +
 			"for ten minutes. The guest is verified against the host key in the bidder's receipt.",
 		Example: "  kubectl infra ssh dev\n  kubectl infra ssh web front -- uname -a\n  kubectl infra ssh web front -l app -t -- top\n" +
 			"  kubectl infra ssh web front -L 8080:localhost:80 -N\n  kubectl infra ssh computecontract/scratch",

@@ -1,6 +1,7 @@
 package kubectlinfra
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -106,13 +107,23 @@ func configPath(path string) string {
 }
 
 // withLogin prepares a login to the guest that the arguments refer to, and passes the login to the
-// given function.
+// given function. The first argument can start with USER@.
 func (f *factory) withLogin(ctx context.Context, args []string, do func(*sshLogin) error) error {
-	c, g, err := f.guest(ctx, args)
+	user, name := client.CutUser(args[0])
+	c, g, err := f.guest(ctx, append([]string{name}, args[1:]...))
 	if err != nil {
 		return err
 	}
-	return loggedIn(ctx, c, g, do)
+	if declared, ok := g.(client.DeclaredGuest); ok && !declared.Exists() {
+		return fmt.Errorf("%w; to run a command, put -- before it", client.NoSuchContract(declared.Deployment, strconv.Quote(declared.Contract)))
+	}
+	return loggedIn(ctx, c, g, func(l *sshLogin) error {
+		l.User = cmp.Or(user, l.User)
+		if l.Notice != "" {
+			fmt.Fprintf(f.warnings, "Warning: %s: %s\n", g, l.Notice)
+		}
+		return do(l)
+	})
 }
 
 func loggedIn(ctx context.Context, c *client.Client, g client.GuestRef, do func(*sshLogin) error) error {
