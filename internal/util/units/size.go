@@ -28,7 +28,7 @@ var (
 	// longPrefixes abbreviates the prefixes that are written as words.
 	longPrefixes = strings.NewReplacer("kilo", "k", "mega", "m", "giga", "g", "tera", "t", "kibi", "ki", "mebi", "mi", "gibi", "gi", "tebi", "ti")
 	perSecond    = regexp.MustCompile(`(?i)( ?/ ?| per )(s|sec|second)$`)
-	bitUnit      = regexp.MustCompile(`^(?:(?i:(.*)bits?)|([kKMGT]i?|)bps)$`)
+	bitUnit      = regexp.MustCompile(`^(?:(.*)[bB][iI][tT][sS]?|([kKMGT]i?)?bps)$`)
 	coreUnit     = regexp.MustCompile(`^(?:(m|milli)|(k))?(?i:cores?|v?cpus?)?$`)
 )
 
