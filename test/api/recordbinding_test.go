@@ -2,6 +2,7 @@ package api
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -268,9 +269,13 @@ func TestDryRunOfBindings(t *testing.T) {
 		}
 	}
 	e.setRepo(t, func(s *v1alpha1.AtprotoRepoSpec) { s.Access = v1alpha1.AccessRead })
+	// A patch can still succeed at first. Each attempt uses another value, because a patch that changes nothing is allowed.
+	attempt := 0
 	waitFor(t, "read-only access to take effect", func() error {
-		if r := e.do(t, request{method: http.MethodPatch, path: infras + "/served", kind: mergePatch, body: `{"spec":{"description":"x"}}`}); r.status != http.StatusForbidden {
-			return contains(r.body, "access")
+		attempt++
+		patch := fmt.Sprintf(`{"spec":{"description":"%d"}}`, attempt)
+		if r := e.do(t, request{method: http.MethodPatch, path: infras + "/served", kind: mergePatch, body: patch}); r.status != http.StatusForbidden {
+			return fmt.Errorf("got %d %s, want 403", r.status, r.body)
 		}
 		return nil
 	})
