@@ -155,9 +155,9 @@ func BenchmarkBusyPDS(b *testing.B) {
 	for i, bytes := range []int64{with.bytes.Load(), without.bytes.Load()} {
 		daily := float64(bytes) * (24 * time.Hour).Seconds() / idleWindow.Seconds()
 		addAccountRow(b, measure.Row{
-			Name:   fmt.Sprintf("Idle traffic of a host with %d allowed accounts on busy PDSes, %s a Jetstream", allowedAccounts, []string{"with", "without"}[i]),
-			Result: fmt.Sprintf("%.0f MB a day", daily/1e6), Baseline: "the budget: 100 MB", Ratio: daily / dailyBytes, Goal: "≤ 1",
-			Breakdown: "one getLatestCommit for each account every 25 s",
+			What: fmt.Sprintf("Idle traffic of a host with %d allowed accounts on busy PDSes, %s a Jetstream", allowedAccounts, []string{"with", "without"}[i]),
+			Ours: fmt.Sprintf("%.0f MB a day", daily/1e6), Theirs: "the budget: 100 MB", Ratio: daily / dailyBytes, Goal: "≤ 1",
+			Where: "one getLatestCommit for each account every 25 s",
 		})
 	}
 
@@ -175,11 +175,11 @@ func BenchmarkBusyPDS(b *testing.B) {
 		first[i], err = n.shell(b.Context(), -1)
 		require.NoError(b, err)
 	}
-	later := measure.Alternate(b, 0, 5, quiet.shell, with.shell, without.shell)
+	later := measure.Turns(b, 0, 5, quiet.shell, with.shell, without.shell)
 	row := func(what string, busy, quiet, allowed time.Duration) {
 		addAccountRow(b, measure.Row{
-			Name: what, Result: measure.Round(busy).String(), Baseline: fmt.Sprintf("on quiet PDSes: %s, plus %s", measure.Round(quiet), allowed),
-			Ratio: ratio(busy, quiet+allowed), Goal: "≤ 1", Breakdown: "each event of a Jetstream triggers a poll of up to three requests",
+			What: what, Ours: measure.Round(busy).String(), Theirs: fmt.Sprintf("on quiet PDSes: %s, plus %s", measure.Round(quiet), allowed),
+			Ratio: ratio(busy, quiet+allowed), Goal: "≤ 1", Where: "each event of a Jetstream triggers a poll of up to three requests",
 		})
 	}
 	row("First request to shell on busy PDSes, with a Jetstream", first[1], first[0], time.Second)
@@ -217,19 +217,19 @@ func BenchmarkStartWithPosts(b *testing.B) {
 		})
 	}
 	const restarts = 7
-	took := measure.Alternate(b, 1, restarts, sides...)
+	took := measure.Turns(b, 1, restarts, sides...)
 	for what, start := range []int{0, restarts} {
 		ours, theirs := bytes[0][start], bytes[1][start]
 		addAccountRow(b, measure.Row{
-			Name:   fmt.Sprintf("Bytes of %s with %d posts in the account", []string{"the first start", "a restart"}[what], manyPosts),
-			Result: fmt.Sprintf("%.1f kB", float64(ours)/1e3), Baseline: fmt.Sprintf("an empty account: %.1f kB", float64(theirs)/1e3),
-			Ratio: float64(ours) / float64(theirs), Goal: "≤ 1.2", Breakdown: "proofs and commit events grow with the depth of the repository's tree",
+			What: fmt.Sprintf("Bytes of %s with %d posts in the account", []string{"the first start", "a restart"}[what], manyPosts),
+			Ours: fmt.Sprintf("%.1f kB", float64(ours)/1e3), Theirs: fmt.Sprintf("an empty account: %.1f kB", float64(theirs)/1e3),
+			Ratio: float64(ours) / float64(theirs), Goal: "≤ 1.2", Where: "proofs and commit events grow with the depth of the repository's tree",
 		})
 	}
 	ours, theirs := took[0].Median(), took[1].Median()
 	addAccountRow(b, measure.Row{
-		Name:   fmt.Sprintf("Time of a restart with %d posts in the account, median of %d", manyPosts, restarts),
-		Result: measure.Round(ours).String(), Baseline: "an empty account: " + measure.Round(theirs).String(), Ratio: ratio(ours, theirs), Goal: "≤ 1.2",
+		What: fmt.Sprintf("Time of a restart with %d posts in the account, median of %d", manyPosts, restarts),
+		Ours: measure.Round(ours).String(), Theirs: "an empty account: " + measure.Round(theirs).String(), Ratio: ratio(ours, theirs), Goal: "≤ 1.2",
 	})
 }
 

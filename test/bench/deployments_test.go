@@ -44,8 +44,8 @@ func BenchmarkDeployments(b *testing.B) {
 	row := func(what, goal, where string, of func(*converged) float64, show func(float64) string) {
 		ours, theirs := of(all), of(few)
 		r := measure.Row{
-			Name: what, Result: show(ours), Baseline: fmt.Sprintf("of %d: %s", fewDeployments, show(theirs)),
-			Ratio: ours / theirs, Goal: goal, Breakdown: where,
+			What: what, Ours: show(ours), Theirs: fmt.Sprintf("of %d: %s", fewDeployments, show(theirs)),
+			Ratio: ours / theirs, Goal: goal, Where: where,
 		}
 		deployments = append(deployments, r)
 		r.Log(b)

@@ -49,7 +49,7 @@ func BenchmarkGuests(b *testing.B) {
 	idle := e.idle(b)
 
 	var held measure.Times
-	times := measure.Alternate(b, 1, singleGuests,
+	times := measure.Turns(b, 1, singleGuests,
 		func(ctx context.Context, i int) (time.Duration, error) {
 			begin, name := time.Now(), fmt.Sprintf("one-%d", i)
 			if err := e.contracts(ctx, name, 1); err != nil {
@@ -68,9 +68,9 @@ func BenchmarkGuests(b *testing.B) {
 			return err
 		}))
 	row(measure.Row{
-		Name: "Time from requesting a contract until `kubectl infra ssh` can reach its guest", Result: times[0].String(), Baseline: "provider only: " + times[1].String(),
+		What: "Time from requesting a contract until `kubectl infra ssh` can reach its guest", Ours: times[0].String(), Theirs: "provider only: " + times[1].String(),
 		Ratio: times[0].Median().Seconds() / times[1].Median().Seconds(), Goal: "≤ 3",
-		Breakdown: "five record commits and their proofs; status writes for the contract, deployment and guest; starting the guest",
+		Where: "five record commits and their proofs; status writes for the contract, deployment and guest; starting the guest",
 	})
 
 	begin, cpu := time.Now(), e.cpu(b)
@@ -79,10 +79,10 @@ func BenchmarkGuests(b *testing.B) {
 	}
 	took := time.Since(begin)
 	row(measure.Row{
-		Name: fmt.Sprintf("%d contracts requested at once, until all are held", manyGuests), Result: measure.Round(took).String(), Baseline: "one: " + held.String(),
-		Ratio: took.Seconds() / held.Median().Seconds(), Goal: "≤ 30", Breakdown: "each contract requires the same work, and all share two cores",
+		What: fmt.Sprintf("%d contracts requested at once, until all are held", manyGuests), Ours: measure.Round(took).String(), Theirs: "one: " + held.String(),
+		Ratio: took.Seconds() / held.Median().Seconds(), Goal: "≤ 30", Where: "each contract requires the same work, and all share two cores",
 	})
-	row(measure.Row{Name: "CPU time of the server, its controllers and the embedded PDS per contract in that burst", Result: measure.Round((e.cpu(b) - cpu) / manyGuests).String(), Baseline: "—", Goal: "—"})
+	row(measure.Row{What: "CPU time of the server, its controllers and the embedded PDS per contract in that burst", Ours: measure.Round((e.cpu(b) - cpu) / manyGuests).String(), Theirs: "—", Goal: "—"})
 	if err := e.allow(b.Context(), 2*heldGuests); err != nil {
 		b.Fatal(err)
 	}
@@ -94,21 +94,21 @@ func BenchmarkGuests(b *testing.B) {
 	}
 	perContract := time.Since(begin) / heldGuests
 	row(measure.Row{
-		Name: fmt.Sprintf("%d contracts requested at once, per contract", heldGuests), Result: measure.Round(perContract).String(),
-		Baseline: fmt.Sprintf("of %d: %s", manyGuests, measure.Round(took/manyGuests)), Ratio: perContract.Seconds() / (took / manyGuests).Seconds(), Goal: "≤ 1.25",
-		Breakdown: "a deeper repository tree, and the bidder's scans of its guests; the batches of progress and peer lists grow with the burst",
+		What: fmt.Sprintf("%d contracts requested at once, per contract", heldGuests), Ours: measure.Round(perContract).String(),
+		Theirs: fmt.Sprintf("of %d: %s", manyGuests, measure.Round(took/manyGuests)), Ratio: perContract.Seconds() / (took / manyGuests).Seconds(), Goal: "≤ 1.25",
+		Where: "a deeper repository tree, and the bidder's scans of its guests; the batches of progress and peer lists grow with the burst",
 	})
 	settled := e.idle(b)
 	row(measure.Row{
-		Name: fmt.Sprintf("Idle CPU time of the server and its controllers, with more than %d held guests", heldGuests), Result: settled.cpu.String(), Baseline: "with none: " + idle.cpu.String(),
-		Ratio: settled.cpu.Seconds() / idle.cpu.Seconds(), Goal: "≤ 1.2", Breakdown: fmt.Sprintf("health probes during %s; PDS writes in that period: %.0f", restTime, settled.puts),
+		What: fmt.Sprintf("Idle CPU time of the server and its controllers, with more than %d held guests", heldGuests), Ours: settled.cpu.String(), Theirs: "with none: " + idle.cpu.String(),
+		Ratio: settled.cpu.Seconds() / idle.cpu.Seconds(), Goal: "≤ 1.2", Where: fmt.Sprintf("health probes during %s; PDS writes in that period: %.0f", restTime, settled.puts),
 	})
 	// An idle server uses more CPU time with guests than without them. Attribute the whole
 	// difference to the health probes, which gives an upper bound for their cost.
 	probing := (settled.cpu - idle.cpu).Seconds() / restTime.Seconds()
 	row(measure.Row{
-		Name: fmt.Sprintf("CPU time of probing more than %d healthy guests", heldGuests), Result: fmt.Sprintf("%.2f %% of a core", 100*probing), Baseline: "the budget: 3 %",
-		Ratio: probing / 0.03, Goal: "≤ 1", Breakdown: "one TCP connection and one SSH banner per guest every 45 s",
+		What: fmt.Sprintf("CPU time of probing more than %d healthy guests", heldGuests), Ours: fmt.Sprintf("%.2f %% of a core", 100*probing), Theirs: "the budget: 3 %",
+		Ratio: probing / 0.03, Goal: "≤ 1", Where: "one TCP connection and one SSH banner per guest every 45 s",
 	})
 }
 

@@ -73,13 +73,13 @@ func BenchmarkHosting(b *testing.B) {
 	after := h.idle(b, e)
 	among, _ := single("among")
 	row(measure.Row{
-		Name: fmt.Sprintf("Time until a new ManagedDeployment is Ready, with %d others idle", hostedDeployments), Result: among.String(), Baseline: "with none: " + alone.String(),
+		What: fmt.Sprintf("Time until a new ManagedDeployment is Ready, with %d others idle", hostedDeployments), Ours: among.String(), Theirs: "with none: " + alone.String(),
 		Ratio: among.Median().Seconds() / alone.Median().Seconds(), Goal: "≤ 1.2",
-		Breakdown: fmt.Sprintf("one lease and three status writes; %s each when %d are created at once", measure.Round(each), creators),
+		Where: fmt.Sprintf("one lease and three status writes; %s each when %d are created at once", measure.Round(each), creators),
 	})
 	row(measure.Row{
-		Name: fmt.Sprintf("CPU time of the server and controller, with %d idle ManagedDeployments", hostedDeployments), Result: after.String(), Baseline: "with none: " + before.String(),
-		Ratio: after.Seconds() / before.Seconds(), Goal: "≤ 1.2", Breakdown: fmt.Sprintf("measured for %s", restTime),
+		What: fmt.Sprintf("CPU time of the server and controller, with %d idle ManagedDeployments", hostedDeployments), Ours: after.String(), Theirs: "with none: " + before.String(),
+		Ratio: after.Seconds() / before.Seconds(), Goal: "≤ 1.2", Where: fmt.Sprintf("measured for %s", restTime),
 	})
 	var names []string
 	for i := range lostGuests {
@@ -89,8 +89,8 @@ func BenchmarkHosting(b *testing.B) {
 	h.lose(names...)
 	took := time.Since(begin)
 	row(measure.Row{
-		Name: fmt.Sprintf("Time to restart %d guests of a lost node", lostGuests), Result: measure.Round(took).String(), Baseline: "one guest: " + one.String(),
-		Ratio: took.Seconds() / one.Median().Seconds(), Goal: fmt.Sprintf("≤ %d", lostGuests), Breakdown: "one lease and two status writes per guest",
+		What: fmt.Sprintf("Time to restart %d guests of a lost node", lostGuests), Ours: measure.Round(took).String(), Theirs: "one guest: " + one.String(),
+		Ratio: took.Seconds() / one.Median().Seconds(), Goal: fmt.Sprintf("≤ %d", lostGuests), Where: "one lease and two status writes per guest",
 	})
 }
 

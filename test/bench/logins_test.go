@@ -41,7 +41,7 @@ func BenchmarkLogins(b *testing.B) {
 	}
 	logins := proxy.Calls(login) - first
 	addAccountRow(b, measure.Row{
-		Name:   fmt.Sprintf("Password logins in %d restarts, at the reference PDS", restarts),
-		Result: fmt.Sprint(logins), Baseline: fmt.Sprint("the first start: ", first), Ratio: float64(logins) / float64(first), Goal: "≤ 0",
+		What: fmt.Sprintf("Password logins in %d restarts, at the reference PDS", restarts),
+		Ours: fmt.Sprint(logins), Theirs: fmt.Sprint("the first start: ", first), Ratio: float64(logins) / float64(first), Goal: "≤ 0",
 	})
 }

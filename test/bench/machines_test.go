@@ -103,8 +103,8 @@ func warmPoolRows(b *testing.B) []measure.Row {
 
 	row := func(what string, times measure.Times, goal, where string) measure.Row {
 		return measure.Row{
-			Name: what, Result: measure.Round(times.Median()).String(), Baseline: "a cold boot under bare QEMU: " + measure.Round(cold).String(),
-			Ratio: times.Median().Seconds() / cold.Seconds(), Goal: goal, Breakdown: fmt.Sprintf("%s; the samples range from %s to %s", where, measure.Round(times.At(0)), measure.Round(times.At(1))),
+			What: what, Ours: measure.Round(times.Median()).String(), Theirs: "a cold boot under bare QEMU: " + measure.Round(cold).String(),
+			Ratio: times.Median().Seconds() / cold.Seconds(), Goal: goal, Where: fmt.Sprintf("%s; the samples range from %s to %s", where, measure.Round(times.At(0)), measure.Round(times.At(1))),
 		}
 	}
 	rows := []measure.Row{row("Request to shell for a Debian machine from a warm pool, between two installations", shell, "≤ 0.03",
@@ -204,14 +204,14 @@ func networkRow(b *testing.B) measure.Row {
 	supervisor, emulator := machineProcesses(b, guestDir)
 	before := cpuOf(b, supervisor)
 	const warm, samples = 2, 11
-	times := measure.Alternate(b, warm, samples, stream(b, address(g.Endpoints[1]), supervisor, emulator), stream(b, fmt.Sprint("127.0.0.1:", port), bare))
+	times := measure.Turns(b, warm, samples, stream(b, address(g.Endpoints[1]), supervisor, emulator), stream(b, fmt.Sprint("127.0.0.1:", port), bare))
 	describe := func(t measure.Times) string {
 		return fmt.Sprintf("%.0f MiB per CPU second", float64(streamMiB())/t.Median().Seconds())
 	}
 	return measure.Row{
-		Name: "CPU time of QEMU and `infra-vm` for TCP into a machine", Result: describe(times[0]), Baseline: "`-netdev user`: " + describe(times[1]),
+		What: "CPU time of QEMU and `infra-vm` for TCP into a machine", Ours: describe(times[0]), Theirs: "`-netdev user`: " + describe(times[1]),
 		Ratio: times[0].Median().Seconds() / times[1].Median().Seconds(), Goal: "≤ 1",
-		Breakdown: fmt.Sprintf("`infra-vm` uses %s of the %s for %d MiB", measure.Round((cpuOf(b, supervisor)-before)/(warm+samples)), measure.Round(times[0].Mean()), streamMiB()),
+		Where: fmt.Sprintf("`infra-vm` uses %s of the %s for %d MiB", measure.Round((cpuOf(b, supervisor)-before)/(warm+samples)), measure.Round(times[0].Mean()), streamMiB()),
 	}
 }
 

@@ -41,7 +41,7 @@ func TestMain(m *testing.M) {
 // add appends a row to results and logs it.
 func add(b *testing.B, r result, ratio float64) {
 	b.Helper()
-	row := measure.Row{Name: r.what, Result: r.ours, Baseline: r.theirs, Ratio: ratio, Goal: r.goal, Breakdown: r.where}
+	row := measure.Row{What: r.what, Ours: r.ours, Theirs: r.theirs, Ratio: ratio, Goal: r.goal, Where: r.where}
 	results = append(results, row)
 	row.Log(b)
 }

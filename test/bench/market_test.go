@@ -60,7 +60,7 @@ func BenchmarkMarket(b *testing.B) {
 
 	var all calls
 	var traces []string
-	times := measure.Alternate(b, 0, singleGuests, func(ctx context.Context, i int) (time.Duration, error) {
+	times := measure.Turns(b, 0, singleGuests, func(ctx context.Context, i int) (time.Duration, error) {
 		// Wait until both firehoses are idle. An idle PDS polls for new events once per idlePeriod.
 		// Each sample adds a different delay, so that the samples start at evenly spaced points of
 		// that period.
@@ -83,9 +83,9 @@ func BenchmarkMarket(b *testing.B) {
 		}
 	}
 	row(measure.Row{
-		Name: "Request to shell, with idle PDSes", Result: times[0].String(), Baseline: "the floor: " + times[1].String(),
+		What: "Request to shell, with idle PDSes", Ours: times[0].String(), Theirs: "the floor: " + times[1].String(),
 		Ratio: times[0].Median().Seconds() / times[1].Median().Seconds(), Goal: "≤ 1.5",
-		Breakdown: "an idle reference PDS announces the rfp up to a second late, and a bidder cannot poll for a record that it does not expect",
+		Where: "an idle reference PDS announces the rfp up to a second late, and a bidder cannot poll for a record that it does not expect",
 	})
 	for _, r := range costRows("", all, singleGuests) {
 		row(r)
@@ -101,10 +101,10 @@ func BenchmarkMarket(b *testing.B) {
 	took := time.Since(begin)
 	require.NoError(b, each(manyGuests, func(name string) error { return two.finish(b.Context(), name) }))
 	row(measure.Row{
-		Name:   fmt.Sprintf("%d Infras created at once, until the last shell; any failed request fails the benchmark", manyGuests),
-		Result: measure.Round(took).String(), Baseline: "one: " + times[0].String(), Ratio: took.Seconds() / times[0].Median().Seconds(), Goal: "—",
+		What: fmt.Sprintf("%d Infras created at once, until the last shell; any failed request fails the benchmark", manyGuests),
+		Ours: measure.Round(took).String(), Theirs: "one: " + times[0].String(), Ratio: took.Seconds() / times[0].Median().Seconds(), Goal: "—",
 	})
-	row(measure.Row{Name: "CPU time of both installations per guest in that burst, until its deletion", Result: measure.Round((two.cpu(b) - cpu) / manyGuests).String(), Baseline: "—", Goal: "—"})
+	row(measure.Row{What: "CPU time of both installations per guest in that burst, until its deletion", Ours: measure.Round((two.cpu(b) - cpu) / manyGuests).String(), Theirs: "—", Goal: "—"})
 	for _, r := range costRows(" in that burst", two.link.take(), manyGuests) {
 		row(r)
 	}
@@ -134,8 +134,8 @@ func costRows(when string, log calls, guests int) []measure.Row {
 	row := func(what string, total, budget int) measure.Row {
 		per := float64(total) / float64(guests)
 		return measure.Row{
-			Name: what + " per guest" + when, Result: fmt.Sprintf("%.1f", per), Baseline: fmt.Sprint("the budget: ", budget),
-			Ratio: per / float64(budget), Goal: "≤ 1", Breakdown: log.toPDS().summary(guests),
+			What: what + " per guest" + when, Ours: fmt.Sprintf("%.1f", per), Theirs: fmt.Sprint("the budget: ", budget),
+			Ratio: per / float64(budget), Goal: "≤ 1", Where: log.toPDS().summary(guests),
 		}
 	}
 	return []measure.Row{row("Write points", log.points(), pointsPerGuest), row("PDS requests", len(log.toPDS()), requestsPerGuest)}

@@ -21,7 +21,7 @@ func (t times) String() string { return measure.Times(t).String() }
 // come first and are not measured.
 func alternate(b *testing.B, n int, ours, theirs func(ctx context.Context, i int) error) (o, t times) {
 	b.Helper()
-	out := measure.Alternate(b, 5, n, measure.Timed(ours), measure.Timed(theirs))
+	out := measure.Turns(b, 5, n, measure.Timed(ours), measure.Timed(theirs))
 	return times(out[0]), times(out[1])
 }
 

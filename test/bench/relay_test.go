@@ -82,10 +82,10 @@ func BenchmarkRelay(b *testing.B) {
 	server.tunnel(b, guest, ours)
 
 	for _, direction := range []string{"to", "from"} {
-		times := measure.Alternate(b, 1, 7, transfer(ours, direction), transfer(theirs, direction))
+		times := measure.Turns(b, 1, 7, transfer(ours, direction), transfer(theirs, direction))
 		row := measure.Row{
-			Name: fmt.Sprintf("Time to copy %d MiB %s a guest's port", relayedMiB, direction), Result: times[0].String(), Baseline: "`ssh -R`: " + times[1].String(),
-			Ratio: times[0].Median().Seconds() / times[1].Median().Seconds(), Goal: "≤ 1.25 (0.8 of the throughput)", Breakdown: "encryption and copying",
+			What: fmt.Sprintf("Time to copy %d MiB %s a guest's port", relayedMiB, direction), Ours: times[0].String(), Theirs: "`ssh -R`: " + times[1].String(),
+			Ratio: times[0].Median().Seconds() / times[1].Median().Seconds(), Goal: "≤ 1.25 (0.8 of the throughput)", Where: "encryption and copying",
 		}
 		row.Log(b)
 		relayed = append(relayed, row)

@@ -62,9 +62,9 @@ func BenchmarkRelayAfterANewAddress(b *testing.B) {
 	b.Logf("sshd released the baseline's ports after %v", releases)
 
 	row := measure.Row{
-		Name: "Time until a guest is reachable after a new public address", Result: recovery.Round(time.Second).String(),
-		Baseline: fmt.Sprintf("The relay's own timeout of %s, plus %s", timeout.Round(time.Second), allowance),
-		Ratio:    recovery.Seconds() / (timeout + allowance).Seconds(), Goal: "≤ 1", Breakdown: "waiting until sshd releases the ports",
+		What: "Time until a guest is reachable after a new public address", Ours: recovery.Round(time.Second).String(),
+		Theirs: fmt.Sprintf("The relay's own timeout of %s, plus %s", timeout.Round(time.Second), allowance),
+		Ratio:  recovery.Seconds() / (timeout + allowance).Seconds(), Goal: "≤ 1", Where: "waiting until sshd releases the ports",
 	}
 	row.Log(b)
 	relayed = append(relayed, row)
@@ -90,8 +90,8 @@ func BenchmarkRelayWithABusyGuest(b *testing.B) {
 		}
 	}
 	row := measure.Row{
-		Name: fmt.Sprintf("Failed connections to a guest after %d connections to another guest", flood), Result: fmt.Sprint(failed),
-		Baseline: fmt.Sprint(attempts, " attempts"), Ratio: float64(failed) / attempts, Goal: "≤ 0", Breakdown: "the file limit of sshd",
+		What: fmt.Sprintf("Failed connections to a guest after %d connections to another guest", flood), Ours: fmt.Sprint(failed),
+		Theirs: fmt.Sprint(attempts, " attempts"), Ratio: float64(failed) / attempts, Goal: "≤ 0", Where: "the file limit of sshd",
 	}
 	row.Log(b)
 	relayed = append(relayed, row)

@@ -197,8 +197,8 @@ func BenchmarkStore(b *testing.B) {
 			}
 		}
 		r := measure.Row{
-			Name: call.what, Result: measure.Round(times[0].Median()).String(), Baseline: "etcd: " + measure.Round(times[1].Median()).String(),
-			Ratio: times[0].Median().Seconds() / times[1].Median().Seconds(), Goal: call.goal, Breakdown: call.where,
+			What: call.what, Ours: measure.Round(times[0].Median()).String(), Theirs: "etcd: " + measure.Round(times[1].Median()).String(),
+			Ratio: times[0].Median().Seconds() / times[1].Median().Seconds(), Goal: call.goal, Where: call.where,
 		}
 		stored = append(stored, r)
 		r.Log(b)

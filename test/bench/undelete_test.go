@@ -47,7 +47,7 @@ func undeleteRows(b *testing.B, two *twoInstallations, request time.Duration) []
 		}
 	}
 	const day = 86400
-	releases := measure.Alternate(b, 0, singleGuests, release(day), release(0))
+	releases := measure.Turns(b, 0, singleGuests, release(day), release(0))
 	_, err := two.hosting.ComputeOffers().Patch(b.Context(), "bench", types.MergePatchType, []byte(`{"spec":{"keepEndedSeconds":null}}`), metav1.PatchOptions{})
 	require.NoError(b, errors.Join(err, e.requestShell(b.Context(), "undo")))
 	after := func(first, timed string) func(context.Context, int) (time.Duration, error) {
@@ -58,14 +58,14 @@ func undeleteRows(b *testing.B, two *twoInstallations, request time.Duration) []
 			return whenIdle(i, func() error { return plugin(ctx, timed, "undo", "c0") })
 		}
 	}
-	back := measure.Alternate(b, 0, singleGuests, after("stage", "undelete"), after("stop", "start"))
+	back := measure.Turns(b, 0, singleGuests, after("stage", "undelete"), after("stop", "start"))
 	require.NoError(b, e.remove(b.Context(), "undo"))
 	return []measure.Row{{
-		Name: "Deletion of an Infra whose disk is kept", Result: releases[0].String(), Baseline: "without keeping: " + releases[1].String(),
+		What: "Deletion of an Infra whose disk is kept", Ours: releases[0].String(), Theirs: "without keeping: " + releases[1].String(),
 		Ratio: releases[0].Median().Seconds() / releases[1].Median().Seconds(), Goal: "≤ 1.1",
 	}, {
-		Name: "`kubectl infra undelete`", Result: back[0].String(), Baseline: fmt.Sprintf("`start`: %s, plus a request: %s", back[1], measure.Round(request)),
+		What: "`kubectl infra undelete`", Ours: back[0].String(), Theirs: fmt.Sprintf("`start`: %s, plus a request: %s", back[1], measure.Round(request)),
 		Ratio: back[0].Median().Seconds() / (back[1].Median() + request).Seconds(), Goal: "≤ 1",
-		Breakdown: "the command makes a complete request and then boots the guest; it has not been profiled",
+		Where: "the command makes a complete request and then boots the guest; it has not been profiled",
 	}}
 }

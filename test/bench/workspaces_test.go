@@ -90,14 +90,14 @@ func (t *tenants) footprintRows(b *testing.B, few, all footprint, cpu, requests 
 	memory := func(what string, of func(footprint) float64, where string) measure.Row {
 		each := (of(all) - of(few)) / n
 		return measure.Row{
-			Name: what, Result: fmt.Sprintf("%s (%.0f MiB in total)", kib(each), of(all)/(1<<20)), Baseline: "its infras as JSON: " + kib(size),
-			Ratio: each / size, Goal: "—", Breakdown: where,
+			What: what, Ours: fmt.Sprintf("%s (%.0f MiB in total)", kib(each), of(all)/(1<<20)), Theirs: "its infras as JSON: " + kib(size),
+			Ratio: each / size, Goal: "—", Where: where,
 		}
 	}
 	count := func(what string, now, before float64, goal, where string) measure.Row {
 		return measure.Row{
-			Name: what, Result: fmt.Sprintf("%.0f", now), Baseline: fmt.Sprintf("with %d: %.0f", fewWorkspaces, before),
-			Ratio: now / max(before, 1), Goal: goal, Breakdown: where,
+			What: what, Ours: fmt.Sprintf("%.0f", now), Theirs: fmt.Sprintf("with %d: %.0f", fewWorkspaces, before),
+			Ratio: now / max(before, 1), Goal: goal, Where: where,
 		}
 	}
 	return []measure.Row{
@@ -107,23 +107,23 @@ func (t *tenants) footprintRows(b *testing.B, few, all footprint, cpu, requests 
 		count("Event streams of an idle server", float64(all.streams), float64(few.streams), "≤ 1", "one for the PDS host"),
 		count("PDS connections of an idle server, excluding streams", float64(all.conns), float64(few.conns), "≤ 2", fmt.Sprintf("at most %d at once, while all were read", most)),
 		{
-			Name: "CPU of an idle server, as a share of one core", Result: fmt.Sprintf("%.2f %%", cpu*100), Baseline: "—", Goal: "—",
-			Breakdown: fmt.Sprintf("%.1f requests a second to the PDS", requests),
+			What: "CPU of an idle server, as a share of one core", Ours: fmt.Sprintf("%.2f %%", cpu*100), Theirs: "—", Goal: "—",
+			Where: fmt.Sprintf("%.1f requests a second to the PDS", requests),
 		},
 	}
 }
 
 func row(what string, ours, theirs time.Duration, than, goal, where string) measure.Row {
 	return measure.Row{
-		Name: what, Result: measure.Round(ours).String(), Baseline: than + ": " + measure.Round(theirs).String(),
-		Ratio: ratio(ours, theirs), Goal: goal, Breakdown: where,
+		What: what, Ours: measure.Round(ours).String(), Theirs: than + ": " + measure.Round(theirs).String(),
+		Ratio: ratio(ours, theirs), Goal: goal, Where: where,
 	}
 }
 
 func timesRow(what string, ours, theirs times, goal, where string) measure.Row {
 	return measure.Row{
-		Name: what, Result: ours.String(), Baseline: fmt.Sprintf("with %d: %s", fewWorkspaces, theirs),
-		Ratio: ratio(ours.median(), theirs.median()), Goal: goal, Breakdown: where,
+		What: what, Ours: ours.String(), Theirs: fmt.Sprintf("with %d: %s", fewWorkspaces, theirs),
+		Ratio: ratio(ours.median(), theirs.median()), Goal: goal, Where: where,
 	}
 }
 
@@ -181,7 +181,7 @@ func (t *tenants) times(b *testing.B) [4]times {
 		return time.Since(begin), err
 	}
 	const warm, n = 3, 40
-	out := measure.Alternate(b, warm, n, list, create, patch, foreign)
+	out := measure.Turns(b, warm, n, list, create, patch, foreign)
 	t.each(b, 0, warm+n, func(ctx context.Context, i int) error { return infras.Delete(ctx, name(i), metav1.DeleteOptions{}) })
 	return [4]times{times(out[0]), times(out[1]), times(out[2]), times(out[3])}
 }

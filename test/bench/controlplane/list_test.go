@@ -27,11 +27,11 @@ func (e *env) lists(b *testing.B, what, query string) {
 	const warm = 2
 	n := max(10, min(50, 100000/e.n))
 	var ours, crd cpu
-	t := measure.Alternate(b, warm, n, list(e.ours, &ours), list(e.crd, &crd))
+	t := measure.Turns(b, warm, n, list(e.ours, &ours), list(e.crd, &crd))
 	add(b, measure.Row{
-		Name: what, Result: t[0].String(), Baseline: "CRD: " + t[1].String(),
+		What: what, Ours: t[0].String(), Theirs: "CRD: " + t[1].String(),
 		Ratio: float64(t[0].Median()) / float64(t[1].Median()), Goal: "≤ 0.5",
-		Breakdown: fmt.Sprintf("JSON and gzip of %s; CPU of one list: ours %s and kube-apiserver's %s for proxying, for the CRD %s",
+		Where: fmt.Sprintf("JSON and gzip of %s; CPU of one list: ours %s and kube-apiserver's %s for proxying, for the CRD %s",
 			mib(float64(objectSize*e.n)), measure.Round(ours.ours/time.Duration(n+warm)), measure.Round(ours.kube/time.Duration(n+warm)), measure.Round(crd.kube/time.Duration(n+warm))),
 	})
 }

@@ -82,8 +82,8 @@ func (e *env) benchMemory(b *testing.B, empty, full, listed memory) {
 	n := float64(e.n)
 	row := func(what string, ours, kube float64, where string) {
 		add(b, measure.Row{
-			Name: fmt.Sprintf("%s for %d objects", what, e.n), Result: fmt.Sprintf("%s, %s per object", mib(ours), kib(ours/n)),
-			Baseline: fmt.Sprintf("CRD: %s, %s per object", mib(kube), kib(kube/n)), Ratio: ours / kube, Goal: "—", Breakdown: where,
+			What: fmt.Sprintf("%s for %d objects", what, e.n), Ours: fmt.Sprintf("%s, %s per object", mib(ours), kib(ours/n)),
+			Theirs: fmt.Sprintf("CRD: %s, %s per object", mib(kube), kib(kube/n)), Ratio: ours / kube, Goal: "—", Where: where,
 		})
 	}
 	row("Live memory", full.ours.live-empty.ours.live, full.kube.live-empty.kube.live, "typed objects against maps in the watch cache, and its history")

@@ -23,8 +23,8 @@ const warm = 10
 func withinCall(b *testing.B, r measure.Row, call string, t []measure.Times) {
 	b.Helper()
 	ours, crd, raw := t[0].Median(), t[1].Median(), t[2].Median()
-	r.Result = t[0].String()
-	r.Baseline = fmt.Sprintf("CRD: %s; %s: %s", t[1], call, t[2])
+	r.Ours = t[0].String()
+	r.Theirs = fmt.Sprintf("CRD: %s; %s: %s", t[1], call, t[2])
 	r.Ratio = float64(ours) / float64(crd+raw)
 	r.Goal = fmt.Sprintf("≤ 1 (against the sum of both; against only the CRD %.2f)", float64(ours)/float64(crd))
 	add(b, r)
@@ -32,11 +32,11 @@ func withinCall(b *testing.B, r measure.Row, call string, t []measure.Times) {
 
 func (e *env) benchGet(b *testing.B) {
 	w := e.within(b, "GET", "getRecord")
-	t := measure.Alternate(b, warm, *times,
+	t := measure.Turns(b, warm, *times,
 		w.during(measure.Timed(func(ctx context.Context, _ int) error { return e.ours.get(ctx, name(0), "") })),
 		measure.Timed(func(ctx context.Context, _ int) error { return e.crd.get(ctx, name(0), "") }),
 		measure.Timed(e.pds.get))
-	withinCall(b, measure.Row{Name: "GET of one object", Breakdown: w.where(b)}, "raw getRecord", t)
+	withinCall(b, measure.Row{What: "GET of one object", Where: w.where(b)}, "raw getRecord", t)
 }
 
 // benchGetCached measures a GET that calls neither etcd nor the PDS, which shows the aggregator's
@@ -44,14 +44,14 @@ func (e *env) benchGet(b *testing.B) {
 func (e *env) benchGetCached(b *testing.B) {
 	const query = "?resourceVersion=0"
 	w := e.within(b, "GET", "")
-	t := measure.Alternate(b, warm, *times,
+	t := measure.Turns(b, warm, *times,
 		w.during(measure.Timed(func(ctx context.Context, _ int) error { return e.ours.get(ctx, name(0), query) })),
 		measure.Timed(func(ctx context.Context, _ int) error { return e.crd.get(ctx, name(0), query) }))
 	where := w.where(b)
-	direct := measure.Alternate(b, warm, *times, measure.Timed(func(ctx context.Context, _ int) error { return e.direct.get(ctx, name(0), query) }))
+	direct := measure.Turns(b, warm, *times, measure.Timed(func(ctx context.Context, _ int) error { return e.direct.get(ctx, name(0), query) }))
 	add(b, measure.Row{
-		Name: "GET with resourceVersion=0", Result: t[0].String(), Baseline: "CRD: " + t[1].String(), Ratio: float64(t[0].Median()) / float64(t[1].Median()), Goal: "—",
-		Breakdown: fmt.Sprintf("%s. Without the aggregator, directly to the server: %s", where, direct[0]),
+		What: "GET with resourceVersion=0", Ours: t[0].String(), Theirs: "CRD: " + t[1].String(), Ratio: float64(t[0].Median()) / float64(t[1].Median()), Goal: "—",
+		Where: fmt.Sprintf("%s. Without the aggregator, directly to the server: %s", where, direct[0]),
 	})
 }
 
@@ -60,8 +60,8 @@ func (e *env) benchPatchLabel(b *testing.B) {
 		return measure.Timed(func(ctx context.Context, i int) error { return s.patch(ctx, name(1), label("n", i)) })
 	}
 	w := e.within(b, "PATCH", "")
-	t := measure.Alternate(b, warm, *times, w.during(patch(e.ours)), patch(e.crd), measure.Timed(e.pds.put))
-	withinCall(b, measure.Row{Name: "Merge-patch of a label", Breakdown: w.where(b) + ". The PDS is not contacted"}, "raw putRecord with swap", t)
+	t := measure.Turns(b, warm, *times, w.during(patch(e.ours)), patch(e.crd), measure.Timed(e.pds.put))
+	withinCall(b, measure.Row{What: "Merge-patch of a label", Where: w.where(b) + ". The PDS is not contacted"}, "raw putRecord with swap", t)
 }
 
 func (e *env) benchPatchDeclaration(b *testing.B) {
@@ -71,18 +71,18 @@ func (e *env) benchPatchDeclaration(b *testing.B) {
 		})
 	}
 	w := e.within(b, "PATCH", "putRecord")
-	t := measure.Alternate(b, warm, *times, w.during(patch(e.ours)), patch(e.crd), measure.Timed(e.pds.put))
-	withinCall(b, measure.Row{Name: "Merge-patch of the declaration", Breakdown: w.where(b)}, "raw putRecord with swap", t)
+	t := measure.Turns(b, warm, *times, w.during(patch(e.ours)), patch(e.crd), measure.Timed(e.pds.put))
+	withinCall(b, measure.Row{What: "Merge-patch of the declaration", Where: w.where(b)}, "raw putRecord with swap", t)
 }
 
 // benchWatch measures the time from a label patch to its watch event.
 func (e *env) benchWatch(b *testing.B) {
 	ours, crd := e.events(b, e.ours), e.events(b, e.crd)
-	t := measure.Alternate(b, warm, *times, ours, crd)
+	t := measure.Turns(b, warm, *times, ours, crd)
 	add(b, measure.Row{
-		Name: "Time from a label patch to its watch event", Result: t[0].String(), Baseline: "CRD: " + t[1].String(),
+		What: "Time from a label patch to its watch event", Ours: t[0].String(), Theirs: "CRD: " + t[1].String(),
 		Ratio: float64(t[0].Median()) / float64(t[1].Median()), Goal: "≤ 1.15",
-		Breakdown: "the patch itself, the etcd watch and cache (the same code on both sides), and proxying the event through the aggregator",
+		Where: "the patch itself, the etcd watch and cache (the same code on both sides), and proxying the event through the aggregator",
 	})
 }
 

@@ -30,25 +30,25 @@ func (e *env) benchWatchers(b *testing.B) {
 	crd := e.crowd(b, e.crd)
 	after := e.memory(b)
 	var ourCPU, crdCPU cpu
-	t := measure.Alternate(b, 1, rounds, ourCPU.during(ours.broadcast), crdCPU.during(crd.broadcast))
+	t := measure.Turns(b, 1, rounds, ourCPU.during(ours.broadcast), crdCPU.during(crd.broadcast))
 	n := float64(*watchers * *events)
 	rate := func(t measure.Times) float64 { return n / t.Median().Seconds() }
 	each := func(d time.Duration) time.Duration {
 		return (d / time.Duration(rounds+1) / time.Duration(n)).Round(100)
 	}
 	add(b, measure.Row{
-		Name:   fmt.Sprintf("Events to %d watchers, from %d patches", *watchers, *events),
-		Result: fmt.Sprintf("%.0f a second", rate(t[0])), Baseline: fmt.Sprintf("CRD: %.0f a second", rate(t[1])),
+		What: fmt.Sprintf("Events to %d watchers, from %d patches", *watchers, *events),
+		Ours: fmt.Sprintf("%.0f a second", rate(t[0])), Theirs: fmt.Sprintf("CRD: %.0f a second", rate(t[1])),
 		Ratio: float64(t[0].Median()) / float64(t[1].Median()), Goal: "—",
-		Breakdown: fmt.Sprintf("writing to %d streams, twice for this server; CPU of one event to one watcher: ours %s and kube-apiserver's %s for proxying, for the CRD %s. The ratio compares the durations",
+		Where: fmt.Sprintf("writing to %d streams, twice for this server; CPU of one event to one watcher: ours %s and kube-apiserver's %s for proxying, for the CRD %s. The ratio compares the durations",
 			*watchers, each(ourCPU.ours), each(ourCPU.kube), each(crdCPU.kube)),
 	})
 	w := float64(*watchers)
 	add(b, measure.Row{
-		Name: "Live memory of a watcher", Result: kib((between.ours.live-before.ours.live)/w) + ", and kube-apiserver's " + kib((between.kube.live-before.kube.live)/w) + " for proxying",
-		Baseline: "CRD: " + kib((after.kube.live-between.kube.live)/w), Goal: "—",
+		What: "Live memory of a watcher", Ours: kib((between.ours.live-before.ours.live)/w) + ", and kube-apiserver's " + kib((between.kube.live-before.kube.live)/w) + " for proxying",
+		Theirs: "CRD: " + kib((after.kube.live-between.kube.live)/w), Goal: "—",
 		Ratio: (between.ours.live - before.ours.live) / (after.kube.live - between.kube.live),
-		Breakdown: fmt.Sprintf("goroutines, buffers and channels of the stream; %d share a connection. The ratio excludes the proxying. Resident: ours %s, from %s, kube-apiserver with both sets of watchers %s, from %s",
+		Where: fmt.Sprintf("goroutines, buffers and channels of the stream; %d share a connection. The ratio excludes the proxying. Resident: ours %s, from %s, kube-apiserver with both sets of watchers %s, from %s",
 			perConnection, mib(between.ours.resident), mib(before.ours.resident), mib(after.kube.resident), mib(before.kube.resident)),
 	})
 }

@@ -23,9 +23,9 @@ func TestTimes(t *testing.T) {
 	require.Equal(t, 12300*time.Microsecond, measure.Round(12345*time.Microsecond))
 }
 
-// TestAlternate checks that the order of the sides rotates, and that the samples of the warm-up
+// TestTurns checks that the order of the sides rotates, and that the samples of the warm-up
 // calls are discarded.
-func TestAlternate(t *testing.T) {
+func TestTurns(t *testing.T) {
 	t.Parallel()
 	var calls []string
 	side := func(name string, d time.Duration) measure.Side {
@@ -37,7 +37,7 @@ func TestAlternate(t *testing.T) {
 	var got []measure.Times
 	testing.Benchmark(func(b *testing.B) {
 		calls = nil
-		got = measure.Alternate(b, 1, 3, side("a", 1), side("b", 2))
+		got = measure.Turns(b, 1, 3, side("a", 1), side("b", 2))
 	})
 	require.Equal(t, []measure.Times{{1, 1, 1}, {2, 2, 2}}, got)
 	require.Equal(t, "abbaabba", strings.Join(calls, ""))

@@ -40,6 +40,9 @@ func Report(path, machine string, s *Section) error {
 	return os.WriteFile(path, []byte(updated), 0o644)
 }
 
+// Write calls Report with the current state of this machine.
+func Write(path string, s *Section) error { return Report(path, Machine(), s) }
+
 // UpdatePage returns a Markdown page with a section's results. It changes two kinds of table rows, and keeps all other text:
 //
 //   - If a row's first cell contains "<!-- TITLE: NAME -->", the next four cells get the result, baseline, ratio and goal.
@@ -52,12 +55,12 @@ func UpdatePage(page, machine string, s *Section) (string, error) {
 		cells := strings.Split(strings.TrimSuffix(strings.TrimPrefix(line, "| "), " |"), " | ")
 		switch m := marker.FindStringSubmatch(cells[0]); {
 		case len(cells) >= 5 && m != nil && m[1] == s.Title:
-			at := slices.IndexFunc(s.Rows, func(r Row) bool { return r.Name == m[2] })
+			at := slices.IndexFunc(s.Rows, func(r Row) bool { return r.What == m[2] })
 			if at < 0 {
 				return "", fmt.Errorf("%w: %q has no row %q", ErrIncomplete, s.Title, m[2])
 			}
 			r := s.Rows[at]
-			copy(cells[1:], []string{percentile.ReplaceAllString(r.Result, ""), percentile.ReplaceAllString(r.Baseline, ""), r.ratio(), r.verdict()})
+			copy(cells[1:], []string{percentile.ReplaceAllString(r.Ours, ""), percentile.ReplaceAllString(r.Theirs, ""), r.ratio(), r.verdict()})
 		case len(cells) == 4 && cells[0] == s.Title:
 			if want, _ := strconv.Atoi(cells[2]); len(s.Rows) < want {
 				return "", fmt.Errorf("%w: %q has %d rows, but its summary counts %d", ErrIncomplete, s.Title, len(s.Rows), want)
@@ -79,7 +82,7 @@ func (s *Section) missedGoals() string {
 	var missed []string
 	for _, r := range s.Rows {
 		if limit, _ := r.limit(); r.Missed() {
-			missed = append(missed, fmt.Sprintf("%s (%s > %g)", r.Name, r.ratio(), limit))
+			missed = append(missed, fmt.Sprintf("%s (%s > %g)", r.What, r.ratio(), limit))
 		}
 	}
 	if len(missed) == 0 {

@@ -22,8 +22,8 @@ const page = `# Benchmarks
 
 func relaySection() *measure.Section {
 	return &measure.Section{Title: measure.Relay, Rows: []measure.Row{
-		{Name: "GET: one", Result: "2ms (p95 3ms)", Baseline: "1ms (p95 2ms)", Ratio: 2, Goal: "≤ 1.3"},
-		{Name: "LIST", Result: "9ms", Baseline: "3ms", Ratio: 3, Goal: "≤ 0.5 (a remark)", Breakdown: "decoding"},
+		{What: "GET: one", Ours: "2ms (p95 3ms)", Theirs: "1ms (p95 2ms)", Ratio: 2, Goal: "≤ 1.3"},
+		{What: "LIST", Ours: "9ms", Theirs: "3ms", Ratio: 3, Goal: "≤ 0.5 (a remark)", Where: "decoding"},
 	}}
 }
 
@@ -53,7 +53,7 @@ func TestSectionPrintsAllRows(t *testing.T) {
 func TestUpdatePageRefusesMismatchedSections(t *testing.T) {
 	t.Parallel()
 	partial, renamed := relaySection(), relaySection()
-	partial.Rows, renamed.Rows[0].Name = partial.Rows[:1], "GET"
+	partial.Rows, renamed.Rows[0].What = partial.Rows[:1], "GET"
 	for _, s := range []*measure.Section{partial, renamed} {
 		_, err := measure.UpdatePage(page, "new machine", s)
 		require.ErrorIs(t, err, measure.ErrIncomplete)

@@ -19,23 +19,23 @@ const (
 	Hosting     = "Hosting"
 	Relay       = "Relay"
 	Workspaces  = "Workspaces"
-	Store       = "PostgreSQL against etcd"
-	AgainstCRD  = "Against a CRD"
+	Store       = "PostgreSQL beside etcd"
+	AgainstCRD  = "Against a CRD, through the aggregator"
 )
 
 // Row is one measurement.
 type Row struct {
-	// Name identifies the row in its section.
-	Name string
-	// Result and Baseline are the two formatted values that the row compares. Baseline is "—" if
+	// What identifies the row in its section.
+	What string
+	// Ours is the formatted result, and Theirs is the formatted baseline. Theirs is "—" if
 	// the row has no baseline.
-	Result, Baseline string
+	Ours, Theirs string
 	// Ratio is the result divided by the baseline.
 	Ratio float64
 	// Goal is the limit for the ratio, such as "≤ 1.3", optionally followed by a remark. It is "—" if the row has no goal.
 	Goal string
-	// Breakdown explains which work accounts for the result.
-	Breakdown string
+	// Where explains which work accounts for the result.
+	Where string
 }
 
 // Missed reports whether the row's ratio exceeds its goal. It returns false if the row has no goal.
@@ -52,8 +52,8 @@ func (r Row) limit() (limit float64, ok bool) {
 }
 
 func (r Row) ratio() string {
-	if r.Baseline == "—" {
-		return r.Baseline
+	if r.Theirs == "—" {
+		return r.Theirs
 	}
 	return fmt.Sprintf("%.2f", r.Ratio)
 }
@@ -75,7 +75,7 @@ func (r Row) Log(b *testing.B) {
 	b.Helper()
 	b.ReportMetric(r.Ratio, "ratio")
 	b.ReportMetric(0, "ns/op")
-	b.Logf("%s: result %s, baseline %s, ratio %s (goal %s); %s", r.Name, r.Result, r.Baseline, r.ratio(), r.verdict(), r.Breakdown)
+	b.Logf("%s: result %s, baseline %s, ratio %s (goal %s); %s", r.What, r.Ours, r.Theirs, r.ratio(), r.verdict(), r.Where)
 }
 
 // Section is a group of rows that share a setup.
@@ -86,6 +86,8 @@ type Section struct {
 	Intro string
 	// Rows are in the order of their measurement.
 	Rows []Row
+	// Notes is optional text that follows the table.
+	Notes string
 }
 
 // String returns the section with all its rows as Markdown.
@@ -94,7 +96,10 @@ func (s *Section) String() string {
 	fmt.Fprintf(&out, "## %s\n\n%s\n\n", s.Title, strings.TrimSpace(s.Intro))
 	out.WriteString("| Measurement | Result | Baseline | Ratio | Goal | Breakdown |\n|---|---|---|---|---|---|\n")
 	for _, r := range s.Rows {
-		fmt.Fprintf(&out, "| %s | %s | %s | %s | %s | %s |\n", r.Name, r.Result, r.Baseline, r.ratio(), r.verdict(), r.Breakdown)
+		fmt.Fprintf(&out, "| %s | %s | %s | %s | %s | %s |\n", r.What, r.Ours, r.Theirs, r.ratio(), r.verdict(), r.Where)
+	}
+	if notes := strings.TrimSpace(s.Notes); notes != "" {
+		fmt.Fprintf(&out, "\n%s\n", notes)
 	}
 	return out.String()
 }

@@ -60,10 +60,10 @@ func Timed(f func(ctx context.Context, i int) error) Side {
 	}
 }
 
-// Alternate measures every side n times. It first makes the given number of warm-up calls, and
+// Turns measures every side n times. It first makes the given number of warm-up calls, and
 // discards their samples. The order of the sides rotates, so that other load on the machine affects
 // all sides equally.
-func Alternate(b *testing.B, warm, n int, sides ...Side) []Times {
+func Turns(b *testing.B, warm, n int, sides ...Side) []Times {
 	b.Helper()
 	out := make([]Times, len(sides))
 	for i := range warm + n {
