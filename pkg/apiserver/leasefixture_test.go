@@ -55,7 +55,7 @@ func newLeaseFixture(t *testing.T, o etcdOptions) *leaseFixture {
 		t.Fatal(err)
 	}
 	t.Cleanup(w.main.Destroy)
-	w.lease = manageddeployment.NewLeaseREST(w.main, etcdstore.Leases{Keys: etcdstore.Keys{Etcd: o.etcd, Prefix: o.prefix}})
+	w.lease = manageddeployment.NewLeaseREST(w.main, leaseStore{etcdstore.Leases{Keys: etcdstore.Keys{Etcd: o.etcd, Prefix: o.prefix}}})
 	return w
 }
 

@@ -47,7 +47,7 @@ type repoStorage struct {
 	*etcdstore.Secrets
 	etcdstore.Logs
 	etcdstore.Locker
-	etcdstore.Leases
+	leaseStore
 	leading  atomic.Bool // true if this replica writes AtprotoRepo statuses; two leaders would write the same
 	etcd     *clientv3.Client
 	options  *RepoOptions
@@ -76,12 +76,12 @@ func newRepoStorage(etcd *clientv3.Client, prefix string, o *RepoOptions, host *
 	tracker := quota.New(quota.Config{Etcd: etcd, Prefix: prefix, Views: views, Limits: limits, Exempt: workspaces.Default})
 	safeguards := &recoveryapi.Server{Clock: clock.RealClock{}}
 	s := &repoStorage{
-		Hub:     repostore.NewHub(repostore.HubConfig{Etcd: etcd, Prefix: prefix, Replica: replica, LookRate: o.LookRate, Tracer: tracer, Quota: tracker, Safeguards: safeguards}),
-		Secrets: &etcdstore.Secrets{Keys: keys, Sealer: seal},
-		Logs:    etcdstore.Logs{Keys: keys, Sealer: seal},
-		Locker:  etcdstore.Locker{Keys: keys},
-		Leases:  etcdstore.Leases{Keys: keys},
-		etcd:    etcd, options: o, host: host,
+		Hub:        repostore.NewHub(repostore.HubConfig{Etcd: etcd, Prefix: prefix, Replica: replica, LookRate: o.LookRate, Tracer: tracer, Quota: tracker, Safeguards: safeguards}),
+		Secrets:    &etcdstore.Secrets{Keys: keys, Sealer: seal},
+		Logs:       etcdstore.Logs{Keys: keys, Sealer: seal},
+		Locker:     etcdstore.Locker{Keys: keys},
+		leaseStore: leaseStore{etcdstore.Leases{Keys: keys}},
+		etcd:       etcd, options: o, host: host,
 		mappers:  mappers,
 		usage:    tracker,
 		recovery: safeguards,

@@ -28,13 +28,13 @@ type leaseValue struct {
 
 func (l Leases) key(object string) string { return l.Prefix + "/leases" + object }
 
-// Take implements manageddeployment.Leases.
-func (l Leases) Take(ctx context.Context, object, holder string, seconds int64) (lease.Pending, error) {
+// Take acquires a lease. If another lease exists, it returns lease.ErrHeld with that lease's holder.
+func (l Leases) Take(ctx context.Context, object, holder string, seconds int64) (*PendingLease, error) {
 	granted, err := l.Etcd.Grant(ctx, seconds)
 	if err != nil {
 		return nil, fmt.Errorf("lease: %w", err)
 	}
-	t := &heldLease{Leases: l, key: l.key(object), id: granted.ID, holder: holder}
+	t := &PendingLease{Leases: l, key: l.key(object), id: granted.ID, holder: holder}
 	value, err := json.Marshal(leaseValue{Holder: holder})
 	if err != nil {
 		return nil, err
@@ -57,16 +57,16 @@ func (l Leases) Take(ctx context.Context, object, holder string, seconds int64) 
 	return nil, fmt.Errorf("%w: %q", lease.ErrHeld, is.Holder)
 }
 
-// heldLease implements lease.Pending.
-type heldLease struct {
+// PendingLease implements manageddeployment.Lease.
+type PendingLease struct {
 	Leases
 	key, holder string
 	id          clientv3.LeaseID
 	created     int64
 }
 
-// Confirm implements lease.Pending.
-func (t *heldLease) Confirm(ctx context.Context, token int64) error {
+// Confirm implements manageddeployment.Lease.
+func (t *PendingLease) Confirm(ctx context.Context, token int64) error {
 	value, err := json.Marshal(leaseValue{t.holder, token})
 	if err != nil {
 		return err
@@ -84,8 +84,8 @@ func (t *heldLease) Confirm(ctx context.Context, token int64) error {
 	return nil
 }
 
-// Drop implements lease.Pending.
-func (t *heldLease) Drop(ctx context.Context) {
+// Drop implements manageddeployment.Lease.
+func (t *PendingLease) Drop(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, lockTTL*time.Second)
 	defer cancel()
 	if _, err := t.Etcd.Revoke(ctx, t.id); err != nil {

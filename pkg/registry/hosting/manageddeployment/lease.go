@@ -41,7 +41,12 @@ type Leases interface {
 }
 
 // Lease is a lease that was acquired but has no token yet.
-type Lease = lease.Pending
+type Lease interface {
+	// Confirm assigns the token. It returns ErrFenced if the lease has ended in the meantime.
+	Confirm(ctx context.Context, token int64) error
+	// Drop ends the lease.
+	Drop(ctx context.Context)
+}
 
 // LeaseREST serves the lease subresource. A create request acquires, renews or releases a lease.
 type LeaseREST struct {
