@@ -69,7 +69,7 @@ func TestSchemas(t *testing.T) {
 		}
 	}
 	harness.Eventually(t, func(context.Context) error { // The merged OpenAPI document is updated later.
-		if r := k.Do(t, "", "explain", "infra.spec.contracts.policy"); !strings.Contains(r.Out, "policy is the name of the policy that chooses among the bids") {
+		if r := k.Do(t, "", "explain", "infra.spec.contracts.policy"); !strings.Contains(r.Out, "policy names the policy that chooses among the bids") {
 			return fmt.Errorf("kubectl explain printed %s%s, want the field's description", r.Out, r.Err)
 		}
 		return nil
