@@ -33,7 +33,7 @@ func TestBackupAndRestore(t *testing.T) {
 			if _, err := infras.Patch(t.Context(), name, types.MergePatchType, []byte(`{"status":{"phase":"Deployed"}}`), metav1.PatchOptions{}, "status"); err != nil {
 				t.Fatal(harness.Explain(err))
 			}
-			saved := plane.Kubectl(t).Run(t, "get", "infra", name, "-o", "json")
+			saved := plane.Kubectl(t).Run(t, "get", "infras.socialweb.computer", name, "-o", "json")
 			if err := infras.Delete(t.Context(), name, metav1.DeleteOptions{}); err != nil {
 				t.Fatal(harness.Explain(err))
 			}

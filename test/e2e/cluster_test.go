@@ -50,7 +50,7 @@ func TestNoNamespaces(t *testing.T) {
 	}
 	// kubectl's -n flag is ignored.
 	name := plane.Infra(t)
-	if out := plane.Kubectl(t).Run(t, "get", "infra", name, "-n", "kube-system", "-o", "name"); !strings.Contains(out, name) {
+	if out := plane.Kubectl(t).Run(t, "get", "infras.socialweb.computer", name, "-n", "kube-system", "-o", "name"); !strings.Contains(out, name) {
 		t.Errorf("get with a namespace printed %s, want the Infra", out)
 	}
 }
