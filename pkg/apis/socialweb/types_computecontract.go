@@ -34,8 +34,8 @@ type ComputeContract struct {
 	metav1.TypeMeta
 	// Standard object's metadata.
 	metav1.ObjectMeta
-	// spec describes the requested guest. It is immutable, except for release, powerState, restartToken
-	// and onPowerOff.
+	// spec describes the requested guest. It is immutable, except for release, powerState, restartToken,
+	// onPowerOff, data, backup and dataRole.
 	Spec ComputeContractSpec
 	// status is the observed state of the contract. The fulfiller writes it.
 	Status ComputeContractStatus
@@ -108,6 +108,14 @@ type ComputeContractSpec struct {
 	// 2592000 seconds (30 days). With 0, the host deletes the disk at once. If omitted, the host's
 	// own retention period applies.
 	KeepSeconds *int32
+	// data declares the directories that are backed up and restored. For a deployment's contract, it
+	// is the last approved value. It requires backup and dataRole.
+	Data *ContractData
+	// backup is the location of the backups. It is set only together with data.
+	Backup *BackupLocation
+	// dataRole is Standby, Active or Fenced. It is empty without data. The deployment controller
+	// changes it to move the data to a new guest.
+	DataRole DataRole
 }
 
 // ComputeResources specifies the resources that a guest requires.
@@ -162,6 +170,8 @@ type ComputeContractStatus struct {
 	// It is 0 if the disk is deleted at once, and absent if the host's receipt does not state a
 	// period.
 	KeepSeconds *int32
+	// data is the state of the guest's backups and of its restore. The backup controller writes it.
+	Data *GuestDataStatus
 }
 
 // ContractReceipt is the record in which a bidder confirms a contract.

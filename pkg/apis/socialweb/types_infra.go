@@ -77,6 +77,9 @@ type InfraSpec struct {
 	// policy is OnFailure or OnChange. Replacement ends the guest, even if the fault is in the
 	// requester's network. If this field is absent, unreachable guests are kept. Not published.
 	ReplaceUnreachableAfterSeconds *int32
+	// backups has an entry for each contract with data. Without its entry, such a contract gets no
+	// guest. Only an Infra supports this field. It is never published.
+	Backups []ContractBackup
 }
 
 // InfraStatus is the observed state of a deployment.
@@ -105,4 +108,7 @@ type InfraStatus struct {
 	// current request began at that revision. If a finished award names an earlier revision, the
 	// award belongs to an earlier request. Only the server writes this field.
 	RequestedSince map[string]string
+	// data lists the recent backups of each contract, at most 1024 in total. An entry outlives the
+	// contract's guests. Not published.
+	Data []ContractDataStatus
 }

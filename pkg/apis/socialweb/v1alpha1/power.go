@@ -1,8 +1,13 @@
 package v1alpha1
 
-// Power returns the contract's powerState, restartToken and onPowerOff.
+// Power returns the contract's powerState, restartToken and onPowerOff. If the contract has data,
+// onPowerOff defaults to Stop.
 func (c *Contract) Power() AwardPower {
-	return AwardPower{c.PowerState, c.RestartToken, c.OnPowerOff}.withoutDefaults()
+	power := AwardPower{c.PowerState, c.RestartToken, c.OnPowerOff}
+	if c.Data != nil && power.OnPowerOff == "" {
+		power.OnPowerOff = PowerOffStop
+	}
+	return power.withoutDefaults()
 }
 
 // Power returns the spec's powerState, restartToken and onPowerOff.

@@ -9,11 +9,26 @@ import (
 // Recipient returns a fingerprint of the fields that determine who can access the contract's Secret:
 // the allowed bidders, SSH keys, user data, policy and image.
 func (c *Contract) Recipient() string {
-	raw, err := json.Marshal([]any{
+	return fingerprint(
 		list(c.BidderDIDs), list(c.DenyBidderDIDs), list(c.SSHAuthorizedKeys), c.UserData, c.Policy, list(c.PolicyArgs), c.Image,
-	})
+	)
+}
+
+// BackupRecipient returns a fingerprint of the fields that determine who can read or delete the
+// contract's backups: the fields of Recipient, and data. An omitted field of data has the same
+// fingerprint as its default.
+func (c *Contract) BackupRecipient() string {
+	d := c.Data
+	if d == nil {
+		return fingerprint(c.Recipient())
+	}
+	return fingerprint(c.Recipient(), list(d.Paths), d.Every(), d.Days(), d.MaxPause(), d.SizeLimit(), d.From)
+}
+
+func fingerprint(values ...any) string {
+	raw, err := json.Marshal(values)
 	if err != nil {
-		return "" // unreachable: strings can be encoded
+		return "" // unreachable: strings and numbers can be encoded
 	}
 	sum := sha256.Sum256(raw)
 	return "sha256:" + hex.EncodeToString(sum[:])

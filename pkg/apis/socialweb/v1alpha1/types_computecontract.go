@@ -38,8 +38,8 @@ type ComputeContract struct {
 	// Standard object's metadata.
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
-	// spec describes the requested guest. It is immutable, except for release, powerState, restartToken
-	// and onPowerOff.
+	// spec describes the requested guest. It is immutable, except for release, powerState, restartToken,
+	// onPowerOff, data, backup and dataRole.
 	// +optional
 	Spec ComputeContractSpec `json:"spec,omitempty"`
 	// status is the observed state of the contract. The fulfiller writes it.
@@ -139,6 +139,17 @@ type ComputeContractSpec struct {
 	// own retention period applies.
 	// +optional
 	KeepSeconds *int32 `json:"keepSeconds,omitempty"`
+	// data declares the directories that are backed up and restored. For a deployment's contract, it
+	// is the last approved value. It requires backup and dataRole.
+	// +optional
+	Data *ContractData `json:"data,omitempty"`
+	// backup is the location of the backups. It is set only together with data.
+	// +optional
+	Backup *BackupLocation `json:"backup,omitempty"`
+	// dataRole is Standby, Active or Fenced. It is empty without data. The deployment controller
+	// changes it to move the data to a new guest.
+	// +optional
+	DataRole DataRole `json:"dataRole,omitempty"`
 }
 
 // ComputeResources specifies the resources that a guest requires.
@@ -219,6 +230,9 @@ type ComputeContractStatus struct {
 	// period.
 	// +optional
 	KeepSeconds *int32 `json:"keepSeconds,omitempty"`
+	// data is the state of the guest's backups and of its restore. The backup controller writes it.
+	// +optional
+	Data *GuestDataStatus `json:"data,omitempty"`
 }
 
 // ContractReceipt is the record in which a bidder confirms a contract.

@@ -105,11 +105,11 @@ type Contract struct {
 	// bidder's first image.
 	// +optional
 	Image string `json:"image,omitempty"`
-	// replace controls when the guest is replaced. The new guest starts with a new disk. The
-	// default, Never, disables replacement. OnFailure replaces the guest after a failure, such as a
-	// drained host. It does so at most once every 10 minutes. OnChange also replaces the guest
-	// after an edit, if the contract then describes a different guest or excludes the current host.
-	// The old guest is kept until the new one is ready.
+	// replace controls when the guest is replaced. The new guest starts with a new disk, into which
+	// the contract's data is restored. The default, Never, disables replacement. OnFailure replaces
+	// the guest after a failure, such as a drained host. It does so at most once every 10 minutes.
+	// OnChange also replaces the guest after an edit, if the contract then describes a different
+	// guest or excludes the current host. The old guest is kept until the new one is ready.
 	// +optional
 	Replace ReplacePolicy `json:"replace,omitempty"`
 	// ports lists up to 32 TCP ports that the guest exposes in addition to SSH. Their names must be
@@ -131,9 +131,10 @@ type Contract struct {
 	// onPowerOff is Stop.
 	// +optional
 	RestartToken string `json:"restartToken,omitempty"`
-	// onPowerOff controls what happens when the guest powers itself off. With Release (the
-	// default), the contract ends. With Stop, the contract and the guest are kept. A change from
-	// Stop to Release takes effect at the guest's next start or restart.
+	// onPowerOff controls what happens when the guest powers itself off. With Release, the
+	// contract ends. With Stop, the contract and the guest are kept. The default is Stop for a
+	// contract with data, and Release otherwise. A change from Stop to Release takes effect at the
+	// guest's next start or restart.
 	// +optional
 	OnPowerOff PowerOffPolicy `json:"onPowerOff,omitempty"`
 	// keepSeconds limits how long the host keeps the disk after the guest ends. The range is 0 to
@@ -143,6 +144,10 @@ type Contract struct {
 	// never replaces the current one.
 	// +optional
 	KeepSeconds *int32 `json:"keepSeconds,omitempty"`
+	// data declares the directories that are backed up, and restored into each new guest. The
+	// contract also needs an entry in spec.backups. Only an Infra supports this field.
+	// +optional
+	Data *ContractData `json:"data,omitempty"`
 }
 
 // ContractPort is a port that a guest exposes.

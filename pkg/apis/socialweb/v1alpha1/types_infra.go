@@ -98,6 +98,14 @@ type InfraSpec struct {
 	// requester's network. If this field is absent, unreachable guests are kept. Not published.
 	// +optional
 	ReplaceUnreachableAfterSeconds *int32 `json:"replaceUnreachableAfterSeconds,omitempty"`
+	// backups has an entry for each contract with data. Without its entry, such a contract gets no
+	// guest. Only an Infra supports this field. It is never published.
+	// +optional
+	// +patchMergeKey=contract
+	// +patchStrategy=merge
+	// +listType=map
+	// +listMapKey=contract
+	Backups []ContractBackup `json:"backups,omitempty" patchStrategy:"merge" patchMergeKey:"contract"`
 }
 
 // InfraStatus is the observed state of a deployment.
@@ -152,4 +160,12 @@ type InfraStatus struct {
 	// award belongs to an earlier request. Only the server writes this field.
 	// +optional
 	RequestedSince map[string]string `json:"requestedSince,omitempty"`
+	// data lists the recent backups of each contract, at most 1024 in total. An entry outlives the
+	// contract's guests. Not published.
+	// +optional
+	// +patchMergeKey=contract
+	// +patchStrategy=merge
+	// +listType=map
+	// +listMapKey=contract
+	Data []ContractDataStatus `json:"data,omitempty" patchStrategy:"merge" patchMergeKey:"contract"`
 }

@@ -1,0 +1,34 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+
+	"k8s.io/klog/v2"
+)
+
+// SubresourceBackupKey returns a [BackupKeyResponse]. It is a subresource of the ComputeContract
+// named [AllContracts].
+const SubresourceBackupKey = "backupkey"
+
+// BackupKeyResponse contains the default passwords of a workspace's backups.
+type BackupKeyResponse struct {
+	// Passwords has one entry for each recovery key. The first entry belongs to the server's own key.
+	Passwords []string `json:"passwords"`
+}
+
+// BackupPasswords returns the default passwords of the workspace's backups. New repositories use the
+// first password. The other passwords open the repositories of installations whose recovery keys
+// were imported.
+func (c Client) BackupPasswords(ctx context.Context) ([]string, error) {
+	var response BackupKeyResponse
+	// Disable logging, because client-go would log the response body at high verbosity.
+	ctx = klog.NewContext(ctx, klog.Logger{})
+	if err := call(ctx, c.API.Post().Resource("computecontracts").Name(AllContracts).SubResource(SubresourceBackupKey), nil, &response); err != nil {
+		return nil, err
+	}
+	if len(response.Passwords) == 0 {
+		return nil, errors.New("the server returned no backup password")
+	}
+	return response.Passwords, nil
+}

@@ -1,0 +1,231 @@
+package v1alpha1
+
+import (
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// ContractData declares the directories of a guest that outlive its host. They are backed up on a
+// schedule, and restored into each new guest before its user data runs.
+type ContractData struct {
+	// paths lists 1 to 32 absolute directories, each at most 1024 bytes. No path may contain another
+	// path. System directories such as /etc, /usr and /run are refused, and so are their parents and
+	// subdirectories.
+	// +required
+	// +listType=atomic
+	Paths []string `json:"paths"`
+	// everySeconds is the interval between scheduled backups. The range is 1 to 2592000 seconds (30
+	// days), and the default is 3600.
+	// +optional
+	EverySeconds *int32 `json:"everySeconds,omitempty"`
+	// keepDays is the number of days for which daily, manual and final backups are kept. Only days
+	// that have a backup count. The range is 1 to 3650, and the default is 30.
+	// +optional
+	KeepDays *int32 `json:"keepDays,omitempty"`
+	// maxPauseSeconds limits how long a backup may pause the guest's processes to get a consistent
+	// copy. The range is 0 to 600, and the default is 10. With 0, a scheduled or manual backup never
+	// pauses the guest.
+	// +optional
+	MaxPauseSeconds *int32 `json:"maxPauseSeconds,omitempty"`
+	// maxSize limits the storage that the contract's backups use together. The range is 1Mi to 1Pi,
+	// and the default is 50Gi.
+	// +optional
+	MaxSize *resource.Quantity `json:"maxSize,omitempty"`
+	// from selects the backup that the next guest starts from, instead of the newest one. It is a
+	// backup's ID, or INFRA/CONTRACT@ID for a backup of another contract in the same location. An ID
+	// has 8 to 64 hexadecimal digits. With "none", the guest starts without data. Each new value
+	// applies once.
+	// +optional
+	From string `json:"from,omitempty"`
+}
+
+// ContractBackup enables the backups of one contract and selects their location. It is never
+// published.
+type ContractBackup struct {
+	// contract is the name of the contract in spec.contracts.
+	// +required
+	Contract string `json:"contract"`
+	// secretRef is a Secret with the repository's password, and optionally an S3 url and its keys. The
+	// guest never receives this Secret. If omitted, the installation's backup directory and default
+	// password are used.
+	// +optional
+	SecretRef *SecretReference `json:"secretRef,omitempty"`
+	// recipient identifies who is approved to receive the backups. It is a fingerprint of the
+	// contract's bidders, keys, user data, policy, image and data. The server sets the fingerprint
+	// when an API write adds this entry or changes those fields. If an external edit of the record
+	// changes the fields, the fingerprint no longer matches. No guest is then requested, and backups
+	// continue with the last approved data.
+	// +optional
+	Recipient string `json:"recipient,omitempty"`
+}
+
+// BackupLocation tells the backup controller where the backups of a guest are stored.
+type BackupLocation struct {
+	// repository is the repository's name below the location, in the form INFRA/CONTRACT.
+	// +required
+	Repository string `json:"repository"`
+	// secretRef is a Secret with the repository's password, and optionally an S3 url and its keys. If
+	// omitted, the installation's backup directory and default password are used.
+	// +optional
+	SecretRef *SecretReference `json:"secretRef,omitempty"`
+	// latest is the ID of the newest backup that the deployment's status lists. If it is set, an empty
+	// repository is an error.
+	// +optional
+	Latest string `json:"latest,omitempty"`
+	// request is a string of at most 253 bytes. Each new value requests one backup.
+	// +optional
+	Request string `json:"request,omitempty"`
+	// predecessor is the name of the Fenced ComputeContract whose data this guest takes over.
+	// +optional
+	Predecessor string `json:"predecessor,omitempty"`
+	// paused is true while the deployment is on hold. Backups continue, but none is pruned.
+	// +optional
+	Paused bool `json:"paused,omitempty"`
+}
+
+// DataRole is the role that a guest has for its contract's data.
+// +enum
+type DataRole string
+
+const (
+	// DataStandby means that the guest receives backups ahead of a move. Its user data has not run.
+	DataStandby DataRole = "Standby"
+	// DataActive means that the guest owns the data and is backed up.
+	DataActive DataRole = "Active"
+	// DataFenced means that the guest's processes stay stopped, so that its data cannot change.
+	DataFenced DataRole = "Fenced"
+)
+
+// GuestDataStatus is the observed state of a guest's data.
+type GuestDataStatus struct {
+	// generation is 0 until this guest has claimed the repository. Only the guest with the highest
+	// generation can add backups. The guest receives its user data after the claim.
+	// +optional
+	Generation int64 `json:"generation,omitempty"`
+	// restoring is the ID of the backup that was chosen for this guest, or "none".
+	// +optional
+	Restoring string `json:"restoring,omitempty"`
+	// restored is the ID of the backup whose contents the guest last confirmed. It is "none" if the
+	// guest starts without data.
+	// +optional
+	Restored string `json:"restored,omitempty"`
+	// finalBackup is the ID of the complete, consistent backup that contains the last state of a
+	// fenced guest. It is cleared if the fence is lost.
+	// +optional
+	FinalBackup string `json:"finalBackup,omitempty"`
+	// fenceID identifies the boot and the fence for which finalBackup is valid.
+	// +optional
+	FenceID string `json:"fenceID,omitempty"`
+	// finished is true once the guest may be released. The final backup was taken, skipped or given
+	// up.
+	// +optional
+	Finished bool `json:"finished,omitempty"`
+	// pendingFrom is a value of spec.data.from whose backup exists and which has not been applied.
+	// Only a new guest can apply it.
+	// +optional
+	PendingFrom string `json:"pendingFrom,omitempty"`
+	// appliedFrom lists the last 32 values of spec.data.from that the repository has recorded.
+	// +optional
+	// +listType=atomic
+	AppliedFrom []string `json:"appliedFrom,omitempty"`
+	// observedRequest is the last value of spec.backup.request that a backup has satisfied.
+	// +optional
+	ObservedRequest string `json:"observedRequest,omitempty"`
+	// lastRequest is the outcome of the last backup or claim that an annotation requested.
+	// +optional
+	LastRequest *BackupRequestResult `json:"lastRequest,omitempty"`
+	// progress describes the running transfer. It is absent if there is none.
+	// +optional
+	Progress *DataProgress `json:"progress,omitempty"`
+	// backups lists at most 64 of the repository's backups, newest first.
+	// +optional
+	// +listType=atomic
+	Backups []Backup `json:"backups,omitempty"`
+}
+
+// BackupRequestResult is the outcome of a backup or claim that an annotation requested.
+type BackupRequestResult struct {
+	// token is the value of the annotation.
+	// +required
+	Token string `json:"token"`
+	// backupID is the ID of the backup that was taken.
+	// +optional
+	BackupID string `json:"backupID,omitempty"`
+	// error explains why the request failed, in at most 1024 bytes.
+	// +optional
+	Error string `json:"error,omitempty"`
+}
+
+// DataOperation is a kind of transfer.
+// +enum
+type DataOperation string
+
+const (
+	// OperationBackup copies data from the guest to its repository.
+	OperationBackup DataOperation = "Backup"
+	// OperationRestore copies data from the repository to the guest.
+	OperationRestore DataOperation = "Restore"
+	// OperationCopy copies a backup from another contract's repository.
+	OperationCopy DataOperation = "Copy"
+)
+
+// DataProgress describes a running transfer.
+type DataProgress struct {
+	// operation is Backup, Restore or Copy.
+	// +required
+	Operation DataOperation `json:"operation"`
+	// bytes is the amount of data that has been processed.
+	// +optional
+	Bytes int64 `json:"bytes,omitempty"`
+	// totalBytes is the expected amount of data, or 0 if it is unknown.
+	// +optional
+	TotalBytes int64 `json:"totalBytes,omitempty"`
+}
+
+// BackupKind is the reason why a backup was taken.
+// +enum
+type BackupKind string
+
+const (
+	// BackupScheduled is a backup that the schedule started.
+	BackupScheduled BackupKind = "Scheduled"
+	// BackupManual is a backup that a user requested.
+	BackupManual BackupKind = "Manual"
+	// BackupFinal is the backup of a fenced guest before a move or release.
+	BackupFinal BackupKind = "Final"
+	// BackupClaim records the data with which a guest took over the repository.
+	BackupClaim BackupKind = "Claim"
+)
+
+// Backup describes one snapshot in a contract's repository.
+type Backup struct {
+	// id is the snapshot's ID in hexadecimal digits.
+	// +required
+	ID string `json:"id"`
+	// time is when the backup was taken, according to the requester's clock.
+	// +required
+	Time metav1.Time `json:"time"`
+	// size is the total size of the backup's files in bytes.
+	// +optional
+	Size int64 `json:"size,omitempty"`
+	// kind is Scheduled, Manual, Final or Claim.
+	// +optional
+	Kind BackupKind `json:"kind,omitempty"`
+	// generation identifies the guest that the backup was taken from.
+	// +optional
+	Generation int64 `json:"generation,omitempty"`
+	// inconsistent is true if files changed while they were copied.
+	// +optional
+	Inconsistent bool `json:"inconsistent,omitempty"`
+}
+
+// ContractDataStatus lists the recent backups of one contract. It is never published.
+type ContractDataStatus struct {
+	// contract is the name of the contract.
+	// +required
+	Contract string `json:"contract"`
+	// backups lists at most 64 backups, newest first.
+	// +optional
+	// +listType=atomic
+	Backups []Backup `json:"backups,omitempty"`
+}
