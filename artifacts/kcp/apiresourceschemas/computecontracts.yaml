@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-c73b07ae.computecontracts.socialweb.computer
+  name: v1alpha1-08dda65d.computecontracts.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -40,8 +40,50 @@ spec:
           type: object
         spec:
           description: spec describes the requested guest. It is immutable, except
-            for release, powerState, restartToken and onPowerOff.
+            for release, powerState, restartToken, onPowerOff, data, backup and dataRole.
           properties:
+            backup:
+              description: backup is the location of the backups. It is set only together
+                with data.
+              properties:
+                latest:
+                  description: latest is the ID of the newest backup that the deployment's
+                    status lists. If it is set, an empty repository is an error.
+                  type: string
+                paused:
+                  description: paused is true while the deployment is on hold. Backups
+                    continue, but none is pruned.
+                  type: boolean
+                predecessor:
+                  description: predecessor is the name of the Fenced ComputeContract
+                    whose data this guest takes over.
+                  type: string
+                repository:
+                  description: repository is the repository's name below the location,
+                    in the form INFRA/CONTRACT.
+                  type: string
+                request:
+                  description: request is a string of at most 253 bytes. Each new
+                    value requests one backup.
+                  type: string
+                secretRef:
+                  description: secretRef is a Secret with the repository's password,
+                    and optionally an S3 url and its keys. If omitted, the installation's
+                    backup directory and default password are used.
+                  properties:
+                    name:
+                      description: name of the Secret.
+                      type: string
+                    namespace:
+                      description: namespace of the Secret. Defaults to the fulfiller's
+                        namespace.
+                      type: string
+                  required:
+                  - name
+                  type: object
+              required:
+              - repository
+              type: object
             bidderDids:
               description: bidderDids are the accounts (DIDs) whose bids are considered.
                 If empty, the contract does not restrict bidders. At most 64 unique
@@ -50,6 +92,70 @@ spec:
                 type: string
               type: array
               x-kubernetes-list-type: atomic
+            data:
+              description: data declares the directories that are backed up and restored.
+                For a deployment's contract, it is the last approved value. It requires
+                backup and dataRole.
+              properties:
+                everySeconds:
+                  description: everySeconds is the interval between scheduled backups.
+                    The range is 1 to 2592000 seconds (30 days), and the default is
+                    3600.
+                  format: int32
+                  type: integer
+                from:
+                  description: from selects the backup that the next guest starts
+                    from, instead of the newest one. It is a backup's ID, or INFRA/CONTRACT@ID
+                    for a backup of another contract in the same location. An ID has
+                    8 to 64 hexadecimal digits. With "none", the guest starts without
+                    data. Each new value applies once.
+                  type: string
+                keepDays:
+                  description: keepDays is the number of days for which daily, manual
+                    and final backups are kept. Only days that have a backup count.
+                    The range is 1 to 3650, and the default is 30.
+                  format: int32
+                  type: integer
+                maxPauseSeconds:
+                  description: maxPauseSeconds limits how long a backup may pause
+                    the guest's processes to get a consistent copy. The range is 0
+                    to 600, and the default is 10. With 0, a scheduled or manual backup
+                    never pauses the guest.
+                  format: int32
+                  type: integer
+                maxSize:
+                  anyOf:
+                  - type: integer
+                  - type: string
+                  description: maxSize limits the storage that the contract's backups
+                    use together. The range is 1Mi to 1Pi, and the default is 50Gi.
+                  pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                  x-kubernetes-int-or-string: true
+                paths:
+                  description: paths lists 1 to 32 absolute directories, each at most
+                    1024 bytes. No path may contain another path. System directories
+                    such as /etc, /usr and /run are refused, and so are their parents
+                    and subdirectories.
+                  items:
+                    type: string
+                  type: array
+                  x-kubernetes-list-type: atomic
+              required:
+              - paths
+              type: object
+            dataRole:
+              description: |-
+                dataRole is Standby, Active or Fenced. It is empty without data. The deployment controller changes it to move the data to a new guest.
+
+                Possible enum values:
+                 - `"Active"` means that the guest owns the data and is backed up.
+                 - `"Fenced"` means that the guest's processes stay stopped, so that its data cannot change.
+                 - `"Standby"` means that the guest receives backups ahead of a move. Its user data has not run.
+              enum:
+              - Active
+              - Fenced
+              - Standby
+              type: string
             denyBidderDids:
               description: denyBidderDids are the accounts (DIDs) whose bids are rejected.
                 At most 64 unique entries are allowed, each at most 2048 bytes. An
@@ -485,6 +591,150 @@ spec:
               x-kubernetes-list-map-keys:
               - type
               x-kubernetes-list-type: map
+            data:
+              description: data is the state of the guest's backups and of its restore.
+                The backup controller writes it.
+              properties:
+                appliedFrom:
+                  description: appliedFrom lists the last 32 values of spec.data.from
+                    that the repository has recorded.
+                  items:
+                    type: string
+                  type: array
+                  x-kubernetes-list-type: atomic
+                backups:
+                  description: backups lists at most 64 of the repository's backups,
+                    newest first.
+                  items:
+                    description: Backup describes one snapshot in a contract's repository.
+                    properties:
+                      generation:
+                        description: generation identifies the guest that the backup
+                          was taken from.
+                        format: int64
+                        type: integer
+                      id:
+                        description: id is the snapshot's ID in hexadecimal digits.
+                        type: string
+                      inconsistent:
+                        description: inconsistent is true if files changed while they
+                          were copied.
+                        type: boolean
+                      kind:
+                        description: |-
+                          kind is Scheduled, Manual, Final or Claim.
+
+                          Possible enum values:
+                           - `"Claim"` records the data with which a guest took over the repository.
+                           - `"Final"` is the backup of a fenced guest before a move or release.
+                           - `"Manual"` is a backup that a user requested.
+                           - `"Scheduled"` is a backup that the schedule started.
+                        enum:
+                        - Claim
+                        - Final
+                        - Manual
+                        - Scheduled
+                        type: string
+                      size:
+                        description: size is the total size of the backup's files
+                          in bytes.
+                        format: int64
+                        type: integer
+                      time:
+                        description: time is when the backup was taken, according
+                          to the requester's clock.
+                        format: date-time
+                        type: string
+                    required:
+                    - id
+                    - time
+                    type: object
+                  type: array
+                  x-kubernetes-list-type: atomic
+                fenceID:
+                  description: fenceID identifies the boot and the fence for which
+                    finalBackup is valid.
+                  type: string
+                finalBackup:
+                  description: finalBackup is the ID of the complete, consistent backup
+                    that contains the last state of a fenced guest. It is cleared
+                    if the fence is lost.
+                  type: string
+                finished:
+                  description: finished is true once the guest may be released. The
+                    final backup was taken, skipped or given up.
+                  type: boolean
+                generation:
+                  description: generation is 0 until this guest has claimed the repository.
+                    Only the guest with the highest generation can add backups. The
+                    guest receives its user data after the claim.
+                  format: int64
+                  type: integer
+                lastRequest:
+                  description: lastRequest is the outcome of the last backup or claim
+                    that an annotation requested.
+                  properties:
+                    backupID:
+                      description: backupID is the ID of the backup that was taken.
+                      type: string
+                    error:
+                      description: error explains why the request failed, in at most
+                        1024 bytes.
+                      type: string
+                    token:
+                      description: token is the value of the annotation.
+                      type: string
+                  required:
+                  - token
+                  type: object
+                observedRequest:
+                  description: observedRequest is the last value of spec.backup.request
+                    that a backup has satisfied.
+                  type: string
+                pendingFrom:
+                  description: pendingFrom is a value of spec.data.from whose backup
+                    exists and which has not been applied. Only a new guest can apply
+                    it.
+                  type: string
+                progress:
+                  description: progress describes the running transfer. It is absent
+                    if there is none.
+                  properties:
+                    bytes:
+                      description: bytes is the amount of data that has been processed.
+                      format: int64
+                      type: integer
+                    operation:
+                      description: |-
+                        operation is Backup, Restore or Copy.
+
+                        Possible enum values:
+                         - `"Backup"` copies data from the guest to its repository.
+                         - `"Copy"` copies a backup from another contract's repository.
+                         - `"Restore"` copies data from the repository to the guest.
+                      enum:
+                      - Backup
+                      - Copy
+                      - Restore
+                      type: string
+                    totalBytes:
+                      description: totalBytes is the expected amount of data, or 0
+                        if it is unknown.
+                      format: int64
+                      type: integer
+                  required:
+                  - operation
+                  type: object
+                restored:
+                  description: restored is the ID of the backup whose contents the
+                    guest last confirmed. It is "none" if the guest starts without
+                    data.
+                  type: string
+                restoring:
+                  description: restoring is the ID of the backup that was chosen for
+                    this guest, or "none".
+                  type: string
+              type: object
             endpoint:
               description: endpoint is the address of the guest, at most 2048 bytes.
               type: string

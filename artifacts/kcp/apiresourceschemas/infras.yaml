@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-1aacc0a4.infras.socialweb.computer
+  name: v1alpha1-858a8ab4.infras.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -40,6 +40,49 @@ spec:
           description: spec is the desired state. Its description and contracts are
             the declaration and are published in the record.
           properties:
+            backups:
+              description: backups has an entry for each contract with data. Without
+                its entry, such a contract gets no guest. Only an Infra supports this
+                field. It is never published.
+              items:
+                description: ContractBackup enables the backups of one contract and
+                  selects their location. It is never published.
+                properties:
+                  contract:
+                    description: contract is the name of the contract in spec.contracts.
+                    type: string
+                  recipient:
+                    description: recipient identifies who is approved to receive the
+                      backups. It is a fingerprint of the contract's bidders, keys,
+                      user data, policy, image and data. The server sets the fingerprint
+                      when an API write adds this entry or changes those fields. If
+                      an external edit of the record changes the fields, the fingerprint
+                      no longer matches. No guest is then requested, and backups continue
+                      with the last approved data.
+                    type: string
+                  secretRef:
+                    description: secretRef is a Secret with the repository's password,
+                      and optionally an S3 url and its keys. The guest never receives
+                      this Secret. If omitted, the installation's backup directory
+                      and default password are used.
+                    properties:
+                      name:
+                        description: name of the Secret.
+                        type: string
+                      namespace:
+                        description: namespace of the Secret. Defaults to the fulfiller's
+                          namespace.
+                        type: string
+                    required:
+                    - name
+                    type: object
+                required:
+                - contract
+                type: object
+              type: array
+              x-kubernetes-list-map-keys:
+              - contract
+              x-kubernetes-list-type: map
             contracts:
               description: contracts lists up to 128 contracts with unique names.
                 The list is published in the record. Server-side apply uses the names
@@ -64,6 +107,60 @@ spec:
                       Only vm, the default, is supported. A contract of any other
                       kind is shown but not requested.
                     type: string
+                  data:
+                    description: data declares the directories that are backed up,
+                      and restored into each new guest. The contract also needs an
+                      entry in spec.backups. Only an Infra supports this field.
+                    properties:
+                      everySeconds:
+                        description: everySeconds is the interval between scheduled
+                          backups. The range is 1 to 2592000 seconds (30 days), and
+                          the default is 3600.
+                        format: int32
+                        type: integer
+                      from:
+                        description: from selects the backup that the next guest starts
+                          from, instead of the newest one. It is a backup's ID, or
+                          INFRA/CONTRACT@ID for a backup of another contract in the
+                          same location. An ID has 8 to 64 hexadecimal digits. With
+                          "none", the guest starts without data. Each new value applies
+                          once.
+                        type: string
+                      keepDays:
+                        description: keepDays is the number of days for which daily,
+                          manual and final backups are kept. Only days that have a
+                          backup count. The range is 1 to 3650, and the default is
+                          30.
+                        format: int32
+                        type: integer
+                      maxPauseSeconds:
+                        description: maxPauseSeconds limits how long a backup may
+                          pause the guest's processes to get a consistent copy. The
+                          range is 0 to 600, and the default is 10. With 0, a scheduled
+                          or manual backup never pauses the guest.
+                        format: int32
+                        type: integer
+                      maxSize:
+                        anyOf:
+                        - type: integer
+                        - type: string
+                        description: maxSize limits the storage that the contract's
+                          backups use together. The range is 1Mi to 1Pi, and the default
+                          is 50Gi.
+                        pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                        x-kubernetes-int-or-string: true
+                      paths:
+                        description: paths lists 1 to 32 absolute directories, each
+                          at most 1024 bytes. No path may contain another path. System
+                          directories such as /etc, /usr and /run are refused, and
+                          so are their parents and subdirectories.
+                        items:
+                          type: string
+                        type: array
+                        x-kubernetes-list-type: atomic
+                    required:
+                    - paths
+                    type: object
                   denyBidderDids:
                     description: denyBidderDids are the accounts (DIDs) whose bids
                       are rejected. At most 64 unique entries are allowed, each at
@@ -94,7 +191,7 @@ spec:
                     type: string
                   onPowerOff:
                     description: |-
-                      onPowerOff controls what happens when the guest powers itself off. With Release (the default), the contract ends. With Stop, the contract and the guest are kept. A change from Stop to Release takes effect at the guest's next start or restart.
+                      onPowerOff controls what happens when the guest powers itself off. With Release, the contract ends. With Stop, the contract and the guest are kept. The default is Stop for a contract with data, and Release otherwise. A change from Stop to Release takes effect at the guest's next start or restart.
 
                       Possible enum values:
                        - `"Release"` ends the guest permanently.
@@ -154,7 +251,7 @@ spec:
                     type: string
                   replace:
                     description: |-
-                      replace controls when the guest is replaced. The new guest starts with a new disk. The default, Never, disables replacement. OnFailure replaces the guest after a failure, such as a drained host. It does so at most once every 10 minutes. OnChange also replaces the guest after an edit, if the contract then describes a different guest or excludes the current host. The old guest is kept until the new one is ready.
+                      replace controls when the guest is replaced. The new guest starts with a new disk, into which the contract's data is restored. The default, Never, disables replacement. OnFailure replaces the guest after a failure, such as a drained host. It does so at most once every 10 minutes. OnChange also replaces the guest after an edit, if the contract then describes a different guest or excludes the current host. The old guest is kept until the new one is ready.
 
                       Possible enum values:
                        - `"Never"` never replaces the guest, even if the contract fails or changes.
@@ -444,6 +541,71 @@ spec:
               type: array
               x-kubernetes-list-map-keys:
               - name
+              x-kubernetes-list-type: map
+            data:
+              description: data lists the recent backups of each contract, at most
+                1024 in total. An entry outlives the contract's guests. Not published.
+              items:
+                description: ContractDataStatus lists the recent backups of one contract.
+                  It is never published.
+                properties:
+                  backups:
+                    description: backups lists at most 64 backups, newest first.
+                    items:
+                      description: Backup describes one snapshot in a contract's repository.
+                      properties:
+                        generation:
+                          description: generation identifies the guest that the backup
+                            was taken from.
+                          format: int64
+                          type: integer
+                        id:
+                          description: id is the snapshot's ID in hexadecimal digits.
+                          type: string
+                        inconsistent:
+                          description: inconsistent is true if files changed while
+                            they were copied.
+                          type: boolean
+                        kind:
+                          description: |-
+                            kind is Scheduled, Manual, Final or Claim.
+
+                            Possible enum values:
+                             - `"Claim"` records the data with which a guest took over the repository.
+                             - `"Final"` is the backup of a fenced guest before a move or release.
+                             - `"Manual"` is a backup that a user requested.
+                             - `"Scheduled"` is a backup that the schedule started.
+                          enum:
+                          - Claim
+                          - Final
+                          - Manual
+                          - Scheduled
+                          type: string
+                        size:
+                          description: size is the total size of the backup's files
+                            in bytes.
+                          format: int64
+                          type: integer
+                        time:
+                          description: time is when the backup was taken, according
+                            to the requester's clock.
+                          format: date-time
+                          type: string
+                      required:
+                      - id
+                      - time
+                      type: object
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  contract:
+                    description: contract is the name of the contract.
+                    type: string
+                required:
+                - contract
+                type: object
+              type: array
+              x-kubernetes-list-map-keys:
+              - contract
               x-kubernetes-list-type: map
             guests:
               description: guests lists the endpoints of each contract that has a

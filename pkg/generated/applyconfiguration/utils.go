@@ -28,6 +28,12 @@ func ForKind(kind schema.GroupVersionKind) interface{} {
 		return &socialwebv1alpha1.AwardPowerApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("AwardSubject"):
 		return &socialwebv1alpha1.AwardSubjectApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("Backup"):
+		return &socialwebv1alpha1.BackupApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("BackupLocation"):
+		return &socialwebv1alpha1.BackupLocationApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("BackupRequestResult"):
+		return &socialwebv1alpha1.BackupRequestResultApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("CollectionChild"):
 		return &socialwebv1alpha1.CollectionChildApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("ComputeContract"):
@@ -44,6 +50,12 @@ func ForKind(kind schema.GroupVersionKind) interface{} {
 		return &socialwebv1alpha1.ContractApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("ContractAttempt"):
 		return &socialwebv1alpha1.ContractAttemptApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("ContractBackup"):
+		return &socialwebv1alpha1.ContractBackupApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("ContractData"):
+		return &socialwebv1alpha1.ContractDataApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("ContractDataStatus"):
+		return &socialwebv1alpha1.ContractDataStatusApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("ContractEndpoint"):
 		return &socialwebv1alpha1.ContractEndpointApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("ContractGuest"):
@@ -60,6 +72,8 @@ func ForKind(kind schema.GroupVersionKind) interface{} {
 		return &socialwebv1alpha1.ContractStatusApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("CredentialsReference"):
 		return &socialwebv1alpha1.CredentialsReferenceApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("DataProgress"):
+		return &socialwebv1alpha1.DataProgressApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("EphemeralInfra"):
 		return &socialwebv1alpha1.EphemeralInfraApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("EphemeralInfraCollection"):
@@ -70,6 +84,8 @@ func ForKind(kind schema.GroupVersionKind) interface{} {
 		return &socialwebv1alpha1.EphemeralInfraStatusApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("ExecutorClaim"):
 		return &socialwebv1alpha1.ExecutorClaimApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("GuestDataStatus"):
+		return &socialwebv1alpha1.GuestDataStatusApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("Infra"):
 		return &socialwebv1alpha1.InfraApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("InfraCollection"):

@@ -115,6 +115,9 @@ func GetOpenAPIDefinitions(ref common.ReferenceCallback) map[string]common.OpenA
 		socialwebv1alpha1.AttemptUndelete{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_AttemptUndelete(ref),
 		socialwebv1alpha1.AwardPower{}.OpenAPIModelName():                   schema_pkg_apis_socialweb_v1alpha1_AwardPower(ref),
 		socialwebv1alpha1.AwardSubject{}.OpenAPIModelName():                 schema_pkg_apis_socialweb_v1alpha1_AwardSubject(ref),
+		socialwebv1alpha1.Backup{}.OpenAPIModelName():                       schema_pkg_apis_socialweb_v1alpha1_Backup(ref),
+		socialwebv1alpha1.BackupLocation{}.OpenAPIModelName():               schema_pkg_apis_socialweb_v1alpha1_BackupLocation(ref),
+		socialwebv1alpha1.BackupRequestResult{}.OpenAPIModelName():          schema_pkg_apis_socialweb_v1alpha1_BackupRequestResult(ref),
 		socialwebv1alpha1.CollectionChild{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_CollectionChild(ref),
 		socialwebv1alpha1.ComputeContract{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_ComputeContract(ref),
 		socialwebv1alpha1.ComputeContractList{}.OpenAPIModelName():          schema_pkg_apis_socialweb_v1alpha1_ComputeContractList(ref),
@@ -124,6 +127,9 @@ func GetOpenAPIDefinitions(ref common.ReferenceCallback) map[string]common.OpenA
 		socialwebv1alpha1.ConsideredBid{}.OpenAPIModelName():                schema_pkg_apis_socialweb_v1alpha1_ConsideredBid(ref),
 		socialwebv1alpha1.Contract{}.OpenAPIModelName():                     schema_pkg_apis_socialweb_v1alpha1_Contract(ref),
 		socialwebv1alpha1.ContractAttempt{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_ContractAttempt(ref),
+		socialwebv1alpha1.ContractBackup{}.OpenAPIModelName():               schema_pkg_apis_socialweb_v1alpha1_ContractBackup(ref),
+		socialwebv1alpha1.ContractData{}.OpenAPIModelName():                 schema_pkg_apis_socialweb_v1alpha1_ContractData(ref),
+		socialwebv1alpha1.ContractDataStatus{}.OpenAPIModelName():           schema_pkg_apis_socialweb_v1alpha1_ContractDataStatus(ref),
 		socialwebv1alpha1.ContractEndpoint{}.OpenAPIModelName():             schema_pkg_apis_socialweb_v1alpha1_ContractEndpoint(ref),
 		socialwebv1alpha1.ContractGuest{}.OpenAPIModelName():                schema_pkg_apis_socialweb_v1alpha1_ContractGuest(ref),
 		socialwebv1alpha1.ContractPort{}.OpenAPIModelName():                 schema_pkg_apis_socialweb_v1alpha1_ContractPort(ref),
@@ -132,6 +138,7 @@ func GetOpenAPIDefinitions(ref common.ReferenceCallback) map[string]common.OpenA
 		socialwebv1alpha1.ContractSecret{}.OpenAPIModelName():               schema_pkg_apis_socialweb_v1alpha1_ContractSecret(ref),
 		socialwebv1alpha1.ContractStatus{}.OpenAPIModelName():               schema_pkg_apis_socialweb_v1alpha1_ContractStatus(ref),
 		socialwebv1alpha1.CredentialsReference{}.OpenAPIModelName():         schema_pkg_apis_socialweb_v1alpha1_CredentialsReference(ref),
+		socialwebv1alpha1.DataProgress{}.OpenAPIModelName():                 schema_pkg_apis_socialweb_v1alpha1_DataProgress(ref),
 		socialwebv1alpha1.EphemeralInfra{}.OpenAPIModelName():               schema_pkg_apis_socialweb_v1alpha1_EphemeralInfra(ref),
 		socialwebv1alpha1.EphemeralInfraCollection{}.OpenAPIModelName():     schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraCollection(ref),
 		socialwebv1alpha1.EphemeralInfraCollectionList{}.OpenAPIModelName(): schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraCollectionList(ref),
@@ -139,6 +146,7 @@ func GetOpenAPIDefinitions(ref common.ReferenceCallback) map[string]common.OpenA
 		socialwebv1alpha1.EphemeralInfraSpec{}.OpenAPIModelName():           schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraSpec(ref),
 		socialwebv1alpha1.EphemeralInfraStatus{}.OpenAPIModelName():         schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraStatus(ref),
 		socialwebv1alpha1.ExecutorClaim{}.OpenAPIModelName():                schema_pkg_apis_socialweb_v1alpha1_ExecutorClaim(ref),
+		socialwebv1alpha1.GuestDataStatus{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_GuestDataStatus(ref),
 		socialwebv1alpha1.Infra{}.OpenAPIModelName():                        schema_pkg_apis_socialweb_v1alpha1_Infra(ref),
 		socialwebv1alpha1.InfraCollection{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_InfraCollection(ref),
 		socialwebv1alpha1.InfraCollectionList{}.OpenAPIModelName():          schema_pkg_apis_socialweb_v1alpha1_InfraCollectionList(ref),
@@ -5073,6 +5081,159 @@ func schema_pkg_apis_socialweb_v1alpha1_AwardSubject(ref common.ReferenceCallbac
 	}
 }
 
+func schema_pkg_apis_socialweb_v1alpha1_Backup(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "Backup describes one snapshot in a contract's repository.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"id": {
+						SchemaProps: spec.SchemaProps{
+							Description: "id is the snapshot's ID in hexadecimal digits.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"time": {
+						SchemaProps: spec.SchemaProps{
+							Description: "time is when the backup was taken, according to the requester's clock.",
+							Ref:         ref(v1.Time{}.OpenAPIModelName()),
+						},
+					},
+					"size": {
+						SchemaProps: spec.SchemaProps{
+							Description: "size is the total size of the backup's files in bytes.",
+							Type:        []string{"integer"},
+							Format:      "int64",
+						},
+					},
+					"kind": {
+						SchemaProps: spec.SchemaProps{
+							Description: "kind is Scheduled, Manual, Final or Claim.\n\nPossible enum values:\n - `\"Claim\"` records the data with which a guest took over the repository.\n - `\"Final\"` is the backup of a fenced guest before a move or release.\n - `\"Manual\"` is a backup that a user requested.\n - `\"Scheduled\"` is a backup that the schedule started.",
+							Type:        []string{"string"},
+							Format:      "",
+							Enum:        []interface{}{"Claim", "Final", "Manual", "Scheduled"},
+						},
+					},
+					"generation": {
+						SchemaProps: spec.SchemaProps{
+							Description: "generation identifies the guest that the backup was taken from.",
+							Type:        []string{"integer"},
+							Format:      "int64",
+						},
+					},
+					"inconsistent": {
+						SchemaProps: spec.SchemaProps{
+							Description: "inconsistent is true if files changed while they were copied.",
+							Type:        []string{"boolean"},
+							Format:      "",
+						},
+					},
+				},
+				Required: []string{"id", "time"},
+			},
+		},
+		Dependencies: []string{
+			v1.Time{}.OpenAPIModelName()},
+	}
+}
+
+func schema_pkg_apis_socialweb_v1alpha1_BackupLocation(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "BackupLocation tells the backup controller where the backups of a guest are stored.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"repository": {
+						SchemaProps: spec.SchemaProps{
+							Description: "repository is the repository's name below the location, in the form INFRA/CONTRACT.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"secretRef": {
+						SchemaProps: spec.SchemaProps{
+							Description: "secretRef is a Secret with the repository's password, and optionally an S3 url and its keys. If omitted, the installation's backup directory and default password are used.",
+							Ref:         ref(socialwebv1alpha1.SecretReference{}.OpenAPIModelName()),
+						},
+					},
+					"latest": {
+						SchemaProps: spec.SchemaProps{
+							Description: "latest is the ID of the newest backup that the deployment's status lists. If it is set, an empty repository is an error.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"request": {
+						SchemaProps: spec.SchemaProps{
+							Description: "request is a string of at most 253 bytes. Each new value requests one backup.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"predecessor": {
+						SchemaProps: spec.SchemaProps{
+							Description: "predecessor is the name of the Fenced ComputeContract whose data this guest takes over.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"paused": {
+						SchemaProps: spec.SchemaProps{
+							Description: "paused is true while the deployment is on hold. Backups continue, but none is pruned.",
+							Type:        []string{"boolean"},
+							Format:      "",
+						},
+					},
+				},
+				Required: []string{"repository"},
+			},
+		},
+		Dependencies: []string{
+			socialwebv1alpha1.SecretReference{}.OpenAPIModelName()},
+	}
+}
+
+func schema_pkg_apis_socialweb_v1alpha1_BackupRequestResult(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "BackupRequestResult is the outcome of a backup or claim that an annotation requested.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"token": {
+						SchemaProps: spec.SchemaProps{
+							Description: "token is the value of the annotation.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"backupID": {
+						SchemaProps: spec.SchemaProps{
+							Description: "backupID is the ID of the backup that was taken.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"error": {
+						SchemaProps: spec.SchemaProps{
+							Description: "error explains why the request failed, in at most 1024 bytes.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+				},
+				Required: []string{"token"},
+			},
+		},
+	}
+}
+
 func schema_pkg_apis_socialweb_v1alpha1_CollectionChild(ref common.ReferenceCallback) common.OpenAPIDefinition {
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
@@ -5154,7 +5315,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContract(ref common.ReferenceCall
 					},
 					"spec": {
 						SchemaProps: spec.SchemaProps{
-							Description: "spec describes the requested guest. It is immutable, except for release, powerState, restartToken and onPowerOff.",
+							Description: "spec describes the requested guest. It is immutable, except for release, powerState, restartToken, onPowerOff, data, backup and dataRole.",
 							Default:     map[string]interface{}{},
 							Ref:         ref(socialwebv1alpha1.ComputeContractSpec{}.OpenAPIModelName()),
 						},
@@ -5419,11 +5580,31 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractSpec(ref common.Reference
 							Format:      "int32",
 						},
 					},
+					"data": {
+						SchemaProps: spec.SchemaProps{
+							Description: "data declares the directories that are backed up and restored. For a deployment's contract, it is the last approved value. It requires backup and dataRole.",
+							Ref:         ref(socialwebv1alpha1.ContractData{}.OpenAPIModelName()),
+						},
+					},
+					"backup": {
+						SchemaProps: spec.SchemaProps{
+							Description: "backup is the location of the backups. It is set only together with data.",
+							Ref:         ref(socialwebv1alpha1.BackupLocation{}.OpenAPIModelName()),
+						},
+					},
+					"dataRole": {
+						SchemaProps: spec.SchemaProps{
+							Description: "dataRole is Standby, Active or Fenced. It is empty without data. The deployment controller changes it to move the data to a new guest.\n\nPossible enum values:\n - `\"Active\"` means that the guest owns the data and is backed up.\n - `\"Fenced\"` means that the guest's processes stay stopped, so that its data cannot change.\n - `\"Standby\"` means that the guest receives backups ahead of a move. Its user data has not run.",
+							Type:        []string{"string"},
+							Format:      "",
+							Enum:        []interface{}{"Active", "Fenced", "Standby"},
+						},
+					},
 				},
 			},
 		},
 		Dependencies: []string{
-			socialwebv1alpha1.ComputeResources{}.OpenAPIModelName(), socialwebv1alpha1.ContractPort{}.OpenAPIModelName(), socialwebv1alpha1.SecretReference{}.OpenAPIModelName()},
+			socialwebv1alpha1.BackupLocation{}.OpenAPIModelName(), socialwebv1alpha1.ComputeResources{}.OpenAPIModelName(), socialwebv1alpha1.ContractData{}.OpenAPIModelName(), socialwebv1alpha1.ContractPort{}.OpenAPIModelName(), socialwebv1alpha1.SecretReference{}.OpenAPIModelName()},
 	}
 }
 
@@ -5584,11 +5765,17 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractStatus(ref common.Referen
 							Format:      "int32",
 						},
 					},
+					"data": {
+						SchemaProps: spec.SchemaProps{
+							Description: "data is the state of the guest's backups and of its restore. The backup controller writes it.",
+							Ref:         ref(socialwebv1alpha1.GuestDataStatus{}.OpenAPIModelName()),
+						},
+					},
 				},
 			},
 		},
 		Dependencies: []string{
-			v1.Condition{}.OpenAPIModelName(), v1.Time{}.OpenAPIModelName(), socialwebv1alpha1.ContractAttempt{}.OpenAPIModelName(), socialwebv1alpha1.ContractEndpoint{}.OpenAPIModelName(), socialwebv1alpha1.ContractReceipt{}.OpenAPIModelName()},
+			v1.Condition{}.OpenAPIModelName(), v1.Time{}.OpenAPIModelName(), socialwebv1alpha1.ContractAttempt{}.OpenAPIModelName(), socialwebv1alpha1.ContractEndpoint{}.OpenAPIModelName(), socialwebv1alpha1.ContractReceipt{}.OpenAPIModelName(), socialwebv1alpha1.GuestDataStatus{}.OpenAPIModelName()},
 	}
 }
 
@@ -5804,7 +5991,7 @@ func schema_pkg_apis_socialweb_v1alpha1_Contract(ref common.ReferenceCallback) c
 					},
 					"replace": {
 						SchemaProps: spec.SchemaProps{
-							Description: "replace controls when the guest is replaced. The new guest starts with a new disk. The default, Never, disables replacement. OnFailure replaces the guest after a failure, such as a drained host. It does so at most once every 10 minutes. OnChange also replaces the guest after an edit, if the contract then describes a different guest or excludes the current host. The old guest is kept until the new one is ready.\n\nPossible enum values:\n - `\"Never\"` never replaces the guest, even if the contract fails or changes.\n - `\"OnChange\"` requests a new guest when the contract fails or changes. After a change, the old guest is deleted when the new one is ready.\n - `\"OnFailure\"` requests a new guest when the contract fails.",
+							Description: "replace controls when the guest is replaced. The new guest starts with a new disk, into which the contract's data is restored. The default, Never, disables replacement. OnFailure replaces the guest after a failure, such as a drained host. It does so at most once every 10 minutes. OnChange also replaces the guest after an edit, if the contract then describes a different guest or excludes the current host. The old guest is kept until the new one is ready.\n\nPossible enum values:\n - `\"Never\"` never replaces the guest, even if the contract fails or changes.\n - `\"OnChange\"` requests a new guest when the contract fails or changes. After a change, the old guest is deleted when the new one is ready.\n - `\"OnFailure\"` requests a new guest when the contract fails.",
 							Type:        []string{"string"},
 							Format:      "",
 							Enum:        []interface{}{"Never", "OnChange", "OnFailure"},
@@ -5855,7 +6042,7 @@ func schema_pkg_apis_socialweb_v1alpha1_Contract(ref common.ReferenceCallback) c
 					},
 					"onPowerOff": {
 						SchemaProps: spec.SchemaProps{
-							Description: "onPowerOff controls what happens when the guest powers itself off. With Release (the default), the contract ends. With Stop, the contract and the guest are kept. A change from Stop to Release takes effect at the guest's next start or restart.\n\nPossible enum values:\n - `\"Release\"` ends the guest permanently.\n - `\"Stop\"` keeps the guest and its disk, so that it can be started again.",
+							Description: "onPowerOff controls what happens when the guest powers itself off. With Release, the contract ends. With Stop, the contract and the guest are kept. The default is Stop for a contract with data, and Release otherwise. A change from Stop to Release takes effect at the guest's next start or restart.\n\nPossible enum values:\n - `\"Release\"` ends the guest permanently.\n - `\"Stop\"` keeps the guest and its disk, so that it can be started again.",
 							Type:        []string{"string"},
 							Format:      "",
 							Enum:        []interface{}{"Release", "Stop"},
@@ -5868,12 +6055,18 @@ func schema_pkg_apis_socialweb_v1alpha1_Contract(ref common.ReferenceCallback) c
 							Format:      "int32",
 						},
 					},
+					"data": {
+						SchemaProps: spec.SchemaProps{
+							Description: "data declares the directories that are backed up, and restored into each new guest. The contract also needs an entry in spec.backups. Only an Infra supports this field.",
+							Ref:         ref(socialwebv1alpha1.ContractData{}.OpenAPIModelName()),
+						},
+					},
 				},
 				Required: []string{"name"},
 			},
 		},
 		Dependencies: []string{
-			socialwebv1alpha1.ComputeResources{}.OpenAPIModelName(), socialwebv1alpha1.ContractPort{}.OpenAPIModelName()},
+			socialwebv1alpha1.ComputeResources{}.OpenAPIModelName(), socialwebv1alpha1.ContractData{}.OpenAPIModelName(), socialwebv1alpha1.ContractPort{}.OpenAPIModelName()},
 	}
 }
 
@@ -6053,6 +6246,154 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractAttempt(ref common.ReferenceCall
 		},
 		Dependencies: []string{
 			v1.Time{}.OpenAPIModelName(), socialwebv1alpha1.AttemptUndelete{}.OpenAPIModelName(), socialwebv1alpha1.AwardPower{}.OpenAPIModelName(), socialwebv1alpha1.AwardSubject{}.OpenAPIModelName(), socialwebv1alpha1.ConsideredBid{}.OpenAPIModelName(), socialwebv1alpha1.RecordReference{}.OpenAPIModelName()},
+	}
+}
+
+func schema_pkg_apis_socialweb_v1alpha1_ContractBackup(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "ContractBackup enables the backups of one contract and selects their location. It is never published.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"contract": {
+						SchemaProps: spec.SchemaProps{
+							Description: "contract is the name of the contract in spec.contracts.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"secretRef": {
+						SchemaProps: spec.SchemaProps{
+							Description: "secretRef is a Secret with the repository's password, and optionally an S3 url and its keys. The guest never receives this Secret. If omitted, the installation's backup directory and default password are used.",
+							Ref:         ref(socialwebv1alpha1.SecretReference{}.OpenAPIModelName()),
+						},
+					},
+					"recipient": {
+						SchemaProps: spec.SchemaProps{
+							Description: "recipient identifies who is approved to receive the backups. It is a fingerprint of the contract's bidders, keys, user data, policy, image and data. The server sets the fingerprint when an API write adds this entry or changes those fields. If an external edit of the record changes the fields, the fingerprint no longer matches. No guest is then requested, and backups continue with the last approved data.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+				},
+				Required: []string{"contract"},
+			},
+		},
+		Dependencies: []string{
+			socialwebv1alpha1.SecretReference{}.OpenAPIModelName()},
+	}
+}
+
+func schema_pkg_apis_socialweb_v1alpha1_ContractData(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "ContractData declares the directories of a guest that outlive its host. They are backed up on a schedule, and restored into each new guest before its user data runs.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"paths": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "paths lists 1 to 32 absolute directories, each at most 1024 bytes. No path may contain another path. System directories such as /etc, /usr and /run are refused, and so are their parents and subdirectories.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Type:   []string{"string"},
+										Format: "",
+									},
+								},
+							},
+						},
+					},
+					"everySeconds": {
+						SchemaProps: spec.SchemaProps{
+							Description: "everySeconds is the interval between scheduled backups. The range is 1 to 2592000 seconds (30 days), and the default is 3600.",
+							Type:        []string{"integer"},
+							Format:      "int32",
+						},
+					},
+					"keepDays": {
+						SchemaProps: spec.SchemaProps{
+							Description: "keepDays is the number of days for which daily, manual and final backups are kept. Only days that have a backup count. The range is 1 to 3650, and the default is 30.",
+							Type:        []string{"integer"},
+							Format:      "int32",
+						},
+					},
+					"maxPauseSeconds": {
+						SchemaProps: spec.SchemaProps{
+							Description: "maxPauseSeconds limits how long a backup may pause the guest's processes to get a consistent copy. The range is 0 to 600, and the default is 10. With 0, a scheduled or manual backup never pauses the guest.",
+							Type:        []string{"integer"},
+							Format:      "int32",
+						},
+					},
+					"maxSize": {
+						SchemaProps: spec.SchemaProps{
+							Description: "maxSize limits the storage that the contract's backups use together. The range is 1Mi to 1Pi, and the default is 50Gi.",
+							Ref:         ref(resource.Quantity{}.OpenAPIModelName()),
+						},
+					},
+					"from": {
+						SchemaProps: spec.SchemaProps{
+							Description: "from selects the backup that the next guest starts from, instead of the newest one. It is a backup's ID, or INFRA/CONTRACT@ID for a backup of another contract in the same location. An ID has 8 to 64 hexadecimal digits. With \"none\", the guest starts without data. Each new value applies once.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+				},
+				Required: []string{"paths"},
+			},
+		},
+		Dependencies: []string{
+			resource.Quantity{}.OpenAPIModelName()},
+	}
+}
+
+func schema_pkg_apis_socialweb_v1alpha1_ContractDataStatus(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "ContractDataStatus lists the recent backups of one contract. It is never published.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"contract": {
+						SchemaProps: spec.SchemaProps{
+							Description: "contract is the name of the contract.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"backups": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "backups lists at most 64 backups, newest first.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(socialwebv1alpha1.Backup{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
+				},
+				Required: []string{"contract"},
+			},
+		},
+		Dependencies: []string{
+			socialwebv1alpha1.Backup{}.OpenAPIModelName()},
 	}
 }
 
@@ -6372,6 +6713,43 @@ func schema_pkg_apis_socialweb_v1alpha1_CredentialsReference(ref common.Referenc
 	}
 }
 
+func schema_pkg_apis_socialweb_v1alpha1_DataProgress(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "DataProgress describes a running transfer.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"operation": {
+						SchemaProps: spec.SchemaProps{
+							Description: "operation is Backup, Restore or Copy.\n\nPossible enum values:\n - `\"Backup\"` copies data from the guest to its repository.\n - `\"Copy\"` copies a backup from another contract's repository.\n - `\"Restore\"` copies data from the repository to the guest.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+							Enum:        []interface{}{"Backup", "Copy", "Restore"},
+						},
+					},
+					"bytes": {
+						SchemaProps: spec.SchemaProps{
+							Description: "bytes is the amount of data that has been processed.",
+							Type:        []string{"integer"},
+							Format:      "int64",
+						},
+					},
+					"totalBytes": {
+						SchemaProps: spec.SchemaProps{
+							Description: "totalBytes is the expected amount of data, or 0 if it is unknown.",
+							Type:        []string{"integer"},
+							Format:      "int64",
+						},
+					},
+				},
+				Required: []string{"operation"},
+			},
+		},
+	}
+}
+
 func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfra(ref common.ReferenceCallback) common.OpenAPIDefinition {
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
@@ -6652,6 +7030,29 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraSpec(ref common.ReferenceC
 							Format:      "int32",
 						},
 					},
+					"backups": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-map-keys": []interface{}{
+									"contract",
+								},
+								"x-kubernetes-list-type":       "map",
+								"x-kubernetes-patch-merge-key": "contract",
+								"x-kubernetes-patch-strategy":  "merge",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "backups has an entry for each contract with data. Without its entry, such a contract gets no guest. Only an Infra supports this field. It is never published.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(socialwebv1alpha1.ContractBackup{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
 					"ttlSeconds": {
 						SchemaProps: spec.SchemaProps{
 							Description: "ttlSeconds is the maximum lifetime of the deployment, measured from its creation: 60 to 315360000 seconds, 3600 by default. Published in the record.",
@@ -6680,7 +7081,7 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraSpec(ref common.ReferenceC
 			},
 		},
 		Dependencies: []string{
-			socialwebv1alpha1.Contract{}.OpenAPIModelName(), socialwebv1alpha1.ContractSecret{}.OpenAPIModelName(), socialwebv1alpha1.RecordBinding{}.OpenAPIModelName()},
+			socialwebv1alpha1.Contract{}.OpenAPIModelName(), socialwebv1alpha1.ContractBackup{}.OpenAPIModelName(), socialwebv1alpha1.ContractSecret{}.OpenAPIModelName(), socialwebv1alpha1.RecordBinding{}.OpenAPIModelName()},
 	}
 }
 
@@ -6837,6 +7238,29 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraStatus(ref common.Referenc
 							},
 						},
 					},
+					"data": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-map-keys": []interface{}{
+									"contract",
+								},
+								"x-kubernetes-list-type":       "map",
+								"x-kubernetes-patch-merge-key": "contract",
+								"x-kubernetes-patch-strategy":  "merge",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "data lists the recent backups of each contract, at most 1024 in total. An entry outlives the contract's guests. Not published.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(socialwebv1alpha1.ContractDataStatus{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
 					"expiresAt": {
 						SchemaProps: spec.SchemaProps{
 							Description: "expiresAt is the deadline: the creation time plus ttlSeconds. It is fixed when the object is first observed. Published in the record.",
@@ -6861,7 +7285,7 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraStatus(ref common.Referenc
 			},
 		},
 		Dependencies: []string{
-			v1.Condition{}.OpenAPIModelName(), v1.Time{}.OpenAPIModelName(), socialwebv1alpha1.ContractGuest{}.OpenAPIModelName(), socialwebv1alpha1.ContractRequest{}.OpenAPIModelName(), socialwebv1alpha1.ContractStatus{}.OpenAPIModelName(), socialwebv1alpha1.RecordStatus{}.OpenAPIModelName()},
+			v1.Condition{}.OpenAPIModelName(), v1.Time{}.OpenAPIModelName(), socialwebv1alpha1.ContractDataStatus{}.OpenAPIModelName(), socialwebv1alpha1.ContractGuest{}.OpenAPIModelName(), socialwebv1alpha1.ContractRequest{}.OpenAPIModelName(), socialwebv1alpha1.ContractStatus{}.OpenAPIModelName(), socialwebv1alpha1.RecordStatus{}.OpenAPIModelName()},
 	}
 }
 
@@ -6896,6 +7320,126 @@ func schema_pkg_apis_socialweb_v1alpha1_ExecutorClaim(ref common.ReferenceCallba
 				},
 			},
 		},
+	}
+}
+
+func schema_pkg_apis_socialweb_v1alpha1_GuestDataStatus(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "GuestDataStatus is the observed state of a guest's data.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"generation": {
+						SchemaProps: spec.SchemaProps{
+							Description: "generation is 0 until this guest has claimed the repository. Only the guest with the highest generation can add backups. The guest receives its user data after the claim.",
+							Type:        []string{"integer"},
+							Format:      "int64",
+						},
+					},
+					"restoring": {
+						SchemaProps: spec.SchemaProps{
+							Description: "restoring is the ID of the backup that was chosen for this guest, or \"none\".",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"restored": {
+						SchemaProps: spec.SchemaProps{
+							Description: "restored is the ID of the backup whose contents the guest last confirmed. It is \"none\" if the guest starts without data.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"finalBackup": {
+						SchemaProps: spec.SchemaProps{
+							Description: "finalBackup is the ID of the complete, consistent backup that contains the last state of a fenced guest. It is cleared if the fence is lost.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"fenceID": {
+						SchemaProps: spec.SchemaProps{
+							Description: "fenceID identifies the boot and the fence for which finalBackup is valid.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"finished": {
+						SchemaProps: spec.SchemaProps{
+							Description: "finished is true once the guest may be released. The final backup was taken, skipped or given up.",
+							Type:        []string{"boolean"},
+							Format:      "",
+						},
+					},
+					"pendingFrom": {
+						SchemaProps: spec.SchemaProps{
+							Description: "pendingFrom is a value of spec.data.from whose backup exists and which has not been applied. Only a new guest can apply it.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"appliedFrom": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "appliedFrom lists the last 32 values of spec.data.from that the repository has recorded.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Type:   []string{"string"},
+										Format: "",
+									},
+								},
+							},
+						},
+					},
+					"observedRequest": {
+						SchemaProps: spec.SchemaProps{
+							Description: "observedRequest is the last value of spec.backup.request that a backup has satisfied.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"lastRequest": {
+						SchemaProps: spec.SchemaProps{
+							Description: "lastRequest is the outcome of the last backup or claim that an annotation requested.",
+							Ref:         ref(socialwebv1alpha1.BackupRequestResult{}.OpenAPIModelName()),
+						},
+					},
+					"progress": {
+						SchemaProps: spec.SchemaProps{
+							Description: "progress describes the running transfer. It is absent if there is none.",
+							Ref:         ref(socialwebv1alpha1.DataProgress{}.OpenAPIModelName()),
+						},
+					},
+					"backups": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "backups lists at most 64 of the repository's backups, newest first.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(socialwebv1alpha1.Backup{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
+				},
+			},
+		},
+		Dependencies: []string{
+			socialwebv1alpha1.Backup{}.OpenAPIModelName(), socialwebv1alpha1.BackupRequestResult{}.OpenAPIModelName(), socialwebv1alpha1.DataProgress{}.OpenAPIModelName()},
 	}
 }
 
@@ -7295,11 +7839,34 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraSpec(ref common.ReferenceCallback) 
 							Format:      "int32",
 						},
 					},
+					"backups": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-map-keys": []interface{}{
+									"contract",
+								},
+								"x-kubernetes-list-type":       "map",
+								"x-kubernetes-patch-merge-key": "contract",
+								"x-kubernetes-patch-strategy":  "merge",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "backups has an entry for each contract with data. Without its entry, such a contract gets no guest. Only an Infra supports this field. It is never published.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(socialwebv1alpha1.ContractBackup{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
 				},
 			},
 		},
 		Dependencies: []string{
-			socialwebv1alpha1.Contract{}.OpenAPIModelName(), socialwebv1alpha1.ContractSecret{}.OpenAPIModelName(), socialwebv1alpha1.RecordBinding{}.OpenAPIModelName()},
+			socialwebv1alpha1.Contract{}.OpenAPIModelName(), socialwebv1alpha1.ContractBackup{}.OpenAPIModelName(), socialwebv1alpha1.ContractSecret{}.OpenAPIModelName(), socialwebv1alpha1.RecordBinding{}.OpenAPIModelName()},
 	}
 }
 
@@ -7456,11 +8023,34 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraStatus(ref common.ReferenceCallback
 							},
 						},
 					},
+					"data": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-map-keys": []interface{}{
+									"contract",
+								},
+								"x-kubernetes-list-type":       "map",
+								"x-kubernetes-patch-merge-key": "contract",
+								"x-kubernetes-patch-strategy":  "merge",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "data lists the recent backups of each contract, at most 1024 in total. An entry outlives the contract's guests. Not published.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(socialwebv1alpha1.ContractDataStatus{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
 				},
 			},
 		},
 		Dependencies: []string{
-			v1.Condition{}.OpenAPIModelName(), socialwebv1alpha1.ContractGuest{}.OpenAPIModelName(), socialwebv1alpha1.ContractRequest{}.OpenAPIModelName(), socialwebv1alpha1.ContractStatus{}.OpenAPIModelName(), socialwebv1alpha1.RecordStatus{}.OpenAPIModelName()},
+			v1.Condition{}.OpenAPIModelName(), socialwebv1alpha1.ContractDataStatus{}.OpenAPIModelName(), socialwebv1alpha1.ContractGuest{}.OpenAPIModelName(), socialwebv1alpha1.ContractRequest{}.OpenAPIModelName(), socialwebv1alpha1.ContractStatus{}.OpenAPIModelName(), socialwebv1alpha1.RecordStatus{}.OpenAPIModelName()},
 	}
 }
 

@@ -101,6 +101,36 @@ func RegisterConversions(s *runtime.Scheme) error {
 	}); err != nil {
 		return err
 	}
+	if err := s.AddGeneratedConversionFunc((*Backup)(nil), (*socialweb.Backup)(nil), func(a, b interface{}, scope conversion.Scope) error {
+		return Convert_v1alpha1_Backup_To_socialweb_Backup(a.(*Backup), b.(*socialweb.Backup), scope)
+	}); err != nil {
+		return err
+	}
+	if err := s.AddGeneratedConversionFunc((*socialweb.Backup)(nil), (*Backup)(nil), func(a, b interface{}, scope conversion.Scope) error {
+		return Convert_socialweb_Backup_To_v1alpha1_Backup(a.(*socialweb.Backup), b.(*Backup), scope)
+	}); err != nil {
+		return err
+	}
+	if err := s.AddGeneratedConversionFunc((*BackupLocation)(nil), (*socialweb.BackupLocation)(nil), func(a, b interface{}, scope conversion.Scope) error {
+		return Convert_v1alpha1_BackupLocation_To_socialweb_BackupLocation(a.(*BackupLocation), b.(*socialweb.BackupLocation), scope)
+	}); err != nil {
+		return err
+	}
+	if err := s.AddGeneratedConversionFunc((*socialweb.BackupLocation)(nil), (*BackupLocation)(nil), func(a, b interface{}, scope conversion.Scope) error {
+		return Convert_socialweb_BackupLocation_To_v1alpha1_BackupLocation(a.(*socialweb.BackupLocation), b.(*BackupLocation), scope)
+	}); err != nil {
+		return err
+	}
+	if err := s.AddGeneratedConversionFunc((*BackupRequestResult)(nil), (*socialweb.BackupRequestResult)(nil), func(a, b interface{}, scope conversion.Scope) error {
+		return Convert_v1alpha1_BackupRequestResult_To_socialweb_BackupRequestResult(a.(*BackupRequestResult), b.(*socialweb.BackupRequestResult), scope)
+	}); err != nil {
+		return err
+	}
+	if err := s.AddGeneratedConversionFunc((*socialweb.BackupRequestResult)(nil), (*BackupRequestResult)(nil), func(a, b interface{}, scope conversion.Scope) error {
+		return Convert_socialweb_BackupRequestResult_To_v1alpha1_BackupRequestResult(a.(*socialweb.BackupRequestResult), b.(*BackupRequestResult), scope)
+	}); err != nil {
+		return err
+	}
 	if err := s.AddGeneratedConversionFunc((*CollectionChild)(nil), (*socialweb.CollectionChild)(nil), func(a, b interface{}, scope conversion.Scope) error {
 		return Convert_v1alpha1_CollectionChild_To_socialweb_CollectionChild(a.(*CollectionChild), b.(*socialweb.CollectionChild), scope)
 	}); err != nil {
@@ -191,6 +221,36 @@ func RegisterConversions(s *runtime.Scheme) error {
 	}); err != nil {
 		return err
 	}
+	if err := s.AddGeneratedConversionFunc((*ContractBackup)(nil), (*socialweb.ContractBackup)(nil), func(a, b interface{}, scope conversion.Scope) error {
+		return Convert_v1alpha1_ContractBackup_To_socialweb_ContractBackup(a.(*ContractBackup), b.(*socialweb.ContractBackup), scope)
+	}); err != nil {
+		return err
+	}
+	if err := s.AddGeneratedConversionFunc((*socialweb.ContractBackup)(nil), (*ContractBackup)(nil), func(a, b interface{}, scope conversion.Scope) error {
+		return Convert_socialweb_ContractBackup_To_v1alpha1_ContractBackup(a.(*socialweb.ContractBackup), b.(*ContractBackup), scope)
+	}); err != nil {
+		return err
+	}
+	if err := s.AddGeneratedConversionFunc((*ContractData)(nil), (*socialweb.ContractData)(nil), func(a, b interface{}, scope conversion.Scope) error {
+		return Convert_v1alpha1_ContractData_To_socialweb_ContractData(a.(*ContractData), b.(*socialweb.ContractData), scope)
+	}); err != nil {
+		return err
+	}
+	if err := s.AddGeneratedConversionFunc((*socialweb.ContractData)(nil), (*ContractData)(nil), func(a, b interface{}, scope conversion.Scope) error {
+		return Convert_socialweb_ContractData_To_v1alpha1_ContractData(a.(*socialweb.ContractData), b.(*ContractData), scope)
+	}); err != nil {
+		return err
+	}
+	if err := s.AddGeneratedConversionFunc((*ContractDataStatus)(nil), (*socialweb.ContractDataStatus)(nil), func(a, b interface{}, scope conversion.Scope) error {
+		return Convert_v1alpha1_ContractDataStatus_To_socialweb_ContractDataStatus(a.(*ContractDataStatus), b.(*socialweb.ContractDataStatus), scope)
+	}); err != nil {
+		return err
+	}
+	if err := s.AddGeneratedConversionFunc((*socialweb.ContractDataStatus)(nil), (*ContractDataStatus)(nil), func(a, b interface{}, scope conversion.Scope) error {
+		return Convert_socialweb_ContractDataStatus_To_v1alpha1_ContractDataStatus(a.(*socialweb.ContractDataStatus), b.(*ContractDataStatus), scope)
+	}); err != nil {
+		return err
+	}
 	if err := s.AddGeneratedConversionFunc((*ContractEndpoint)(nil), (*socialweb.ContractEndpoint)(nil), func(a, b interface{}, scope conversion.Scope) error {
 		return Convert_v1alpha1_ContractEndpoint_To_socialweb_ContractEndpoint(a.(*ContractEndpoint), b.(*socialweb.ContractEndpoint), scope)
 	}); err != nil {
@@ -271,6 +331,16 @@ func RegisterConversions(s *runtime.Scheme) error {
 	}); err != nil {
 		return err
 	}
+	if err := s.AddGeneratedConversionFunc((*DataProgress)(nil), (*socialweb.DataProgress)(nil), func(a, b interface{}, scope conversion.Scope) error {
+		return Convert_v1alpha1_DataProgress_To_socialweb_DataProgress(a.(*DataProgress), b.(*socialweb.DataProgress), scope)
+	}); err != nil {
+		return err
+	}
+	if err := s.AddGeneratedConversionFunc((*socialweb.DataProgress)(nil), (*DataProgress)(nil), func(a, b interface{}, scope conversion.Scope) error {
+		return Convert_socialweb_DataProgress_To_v1alpha1_DataProgress(a.(*socialweb.DataProgress), b.(*DataProgress), scope)
+	}); err != nil {
+		return err
+	}
 	if err := s.AddGeneratedConversionFunc((*EphemeralInfra)(nil), (*socialweb.EphemeralInfra)(nil), func(a, b interface{}, scope conversion.Scope) error {
 		return Convert_v1alpha1_EphemeralInfra_To_socialweb_EphemeralInfra(a.(*EphemeralInfra), b.(*socialweb.EphemeralInfra), scope)
 	}); err != nil {
@@ -333,6 +403,16 @@ func RegisterConversions(s *runtime.Scheme) error {
 	}
 	if err := s.AddGeneratedConversionFunc((*socialweb.ExecutorClaim)(nil), (*ExecutorClaim)(nil), func(a, b interface{}, scope conversion.Scope) error {
 		return Convert_socialweb_ExecutorClaim_To_v1alpha1_ExecutorClaim(a.(*socialweb.ExecutorClaim), b.(*ExecutorClaim), scope)
+	}); err != nil {
+		return err
+	}
+	if err := s.AddGeneratedConversionFunc((*GuestDataStatus)(nil), (*socialweb.GuestDataStatus)(nil), func(a, b interface{}, scope conversion.Scope) error {
+		return Convert_v1alpha1_GuestDataStatus_To_socialweb_GuestDataStatus(a.(*GuestDataStatus), b.(*socialweb.GuestDataStatus), scope)
+	}); err != nil {
+		return err
+	}
+	if err := s.AddGeneratedConversionFunc((*socialweb.GuestDataStatus)(nil), (*GuestDataStatus)(nil), func(a, b interface{}, scope conversion.Scope) error {
+		return Convert_socialweb_GuestDataStatus_To_v1alpha1_GuestDataStatus(a.(*socialweb.GuestDataStatus), b.(*GuestDataStatus), scope)
 	}); err != nil {
 		return err
 	}
@@ -701,6 +781,66 @@ func Convert_socialweb_AwardSubject_To_v1alpha1_AwardSubject(in *socialweb.Award
 	return autoConvert_socialweb_AwardSubject_To_v1alpha1_AwardSubject(in, out, s)
 }
 
+func autoConvert_v1alpha1_Backup_To_socialweb_Backup(in *Backup, out *socialweb.Backup, s conversion.Scope) error {
+	*out = *(*socialweb.Backup)(unsafe.Pointer(in))
+	return nil
+}
+
+// Convert_v1alpha1_Backup_To_socialweb_Backup is an autogenerated conversion function.
+func Convert_v1alpha1_Backup_To_socialweb_Backup(in *Backup, out *socialweb.Backup, s conversion.Scope) error {
+	return autoConvert_v1alpha1_Backup_To_socialweb_Backup(in, out, s)
+}
+
+func autoConvert_socialweb_Backup_To_v1alpha1_Backup(in *socialweb.Backup, out *Backup, s conversion.Scope) error {
+	*out = *(*Backup)(unsafe.Pointer(in))
+	return nil
+}
+
+// Convert_socialweb_Backup_To_v1alpha1_Backup is an autogenerated conversion function.
+func Convert_socialweb_Backup_To_v1alpha1_Backup(in *socialweb.Backup, out *Backup, s conversion.Scope) error {
+	return autoConvert_socialweb_Backup_To_v1alpha1_Backup(in, out, s)
+}
+
+func autoConvert_v1alpha1_BackupLocation_To_socialweb_BackupLocation(in *BackupLocation, out *socialweb.BackupLocation, s conversion.Scope) error {
+	*out = *(*socialweb.BackupLocation)(unsafe.Pointer(in))
+	return nil
+}
+
+// Convert_v1alpha1_BackupLocation_To_socialweb_BackupLocation is an autogenerated conversion function.
+func Convert_v1alpha1_BackupLocation_To_socialweb_BackupLocation(in *BackupLocation, out *socialweb.BackupLocation, s conversion.Scope) error {
+	return autoConvert_v1alpha1_BackupLocation_To_socialweb_BackupLocation(in, out, s)
+}
+
+func autoConvert_socialweb_BackupLocation_To_v1alpha1_BackupLocation(in *socialweb.BackupLocation, out *BackupLocation, s conversion.Scope) error {
+	*out = *(*BackupLocation)(unsafe.Pointer(in))
+	return nil
+}
+
+// Convert_socialweb_BackupLocation_To_v1alpha1_BackupLocation is an autogenerated conversion function.
+func Convert_socialweb_BackupLocation_To_v1alpha1_BackupLocation(in *socialweb.BackupLocation, out *BackupLocation, s conversion.Scope) error {
+	return autoConvert_socialweb_BackupLocation_To_v1alpha1_BackupLocation(in, out, s)
+}
+
+func autoConvert_v1alpha1_BackupRequestResult_To_socialweb_BackupRequestResult(in *BackupRequestResult, out *socialweb.BackupRequestResult, s conversion.Scope) error {
+	*out = *(*socialweb.BackupRequestResult)(unsafe.Pointer(in))
+	return nil
+}
+
+// Convert_v1alpha1_BackupRequestResult_To_socialweb_BackupRequestResult is an autogenerated conversion function.
+func Convert_v1alpha1_BackupRequestResult_To_socialweb_BackupRequestResult(in *BackupRequestResult, out *socialweb.BackupRequestResult, s conversion.Scope) error {
+	return autoConvert_v1alpha1_BackupRequestResult_To_socialweb_BackupRequestResult(in, out, s)
+}
+
+func autoConvert_socialweb_BackupRequestResult_To_v1alpha1_BackupRequestResult(in *socialweb.BackupRequestResult, out *BackupRequestResult, s conversion.Scope) error {
+	*out = *(*BackupRequestResult)(unsafe.Pointer(in))
+	return nil
+}
+
+// Convert_socialweb_BackupRequestResult_To_v1alpha1_BackupRequestResult is an autogenerated conversion function.
+func Convert_socialweb_BackupRequestResult_To_v1alpha1_BackupRequestResult(in *socialweb.BackupRequestResult, out *BackupRequestResult, s conversion.Scope) error {
+	return autoConvert_socialweb_BackupRequestResult_To_v1alpha1_BackupRequestResult(in, out, s)
+}
+
 func autoConvert_v1alpha1_CollectionChild_To_socialweb_CollectionChild(in *CollectionChild, out *socialweb.CollectionChild, s conversion.Scope) error {
 	*out = *(*socialweb.CollectionChild)(unsafe.Pointer(in))
 	return nil
@@ -895,6 +1035,66 @@ func Convert_socialweb_ContractAttempt_To_v1alpha1_ContractAttempt(in *socialweb
 	return autoConvert_socialweb_ContractAttempt_To_v1alpha1_ContractAttempt(in, out, s)
 }
 
+func autoConvert_v1alpha1_ContractBackup_To_socialweb_ContractBackup(in *ContractBackup, out *socialweb.ContractBackup, s conversion.Scope) error {
+	*out = *(*socialweb.ContractBackup)(unsafe.Pointer(in))
+	return nil
+}
+
+// Convert_v1alpha1_ContractBackup_To_socialweb_ContractBackup is an autogenerated conversion function.
+func Convert_v1alpha1_ContractBackup_To_socialweb_ContractBackup(in *ContractBackup, out *socialweb.ContractBackup, s conversion.Scope) error {
+	return autoConvert_v1alpha1_ContractBackup_To_socialweb_ContractBackup(in, out, s)
+}
+
+func autoConvert_socialweb_ContractBackup_To_v1alpha1_ContractBackup(in *socialweb.ContractBackup, out *ContractBackup, s conversion.Scope) error {
+	*out = *(*ContractBackup)(unsafe.Pointer(in))
+	return nil
+}
+
+// Convert_socialweb_ContractBackup_To_v1alpha1_ContractBackup is an autogenerated conversion function.
+func Convert_socialweb_ContractBackup_To_v1alpha1_ContractBackup(in *socialweb.ContractBackup, out *ContractBackup, s conversion.Scope) error {
+	return autoConvert_socialweb_ContractBackup_To_v1alpha1_ContractBackup(in, out, s)
+}
+
+func autoConvert_v1alpha1_ContractData_To_socialweb_ContractData(in *ContractData, out *socialweb.ContractData, s conversion.Scope) error {
+	*out = *(*socialweb.ContractData)(unsafe.Pointer(in))
+	return nil
+}
+
+// Convert_v1alpha1_ContractData_To_socialweb_ContractData is an autogenerated conversion function.
+func Convert_v1alpha1_ContractData_To_socialweb_ContractData(in *ContractData, out *socialweb.ContractData, s conversion.Scope) error {
+	return autoConvert_v1alpha1_ContractData_To_socialweb_ContractData(in, out, s)
+}
+
+func autoConvert_socialweb_ContractData_To_v1alpha1_ContractData(in *socialweb.ContractData, out *ContractData, s conversion.Scope) error {
+	*out = *(*ContractData)(unsafe.Pointer(in))
+	return nil
+}
+
+// Convert_socialweb_ContractData_To_v1alpha1_ContractData is an autogenerated conversion function.
+func Convert_socialweb_ContractData_To_v1alpha1_ContractData(in *socialweb.ContractData, out *ContractData, s conversion.Scope) error {
+	return autoConvert_socialweb_ContractData_To_v1alpha1_ContractData(in, out, s)
+}
+
+func autoConvert_v1alpha1_ContractDataStatus_To_socialweb_ContractDataStatus(in *ContractDataStatus, out *socialweb.ContractDataStatus, s conversion.Scope) error {
+	*out = *(*socialweb.ContractDataStatus)(unsafe.Pointer(in))
+	return nil
+}
+
+// Convert_v1alpha1_ContractDataStatus_To_socialweb_ContractDataStatus is an autogenerated conversion function.
+func Convert_v1alpha1_ContractDataStatus_To_socialweb_ContractDataStatus(in *ContractDataStatus, out *socialweb.ContractDataStatus, s conversion.Scope) error {
+	return autoConvert_v1alpha1_ContractDataStatus_To_socialweb_ContractDataStatus(in, out, s)
+}
+
+func autoConvert_socialweb_ContractDataStatus_To_v1alpha1_ContractDataStatus(in *socialweb.ContractDataStatus, out *ContractDataStatus, s conversion.Scope) error {
+	*out = *(*ContractDataStatus)(unsafe.Pointer(in))
+	return nil
+}
+
+// Convert_socialweb_ContractDataStatus_To_v1alpha1_ContractDataStatus is an autogenerated conversion function.
+func Convert_socialweb_ContractDataStatus_To_v1alpha1_ContractDataStatus(in *socialweb.ContractDataStatus, out *ContractDataStatus, s conversion.Scope) error {
+	return autoConvert_socialweb_ContractDataStatus_To_v1alpha1_ContractDataStatus(in, out, s)
+}
+
 func autoConvert_v1alpha1_ContractEndpoint_To_socialweb_ContractEndpoint(in *ContractEndpoint, out *socialweb.ContractEndpoint, s conversion.Scope) error {
 	*out = *(*socialweb.ContractEndpoint)(unsafe.Pointer(in))
 	return nil
@@ -1053,6 +1253,26 @@ func autoConvert_socialweb_CredentialsReference_To_v1alpha1_CredentialsReference
 // Convert_socialweb_CredentialsReference_To_v1alpha1_CredentialsReference is an autogenerated conversion function.
 func Convert_socialweb_CredentialsReference_To_v1alpha1_CredentialsReference(in *socialweb.CredentialsReference, out *CredentialsReference, s conversion.Scope) error {
 	return autoConvert_socialweb_CredentialsReference_To_v1alpha1_CredentialsReference(in, out, s)
+}
+
+func autoConvert_v1alpha1_DataProgress_To_socialweb_DataProgress(in *DataProgress, out *socialweb.DataProgress, s conversion.Scope) error {
+	*out = *(*socialweb.DataProgress)(unsafe.Pointer(in))
+	return nil
+}
+
+// Convert_v1alpha1_DataProgress_To_socialweb_DataProgress is an autogenerated conversion function.
+func Convert_v1alpha1_DataProgress_To_socialweb_DataProgress(in *DataProgress, out *socialweb.DataProgress, s conversion.Scope) error {
+	return autoConvert_v1alpha1_DataProgress_To_socialweb_DataProgress(in, out, s)
+}
+
+func autoConvert_socialweb_DataProgress_To_v1alpha1_DataProgress(in *socialweb.DataProgress, out *DataProgress, s conversion.Scope) error {
+	*out = *(*DataProgress)(unsafe.Pointer(in))
+	return nil
+}
+
+// Convert_socialweb_DataProgress_To_v1alpha1_DataProgress is an autogenerated conversion function.
+func Convert_socialweb_DataProgress_To_v1alpha1_DataProgress(in *socialweb.DataProgress, out *DataProgress, s conversion.Scope) error {
+	return autoConvert_socialweb_DataProgress_To_v1alpha1_DataProgress(in, out, s)
 }
 
 func autoConvert_v1alpha1_EphemeralInfra_To_socialweb_EphemeralInfra(in *EphemeralInfra, out *socialweb.EphemeralInfra, s conversion.Scope) error {
@@ -1236,6 +1456,26 @@ func autoConvert_socialweb_ExecutorClaim_To_v1alpha1_ExecutorClaim(in *socialweb
 // Convert_socialweb_ExecutorClaim_To_v1alpha1_ExecutorClaim is an autogenerated conversion function.
 func Convert_socialweb_ExecutorClaim_To_v1alpha1_ExecutorClaim(in *socialweb.ExecutorClaim, out *ExecutorClaim, s conversion.Scope) error {
 	return autoConvert_socialweb_ExecutorClaim_To_v1alpha1_ExecutorClaim(in, out, s)
+}
+
+func autoConvert_v1alpha1_GuestDataStatus_To_socialweb_GuestDataStatus(in *GuestDataStatus, out *socialweb.GuestDataStatus, s conversion.Scope) error {
+	*out = *(*socialweb.GuestDataStatus)(unsafe.Pointer(in))
+	return nil
+}
+
+// Convert_v1alpha1_GuestDataStatus_To_socialweb_GuestDataStatus is an autogenerated conversion function.
+func Convert_v1alpha1_GuestDataStatus_To_socialweb_GuestDataStatus(in *GuestDataStatus, out *socialweb.GuestDataStatus, s conversion.Scope) error {
+	return autoConvert_v1alpha1_GuestDataStatus_To_socialweb_GuestDataStatus(in, out, s)
+}
+
+func autoConvert_socialweb_GuestDataStatus_To_v1alpha1_GuestDataStatus(in *socialweb.GuestDataStatus, out *GuestDataStatus, s conversion.Scope) error {
+	*out = *(*GuestDataStatus)(unsafe.Pointer(in))
+	return nil
+}
+
+// Convert_socialweb_GuestDataStatus_To_v1alpha1_GuestDataStatus is an autogenerated conversion function.
+func Convert_socialweb_GuestDataStatus_To_v1alpha1_GuestDataStatus(in *socialweb.GuestDataStatus, out *GuestDataStatus, s conversion.Scope) error {
+	return autoConvert_socialweb_GuestDataStatus_To_v1alpha1_GuestDataStatus(in, out, s)
 }
 
 func autoConvert_v1alpha1_Infra_To_socialweb_Infra(in *Infra, out *socialweb.Infra, s conversion.Scope) error {

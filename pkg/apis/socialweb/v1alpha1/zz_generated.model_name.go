@@ -46,6 +46,26 @@ func (in AwardSubject) OpenAPIModelName() string {
 }
 
 // OpenAPIModelName returns the OpenAPI model name for this type.
+func (in Backup) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.Backup"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
+func (in BackupLocation) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.BackupLocation"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
+func (in BackupRequestResult) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.BackupRequestResult"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
+func (in BackupSource) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.BackupSource"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
 func (in CollectionChild) OpenAPIModelName() string {
 	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.CollectionChild"
 }
@@ -91,6 +111,21 @@ func (in ContractAttempt) OpenAPIModelName() string {
 }
 
 // OpenAPIModelName returns the OpenAPI model name for this type.
+func (in ContractBackup) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractBackup"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
+func (in ContractData) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractData"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
+func (in ContractDataStatus) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractDataStatus"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
 func (in ContractEndpoint) OpenAPIModelName() string {
 	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractEndpoint"
 }
@@ -131,6 +166,11 @@ func (in CredentialsReference) OpenAPIModelName() string {
 }
 
 // OpenAPIModelName returns the OpenAPI model name for this type.
+func (in DataProgress) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.DataProgress"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
 func (in EphemeralInfra) OpenAPIModelName() string {
 	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.EphemeralInfra"
 }
@@ -163,6 +203,11 @@ func (in EphemeralInfraStatus) OpenAPIModelName() string {
 // OpenAPIModelName returns the OpenAPI model name for this type.
 func (in ExecutorClaim) OpenAPIModelName() string {
 	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ExecutorClaim"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
+func (in GuestDataStatus) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.GuestDataStatus"
 }
 
 // OpenAPIModelName returns the OpenAPI model name for this type.

@@ -159,6 +159,63 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: rev
       type:
         scalar: string
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.Backup
+  map:
+    fields:
+    - name: generation
+      type:
+        scalar: numeric
+    - name: id
+      type:
+        scalar: string
+      default: ""
+    - name: inconsistent
+      type:
+        scalar: boolean
+    - name: kind
+      type:
+        scalar: string
+    - name: size
+      type:
+        scalar: numeric
+    - name: time
+      type:
+        namedType: io.k8s.apimachinery.pkg.apis.meta.v1.Time
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.BackupLocation
+  map:
+    fields:
+    - name: latest
+      type:
+        scalar: string
+    - name: paused
+      type:
+        scalar: boolean
+    - name: predecessor
+      type:
+        scalar: string
+    - name: repository
+      type:
+        scalar: string
+      default: ""
+    - name: request
+      type:
+        scalar: string
+    - name: secretRef
+      type:
+        namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.SecretReference
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.BackupRequestResult
+  map:
+    fields:
+    - name: backupID
+      type:
+        scalar: string
+    - name: error
+      type:
+        scalar: string
+    - name: token
+      type:
+        scalar: string
+      default: ""
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.CollectionChild
   map:
     fields:
@@ -202,12 +259,21 @@ var schemaYAML = typed.YAMLObject(`types:
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ComputeContractSpec
   map:
     fields:
+    - name: backup
+      type:
+        namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.BackupLocation
     - name: bidderDids
       type:
         list:
           elementType:
             scalar: string
           elementRelationship: atomic
+    - name: data
+      type:
+        namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractData
+    - name: dataRole
+      type:
+        scalar: string
     - name: denyBidderDids
       type:
         list:
@@ -290,6 +356,9 @@ var schemaYAML = typed.YAMLObject(`types:
           elementRelationship: associative
           keys:
           - type
+    - name: data
+      type:
+        namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.GuestDataStatus
     - name: endpoint
       type:
         scalar: string
@@ -374,6 +443,9 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: computeKind
       type:
         scalar: string
+    - name: data
+      type:
+        namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractData
     - name: denyBidderDids
       type:
         list:
@@ -517,6 +589,56 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: undelete
       type:
         namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.AttemptUndelete
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractBackup
+  map:
+    fields:
+    - name: contract
+      type:
+        scalar: string
+      default: ""
+    - name: recipient
+      type:
+        scalar: string
+    - name: secretRef
+      type:
+        namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.SecretReference
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractData
+  map:
+    fields:
+    - name: everySeconds
+      type:
+        scalar: numeric
+    - name: from
+      type:
+        scalar: string
+    - name: keepDays
+      type:
+        scalar: numeric
+    - name: maxPauseSeconds
+      type:
+        scalar: numeric
+    - name: maxSize
+      type:
+        namedType: io.k8s.apimachinery.pkg.api.resource.Quantity
+    - name: paths
+      type:
+        list:
+          elementType:
+            scalar: string
+          elementRelationship: atomic
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractDataStatus
+  map:
+    fields:
+    - name: backups
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.Backup
+          elementRelationship: atomic
+    - name: contract
+      type:
+        scalar: string
+      default: ""
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractEndpoint
   map:
     fields:
@@ -633,6 +755,19 @@ var schemaYAML = typed.YAMLObject(`types:
       type:
         scalar: string
       default: ""
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.DataProgress
+  map:
+    fields:
+    - name: bytes
+      type:
+        scalar: numeric
+    - name: operation
+      type:
+        scalar: string
+      default: ""
+    - name: totalBytes
+      type:
+        scalar: numeric
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.EphemeralInfra
   map:
     fields:
@@ -678,6 +813,14 @@ var schemaYAML = typed.YAMLObject(`types:
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.EphemeralInfraSpec
   map:
     fields:
+    - name: backups
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractBackup
+          elementRelationship: associative
+          keys:
+          - contract
     - name: contracts
       type:
         list:
@@ -736,6 +879,14 @@ var schemaYAML = typed.YAMLObject(`types:
           elementRelationship: associative
           keys:
           - name
+    - name: data
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractDataStatus
+          elementRelationship: associative
+          keys:
+          - contract
     - name: endReason
       type:
         scalar: string
@@ -791,6 +942,51 @@ var schemaYAML = typed.YAMLObject(`types:
       type:
         scalar: string
     - name: takenOverAt
+      type:
+        scalar: string
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.GuestDataStatus
+  map:
+    fields:
+    - name: appliedFrom
+      type:
+        list:
+          elementType:
+            scalar: string
+          elementRelationship: atomic
+    - name: backups
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.Backup
+          elementRelationship: atomic
+    - name: fenceID
+      type:
+        scalar: string
+    - name: finalBackup
+      type:
+        scalar: string
+    - name: finished
+      type:
+        scalar: boolean
+    - name: generation
+      type:
+        scalar: numeric
+    - name: lastRequest
+      type:
+        namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.BackupRequestResult
+    - name: observedRequest
+      type:
+        scalar: string
+    - name: pendingFrom
+      type:
+        scalar: string
+    - name: progress
+      type:
+        namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.DataProgress
+    - name: restored
+      type:
+        scalar: string
+    - name: restoring
       type:
         scalar: string
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.Infra
@@ -878,6 +1074,14 @@ var schemaYAML = typed.YAMLObject(`types:
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.InfraSpec
   map:
     fields:
+    - name: backups
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractBackup
+          elementRelationship: associative
+          keys:
+          - contract
     - name: contracts
       type:
         list:
@@ -925,6 +1129,14 @@ var schemaYAML = typed.YAMLObject(`types:
           elementRelationship: associative
           keys:
           - name
+    - name: data
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractDataStatus
+          elementRelationship: associative
+          keys:
+          - contract
     - name: guests
       type:
         list:

@@ -22,8 +22,8 @@ type ComputeContractApplyConfiguration struct {
 	v1.TypeMetaApplyConfiguration `json:""`
 	// Standard object's metadata.
 	*v1.ObjectMetaApplyConfiguration `json:"metadata,omitempty"`
-	// spec describes the requested guest. It is immutable, except for release, powerState, restartToken
-	// and onPowerOff.
+	// spec describes the requested guest. It is immutable, except for release, powerState, restartToken,
+	// onPowerOff, data, backup and dataRole.
 	Spec *ComputeContractSpecApplyConfiguration `json:"spec,omitempty"`
 	// status is the observed state of the contract. The fulfiller writes it.
 	Status *ComputeContractStatusApplyConfiguration `json:"status,omitempty"`

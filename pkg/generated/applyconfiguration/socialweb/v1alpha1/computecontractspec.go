@@ -65,6 +65,14 @@ type ComputeContractSpecApplyConfiguration struct {
 	// 2592000 seconds (30 days). With 0, the host deletes the disk at once. If omitted, the host's
 	// own retention period applies.
 	KeepSeconds *int32 `json:"keepSeconds,omitempty"`
+	// data declares the directories that are backed up and restored. For a deployment's contract, it
+	// is the last approved value. It requires backup and dataRole.
+	Data *ContractDataApplyConfiguration `json:"data,omitempty"`
+	// backup is the location of the backups. It is set only together with data.
+	Backup *BackupLocationApplyConfiguration `json:"backup,omitempty"`
+	// dataRole is Standby, Active or Fenced. It is empty without data. The deployment controller
+	// changes it to move the data to a new guest.
+	DataRole *socialwebv1alpha1.DataRole `json:"dataRole,omitempty"`
 }
 
 // ComputeContractSpecApplyConfiguration constructs a declarative configuration of the ComputeContractSpec type for use with
@@ -227,5 +235,29 @@ func (b *ComputeContractSpecApplyConfiguration) WithOnPowerOff(value socialwebv1
 // If called multiple times, the KeepSeconds field is set to the value of the last call.
 func (b *ComputeContractSpecApplyConfiguration) WithKeepSeconds(value int32) *ComputeContractSpecApplyConfiguration {
 	b.KeepSeconds = &value
+	return b
+}
+
+// WithData sets the Data field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the Data field is set to the value of the last call.
+func (b *ComputeContractSpecApplyConfiguration) WithData(value *ContractDataApplyConfiguration) *ComputeContractSpecApplyConfiguration {
+	b.Data = value
+	return b
+}
+
+// WithBackup sets the Backup field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the Backup field is set to the value of the last call.
+func (b *ComputeContractSpecApplyConfiguration) WithBackup(value *BackupLocationApplyConfiguration) *ComputeContractSpecApplyConfiguration {
+	b.Backup = value
+	return b
+}
+
+// WithDataRole sets the DataRole field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the DataRole field is set to the value of the last call.
+func (b *ComputeContractSpecApplyConfiguration) WithDataRole(value socialwebv1alpha1.DataRole) *ComputeContractSpecApplyConfiguration {
+	b.DataRole = &value
 	return b
 }

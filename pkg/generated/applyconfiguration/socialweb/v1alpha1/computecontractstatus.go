@@ -53,6 +53,8 @@ type ComputeContractStatusApplyConfiguration struct {
 	// It is 0 if the disk is deleted at once, and absent if the host's receipt does not state a
 	// period.
 	KeepSeconds *int32 `json:"keepSeconds,omitempty"`
+	// data is the state of the guest's backups and of its restore. The backup controller writes it.
+	Data *GuestDataStatusApplyConfiguration `json:"data,omitempty"`
 }
 
 // ComputeContractStatusApplyConfiguration constructs a declarative configuration of the ComputeContractStatus type for use with
@@ -198,5 +200,13 @@ func (b *ComputeContractStatusApplyConfiguration) WithAuthorityID(value string) 
 // If called multiple times, the KeepSeconds field is set to the value of the last call.
 func (b *ComputeContractStatusApplyConfiguration) WithKeepSeconds(value int32) *ComputeContractStatusApplyConfiguration {
 	b.KeepSeconds = &value
+	return b
+}
+
+// WithData sets the Data field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the Data field is set to the value of the last call.
+func (b *ComputeContractStatusApplyConfiguration) WithData(value *GuestDataStatusApplyConfiguration) *ComputeContractStatusApplyConfiguration {
+	b.Data = value
 	return b
 }

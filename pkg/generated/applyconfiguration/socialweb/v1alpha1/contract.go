@@ -48,11 +48,11 @@ type ContractApplyConfiguration struct {
 	// image is the name of the guest's image in the bidder's offering, at most 2048 bytes. Defaults to the
 	// bidder's first image.
 	Image *string `json:"image,omitempty"`
-	// replace controls when the guest is replaced. The new guest starts with a new disk. The
-	// default, Never, disables replacement. OnFailure replaces the guest after a failure, such as a
-	// drained host. It does so at most once every 10 minutes. OnChange also replaces the guest
-	// after an edit, if the contract then describes a different guest or excludes the current host.
-	// The old guest is kept until the new one is ready.
+	// replace controls when the guest is replaced. The new guest starts with a new disk, into which
+	// the contract's data is restored. The default, Never, disables replacement. OnFailure replaces
+	// the guest after a failure, such as a drained host. It does so at most once every 10 minutes.
+	// OnChange also replaces the guest after an edit, if the contract then describes a different
+	// guest or excludes the current host. The old guest is kept until the new one is ready.
 	Replace *socialwebv1alpha1.ReplacePolicy `json:"replace,omitempty"`
 	// ports lists up to 32 TCP ports that the guest exposes in addition to SSH. Their names must be
 	// unique. Each port is reachable at the endpoint with the same name.
@@ -67,9 +67,10 @@ type ContractApplyConfiguration struct {
 	// restarts the guest. Such a change also starts a guest that has powered itself off, if
 	// onPowerOff is Stop.
 	RestartToken *string `json:"restartToken,omitempty"`
-	// onPowerOff controls what happens when the guest powers itself off. With Release (the
-	// default), the contract ends. With Stop, the contract and the guest are kept. A change from
-	// Stop to Release takes effect at the guest's next start or restart.
+	// onPowerOff controls what happens when the guest powers itself off. With Release, the
+	// contract ends. With Stop, the contract and the guest are kept. The default is Stop for a
+	// contract with data, and Release otherwise. A change from Stop to Release takes effect at the
+	// guest's next start or restart.
 	OnPowerOff *socialwebv1alpha1.PowerOffPolicy `json:"onPowerOff,omitempty"`
 	// keepSeconds limits how long the host keeps the disk after the guest ends. The range is 0 to
 	// 2592000 seconds (30 days). While the disk is kept, `kubectl infra undelete` brings the guest
@@ -77,6 +78,9 @@ type ContractApplyConfiguration struct {
 	// retention period. For an EphemeralInfra, it is 0. A change applies to the next guest, and
 	// never replaces the current one.
 	KeepSeconds *int32 `json:"keepSeconds,omitempty"`
+	// data declares the directories that are backed up, and restored into each new guest. The
+	// contract also needs an entry in spec.backups. Only an Infra supports this field.
+	Data *ContractDataApplyConfiguration `json:"data,omitempty"`
 }
 
 // ContractApplyConfiguration constructs a declarative configuration of the Contract type for use with
@@ -247,5 +251,13 @@ func (b *ContractApplyConfiguration) WithOnPowerOff(value socialwebv1alpha1.Powe
 // If called multiple times, the KeepSeconds field is set to the value of the last call.
 func (b *ContractApplyConfiguration) WithKeepSeconds(value int32) *ContractApplyConfiguration {
 	b.KeepSeconds = &value
+	return b
+}
+
+// WithData sets the Data field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the Data field is set to the value of the last call.
+func (b *ContractApplyConfiguration) WithData(value *ContractDataApplyConfiguration) *ContractApplyConfiguration {
+	b.Data = value
 	return b
 }

@@ -89,6 +89,19 @@ func (b *EphemeralInfraSpecApplyConfiguration) WithReplaceUnreachableAfterSecond
 	return b
 }
 
+// WithBackups adds the given value to the Backups field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the Backups field.
+func (b *EphemeralInfraSpecApplyConfiguration) WithBackups(values ...*ContractBackupApplyConfiguration) *EphemeralInfraSpecApplyConfiguration {
+	for i := range values {
+		if values[i] == nil {
+			panic("nil value passed to WithBackups")
+		}
+		b.InfraSpecApplyConfiguration.Backups = append(b.InfraSpecApplyConfiguration.Backups, *values[i])
+	}
+	return b
+}
+
 // WithTTLSeconds sets the TTLSeconds field in the declarative configuration to the given value
 // and returns the receiver, so that objects can be built by chaining "With" function invocations.
 // If called multiple times, the TTLSeconds field is set to the value of the last call.

@@ -132,6 +132,19 @@ func (b *EphemeralInfraStatusApplyConfiguration) WithRequestedSince(entries map[
 	return b
 }
 
+// WithData adds the given value to the Data field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the Data field.
+func (b *EphemeralInfraStatusApplyConfiguration) WithData(values ...*ContractDataStatusApplyConfiguration) *EphemeralInfraStatusApplyConfiguration {
+	for i := range values {
+		if values[i] == nil {
+			panic("nil value passed to WithData")
+		}
+		b.InfraStatusApplyConfiguration.Data = append(b.InfraStatusApplyConfiguration.Data, *values[i])
+	}
+	return b
+}
+
 // WithExpiresAt sets the ExpiresAt field in the declarative configuration to the given value
 // and returns the receiver, so that objects can be built by chaining "With" function invocations.
 // If called multiple times, the ExpiresAt field is set to the value of the last call.

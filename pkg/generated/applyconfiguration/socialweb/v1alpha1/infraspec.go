@@ -30,6 +30,9 @@ type InfraSpecApplyConfiguration struct {
 	// policy is OnFailure or OnChange. Replacement ends the guest, even if the fault is in the
 	// requester's network. If this field is absent, unreachable guests are kept. Not published.
 	ReplaceUnreachableAfterSeconds *int32 `json:"replaceUnreachableAfterSeconds,omitempty"`
+	// backups has an entry for each contract with data. Without its entry, such a contract gets no
+	// guest. Only an Infra supports this field. It is never published.
+	Backups []ContractBackupApplyConfiguration `json:"backups,omitempty"`
 }
 
 // InfraSpecApplyConfiguration constructs a declarative configuration of the InfraSpec type for use with
@@ -93,5 +96,18 @@ func (b *InfraSpecApplyConfiguration) WithPrivate(value bool) *InfraSpecApplyCon
 // If called multiple times, the ReplaceUnreachableAfterSeconds field is set to the value of the last call.
 func (b *InfraSpecApplyConfiguration) WithReplaceUnreachableAfterSeconds(value int32) *InfraSpecApplyConfiguration {
 	b.ReplaceUnreachableAfterSeconds = &value
+	return b
+}
+
+// WithBackups adds the given value to the Backups field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the Backups field.
+func (b *InfraSpecApplyConfiguration) WithBackups(values ...*ContractBackupApplyConfiguration) *InfraSpecApplyConfiguration {
+	for i := range values {
+		if values[i] == nil {
+			panic("nil value passed to WithBackups")
+		}
+		b.Backups = append(b.Backups, *values[i])
+	}
 	return b
 }

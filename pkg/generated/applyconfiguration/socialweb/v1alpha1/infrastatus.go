@@ -36,6 +36,9 @@ type InfraStatusApplyConfiguration struct {
 	// current request began at that revision. If a finished award names an earlier revision, the
 	// award belongs to an earlier request. Only the server writes this field.
 	RequestedSince map[string]string `json:"requestedSince,omitempty"`
+	// data lists the recent backups of each contract, at most 1024 in total. An entry outlives the
+	// contract's guests. Not published.
+	Data []ContractDataStatusApplyConfiguration `json:"data,omitempty"`
 }
 
 // InfraStatusApplyConfiguration constructs a declarative configuration of the InfraStatus type for use with
@@ -143,6 +146,19 @@ func (b *InfraStatusApplyConfiguration) WithRequestedSince(entries map[string]st
 	}
 	for k, v := range entries {
 		b.RequestedSince[k] = v
+	}
+	return b
+}
+
+// WithData adds the given value to the Data field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the Data field.
+func (b *InfraStatusApplyConfiguration) WithData(values ...*ContractDataStatusApplyConfiguration) *InfraStatusApplyConfiguration {
+	for i := range values {
+		if values[i] == nil {
+			panic("nil value passed to WithData")
+		}
+		b.Data = append(b.Data, *values[i])
 	}
 	return b
 }
