@@ -1,0 +1,21 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+)
+
+var (
+	// ErrNotFound means that the location answers and does not contain the file.
+	ErrNotFound = errors.New("the file does not exist")
+	// ErrExists means that Create found an existing file.
+	ErrExists = errors.New("the file already exists")
+	// ErrUnavailable means that the location is missing, unreachable or full, or that it refuses the credentials.
+	ErrUnavailable = errors.New("the backup storage is unavailable")
+	// ErrInvalidLocation means that a url, a key or a file name is malformed.
+	ErrInvalidLocation = errors.New("invalid backup location")
+)
+
+func unavailable(err error) error { return fmt.Errorf("%w: %w", ErrUnavailable, err) }
+
+func notFound(name string) error { return fmt.Errorf("%s: %w", name, ErrNotFound) }
