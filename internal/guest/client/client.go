@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/crypto/ssh"
@@ -28,6 +29,9 @@ type Config struct {
 	Signer ssh.Signer
 	// DialContext opens the connection. If it is nil, a net.Dialer is used.
 	DialContext func(ctx context.Context, network, address string) (net.Conn, error)
+	// Agent is the path of the infra-guest that [Client.Data] uploads to a guest of an earlier release.
+	// If it is empty, the client searches next to this program and then on the PATH.
+	Agent string
 }
 
 // keepAlive is both the interval between keepalive requests and the timeout for each reply. A call
@@ -39,6 +43,9 @@ type Client struct {
 	ssh   *ssh.Client
 	ended chan struct{}
 	calls sync.WaitGroup
+	agent string
+	// program caches the result of dataProgram.
+	program atomic.Pointer[string]
 }
 
 // Dial connects and logs in. Unless the Config is invalid, an error wraps ErrUnreachable,
@@ -94,7 +101,7 @@ func Dial(ctx context.Context, config Config) (*Client, error) {
 	default:
 		return nil, unreachable(ctx, err)
 	}
-	c := &Client{ssh: ssh.NewClient(sshConn, channels, requests), ended: make(chan struct{})}
+	c := &Client{ssh: ssh.NewClient(sshConn, channels, requests), ended: make(chan struct{}), agent: config.Agent}
 	c.calls.Go(func() {
 		_ = c.ssh.Wait() // the calls report the error
 		close(c.ended)

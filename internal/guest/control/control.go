@@ -45,6 +45,7 @@ const (
 	Acknowledge = "acknowledge"
 	End         = "end"
 	CancelEnd   = "cancel-end"
+	Abandon     = "abandon" // the user data's processes are about to be killed
 )
 
 type response struct {
@@ -89,7 +90,7 @@ func serve(ctx context.Context, conn net.Conn, handle Handler) {
 	if err := json.NewDecoder(conn).Decode(&request); err != nil {
 		return
 	}
-	request.Caller = callerOf(conn)
+	request.Caller = peerOf(conn)
 	go func() { // the client sends nothing more, so this read returns when it disconnects
 		_, _ = io.Copy(io.Discard, conn)
 		cancel()
@@ -104,7 +105,18 @@ func serve(ctx context.Context, conn net.Conn, handle Handler) {
 	_, _ = w.Write(nil)
 }
 
-func callerOf(conn net.Conn) (pid int) {
+// AgentPID returns the PID of the agent that listens at socket. The PID is 0 if the agent is in
+// another PID namespace.
+func AgentPID(socket string) (int, error) {
+	conn, err := net.Dial("unix", socket) //nolint:noctx // does not block
+	if err != nil {
+		return 0, fmt.Errorf("failed to connect to the guest agent: %w", err)
+	}
+	defer conn.Close() //nolint:errcheck // nothing was sent
+	return peerOf(conn), nil
+}
+
+func peerOf(conn net.Conn) (pid int) {
 	raw, err := conn.(*net.UnixConn).SyscallConn()
 	if err != nil {
 		return 0

@@ -1,0 +1,79 @@
+package freeze
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"slices"
+	"syscall"
+
+	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/guest/control"
+)
+
+// Kill ends the processes of a fenced guest without letting them run, and flushes the disks. The
+// guest stays fenced until it restarts. Kill returns ErrNotFenced if the guest has no fence.
+//
+// A process stays stopped instead if its end would start other processes. This applies under a
+// systemd that cannot be suspended, and to the unfinished user data of an earlier release's agent.
+func Kill(ctx context.Context) error {
+	o, err := begin(ctx)
+	if err != nil {
+		return err
+	}
+	defer o.end()
+	if o.record == nil {
+		return ErrNotFenced
+	}
+	if _, err := o.check(); err != nil {
+		return err
+	}
+	if err := o.stopEverything(ctx); err != nil {
+		return err
+	}
+	defer syscall.Sync()
+	if o.systemd && o.systemdGroup() == "" {
+		return nil
+	}
+	targets, err := o.targets()
+	if err != nil {
+		return err
+	}
+	abandoned, err := abandonUserData()
+	if err != nil {
+		return err
+	}
+	if !abandoned {
+		targets = slices.DeleteFunc(targets, func(p *process) bool { return p.parent == o.agent && p.group == p.PID })
+	}
+	all, err := readProcesses()
+	if err != nil {
+		return err
+	}
+	for _, p := range targets {
+		delete(all, p.PID)
+	}
+	sparedGroups := map[int]bool{}
+	for _, p := range all {
+		sparedGroups[p.group] = sparedGroups[p.group] || !p.ended()
+	}
+	return killAll(targets, sparedGroups)
+}
+
+// abandonUserData reports whether the agent will ignore the end of its children. Otherwise the agent
+// would report a killed script as failed and run the next step, which can be a power-off.
+func abandonUserData() (bool, error) {
+	err := control.Call(control.Socket, control.Request{Command: control.Abandon}, io.Discard)
+	if !errors.Is(err, control.ErrRefused) {
+		return err == nil, err
+	}
+	var reply bytes.Buffer
+	if err := control.Call(control.Socket, control.Request{Command: control.Status}, &reply); err != nil {
+		return false, err
+	}
+	var status guest.Status
+	err = json.Unmarshal(reply.Bytes(), &status)
+	return status.Phase != guest.Running, err
+}

@@ -1,0 +1,92 @@
+package freeze
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+)
+
+// Paused is a pause in progress.
+type Paused struct{ resume func() error }
+
+// Resume continues the processes. It returns ErrExpired if the pause had already reached its limit.
+// Further calls return the same result.
+func (p *Paused) Resume() error { return p.resume() }
+
+// Pause stops the user's processes until the caller calls Resume or dies, but for no longer than
+// limit. If a process does not stop within the limit, the error wraps ErrExpired. In a fenced guest,
+// the pause has no limit and Resume continues nothing.
+//
+// A login or a systemd timer can start a new process during the pause. The caller must therefore
+// check that the files did not change while it read them.
+func Pause(ctx context.Context, limit time.Duration) (*Paused, error) {
+	o, err := begin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if o.record != nil {
+		defer o.end()
+		if _, err := o.check(); err != nil {
+			return nil, err
+		}
+		ctx, cancel := context.WithTimeoutCause(ctx, limit, ErrExpired)
+		defer cancel()
+		if err := o.stopAll(ctx); err != nil {
+			return nil, err
+		}
+		return &Paused{resume: func() error { return nil }}, nil
+	}
+	dog, err := o.startWatchdog(limit.String(), o.lock)
+	if err != nil {
+		o.end()
+		return nil, err
+	}
+	deadline := time.Now().Add(limit)
+	resume := sync.OnceValue(func() error {
+		defer o.end()
+		defer dog.dismiss()
+		expired := !time.Now().Before(deadline)
+		if err := o.endPause(); err != nil || !expired {
+			return err
+		}
+		return ErrExpired
+	})
+	if err := o.pause(ctx, dog, deadline); err != nil {
+		if failed := resume(); !errors.Is(failed, ErrExpired) {
+			err = errors.Join(err, failed)
+		}
+		return nil, err
+	}
+	time.AfterFunc(time.Until(deadline), func() { _ = resume() }) // releases the lock if the caller hangs
+	return &Paused{resume: resume}, nil
+}
+
+func (o *operation) pause(ctx context.Context, dog *watchdog, deadline time.Time) error {
+	except, err := o.alreadyStopped()
+	if err != nil {
+		return err
+	}
+	if err := (&record{Except: except}).save(); err != nil {
+		return err
+	}
+	if err := dog.arm(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithDeadlineCause(ctx, deadline, ErrExpired)
+	defer cancel()
+	return o.stopAll(ctx)
+}
+
+// Recover continues the processes of a pause whose session and watchdog have both been killed. Every
+// data session calls it first.
+func Recover(ctx context.Context) error {
+	if r, err := readRecord(); err != nil || r == nil || r.Fence {
+		return err
+	}
+	o, err := begin(ctx)
+	if err == nil {
+		o.end()
+	}
+	return err
+}

@@ -1,0 +1,119 @@
+package freeze
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"syscall"
+	"time"
+
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
+)
+
+// These files are below /dev, which is the only file system that every kind of guest keeps in memory.
+// They therefore disappear when the guest restarts, and they can be written when the disk is full.
+const (
+	stateDir   = "/dev/.infra-guest"
+	lockFile   = stateDir + "/lock"
+	recordFile = stateDir + "/stopped"
+)
+
+// record describes a pause or a fence. It exists from before the first process stops until after the
+// last process continues.
+type record struct {
+	// Except lists the processes that the user had stopped before.
+	Except []identity `json:"except,omitempty"`
+	Fence  bool       `json:"fence,omitempty"`
+	// ID is empty until the fence is complete, and after the fence is lost.
+	ID string `json:"id,omitempty"`
+	// Fingerprint describes the files in Paths at the time when the fence was complete.
+	Paths       []string `json:"paths,omitempty"`
+	Fingerprint string   `json:"fingerprint,omitempty"`
+}
+
+// readRecord returns nil if the guest is neither paused nor fenced.
+func readRecord() (*record, error) {
+	data, err := os.ReadFile(recordFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	r := &record{}
+	return r, json.Unmarshal(data, r)
+}
+
+func (r *record) save() error {
+	data, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(recordFile, data, 0o600)
+}
+
+// operation holds the lock that serializes pauses and changes of the fence.
+type operation struct {
+	*scope
+	lock *os.File
+	// record is nil if the guest is not fenced.
+	record *record
+}
+
+// begin takes the lock. It ends a pause whose session and watchdog have both died.
+func begin(ctx context.Context) (*operation, error) {
+	s, err := findScope()
+	if err != nil {
+		return nil, err
+	}
+	o := &operation{scope: s}
+	if o.lock, err = takeLock(ctx); err != nil {
+		return nil, err
+	}
+	if err = s.endPause(); err == nil {
+		o.record, err = readRecord()
+	}
+	if err != nil {
+		o.end()
+		return nil, err
+	}
+	return o, nil
+}
+
+func (o *operation) end() { _ = o.lock.Close() } // the file has no contents
+
+func takeLock(ctx context.Context) (*os.File, error) {
+	if err := os.MkdirAll(stateDir, 0o700); err != nil {
+		return nil, err
+	}
+	lock, err := os.OpenFile(lockFile, os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	for {
+		err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+		if err == nil {
+			return lock, nil
+		}
+		if !errors.Is(err, syscall.EWOULDBLOCK) {
+			return nil, errors.Join(err, lock.Close())
+		}
+		select {
+		case <-ctx.Done():
+			return nil, errors.Join(fmt.Errorf("another session is stopping the guest's processes: %w", context.Cause(ctx)), lock.Close())
+		case <-time.After(10 * pollInterval):
+		}
+	}
+}
+
+// endPause continues the processes if the record describes a pause. The caller holds the lock.
+func (s *scope) endPause() error {
+	r, err := readRecord()
+	if err != nil || r == nil || r.Fence {
+		return err
+	}
+	return errors.Join(s.continueAll(r.Except), os.Remove(recordFile))
+}

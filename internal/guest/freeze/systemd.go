@@ -1,0 +1,98 @@
+package freeze
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// systemdTask is the argument that selects watchSystemd as a watchdog's task.
+const systemdTask = "systemd"
+
+// systemdGroup returns the control group that contains only systemd's main process. It returns "" if
+// the guest has no systemd, or if its kernel cannot freeze that group.
+func (s *scope) systemdGroup() string {
+	if !s.systemd {
+		return ""
+	}
+	for _, dir := range []string{"/sys/fs/cgroup/init.scope", "/sys/fs/cgroup/unified/init.scope"} {
+		if _, err := os.Stat(dir + "/cgroup.freeze"); err == nil {
+			return dir
+		}
+	}
+	return ""
+}
+
+func groupFileContains(group, name, text string) bool {
+	data, err := os.ReadFile(group + "/" + name)
+	return err == nil && strings.Contains(string(data), text)
+}
+
+// suspendSystemd keeps systemd from starting timers, sockets and failed services. It uses the freezer
+// of the control group, because the init process ignores SIGSTOP.
+func (o *operation) suspendSystemd(ctx context.Context) error {
+	group := o.systemdGroup()
+	if group == "" {
+		return nil
+	}
+	if !groupFileContains(group, "cgroup.freeze", "1") {
+		dog, err := o.startWatchdog(systemdTask, nil)
+		if err != nil {
+			return err
+		}
+		err = os.WriteFile(group+"/cgroup.freeze", []byte("1"), 0)
+		go dog.dismiss() // this watchdog outlives the session
+		if err != nil {
+			return fmt.Errorf("failed to suspend systemd: %w", err)
+		}
+	}
+	for !groupFileContains(group, "cgroup.events", "frozen 1") {
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("systemd did not stop: %w", context.Cause(ctx))
+		case <-time.After(pollInterval):
+		}
+	}
+	return nil
+}
+
+func (s *scope) resumeSystemd() error {
+	if group := s.systemdGroup(); group != "" {
+		return os.WriteFile(group+"/cgroup.freeze", []byte("0"), 0)
+	}
+	return nil
+}
+
+// agentInterval is how often watchSystemd checks the agent.
+const agentInterval = 250 * time.Millisecond
+
+// watchSystemd does the two jobs of a suspended systemd that a guest cannot do without.
+//
+// The agent shuts a machine down by executing systemctl. watchSystemd then ends the machine directly,
+// because an orderly shutdown would continue the fenced processes. If the agent dies, watchSystemd
+// resumes systemd, which restarts the agent. The user's processes stay stopped, but the fence is lost.
+func (s *scope) watchSystemd() error {
+	_, _ = io.Copy(io.Discard, os.Stdin) // returns when the session has suspended systemd or died
+	for group := s.systemdGroup(); groupFileContains(group, "cgroup.freeze", "1"); time.Sleep(agentInterval) {
+		if agent, ok := readProcess(procDir(s.agent)); !ok || agent.ended() {
+			return s.resumeSystemd()
+		}
+		if args := arguments(s.agent); len(args) == 2 && args[0] == "systemctl" {
+			syscall.Sync()
+			return errors.Join(endMachine(args[1] == "reboot"), s.resumeSystemd())
+		}
+	}
+	return nil
+}
+
+func endMachine(reboot bool) error {
+	if reboot {
+		return syscall.Reboot(syscall.LINUX_REBOOT_CMD_RESTART)
+	}
+	return syscall.Reboot(syscall.LINUX_REBOOT_CMD_POWER_OFF)
+}
