@@ -48,6 +48,9 @@ func (d *decider) claim() {
 		d.refuse(v1alpha1.ReasonSecretMissing, "no guest is requested until the Secret can be read")
 		d.setCondition(v1alpha1.ConditionConfigured, metav1.ConditionFalse, v1alpha1.ReasonSecretMissing, d.SecretErr.Error())
 		d.requeueBy(d.Now.Add(max(time.Second, pollInterval(&d.Contract.CreationTimestamp, d.Now))))
+	case awaitsStorage(d.Contract):
+		meta.RemoveStatusCondition(&d.status.Conditions, v1alpha1.ConditionConfigured)
+		d.refuse(v1alpha1.ReasonWaitingForStorage, "no guest is requested until the contract's backups can be read; see the condition Restored")
 	default:
 		meta.RemoveStatusCondition(&d.status.Conditions, v1alpha1.ConditionConfigured)
 		d.begin(1, nil)

@@ -13,6 +13,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -28,6 +29,7 @@ type apiClient struct {
 	contracts        *framework.Clients
 	repoInformer     cache.SharedIndexInformer
 	contractInformer cache.SharedIndexInformer
+	login            guestlogin.Login
 	written          *writeTracker
 	bindings         *bindingCache
 	// enqueue is called for a contract that another writer has changed.
@@ -189,24 +191,7 @@ func repoOf(ctx context.Context, client typed.SocialwebV1alpha1Interface, owner 
 
 // Authority implements API.
 func (c *apiClient) Authority(ctx context.Context, cc *v1alpha1.ComputeContract) (string, error) {
-	answer, err := c.sign(ctx, cc, "")
-	if err != nil {
-		return "", err
-	}
-	return answer.Status.Authority, nil
-}
-
-// sign requests an SSH certificate for a contract's guest. If the key is empty, the result contains
-// only the certificate authority's public key.
-func (c *apiClient) sign(ctx context.Context, cc *v1alpha1.ComputeContract, key string) (*v1alpha1.SSHCertificateRequest, error) {
-	client, err := c.contracts.Socialweb(framework.WorkspaceOf(cc))
-	if err != nil {
-		return nil, err
-	}
-	answer := &v1alpha1.SSHCertificateRequest{}
-	err = client.RESTClient().Post().Resource("computecontracts").Name(cc.Name).SubResource("ssh").
-		Body(&v1alpha1.SSHCertificateRequest{Spec: v1alpha1.SSHCertificateRequestSpec{PublicKey: key}}).Do(ctx).Into(answer)
-	return answer, err
+	return c.login.Authority(ctx, cc)
 }
 
 // keepLog stores the guest's log with the contract, so that the log outlives the guest.

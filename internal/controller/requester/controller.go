@@ -13,6 +13,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/generated/informers/externalversions"
@@ -102,7 +103,8 @@ func New(c Config) (*Controller, error) {
 	ctrl.vouches = market.NewVouches(c.Network, ctrl.enqueueUnheld)
 	dialer := pdsnet.NewDialer(c.Rules.AllowPrivate)
 	ctrl.prober = newProber(c.Clock, dialer, enqueue)
-	guests := sshGuests{api, c.Secrets, dialer}
+	api.login = guestlogin.Login{Contracts: api.contracts, Dialer: dialer}
+	guests := sshGuests{api, c.Secrets}
 	ctrl.reconciler = NewReconciler(&Environment{
 		API: api, Remote: c.Network, Guests: guests, Peers: guests, Rules: &c.Rules, Clock: c.Clock, Follow: ctrl.followers.Follow, Announced: ctrl.followers.Announced, Enqueue: enqueue,
 		Recorder: c.Recorder, Secrets: c.Secrets, Reachable: ctrl.prober.reachable, AddressRefused: c.Network.AddressRefused, Vouches: ctrl.vouches.Of,
@@ -178,9 +180,11 @@ func keyOfContract(cc *v1alpha1.ComputeContract) Key {
 	return Key{Workspace: framework.WorkspaceOf(cc), Name: cc.Name}
 }
 
-// contractChanged enqueues a ComputeContract unless the update is this controller's own write.
-func (c *Controller) contractChanged(_, is any) {
-	if cc := is.(*v1alpha1.ComputeContract); c.api.written.isNew(keyOfContract(cc), cc.ResourceVersion) {
+// contractChanged enqueues a ComputeContract unless the update is this controller's own write, or
+// only reports the progress of a transfer.
+func (c *Controller) contractChanged(was, is any) {
+	cc := is.(*v1alpha1.ComputeContract)
+	if !framework.OnlyProgressChanged(was.(*v1alpha1.ComputeContract), cc) && c.api.written.isNew(keyOfContract(cc), cc.ResourceVersion) {
 		c.enqueueContract(cc)
 	}
 }

@@ -68,8 +68,7 @@ func Decide(r *Rules, s *Observed) Decision {
 	case d.a.ClosedAt != nil:
 		d.closed()
 	case releaseRequested(d.Contract):
-		d.status.Phase = v1alpha1.ComputeReleasing
-		d.close(releasedOnRequest, v1alpha1.ComputeReleased)
+		d.release()
 	case d.a.Bid == nil:
 		d.choose()
 	case d.status.Receipt == nil && mayHoldData(d.Contract):

@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
+	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -18,9 +19,6 @@ import (
 // the guest may be running the user data, so no timeout releases the guest and no other attempt
 // begins. The requester therefore tests a login before it accepts the receipt. If that test fails,
 // the requester can still try another bidder.
-
-// errNoCertificate means that the API server did not sign a login key. The bidder is not at fault.
-var errNoCertificate = errors.New("failed to get an SSH certificate from the API server")
 
 // acceptsReceipt reports whether writing the given status would accept the contract's receipt.
 func acceptsReceipt(c *v1alpha1.ComputeContract, next *v1alpha1.ComputeContractStatus) bool {
@@ -38,7 +36,7 @@ func (r *contractReconciler) decide(ctx context.Context, s *Observed) (Decision,
 	candidate := *s.Contract
 	candidate.Status = *next.Status
 	s.LoginErr = r.Guests.Check(ctx, &candidate)
-	if errors.Is(s.LoginErr, errNoCertificate) {
+	if errors.Is(s.LoginErr, guestlogin.ErrNoCertificate) {
 		return Decision{}, s.LoginErr
 	}
 	r.observeTime(s)
@@ -66,6 +64,11 @@ func (d *decider) awaitLogin(timedOut bool) {
 // confirms the configuration.
 func (d *decider) configure() {
 	if d.followReceipt(); d.a.ClosedAt != nil {
+		return
+	}
+	if d.Guest == nil && awaitsData(d.Contract) {
+		d.setProgress(v1alpha1.ReasonAwarded, "the guest is waiting for its data")
+		d.requeueBy(d.Now.Add(heldOutageInterval))
 		return
 	}
 	if d.Guest != nil || adoptedAndStopped(d.Contract, d.status) {
@@ -100,7 +103,7 @@ func (d *decider) retryGuest() {
 // describeGuestError returns a fixed text that is safe to publish. The error itself can contain
 // resolved addresses, details of the requester's network, or output of the guest.
 func describeGuestError(err error) string {
-	for _, kind := range []error{errNoCertificate, client.ErrHostKey, client.ErrClock, client.ErrLogin, client.ErrNoAgent, client.ErrRefused} {
+	for _, kind := range []error{guestlogin.ErrNoCertificate, client.ErrHostKey, client.ErrClock, client.ErrLogin, client.ErrNoAgent, client.ErrRefused} {
 		if errors.Is(err, kind) {
 			return kind.Error()
 		}

@@ -2,16 +2,9 @@ package requester
 
 import (
 	"context"
-	"crypto/ed25519"
-	"crypto/rand"
-	"errors"
-	"fmt"
 	"strings"
 	"time"
 
-	"golang.org/x/crypto/ssh"
-
-	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
@@ -25,27 +18,17 @@ const (
 	maxLog = 1_000_000
 )
 
-// sshGuests implements Guests over SSH. Each connection uses a new key that the API server signs.
+// sshGuests implements Guests over SSH.
 type sshGuests struct {
 	api     *apiClient
 	secrets Secrets
-	dialer  pdsnet.Dialer
-}
-
-// login connects to the guest of a contract.
-func (v sshGuests) login(ctx context.Context, c *v1alpha1.ComputeContract) (*client.Client, error) {
-	signer, err := v.key(ctx, c)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errNoCertificate, err)
-	}
-	return client.Dial(ctx, client.Config{Endpoint: c.Status.Endpoint, HostKeys: c.Status.SSHHostKeys, Signer: signer, DialContext: v.dialer.DialContext})
 }
 
 // Check implements Guests.
 func (v sshGuests) Check(ctx context.Context, c *v1alpha1.ComputeContract) error {
 	ctx, cancel := context.WithTimeout(ctx, guestTimeout)
 	defer cancel()
-	g, err := v.login(ctx, c)
+	g, err := v.api.login.Dial(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -65,7 +48,7 @@ func (v sshGuests) Sync(ctx context.Context, k Key, c *v1alpha1.ComputeContract)
 			return nil, err
 		}
 	}
-	g, err := v.login(ctx, c)
+	g, err := v.api.login.Dial(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -102,31 +85,6 @@ func (v sshGuests) keepLog(ctx context.Context, c *v1alpha1.ComputeContract, g *
 		return err
 	}
 	return v.api.keepLog(ctx, c, kept)
-}
-
-// key returns a new key with a short-lived certificate for the guest.
-func (v sshGuests) key(ctx context.Context, c *v1alpha1.ComputeContract) (ssh.Signer, error) {
-	_, private, err := ed25519.GenerateKey(rand.Reader)
-	if err != nil {
-		return nil, err
-	}
-	signer, err := ssh.NewSignerFromKey(private)
-	if err != nil {
-		return nil, err
-	}
-	answer, err := v.api.sign(ctx, c, string(ssh.MarshalAuthorizedKey(signer.PublicKey())))
-	if err != nil {
-		return nil, err
-	}
-	signed, _, _, _, err := ssh.ParseAuthorizedKey([]byte(answer.Status.Certificate))
-	if err != nil {
-		return nil, err
-	}
-	cert, ok := signed.(*ssh.Certificate)
-	if !ok {
-		return nil, errors.New("the API server did not return an SSH certificate")
-	}
-	return ssh.NewCertSigner(cert, signer)
 }
 
 // hostname returns spec.vmName, or a name derived from the contract.

@@ -73,9 +73,10 @@ func (r *contractReconciler) observe(ctx context.Context, c *v1alpha1.ComputeCon
 }
 
 // startsRelease reports whether the user has released an accepted guest whose attempt is still
-// open. The next decision will then close the attempt, regardless of the receipt's content.
+// open, and no final backup is pending. The next decision will then close the attempt, regardless of
+// the receipt's content.
 func startsRelease(c *v1alpha1.ComputeContract) bool {
-	return releaseRequested(c) && c.Status.Receipt != nil && c.Status.Attempt != nil && c.Status.Attempt.ClosedAt == nil
+	return releaseRequested(c) && c.Status.Receipt != nil && c.Status.Attempt != nil && c.Status.Attempt.ClosedAt == nil && !awaitsFinalBackup(c)
 }
 
 // observeVouches fills in s.Vouched with the bidders that the contract's account has vouched for.

@@ -122,7 +122,7 @@ func (v sshGuests) Siblings(k Key, c *v1alpha1.ComputeContract) []*v1alpha1.Comp
 func (v sshGuests) Deliver(ctx context.Context, c *v1alpha1.ComputeContract, list []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, guestTimeout)
 	defer cancel()
-	g, err := v.login(ctx, c)
+	g, err := v.api.login.Dial(ctx, c)
 	if err != nil {
 		return err
 	}

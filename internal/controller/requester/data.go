@@ -1,0 +1,58 @@
+package requester
+
+import (
+	"time"
+
+	"k8s.io/utils/ptr"
+
+	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// The backup controller transfers a contract's data, and reports in status.data. The requester waits
+// for that controller before it requests a guest, before it delivers the user data, and before it
+// publishes a release. Each change of status.data enqueues the contract.
+
+// finalBackupWait limits how long a release waits for the backup controller to begin the final
+// backup. After that controller has begun, it applies its own timeout.
+const finalBackupWait = 10 * time.Minute
+
+func dataOf(c *v1alpha1.ComputeContract) v1alpha1.GuestDataStatus {
+	return ptr.Deref(c.Status.Data, v1alpha1.GuestDataStatus{})
+}
+
+// awaitsStorage reports whether the backup controller has yet to choose the data for a new guest.
+func awaitsStorage(c *v1alpha1.ComputeContract) bool {
+	return c.Spec.Data != nil && dataOf(c).Restoring == ""
+}
+
+// awaitsData reports whether a new guest must not receive its user data yet.
+func awaitsData(c *v1alpha1.ComputeContract) bool {
+	return c.Spec.Data != nil && !adopted(c) && (dataOf(c).Generation == 0 || c.Spec.DataRole != v1alpha1.DataActive)
+}
+
+// awaitsFinalBackup reports whether a guest may have data that its release would lose.
+func awaitsFinalBackup(c *v1alpha1.ComputeContract) bool {
+	data := dataOf(c)
+	used := c.Status.Phase == v1alpha1.ComputeHeld || data.Generation > 0 || adopted(c)
+	return c.Spec.Data != nil && c.Status.Receipt != nil && used && !data.Finished && c.Annotations[v1alpha1.AnnotationSkipFinalBackup] == ""
+}
+
+// release closes the attempt at the user's request, unless the final backup delays the release.
+func (d *decider) release() {
+	ended := d.Receipt != nil && d.ours(d.Receipt) && market.IsFinal(d.Receipt.Value.State)
+	if awaitsFinalBackup(d.Contract) && !ended {
+		d.setProgress(v1alpha1.ReasonClosing, "waiting for the guest's final backup")
+		if dataOf(d.Contract).FenceID != "" {
+			d.requeueBy(d.Now.Add(finalBackupWait))
+			return
+		}
+		since := condition(d.status.Conditions, v1alpha1.ConditionBidderFound).LastTransitionTime
+		if limit := d.timeoutStart(since.Time).Add(finalBackupWait); d.Now.Before(limit) {
+			d.requeueBy(limit)
+			return
+		}
+	}
+	d.status.Phase = v1alpha1.ComputeReleasing
+	d.close(releasedOnRequest, v1alpha1.ComputeReleased)
+}
