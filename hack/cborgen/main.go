@@ -19,7 +19,7 @@ func main() {
 	err := gen.WriteMapEncodersToFile("internal/atproto/socialweb/zz_generated.cbor.go", "socialweb",
 		socialweb.EphemeralInfra{}, socialweb.EphemeralInfra_Status{},
 		socialweb.Infra{}, socialweb.Infra_Contract{}, socialweb.Infra_ContractStatus{}, socialweb.Infra_Status{},
-		socialweb.Infra_Resources{}, socialweb.Infra_Port{},
+		socialweb.Infra_Resources{}, socialweb.Infra_Port{}, socialweb.Infra_Data{},
 		socialweb.MarketOffering{}, socialweb.MarketOffering_Image{}, socialweb.MarketRequester{},
 		socialweb.MarketRfp{}, socialweb.MarketRfp_Size{}, socialweb.MarketRfp_Port{}, socialweb.MarketBid{}, socialweb.MarketBid_Price{},
 		socialweb.MarketAward{}, socialweb.MarketAward_Release{}, socialweb.MarketReceipt{}, socialweb.MarketReceipt_Endpoint{},

@@ -32,6 +32,8 @@ type Infra_Contract struct {
 	BidderDids []string `json:"bidderDids,omitempty" cborgen:"bidderDids,omitempty"`
 	// computeKind: The kind of guest. The default is 'vm'. A contract of any other kind is not requested.
 	ComputeKind *string `json:"computeKind,omitempty" cborgen:"computeKind,omitempty"`
+	// data: The directories that are backed up, and restored into each new guest. An ephemeral deployment cannot have this field.
+	Data *Infra_Data `json:"data,omitempty" cborgen:"data,omitempty"`
 	// denyBidderDids: The accounts whose bids are rejected, without duplicates. An entry must not also be in bidderDids.
 	DenyBidderDids []string `json:"denyBidderDids,omitempty" cborgen:"denyBidderDids,omitempty"`
 	// image: The name of the guest's image in the bidder's offering. Defaults to the bidder's first image.
@@ -40,7 +42,7 @@ type Infra_Contract struct {
 	KeepSeconds *int64 `json:"keepSeconds,omitempty" cborgen:"keepSeconds,omitempty"`
 	// name: The name of the contract, unique within the deployment: lower case letters, digits and '-', starting and ending with a letter or digit.
 	Name string `json:"name" cborgen:"name"`
-	// onPowerOff: What happens when the guest powers itself off. 'release', the default, ends the contract. 'stop' keeps the contract and the guest.
+	// onPowerOff: What happens when the guest powers itself off. 'release' ends the contract. 'stop' keeps the contract and the guest. The default is 'stop' for a contract with data, and 'release' otherwise.
 	OnPowerOff *string `json:"onPowerOff,omitempty" cborgen:"onPowerOff,omitempty"`
 	// policy: The name of the policy that chooses among the bids. If omitted, the service uses its default policy.
 	Policy *string `json:"policy,omitempty" cborgen:"policy,omitempty"`
@@ -82,6 +84,24 @@ type Infra_ContractStatus struct {
 	Receipt *string `json:"receipt,omitempty" cborgen:"receipt,omitempty"`
 	// winner: The account of the bidder that holds the contract.
 	Winner *string `json:"winner,omitempty" cborgen:"winner,omitempty"`
+}
+
+// Infra_Data is a "data" in the computer.socialweb.infra schema.
+//
+// The directories of a guest that outlive its host. The location and the contents of the backups are not public.
+type Infra_Data struct {
+	// everySeconds: The interval between scheduled backups, in seconds. The default is 3600.
+	EverySeconds *int64 `json:"everySeconds,omitempty" cborgen:"everySeconds,omitempty"`
+	// from: The backup that the next guest starts from: ID, INFRA/CONTRACT@ID or 'none'. Each new value applies once. The default is the newest backup.
+	From *string `json:"from,omitempty" cborgen:"from,omitempty"`
+	// keepDays: The number of days for which daily, manual and final backups are kept. The default is 30.
+	KeepDays *int64 `json:"keepDays,omitempty" cborgen:"keepDays,omitempty"`
+	// maxPauseSeconds: How long a backup may pause the guest's processes, in seconds. The default is 10.
+	MaxPauseSeconds *int64 `json:"maxPauseSeconds,omitempty" cborgen:"maxPauseSeconds,omitempty"`
+	// maxSize: The storage that all backups of the contract may use, as a Kubernetes quantity. The default is '50Gi'.
+	MaxSize *string `json:"maxSize,omitempty" cborgen:"maxSize,omitempty"`
+	// paths: Absolute directories that do not overlap. System directories such as /etc, /usr and /run are not allowed.
+	Paths []string `json:"paths" cborgen:"paths"`
 }
 
 // Infra_Port is a "port" in the computer.socialweb.infra schema.

@@ -1162,13 +1162,17 @@ func (t *Infra_Contract) MarshalCBOR(w io.Writer) error {
 	}
 
 	cw := cbg.NewCborWriter(w)
-	fieldCount := 19
+	fieldCount := 20
 
 	if t.BidderDids == nil {
 		fieldCount--
 	}
 
 	if t.ComputeKind == nil {
+		fieldCount--
+	}
+
+	if t.Data == nil {
 		fieldCount--
 	}
 
@@ -1234,6 +1238,25 @@ func (t *Infra_Contract) MarshalCBOR(w io.Writer) error {
 
 	if _, err := cw.Write(cbg.CborEncodeMajorType(cbg.MajMap, uint64(fieldCount))); err != nil {
 		return err
+	}
+
+	// t.Data (socialweb.Infra_Data) (struct)
+	if t.Data != nil {
+
+		if len("data") > 1000000 {
+			return xerrors.Errorf("Value in field \"data\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("data"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("data")); err != nil {
+			return err
+		}
+
+		if err := t.Data.MarshalCBOR(cw); err != nil {
+			return err
+		}
 	}
 
 	// t.Name (string) (string)
@@ -1869,7 +1892,27 @@ func (t *Infra_Contract) UnmarshalCBOR(r io.Reader) (err error) {
 		}
 
 		switch string(nameBuf[:nameLen]) {
-		// t.Name (string) (string)
+		// t.Data (socialweb.Infra_Data) (struct)
+		case "data":
+
+			{
+
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+					t.Data = new(Infra_Data)
+					if err := t.Data.UnmarshalCBOR(cr); err != nil {
+						return xerrors.Errorf("unmarshaling t.Data pointer: %w", err)
+					}
+				}
+
+			}
+			// t.Name (string) (string)
 		case "name":
 
 			{
@@ -3279,6 +3322,476 @@ func (t *Infra_Port) UnmarshalCBOR(r io.Reader) (err error) {
 				}
 
 				t.Port = int64(extraI)
+			}
+
+		default:
+			// Field doesn't exist on this type, so ignore it
+			if err := cbg.ScanForLinks(r, func(cid.Cid) {}); err != nil {
+				return err
+			}
+		}
+	}
+
+	return nil
+}
+func (t *Infra_Data) MarshalCBOR(w io.Writer) error {
+	if t == nil {
+		_, err := w.Write(cbg.CborNull)
+		return err
+	}
+
+	cw := cbg.NewCborWriter(w)
+	fieldCount := 6
+
+	if t.EverySeconds == nil {
+		fieldCount--
+	}
+
+	if t.From == nil {
+		fieldCount--
+	}
+
+	if t.KeepDays == nil {
+		fieldCount--
+	}
+
+	if t.MaxPauseSeconds == nil {
+		fieldCount--
+	}
+
+	if t.MaxSize == nil {
+		fieldCount--
+	}
+
+	if _, err := cw.Write(cbg.CborEncodeMajorType(cbg.MajMap, uint64(fieldCount))); err != nil {
+		return err
+	}
+
+	// t.From (string) (string)
+	if t.From != nil {
+
+		if len("from") > 1000000 {
+			return xerrors.Errorf("Value in field \"from\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("from"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("from")); err != nil {
+			return err
+		}
+
+		if t.From == nil {
+			if _, err := cw.Write(cbg.CborNull); err != nil {
+				return err
+			}
+		} else {
+			if len(*t.From) > 1000000 {
+				return xerrors.Errorf("Value in field t.From was too long")
+			}
+
+			if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len(*t.From))); err != nil {
+				return err
+			}
+			if _, err := cw.WriteString(string(*t.From)); err != nil {
+				return err
+			}
+		}
+	}
+
+	// t.Paths ([]string) (slice)
+	if len("paths") > 1000000 {
+		return xerrors.Errorf("Value in field \"paths\" was too long")
+	}
+
+	if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("paths"))); err != nil {
+		return err
+	}
+	if _, err := cw.WriteString(string("paths")); err != nil {
+		return err
+	}
+
+	if len(t.Paths) > 8192 {
+		return xerrors.Errorf("Slice value in field t.Paths was too long")
+	}
+
+	if err := cw.WriteMajorTypeHeader(cbg.MajArray, uint64(len(t.Paths))); err != nil {
+		return err
+	}
+	for _, v := range t.Paths {
+		if len(v) > 1000000 {
+			return xerrors.Errorf("Value in field v was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len(v))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string(v)); err != nil {
+			return err
+		}
+
+	}
+
+	// t.MaxSize (string) (string)
+	if t.MaxSize != nil {
+
+		if len("maxSize") > 1000000 {
+			return xerrors.Errorf("Value in field \"maxSize\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("maxSize"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("maxSize")); err != nil {
+			return err
+		}
+
+		if t.MaxSize == nil {
+			if _, err := cw.Write(cbg.CborNull); err != nil {
+				return err
+			}
+		} else {
+			if len(*t.MaxSize) > 1000000 {
+				return xerrors.Errorf("Value in field t.MaxSize was too long")
+			}
+
+			if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len(*t.MaxSize))); err != nil {
+				return err
+			}
+			if _, err := cw.WriteString(string(*t.MaxSize)); err != nil {
+				return err
+			}
+		}
+	}
+
+	// t.KeepDays (int64) (int64)
+	if t.KeepDays != nil {
+
+		if len("keepDays") > 1000000 {
+			return xerrors.Errorf("Value in field \"keepDays\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("keepDays"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("keepDays")); err != nil {
+			return err
+		}
+
+		if t.KeepDays == nil {
+			if _, err := cw.Write(cbg.CborNull); err != nil {
+				return err
+			}
+		} else {
+			if *t.KeepDays >= 0 {
+				if err := cw.WriteMajorTypeHeader(cbg.MajUnsignedInt, uint64(*t.KeepDays)); err != nil {
+					return err
+				}
+			} else {
+				if err := cw.WriteMajorTypeHeader(cbg.MajNegativeInt, uint64(-*t.KeepDays-1)); err != nil {
+					return err
+				}
+			}
+		}
+
+	}
+
+	// t.EverySeconds (int64) (int64)
+	if t.EverySeconds != nil {
+
+		if len("everySeconds") > 1000000 {
+			return xerrors.Errorf("Value in field \"everySeconds\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("everySeconds"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("everySeconds")); err != nil {
+			return err
+		}
+
+		if t.EverySeconds == nil {
+			if _, err := cw.Write(cbg.CborNull); err != nil {
+				return err
+			}
+		} else {
+			if *t.EverySeconds >= 0 {
+				if err := cw.WriteMajorTypeHeader(cbg.MajUnsignedInt, uint64(*t.EverySeconds)); err != nil {
+					return err
+				}
+			} else {
+				if err := cw.WriteMajorTypeHeader(cbg.MajNegativeInt, uint64(-*t.EverySeconds-1)); err != nil {
+					return err
+				}
+			}
+		}
+
+	}
+
+	// t.MaxPauseSeconds (int64) (int64)
+	if t.MaxPauseSeconds != nil {
+
+		if len("maxPauseSeconds") > 1000000 {
+			return xerrors.Errorf("Value in field \"maxPauseSeconds\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("maxPauseSeconds"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("maxPauseSeconds")); err != nil {
+			return err
+		}
+
+		if t.MaxPauseSeconds == nil {
+			if _, err := cw.Write(cbg.CborNull); err != nil {
+				return err
+			}
+		} else {
+			if *t.MaxPauseSeconds >= 0 {
+				if err := cw.WriteMajorTypeHeader(cbg.MajUnsignedInt, uint64(*t.MaxPauseSeconds)); err != nil {
+					return err
+				}
+			} else {
+				if err := cw.WriteMajorTypeHeader(cbg.MajNegativeInt, uint64(-*t.MaxPauseSeconds-1)); err != nil {
+					return err
+				}
+			}
+		}
+
+	}
+	return nil
+}
+
+func (t *Infra_Data) UnmarshalCBOR(r io.Reader) (err error) {
+	*t = Infra_Data{}
+
+	cr := cbg.NewCborReader(r)
+
+	maj, extra, err := cr.ReadHeader()
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if err == io.EOF {
+			err = io.ErrUnexpectedEOF
+		}
+	}()
+
+	if maj != cbg.MajMap {
+		return fmt.Errorf("cbor input should be of type map")
+	}
+
+	if extra > cbg.MaxLength {
+		return fmt.Errorf("Infra_Data: map struct too large (%d)", extra)
+	}
+
+	n := extra
+
+	nameBuf := make([]byte, 15)
+	for i := uint64(0); i < n; i++ {
+		nameLen, ok, err := cbg.ReadFullStringIntoBuf(cr, nameBuf, 1000000)
+		if err != nil {
+			return err
+		}
+
+		if !ok {
+			// Field doesn't exist on this type, so ignore it
+			if err := cbg.ScanForLinks(cr, func(cid.Cid) {}); err != nil {
+				return err
+			}
+			continue
+		}
+
+		switch string(nameBuf[:nameLen]) {
+		// t.From (string) (string)
+		case "from":
+
+			{
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+
+					sval, err := cbg.ReadStringWithMax(cr, 1000000)
+					if err != nil {
+						return err
+					}
+
+					t.From = (*string)(&sval)
+				}
+			}
+			// t.Paths ([]string) (slice)
+		case "paths":
+
+			maj, extra, err = cr.ReadHeader()
+			if err != nil {
+				return err
+			}
+
+			if extra > 8192 {
+				return fmt.Errorf("t.Paths: array too large (%d)", extra)
+			}
+
+			if maj != cbg.MajArray {
+				return fmt.Errorf("expected cbor array")
+			}
+
+			if extra > 0 {
+				t.Paths = make([]string, extra)
+			}
+
+			for i := 0; i < int(extra); i++ {
+				{
+					var maj byte
+					var extra uint64
+					var err error
+					_ = maj
+					_ = extra
+					_ = err
+
+					{
+						sval, err := cbg.ReadStringWithMax(cr, 1000000)
+						if err != nil {
+							return err
+						}
+
+						t.Paths[i] = string(sval)
+					}
+
+				}
+			}
+			// t.MaxSize (string) (string)
+		case "maxSize":
+
+			{
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+
+					sval, err := cbg.ReadStringWithMax(cr, 1000000)
+					if err != nil {
+						return err
+					}
+
+					t.MaxSize = (*string)(&sval)
+				}
+			}
+			// t.KeepDays (int64) (int64)
+		case "keepDays":
+			{
+
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+					maj, extra, err := cr.ReadHeader()
+					if err != nil {
+						return err
+					}
+					var extraI int64
+					switch maj {
+					case cbg.MajUnsignedInt:
+						extraI = int64(extra)
+						if extraI < 0 {
+							return fmt.Errorf("int64 positive overflow")
+						}
+					case cbg.MajNegativeInt:
+						extraI = int64(extra)
+						if extraI < 0 {
+							return fmt.Errorf("int64 negative overflow")
+						}
+						extraI = -1 - extraI
+					default:
+						return fmt.Errorf("wrong type for int64 field: %d", maj)
+					}
+
+					t.KeepDays = (*int64)(&extraI)
+				}
+			}
+			// t.EverySeconds (int64) (int64)
+		case "everySeconds":
+			{
+
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+					maj, extra, err := cr.ReadHeader()
+					if err != nil {
+						return err
+					}
+					var extraI int64
+					switch maj {
+					case cbg.MajUnsignedInt:
+						extraI = int64(extra)
+						if extraI < 0 {
+							return fmt.Errorf("int64 positive overflow")
+						}
+					case cbg.MajNegativeInt:
+						extraI = int64(extra)
+						if extraI < 0 {
+							return fmt.Errorf("int64 negative overflow")
+						}
+						extraI = -1 - extraI
+					default:
+						return fmt.Errorf("wrong type for int64 field: %d", maj)
+					}
+
+					t.EverySeconds = (*int64)(&extraI)
+				}
+			}
+			// t.MaxPauseSeconds (int64) (int64)
+		case "maxPauseSeconds":
+			{
+
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+					maj, extra, err := cr.ReadHeader()
+					if err != nil {
+						return err
+					}
+					var extraI int64
+					switch maj {
+					case cbg.MajUnsignedInt:
+						extraI = int64(extra)
+						if extraI < 0 {
+							return fmt.Errorf("int64 positive overflow")
+						}
+					case cbg.MajNegativeInt:
+						extraI = int64(extra)
+						if extraI < 0 {
+							return fmt.Errorf("int64 negative overflow")
+						}
+						extraI = -1 - extraI
+					default:
+						return fmt.Errorf("wrong type for int64 field: %d", maj)
+					}
+
+					t.MaxPauseSeconds = (*int64)(&extraI)
+				}
 			}
 
 		default:

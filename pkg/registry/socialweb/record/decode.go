@@ -100,7 +100,8 @@ func decodeContract(m map[string]any, path *field.Path) (socialweb.Contract, fie
 		ComputeKind: text(m, "computeKind"), KeepSeconds: number(m, "keepSeconds"),
 	}
 	faults = append(faults, decodePower(m, &c, path)...)
-	return c, faults
+	c.Data, fault = decodeData(m, path.Child("data"))
+	return c, append(faults, fault...)
 }
 
 func text(m map[string]any, key string) string {

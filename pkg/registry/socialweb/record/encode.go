@@ -60,6 +60,7 @@ func encodeContract(c *socialweb.Contract) map[string]any {
 	}
 	encodeGuest(c, out)
 	encodePower(c, out)
+	encodeData(c.Data, out)
 	return out
 }
 

@@ -115,13 +115,14 @@ func (s *shape) guest(m map[string]any, path *field.Path) {
 
 var knownResources, knownPort = set("cpu", "memory", "storage"), set("name", "port")
 
-// collectUnknownGuestFields adds the unknown fields of a contract's resources and ports to the
+// collectUnknownGuestFields adds the unknown fields of a contract's resources, data and ports to the
 // extra map. The unknown fields of a port are stored under the port's name. restoreUnknownFields
 // reverses this.
 func collectUnknownGuestFields(contract, extra map[string]any) {
-	if m, _ := contract["resources"].(map[string]any); m != nil {
-		if more := unknownFields(m, knownResources); len(more) > 0 {
-			extra["resources"] = more
+	for key, known := range map[string]map[string]bool{"resources": knownResources, "data": knownData} {
+		m, _ := contract[key].(map[string]any)
+		if more := unknownFields(m, known); len(more) > 0 {
+			extra[key] = more
 		}
 	}
 	ports := map[string]any{}
@@ -148,6 +149,8 @@ func restoreUnknownFields(contract, extra map[string]any) {
 			} else {
 				contract[k] = maps.Clone(more)
 			}
+		case "data":
+			restoreUnknownData(contract, v)
 		case "ports":
 			list, _ := contract[k].([]any)
 			for _, e := range list {

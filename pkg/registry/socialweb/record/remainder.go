@@ -23,7 +23,7 @@ var (
 	knownEphemeral = set("$type", "description", "contracts", "status", "ttlSeconds", "ttlSecondsAfterFinished", "endWhen")
 	knownContract  = set("name", "state", "vmName", "bidderDids", "denyBidderDids", "sshAuthorizedKeys",
 		"userData", "policy", "policyArgs", "vmReadyTimeoutSec", "resources", "image", "replace", "ports", "computeKind",
-		"powerState", "restartToken", "onPowerOff", "keepSeconds")
+		"powerState", "restartToken", "onPowerOff", "keepSeconds", "data")
 )
 
 func set(keys ...string) map[string]bool {
@@ -129,6 +129,11 @@ func withoutNulls(record map[string]any) map[string]any {
 		if m, ok := e.(map[string]any); ok {
 			c := maps.Clone(m)
 			drop(c, knownContract)
+			if data, ok := c["data"].(map[string]any); ok {
+				data = maps.Clone(data)
+				drop(data, knownData)
+				c["data"] = data
+			}
 			contracts[i] = c
 		}
 	}

@@ -68,6 +68,7 @@ func (s *shape) contract(v any, path *field.Path) {
 	s.number(m, "vmReadyTimeoutSec", path)
 	s.number(m, "keepSeconds", path)
 	s.guest(m, path)
+	s.data(m, path.Child("data"))
 }
 
 func (s *shape) text(m map[string]any, key string, path *field.Path) {

@@ -1,0 +1,87 @@
+package record
+
+import (
+	"maps"
+	"math"
+
+	"k8s.io/apimachinery/pkg/util/validation/field"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
+	"socialweb.computer/infra-apiserver/pkg/registry/quantity"
+)
+
+var knownData = set("paths", "everySeconds", "keepDays", "maxPauseSeconds", "maxSize", "from")
+
+// encodeData writes a contract's data to out.
+func encodeData(d *socialweb.ContractData, out map[string]any) {
+	if d == nil {
+		return
+	}
+	m := map[string]any{}
+	putStrings(m, "paths", d.Paths)
+	for key, n := range map[string]*int32{"everySeconds": d.EverySeconds, "keepDays": d.KeepDays, "maxPauseSeconds": d.MaxPauseSeconds} {
+		if n != nil {
+			m[key] = int64(*n)
+		}
+	}
+	if d.MaxSize != nil {
+		m["maxSize"] = d.MaxSize.String()
+	}
+	put(m, "from", d.From)
+	out["data"] = m
+}
+
+// decodeData reads a contract's data, or returns nil if there is none.
+func decodeData(contract map[string]any, path *field.Path) (*socialweb.ContractData, field.ErrorList) {
+	m, ok := contract["data"].(map[string]any)
+	if !ok {
+		return nil, nil
+	}
+	d := &socialweb.ContractData{
+		Paths: texts(m, "paths"), EverySeconds: number(m, "everySeconds"), KeepDays: number(m, "keepDays"),
+		MaxPauseSeconds: number(m, "maxPauseSeconds"), From: text(m, "from"),
+	}
+	if word := text(m, "maxSize"); word != "" {
+		q, err := quantity.Parse(word)
+		if err != nil {
+			return d, field.ErrorList{field.Invalid(path.Child("maxSize"), shorten(word), "not a quantity: use a value such as '50Gi'")}
+		}
+		d.MaxSize = &q
+	}
+	return d, nil
+}
+
+// data checks the types of a contract's data.
+func (s *shape) data(contract map[string]any, path *field.Path) {
+	v, ok := contract["data"]
+	if !ok {
+		return
+	}
+	m, ok := v.(map[string]any)
+	if !ok {
+		s.add(invalidValue(path, v, "must be an object with paths, not "+kindOf(v)))
+		return
+	}
+	s.texts(m, "paths", path)
+	s.number(m, "everySeconds", path)
+	s.number(m, "maxPauseSeconds", path)
+	s.text(m, "maxSize", path)
+	s.text(m, "from", path)
+	if days, ok := m["keepDays"]; ok {
+		if n, ok := days.(int64); !ok || n < math.MinInt32 || n > math.MaxInt32 {
+			s.add(invalidValue(path.Child("keepDays"), days, "must be a whole number of days, such as 30"))
+		}
+	}
+}
+
+// restoreUnknownData adds stored fields back to the data of an encoded contract. The stored value is
+// normally the unknown fields of data, which are dropped together with data. An earlier release
+// stored all of data instead. That value is kept unless the contract has data of its own.
+func restoreUnknownData(contract map[string]any, stored any) {
+	more, isObject := stored.(map[string]any)
+	if m, ok := contract["data"].(map[string]any); ok {
+		maps.Copy(m, unknownFields(more, knownData))
+	} else if isObject && more["paths"] != nil {
+		contract["data"] = stored
+	}
+}
