@@ -227,6 +227,7 @@ func TestPolicy(t *testing.T) {
 	for name, want := range map[string]string{
 		"computecontracts/log": "get", "computecontracts/ssh": "create", "atprotorepos/guests": "get",
 		"atprotorepos/adopt": "create", "atprotorepos/release": "create", "atprotorepos/takeover": "create",
+		"computecontracts/backup": "create", "computecontracts/backupkey": "create",
 	} {
 		if !slices.Equal(got[name], []string{want}) {
 			t.Errorf("%s: %v, want %s", name, got[name], want)

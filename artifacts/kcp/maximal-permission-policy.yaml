@@ -31,6 +31,11 @@ rules:
 - apiGroups: [socialweb.computer]
   resources: [computecontracts/ssh]
   verbs: [create]
+# A tenant controls the backups of its guests. The default password opens only its own workspace's
+# backups.
+- apiGroups: [socialweb.computer]
+  resources: [computecontracts/backup, computecontracts/backupkey]
+  verbs: [create]
 # A tenant recovers its own guests. Only the operator handles recovery keys.
 - apiGroups: [socialweb.computer]
   resources: [atprotorepos/guests]

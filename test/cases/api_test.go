@@ -52,6 +52,7 @@ func TestDiscovery(t *testing.T) {
 		"atprotorepos/market": "[create get]", "computecontracts/log": "[get update]", "computecontracts/ssh": "[create]",
 		"atprotorepos/evidence": "[create]", "atprotorepos/guests": "[get]", "atprotorepos/takeover": "[create]",
 		"atprotorepos/adopt": "[create]", "atprotorepos/release": "[create]", "computecontracts/recoverykey": "[create]",
+		"computecontracts/backup": "[create]", "computecontracts/backupkey": "[create]",
 	} {
 		r := got[name]
 		if slices.Sort(r.Verbs); r.Verbs.String() != want {

@@ -81,6 +81,9 @@ func (s *Server) Install(resources map[string]rest.Storage) {
 	resources["atprotorepos/"+recovery.SubresourceRelease] = endpoint[recovery.ReleaseRequest]{repo, http.MethodPost, s.release}
 	resources["atprotorepos/"+recovery.SubresourceAdopt] = endpoint[recovery.AdoptRequest]{repo, http.MethodPost, s.adopt}
 	if s.Contracts != nil {
-		resources["computecontracts/"+recovery.SubresourceKey] = endpoint[recovery.KeyRequest]{&socialweb.ComputeContract{}, http.MethodPost, s.keys}
+		contract := &socialweb.ComputeContract{}
+		resources["computecontracts/"+recovery.SubresourceKey] = endpoint[recovery.KeyRequest]{contract, http.MethodPost, s.keys}
+		resources["computecontracts/"+recovery.SubresourceBackupKey] = endpoint[none]{contract, http.MethodPost, s.backupKeys}
+		resources["computecontracts/"+recovery.SubresourceBackup] = endpoint[recovery.Instruction]{contract, http.MethodPost, s.instruct}
 	}
 }

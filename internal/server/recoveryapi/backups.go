@@ -1,0 +1,70 @@
+package recoveryapi
+
+import (
+	"context"
+	"crypto/hkdf"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/computecontract"
+)
+
+// backupKeys returns the default passwords of the workspace's backups, one for each recovery key.
+func (s *Server) backupKeys(ctx context.Context, name string, _ none) (any, error) {
+	if name != recovery.AllContracts {
+		return nil, apierrors.NewBadRequest(fmt.Sprintf("name %q: the default backup password applies to all ComputeContracts, use %q", name, recovery.AllContracts))
+	}
+	keys, err := s.Secrets.Ring(ctx, computecontract.AuthoritySecret)
+	if err != nil {
+		return nil, apierrors.NewServiceUnavailable("failed to read the recovery keys: " + err.Error())
+	}
+	response := recovery.BackupKeyResponse{Passwords: make([]string, len(keys))}
+	for i, key := range keys {
+		if response.Passwords[i], err = backupPassword(key, workspaceOf(ctx)); err != nil {
+			return nil, err
+		}
+	}
+	return response, nil
+}
+
+// backupPassword derives a workspace's password from a recovery key. The password reveals neither
+// the key, nor an SSH authority, nor another workspace's password. Existing repositories depend on
+// the result, so it must never change.
+func backupPassword(key []byte, workspace string) (string, error) {
+	password, err := hkdf.Key(sha256.New, key, nil, "backup password of "+workspace, sha256.Size)
+	return hex.EncodeToString(password), err
+}
+
+// instructions lists the annotations that the backup subresource can set.
+var instructions = []string{
+	v1alpha1.AnnotationBackup, v1alpha1.AnnotationClaimBackups, v1alpha1.AnnotationSkipFinalBackup, v1alpha1.AnnotationAbortMove,
+}
+
+// instruct sets one backup annotation of a ComputeContract.
+func (s *Server) instruct(ctx context.Context, name string, instruction recovery.Instruction) (any, error) {
+	if !slices.Contains(instructions, instruction.Annotation) {
+		return nil, apierrors.NewBadRequest(fmt.Sprintf("annotation %.100q: must be one of %s", instruction.Annotation, strings.Join(instructions, ", ")))
+	}
+	if len(instruction.Value) > v1alpha1.MaxBackupTokenBytes {
+		return nil, apierrors.NewBadRequest(fmt.Sprintf("value has %d bytes: use at most %d", len(instruction.Value), v1alpha1.MaxBackupTokenBytes))
+	}
+	client, err := s.Client(workspaceOf(ctx))
+	if err != nil {
+		return nil, err
+	}
+	patch, err := instruction.Patch()
+	if err != nil {
+		return nil, err
+	}
+	_, err = client.ComputeContracts().Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{})
+	return none{}, err
+}
