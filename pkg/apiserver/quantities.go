@@ -18,7 +18,7 @@ import (
 )
 
 // quantityFields lists the names of the API's quantity fields.
-var quantityFields = []string{"cpu", "memory", "storage", "diskUsage"}
+var quantityFields = []string{"cpu", "memory", "storage", "diskUsage", "maxSize"}
 
 // hasQuantities matches the bodies that may contain a quantity and therefore need parsing.
 var hasQuantities = regexp.MustCompile(`\b(` + strings.Join(quantityFields, "|") + `)["']?\s*:`)
@@ -31,7 +31,7 @@ func mayHaveQuantities(body []byte) bool {
 
 // quantityParents matches the paths of the objects that contain quantity fields. In other objects,
 // such as a map of labels, a key with the same name holds text.
-var quantityParents = regexp.MustCompile(`\.(resources|capacity|largestGuest|size|hard|used|(workloads|guests)\[\d+\])$`)
+var quantityParents = regexp.MustCompile(`\.(resources|data|capacity|largestGuest|size|hard|used|(workloads|guests)\[\d+\])$`)
 
 // quantityForm is the remedy for an invalid quantity.
 const quantityForm = "use a value such as 2, 500m, 4Gi or 4G"

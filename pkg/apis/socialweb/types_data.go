@@ -65,6 +65,9 @@ type BackupLocation struct {
 	Predecessor string
 	// paused is true while the deployment is on hold. Backups continue, but none is pruned.
 	Paused bool
+	// fromApplied is true if the deployment's status shows that data.from was already applied. The
+	// value then does not apply again, even if the repository has no record of it.
+	FromApplied bool
 }
 
 // DataRole is the role that a guest has for its contract's data.
@@ -104,6 +107,11 @@ type GuestDataStatus struct {
 	AppliedFrom []string
 	// observedRequest is the last value of spec.backup.request that a backup has satisfied.
 	ObservedRequest string
+	// observedBackup is the last handled value of the annotation infra.socialweb.computer/backup.
+	ObservedBackup string
+	// observedClaim is the last handled value of the annotation
+	// infra.socialweb.computer/claim-backups.
+	ObservedClaim string
 	// lastRequest is the outcome of the last backup or claim that an annotation requested.
 	LastRequest *BackupRequestResult
 	// progress describes the running transfer. It is absent if there is none.
@@ -180,4 +188,9 @@ type ContractDataStatus struct {
 	Contract string
 	// backups lists at most 64 backups, newest first.
 	Backups []Backup
+	// appliedFrom is the value of data.from that was last applied.
+	AppliedFrom string
+	// finalBackupFailure explains which changes the contract's last guest did not back up, in at most
+	// 1024 bytes. It is cleared when a later guest makes a backup.
+	FinalBackupFailure string
 }

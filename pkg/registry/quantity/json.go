@@ -11,7 +11,7 @@ import (
 )
 
 // fields lists the names of the API's quantity fields.
-var fields = []string{"cpu", "memory", "storage", "diskUsage"}
+var fields = []string{"cpu", "memory", "storage", "diskUsage", "maxSize"}
 
 // isField reports whether a field of this name is a quantity when it occurs in a spec or status.
 func isField(name string) bool { return slices.Contains(fields, name) }

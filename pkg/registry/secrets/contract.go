@@ -7,6 +7,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/apiserver/pkg/registry/rest"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
@@ -20,12 +21,16 @@ type Owner struct {
 	rest.Getter
 }
 
-// AdmitContract implements registry.Kind's Admit for ComputeContracts. It skips authorization if
-// the owning deployment has already approved the Secret. As a result, the controller that creates
+// AdmitContract implements registry.Kind's Admit for ComputeContracts. It requires no access to a
+// Secret that the owning deployment has already approved. As a result, the controller that creates
 // ComputeContracts needs no access to Secrets.
 func AdmitContract(r Reader, owners map[string]Owner) func(ctx context.Context, obj, old runtime.Object) error {
 	return func(ctx context.Context, obj, old runtime.Object) error {
 		c := obj.(*socialweb.ComputeContract)
+		was, _ := old.(*socialweb.ComputeContract)
+		if err := admitGuestData(ctx, r, c, was, owners); err != nil {
+			return err
+		}
 		if old != nil || c.Spec.SecretsRef == nil || approvedByOwner(ctx, c, owners) {
 			return nil // spec.secretsRef is immutable, so updates need no check.
 		}
@@ -40,30 +45,57 @@ func AdmitContract(r Reader, owners map[string]Owner) func(ctx context.Context, 
 // approvedByOwner reports whether the deployment that owns a contract has approved both the
 // contract's Secret and its recipient. The recipient is derived from the contract's spec.
 func approvedByOwner(ctx context.Context, c *socialweb.ComputeContract, owners map[string]Owner) bool {
-	ref := v1alpha1.ControllerOf(c)
-	if ref == nil || ref.APIVersion != v1alpha1.SchemeGroupVersion.String() {
+	_, spec := ownerOf(ctx, c, owners)
+	if spec == nil {
 		return false
 	}
-	owner, ok := owners[ref.Kind]
-	if !ok {
-		return false
-	}
-	obj, err := owner.Get(ctx, ref.Name, &metav1.GetOptions{ResourceVersion: "0"})
-	if err != nil {
-		return false
-	}
-	_, spec := owner.Spec(obj)
 	name := c.Labels[socialweb.LabelContract]
 	entry := entryOf(spec, name)
 	if entry == nil || entry.SecretRef != *c.Spec.SecretsRef {
 		return false
 	}
-	gets := recipientOf(&socialweb.InfraSpec{Contracts: []socialweb.Contract{{
+	if contract := versioned(spec, name); contract != nil && describes(c, contract) {
+		return entry.Recipient == "" || entry.Recipient == contract.Recipient()
+	}
+	return guestOf(c).Recipient() == entry.Recipient
+}
+
+// describes reports whether a ComputeContract has the same recipient as a contract, except that it
+// may exclude more bidders. The controller excludes a host that has given notice.
+func describes(c *socialweb.ComputeContract, contract *v1alpha1.Contract) bool {
+	guest := guestOf(c)
+	// An empty list allows the installation's bidders, so it is neither wider nor narrower than
+	// another list.
+	if (len(guest.BidderDIDs) == 0) != (len(contract.BidderDIDs) == 0) ||
+		!sets.New(contract.BidderDIDs...).HasAll(guest.BidderDIDs...) || !sets.New(guest.DenyBidderDIDs...).HasAll(contract.DenyBidderDIDs...) {
+		return false
+	}
+	guest.BidderDIDs, guest.DenyBidderDIDs = contract.BidderDIDs, contract.DenyBidderDIDs
+	return guest.Recipient() == contract.Recipient()
+}
+
+// ownerOf returns the name and spec of the deployment that owns a contract. The spec is nil if there
+// is no owner or if the owner cannot be read.
+func ownerOf(ctx context.Context, c *socialweb.ComputeContract, owners map[string]Owner) (name string, spec *socialweb.InfraSpec) {
+	ref := v1alpha1.ControllerOf(c)
+	if ref == nil || ref.APIVersion != v1alpha1.SchemeGroupVersion.String() {
+		return "", nil
+	}
+	owner, ok := owners[ref.Kind]
+	if !ok {
+		return "", nil
+	}
+	obj, err := owner.Get(ctx, ref.Name, &metav1.GetOptions{ResourceVersion: "0"})
+	if err != nil {
+		return "", nil
+	}
+	return owner.Spec(obj)
+}
+
+// guestOf returns the fields of a ComputeContract that determine its recipient.
+func guestOf(c *socialweb.ComputeContract) *v1alpha1.ComputeContractSpec {
+	return &v1alpha1.ComputeContractSpec{
 		BidderDIDs: c.Spec.BidderDIDs, DenyBidderDIDs: c.Spec.DenyBidderDIDs, SSHAuthorizedKeys: c.Spec.SSHAuthorizedKeys,
 		UserData: c.Spec.UserData, Policy: c.Spec.Policy, PolicyArgs: c.Spec.PolicyArgs, Image: c.Spec.Image,
-	}}}, "")
-	if entry.Recipient == "" {
-		return gets == recipientOf(spec, name)
 	}
-	return gets == entry.Recipient
 }

@@ -15,8 +15,8 @@ import (
 // Spec returns the name and spec of a deployment.
 type Spec func(obj runtime.Object) (name string, spec *socialweb.InfraSpec)
 
-// Admit implements registry.Kind's Admit for deployments. For each Secret, it either writes the
-// approved recipient to the spec or rejects the request.
+// Admit implements registry.Kind's Admit for deployments. For each entry of spec.secrets and
+// spec.backups, it either writes the approved recipient to the spec or rejects the request.
 func (s Spec) Admit(r Reader) func(ctx context.Context, obj, old runtime.Object) error {
 	return func(ctx context.Context, obj, old runtime.Object) error {
 		name, now := s(obj)
@@ -39,7 +39,7 @@ func (s Spec) Admit(r Reader) func(ctx context.Context, obj, old runtime.Object)
 					"%s: the guest of contract %q receives Secret %s, so you must be able to read it%s", path, entry.Contract, describeSecret(entry.SecretRef), why))
 			}
 		}
-		return nil
+		return admitBackups(ctx, r, name, now, was)
 	}
 }
 
@@ -79,13 +79,20 @@ func entryOf(spec *socialweb.InfraSpec, contract string) *socialweb.ContractSecr
 
 // recipientOf returns the recipient of the named contract, or "" if there is no such contract.
 func recipientOf(spec *socialweb.InfraSpec, contract string) string {
-	for i := range spec.Contracts {
-		if c := &spec.Contracts[i]; c.Name == contract {
-			return (&v1alpha1.Contract{
-				BidderDIDs: c.BidderDIDs, DenyBidderDIDs: c.DenyBidderDIDs, SSHAuthorizedKeys: c.SSHAuthorizedKeys,
-				UserData: c.UserData, Policy: c.Policy, PolicyArgs: c.PolicyArgs, Image: c.Image,
-			}).Recipient()
-		}
+	if c := versioned(spec, contract); c != nil {
+		return c.Recipient()
 	}
 	return ""
+}
+
+// versioned returns the named contract in its versioned form, or nil if there is no such contract.
+func versioned(spec *socialweb.InfraSpec, contract string) *v1alpha1.Contract {
+	for i := range spec.Contracts {
+		if c := &spec.Contracts[i]; c.Name == contract {
+			out := &v1alpha1.Contract{}
+			_ = v1alpha1.Convert_socialweb_Contract_To_v1alpha1_Contract(c, out, nil) // The conversion only copies fields.
+			return out
+		}
+	}
+	return nil
 }

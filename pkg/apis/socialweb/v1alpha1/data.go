@@ -145,7 +145,7 @@ func CheckDataPath(dir string, others ...string) error {
 	switch {
 	case len(dir) > MaxDataPathBytes:
 		return fmt.Errorf("must have at most %d bytes", MaxDataPathBytes)
-	case !utf8.ValidString(dir) || strings.ContainsFunc(dir, unicode.IsControl):
+	case !utf8.ValidString(dir) || strings.ContainsFunc(dir, func(r rune) bool { return unicode.In(r, unicode.Cc, unicode.Bidi_Control) }):
 		return errors.New("must be UTF-8 text without control characters")
 	case !path.IsAbs(dir):
 		return errors.New("must be an absolute path, such as /var/lib/postgresql")

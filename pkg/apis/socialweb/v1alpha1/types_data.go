@@ -81,6 +81,10 @@ type BackupLocation struct {
 	// paused is true while the deployment is on hold. Backups continue, but none is pruned.
 	// +optional
 	Paused bool `json:"paused,omitempty"`
+	// fromApplied is true if the deployment's status shows that data.from was already applied. The
+	// value then does not apply again, even if the repository has no record of it.
+	// +optional
+	FromApplied bool `json:"fromApplied,omitempty"`
 }
 
 // DataRole is the role that a guest has for its contract's data.
@@ -131,6 +135,13 @@ type GuestDataStatus struct {
 	// observedRequest is the last value of spec.backup.request that a backup has satisfied.
 	// +optional
 	ObservedRequest string `json:"observedRequest,omitempty"`
+	// observedBackup is the last handled value of the annotation infra.socialweb.computer/backup.
+	// +optional
+	ObservedBackup string `json:"observedBackup,omitempty"`
+	// observedClaim is the last handled value of the annotation
+	// infra.socialweb.computer/claim-backups.
+	// +optional
+	ObservedClaim string `json:"observedClaim,omitempty"`
 	// lastRequest is the outcome of the last backup or claim that an annotation requested.
 	// +optional
 	LastRequest *BackupRequestResult `json:"lastRequest,omitempty"`
@@ -228,4 +239,11 @@ type ContractDataStatus struct {
 	// +optional
 	// +listType=atomic
 	Backups []Backup `json:"backups,omitempty"`
+	// appliedFrom is the value of data.from that was last applied.
+	// +optional
+	AppliedFrom string `json:"appliedFrom,omitempty"`
+	// finalBackupFailure explains which changes the contract's last guest did not back up, in at most
+	// 1024 bytes. It is cleared when a later guest makes a backup.
+	// +optional
+	FinalBackupFailure string `json:"finalBackupFailure,omitempty"`
 }

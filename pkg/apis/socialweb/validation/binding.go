@@ -73,9 +73,6 @@ func validateSecrets(spec, old *socialweb.InfraSpec, path *field.Path) field.Err
 	if len(spec.Secrets) > MaxContractStatuses {
 		return field.ErrorList{field.TooMany(path, len(spec.Secrets), MaxContractStatuses)}
 	}
-	declared := func(s *socialweb.InfraSpec, name string) bool {
-		return slices.ContainsFunc(s.Contracts, func(c socialweb.Contract) bool { return c.Name == name })
-	}
 	var errs field.ErrorList
 	seen := make(map[string]bool, len(spec.Secrets))
 	for i, secret := range spec.Secrets {
@@ -88,8 +85,8 @@ func validateSecrets(spec, old *socialweb.InfraSpec, path *field.Path) field.Err
 			errs = append(errs, field.Required(contract, "specify the contract that receives the Secret"))
 		case seen[secret.Contract]:
 			errs = append(errs, field.Duplicate(contract, shorten(secret.Contract)))
-		case declared(spec, secret.Contract):
-		case old != nil && slices.Contains(old.Secrets, secret) && !declared(old, secret.Contract):
+		case contractNamed(spec, secret.Contract) != nil:
+		case old != nil && slices.Contains(old.Secrets, secret) && contractNamed(old, secret.Contract) == nil:
 		default:
 			errs = append(errs, field.Invalid(contract, shorten(secret.Contract), "there is no such contract in spec.contracts: declare it, or remove the secret"))
 		}

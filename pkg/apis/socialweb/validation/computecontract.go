@@ -11,6 +11,7 @@ import (
 // ValidateComputeContractCreate checks a new ComputeContract.
 func ValidateComputeContractCreate(c *socialweb.ComputeContract) field.ErrorList {
 	errs := apivalidation.ValidateObjectMeta(&c.ObjectMeta, false, apivalidation.NameIsDNSSubdomain, field.NewPath("metadata"))
+	errs = append(errs, validateBackupTokens(c.Annotations)...)
 	return append(errs, validateComputeContractSpec(&c.Spec, field.NewPath("spec"))...)
 }
 
@@ -28,6 +29,8 @@ func ValidateComputeContractUpdate(c, old *socialweb.ComputeContract) field.Erro
 	if old.Spec.Release && !c.Spec.Release {
 		errs = append(errs, field.Invalid(path.Child("release"), false, "cannot change back to false: the contract is being released; create another ComputeContract"))
 	}
+	errs = append(errs, validateBackupTokens(c.Annotations)...)
+	errs = append(errs, validateGuestData(&c.Spec, path)...)
 	return append(errs, validateContractPower(requestOf(&c.Spec), path)...)
 }
 
@@ -47,7 +50,7 @@ func (f specField) shown() any {
 }
 
 // computeContractFields returns the immutable fields of the spec. These are all fields except
-// release, powerState, restartToken and onPowerOff.
+// release, powerState, restartToken, onPowerOff, data, backup and dataRole.
 func computeContractFields(now, was *socialweb.ComputeContractSpec) []specField {
 	return []specField{
 		{name: "vmName", now: now.VMName, was: was.VMName},
@@ -69,6 +72,7 @@ func computeContractFields(now, was *socialweb.ComputeContractSpec) []specField 
 
 func validateComputeContractSpec(spec *socialweb.ComputeContractSpec, path *field.Path) field.ErrorList {
 	errs := validateRequest(requestOf(spec), path)
+	errs = append(errs, validateGuestData(spec, path)...)
 	if ref := spec.SecretsRef; ref != nil {
 		errs = append(errs, validateSecretReference(*ref, path.Child("secretsRef"))...)
 	}

@@ -33,6 +33,7 @@ func ValidateComputeContractStatusUpdate(c, old *socialweb.ComputeContract) fiel
 	errs = append(errs, validateEndpoints(s.Endpoints, path.Child("endpoints"))...)
 	errs = append(errs, validateHostKeys(s.SSHHostKeys, path.Child("sshHostKeys"))...)
 	errs = append(errs, validateAttempt(s.Attempt, old.Status.Attempt, path.Child("attempt"))...)
+	errs = append(errs, validateGuestDataStatus(s.Data, path.Child("data"))...)
 	if bad := validateEnum(s.Phase, computePhases, path.Child("phase")); bad != nil {
 		return append(errs, bad...)
 	}

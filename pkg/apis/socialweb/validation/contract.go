@@ -22,6 +22,7 @@ func validateContract(c *socialweb.Contract, path *field.Path) field.ErrorList {
 		errs = append(errs, validateEnum(c.Replace, replacePolicies, path.Child("replace"))...)
 	}
 	errs = append(errs, validateLength(c.ComputeKind, MaxComputeKind, path.Child("computeKind"))...)
+	errs = append(errs, validateData(c.Data, path.Child("data"))...)
 	return append(errs, validateRequest(c, path)...)
 }
 

@@ -39,6 +39,7 @@ var endWhens = []socialweb.EndWhen{socialweb.EndComplete, socialweb.EndDeadline}
 // and endWhen to the declaration of an Infra.
 func ValidateEphemeralDeclaration(spec *socialweb.EphemeralInfraSpec, path *field.Path) field.ErrorList {
 	errs := ValidateDeclaration(&spec.InfraSpec, path)
+	errs = append(errs, forbidData(spec.Contracts, path.Child("contracts"))...)
 	ttl := path.Child("ttlSeconds")
 	switch t := spec.TTLSeconds; {
 	case t == nil:

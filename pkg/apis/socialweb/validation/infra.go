@@ -36,6 +36,11 @@ func ValidateInfraStatusUpdate(infra, old *socialweb.Infra) field.ErrorList {
 // and the record binding. The arguments old and status are nil for a create request.
 func validatePrivateSpec(spec, old *socialweb.InfraSpec, status *socialweb.RecordStatus, collection string, path *field.Path) field.ErrorList {
 	errs := validateSecrets(spec, old, path.Child("secrets"))
+	if collection == lexicons.EphemeralInfra && len(spec.Backups) > 0 {
+		errs = append(errs, field.Forbidden(path.Child("backups"), noEphemeralBackups))
+	} else {
+		errs = append(errs, validateBackups(spec, old, path.Child("backups"))...)
+	}
 	errs = append(errs, validateReplaceUnreachable(spec.ReplaceUnreachableAfterSeconds, path.Child("replaceUnreachableAfterSeconds"))...)
 	record := path.Child("record")
 	errs = append(errs, validateBinding(spec.Record, collection, record)...)

@@ -7,6 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // wireContract is a contract with the JSON field names of the record. Encoding it gives the size
@@ -29,6 +30,8 @@ type wireContract struct {
 	RestartToken      string   `json:"restartToken,omitempty"`
 	OnPowerOff        string   `json:"onPowerOff,omitempty"`
 	KeepSeconds       *int32   `json:"keepSeconds,omitempty"`
+
+	Data *v1alpha1.ContractData `json:"data,omitempty"`
 }
 
 // wireContractStatus is a contract's status with the record's field names.
@@ -76,6 +79,7 @@ func wireOf(c *socialweb.Contract) wireContract {
 		SSHAuthorizedKeys: c.SSHAuthorizedKeys, UserData: c.UserData,
 		Policy: c.Policy, PolicyArgs: c.PolicyArgs, VMReadyTimeoutSec: c.VMReadyTimeoutSec, Image: c.Image, Replace: string(c.Replace), Ports: ports,
 		PowerState: string(c.PowerState), RestartToken: c.RestartToken, OnPowerOff: string(c.OnPowerOff), KeepSeconds: c.KeepSeconds,
+		Data: (*v1alpha1.ContractData)(c.Data),
 	}
 }
 

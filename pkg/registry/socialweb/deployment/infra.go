@@ -31,8 +31,12 @@ func Infra() registry.Kind {
 	k.ValidateStatusUpdate = func(o, old runtime.Object) field.ErrorList {
 		return validation.ValidateInfraStatusUpdate(infra(o), infra(old))
 	}
-	k.Warnings = func(o, _ runtime.Object) []string {
-		return append(validation.InfraWarnings(&infra(o).Spec), userDataWarnings(&infra(o).Spec)...)
+	k.Warnings = func(o, old runtime.Object) []string {
+		userData := userDataWarnings(&infra(o).Spec)
+		if old == nil {
+			return append(validation.InfraWarnings(&infra(o).Spec), userData...)
+		}
+		return append(validation.InfraUpdateWarnings(infra(o), infra(old)), userData...)
 	}
 	return k
 }

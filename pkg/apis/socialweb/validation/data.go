@@ -1,0 +1,198 @@
+package validation
+
+import (
+	"fmt"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/util/validation/field"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// These limits apply to a contract's data and match the lexicon.
+const (
+	maxEverySeconds = 2_592_000
+	maxKeepDays     = 3650
+	maxPauseSeconds = 600
+)
+
+// validateData checks a contract's data, which may be absent.
+func validateData(d *socialweb.ContractData, path *field.Path) field.ErrorList {
+	if d == nil {
+		return nil
+	}
+	errs := validateDataPaths(d.Paths, path.Child("paths"))
+	for _, n := range []struct {
+		name                  string
+		value                 *int32
+		least, most, fallback int32
+	}{
+		{"everySeconds", d.EverySeconds, 1, maxEverySeconds, v1alpha1.DefaultBackupEverySeconds},
+		{"keepDays", d.KeepDays, 1, maxKeepDays, v1alpha1.DefaultBackupKeepDays},
+		{"maxPauseSeconds", d.MaxPauseSeconds, 0, maxPauseSeconds, v1alpha1.DefaultBackupMaxPauseSeconds},
+	} {
+		if n.value != nil && (*n.value < n.least || *n.value > n.most) {
+			errs = append(errs, field.Invalid(path.Child(n.name), *n.value, fmt.Sprintf("must be %d to %d: omit it to use the default of %d", n.least, n.most, n.fallback)))
+		}
+	}
+	errs = append(errs, validateQuantity(d.MaxSize, storageBounds, path.Child("maxSize"))...)
+	return append(errs, validateFrom(d.From, path.Child("from"))...)
+}
+
+func validateDataPaths(paths []string, path *field.Path) field.ErrorList {
+	switch {
+	case len(paths) == 0:
+		return field.ErrorList{field.Required(path, "list the directories to back up, such as /var/lib/postgresql, or remove data")}
+	case len(paths) > v1alpha1.MaxDataPaths:
+		return field.ErrorList{field.TooMany(path, len(paths), v1alpha1.MaxDataPaths)}
+	}
+	var errs field.ErrorList
+	var valid []string
+	for i, dir := range paths {
+		if err := v1alpha1.CheckDataPath(dir, valid...); err != nil {
+			errs = append(errs, field.Invalid(path.Index(i), shorten(dir), err.Error()))
+			continue
+		}
+		valid = append(valid, dir)
+	}
+	return errs
+}
+
+func validateFrom(from string, path *field.Path) field.ErrorList {
+	if _, err := v1alpha1.ParseFrom(from); err != nil {
+		return field.ErrorList{field.Invalid(path, shorten(from), err.Error())}
+	}
+	return nil
+}
+
+// validateBackups checks spec.backups against the contracts. As in validateSecrets, an existing
+// entry remains valid after an edit of the record has removed its contract.
+func validateBackups(spec, old *socialweb.InfraSpec, path *field.Path) field.ErrorList {
+	if len(spec.Backups) > MaxContractStatuses {
+		return field.ErrorList{field.TooMany(path, len(spec.Backups), MaxContractStatuses)}
+	}
+	var errs field.ErrorList
+	seen := make(map[string]bool, len(spec.Backups))
+	for i, entry := range spec.Backups {
+		at := path.Index(i)
+		if entry.SecretRef != nil {
+			errs = append(errs, validateSecretReference(*entry.SecretRef, at.Child("secretRef"))...)
+		}
+		errs = append(errs, validateLength(entry.Recipient, MaxRecipient, at.Child("recipient"))...)
+		contract := at.Child("contract")
+		switch {
+		case entry.Contract == "":
+			errs = append(errs, field.Required(contract, "specify the contract whose data is backed up"))
+		case seen[entry.Contract]:
+			errs = append(errs, field.Duplicate(contract, shorten(entry.Contract)))
+		case contractNamed(spec, entry.Contract) != nil:
+		case old != nil && contractNamed(old, entry.Contract) == nil &&
+			slices.ContainsFunc(old.Backups, func(b socialweb.ContractBackup) bool { return equality.Semantic.DeepEqual(b, entry) }):
+		default:
+			errs = append(errs, field.Invalid(contract, shorten(entry.Contract), "there is no such contract in spec.contracts: declare it, or remove this entry, which deletes no backups"))
+		}
+		seen[entry.Contract] = true
+	}
+	return errs
+}
+
+// contractNamed returns the named contract, or nil.
+func contractNamed(spec *socialweb.InfraSpec, name string) *socialweb.Contract {
+	if i := slices.IndexFunc(spec.Contracts, func(c socialweb.Contract) bool { return c.Name == name }); i >= 0 {
+		return &spec.Contracts[i]
+	}
+	return nil
+}
+
+// noEphemeralBackups is the error detail for data or backups in an EphemeralInfra.
+const noEphemeralBackups = "an EphemeralInfra has no backups: remove this field, or use an Infra"
+
+// forbidData rejects the data of an EphemeralInfra's contracts.
+func forbidData(contracts []socialweb.Contract, path *field.Path) field.ErrorList {
+	var errs field.ErrorList
+	for i := range contracts[:min(len(contracts), MaxContracts)] {
+		if contracts[i].Data != nil {
+			errs = append(errs, field.Forbidden(path.Index(i).Child("data"), noEphemeralBackups))
+		}
+	}
+	return errs
+}
+
+var dataRoles = []socialweb.DataRole{socialweb.DataStandby, socialweb.DataActive, socialweb.DataFenced}
+
+// validateGuestData checks the fields data, backup and dataRole of a ComputeContract. They are set
+// together or not at all.
+func validateGuestData(spec *socialweb.ComputeContractSpec, path *field.Path) field.ErrorList {
+	if spec.Data == nil {
+		if spec.Backup != nil || spec.DataRole != "" {
+			return field.ErrorList{field.Required(path.Child("data"), "specify the directories to back up, or remove backup and dataRole")}
+		}
+		return nil
+	}
+	errs := validateData(spec.Data, path.Child("data"))
+	errs = append(errs, validateEnum(spec.DataRole, dataRoles, path.Child("dataRole"))...)
+	b, at := spec.Backup, path.Child("backup")
+	if b == nil {
+		return append(errs, field.Required(at, "specify the repository for the backups, or remove data"))
+	}
+	if err := v1alpha1.CheckBackupRepository(b.Repository); err != nil {
+		errs = append(errs, field.Invalid(at.Child("repository"), shorten(b.Repository), err.Error()))
+	}
+	if b.SecretRef != nil {
+		errs = append(errs, validateSecretReference(*b.SecretRef, at.Child("secretRef"))...)
+	}
+	if b.Predecessor != "" {
+		errs = append(errs, validateSubdomain(b.Predecessor, at.Child("predecessor"))...)
+	}
+	errs = append(errs, validateOptionalID(b.Latest, at.Child("latest"))...)
+	return append(errs, validateLength(b.Request, v1alpha1.MaxBackupTokenBytes, at.Child("request"))...)
+}
+
+// validateBackupTokens limits the annotations whose values the backup controller copies to the
+// status.
+func validateBackupTokens(annotations map[string]string) field.ErrorList {
+	var errs field.ErrorList
+	for _, key := range []string{v1alpha1.AnnotationBackup, v1alpha1.AnnotationClaimBackups} {
+		errs = append(errs, validateLength(annotations[key], v1alpha1.MaxBackupTokenBytes, field.NewPath("metadata", "annotations").Key(key))...)
+	}
+	return errs
+}
+
+// dataWarnings warns if a contract has only one of data and an entry in spec.backups.
+func dataWarnings(spec *socialweb.InfraSpec) []string {
+	var warnings []string
+	for i := range spec.Contracts {
+		c := &spec.Contracts[i]
+		entry := slices.IndexFunc(spec.Backups, func(b socialweb.ContractBackup) bool { return b.Contract == c.Name })
+		switch {
+		case c.Data != nil && entry < 0:
+			warnings = append(warnings, fmt.Sprintf("spec.contracts[%d].data: spec.backups has no entry for contract %q, so nothing is backed up and no new guest is requested: add {contract: %[2]s} to spec.backups", i, c.Name))
+		case c.Data == nil && entry >= 0:
+			warnings = append(warnings, fmt.Sprintf("spec.backups[%d]: contract %q declares no data, so nothing is backed up: list its directories in spec.contracts[%d].data.paths", entry, c.Name, i))
+		}
+	}
+	return warnings
+}
+
+// InfraUpdateWarnings returns [InfraWarnings], and adds a warning if the update changes data.from
+// although the contract's guest will not be replaced.
+func InfraUpdateWarnings(infra, old *socialweb.Infra) []string {
+	warnings := InfraWarnings(&infra.Spec)
+	for i := range infra.Spec.Contracts {
+		c := &infra.Spec.Contracts[i]
+		if c.Data == nil || c.Data.From == "" || c.Data.From == v1alpha1.FromNone || c.State != socialweb.ContractRequested || c.Replace == socialweb.ReplaceOnChange {
+			continue
+		}
+		if was := contractNamed(&old.Spec, c.Name); was != nil && was.Data != nil && was.Data.From == c.Data.From {
+			continue
+		}
+		if slices.ContainsFunc(old.Status.Contracts, func(s socialweb.ContractStatus) bool {
+			return s.Name == c.Name && s.Phase == socialweb.ContractPhaseDeployed
+		}) {
+			warnings = append(warnings, fmt.Sprintf("spec.contracts[%d].data.from: a backup is restored only into a new guest, and the current guest is kept: set replace to OnChange to restore it now", i))
+		}
+	}
+	return warnings
+}

@@ -1,0 +1,104 @@
+package validation
+
+import (
+	"fmt"
+
+	"k8s.io/apimachinery/pkg/util/validation/field"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+var (
+	// backupKinds includes the empty string, because another program may add snapshots.
+	backupKinds    = []socialweb.BackupKind{"", socialweb.BackupScheduled, socialweb.BackupManual, socialweb.BackupFinal, socialweb.BackupClaim}
+	dataOperations = []socialweb.DataOperation{socialweb.OperationBackup, socialweb.OperationRestore, socialweb.OperationCopy}
+)
+
+// validateGuestDataStatus checks status.data of a ComputeContract, which may be absent.
+func validateGuestDataStatus(s *socialweb.GuestDataStatus, path *field.Path) field.ErrorList {
+	if s == nil {
+		return nil
+	}
+	errs := validateNotNegative(s.Generation, path.Child("generation"))
+	if s.Restoring != v1alpha1.FromNone {
+		errs = append(errs, validateOptionalID(s.Restoring, path.Child("restoring"))...)
+	}
+	if s.Restored != v1alpha1.FromNone {
+		errs = append(errs, validateOptionalID(s.Restored, path.Child("restored"))...)
+	}
+	errs = append(errs, validateOptionalID(s.FinalBackup, path.Child("finalBackup"))...)
+	errs = append(errs, validateLength(s.FenceID, v1alpha1.MaxBackupTokenBytes, path.Child("fenceID"))...)
+	errs = append(errs, validateLength(s.ObservedRequest, v1alpha1.MaxBackupTokenBytes, path.Child("observedRequest"))...)
+	errs = append(errs, validateLength(s.ObservedBackup, v1alpha1.MaxBackupTokenBytes, path.Child("observedBackup"))...)
+	errs = append(errs, validateLength(s.ObservedClaim, v1alpha1.MaxBackupTokenBytes, path.Child("observedClaim"))...)
+	errs = append(errs, validateFrom(s.PendingFrom, path.Child("pendingFrom"))...)
+	if n := len(s.AppliedFrom); n > v1alpha1.MaxAppliedFrom {
+		return append(errs, field.TooMany(path.Child("appliedFrom"), n, v1alpha1.MaxAppliedFrom))
+	}
+	for i, from := range s.AppliedFrom {
+		errs = append(errs, validateFrom(from, path.Child("appliedFrom").Index(i))...)
+	}
+	if r, at := s.LastRequest, path.Child("lastRequest"); r != nil {
+		errs = append(errs, validateLength(r.Token, v1alpha1.MaxBackupTokenBytes, at.Child("token"))...)
+		errs = append(errs, validateOptionalID(r.BackupID, at.Child("backupID"))...)
+		errs = append(errs, validateLength(r.Error, MaxMessage, at.Child("error"))...)
+	}
+	if p, at := s.Progress, path.Child("progress"); p != nil {
+		errs = append(errs, validateEnum(p.Operation, dataOperations, at.Child("operation"))...)
+		errs = append(errs, validateNotNegative(p.Bytes, at.Child("bytes"))...)
+		errs = append(errs, validateNotNegative(p.TotalBytes, at.Child("totalBytes"))...)
+	}
+	return append(errs, validateBackupList(s.Backups, path.Child("backups"))...)
+}
+
+// validateContractDataStatuses checks status.data of a deployment.
+func validateContractDataStatuses(list []socialweb.ContractDataStatus, path *field.Path) field.ErrorList {
+	if len(list) > MaxContractStatuses {
+		return field.ErrorList{field.TooMany(path, len(list), MaxContractStatuses)}
+	}
+	var errs field.ErrorList
+	seen, total := make(map[string]bool, len(list)), 0
+	for i, d := range list {
+		at := path.Index(i)
+		errs = append(errs, validateLabel(d.Contract, at.Child("contract"))...)
+		if d.Contract != "" && seen[d.Contract] {
+			errs = append(errs, field.Duplicate(at.Child("contract"), shorten(d.Contract)))
+		}
+		seen[d.Contract] = true
+		errs = append(errs, validateFrom(d.AppliedFrom, at.Child("appliedFrom"))...)
+		errs = append(errs, validateLength(d.FinalBackupFailure, MaxMessage, at.Child("finalBackupFailure"))...)
+		total += len(d.Backups)
+		errs = append(errs, validateBackupList(d.Backups, at.Child("backups"))...)
+	}
+	if total > v1alpha1.MaxListedBackupsTotal {
+		errs = append(errs, field.Invalid(path, fmt.Sprintf("(%d backups)", total), fmt.Sprintf("at most %d backups are allowed: list fewer for each contract", v1alpha1.MaxListedBackupsTotal)))
+	}
+	return errs
+}
+
+func validateBackupList(backups []socialweb.Backup, path *field.Path) field.ErrorList {
+	if len(backups) > v1alpha1.MaxListedBackups {
+		return field.ErrorList{field.TooMany(path, len(backups), v1alpha1.MaxListedBackups)}
+	}
+	var errs field.ErrorList
+	for i, b := range backups {
+		at := path.Index(i)
+		if b.ID == "" {
+			errs = append(errs, field.Required(at.Child("id"), "specify the ID of the backup"))
+		}
+		errs = append(errs, validateOptionalID(b.ID, at.Child("id"))...)
+		errs = append(errs, validateEnum(b.Kind, backupKinds, at.Child("kind"))...)
+		errs = append(errs, validateNotNegative(b.Size, at.Child("size"))...)
+		errs = append(errs, validateNotNegative(b.Generation, at.Child("generation"))...)
+	}
+	return errs
+}
+
+// validateOptionalID checks the ID of a backup, which may be empty.
+func validateOptionalID(id string, path *field.Path) field.ErrorList {
+	if id == "" || v1alpha1.IsBackupID(id) {
+		return nil
+	}
+	return field.ErrorList{field.Invalid(path, shorten(id), "not the ID of a backup: must be 8 to 64 lower case hexadecimal digits")}
+}
