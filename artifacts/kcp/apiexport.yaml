@@ -31,7 +31,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: computecontracts
-    schema: v1alpha1-08dda65d.computecontracts.socialweb.computer
+    schema: v1alpha1-6173734e.computecontracts.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -51,7 +51,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: ephemeralinfras
-    schema: v1alpha1-ad39917e.ephemeralinfras.socialweb.computer
+    schema: v1alpha1-adbe6fe3.ephemeralinfras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -71,7 +71,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: infras
-    schema: v1alpha1-858a8ab4.infras.socialweb.computer
+    schema: v1alpha1-69828c73.infras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver

@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-08dda65d.computecontracts.socialweb.computer
+  name: v1alpha1-6173734e.computecontracts.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -46,6 +46,11 @@ spec:
               description: backup is the location of the backups. It is set only together
                 with data.
               properties:
+                fromApplied:
+                  description: fromApplied is true if the deployment's status shows
+                    that data.from was already applied. The value then does not apply
+                    again, even if the repository has no record of it.
+                  type: boolean
                 latest:
                   description: latest is the ID of the newest backup that the deployment's
                     status lists. If it is set, an empty repository is an error.
@@ -687,6 +692,14 @@ spec:
                   required:
                   - token
                   type: object
+                observedBackup:
+                  description: observedBackup is the last handled value of the annotation
+                    infra.socialweb.computer/backup.
+                  type: string
+                observedClaim:
+                  description: observedClaim is the last handled value of the annotation
+                    infra.socialweb.computer/claim-backups.
+                  type: string
                 observedRequest:
                   description: observedRequest is the last value of spec.backup.request
                     that a backup has satisfied.

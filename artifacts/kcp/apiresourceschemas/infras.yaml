@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-858a8ab4.infras.socialweb.computer
+  name: v1alpha1-69828c73.infras.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -549,6 +549,10 @@ spec:
                 description: ContractDataStatus lists the recent backups of one contract.
                   It is never published.
                 properties:
+                  appliedFrom:
+                    description: appliedFrom is the value of data.from that was last
+                      applied.
+                    type: string
                   backups:
                     description: backups lists at most 64 backups, newest first.
                     items:
@@ -599,6 +603,11 @@ spec:
                     x-kubernetes-list-type: atomic
                   contract:
                     description: contract is the name of the contract.
+                    type: string
+                  finalBackupFailure:
+                    description: finalBackupFailure explains which changes the contract's
+                      last guest did not back up, in at most 1024 bytes. It is cleared
+                      when a later guest makes a backup.
                     type: string
                 required:
                 - contract

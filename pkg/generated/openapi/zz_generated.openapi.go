@@ -5189,6 +5189,13 @@ func schema_pkg_apis_socialweb_v1alpha1_BackupLocation(ref common.ReferenceCallb
 							Format:      "",
 						},
 					},
+					"fromApplied": {
+						SchemaProps: spec.SchemaProps{
+							Description: "fromApplied is true if the deployment's status shows that data.from was already applied. The value then does not apply again, even if the repository has no record of it.",
+							Type:        []string{"boolean"},
+							Format:      "",
+						},
+					},
 				},
 				Required: []string{"repository"},
 			},
@@ -6388,6 +6395,20 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractDataStatus(ref common.ReferenceC
 							},
 						},
 					},
+					"appliedFrom": {
+						SchemaProps: spec.SchemaProps{
+							Description: "appliedFrom is the value of data.from that was last applied.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"finalBackupFailure": {
+						SchemaProps: spec.SchemaProps{
+							Description: "finalBackupFailure explains which changes the contract's last guest did not back up, in at most 1024 bytes. It is cleared when a later guest makes a backup.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
 				},
 				Required: []string{"contract"},
 			},
@@ -7401,6 +7422,20 @@ func schema_pkg_apis_socialweb_v1alpha1_GuestDataStatus(ref common.ReferenceCall
 					"observedRequest": {
 						SchemaProps: spec.SchemaProps{
 							Description: "observedRequest is the last value of spec.backup.request that a backup has satisfied.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"observedBackup": {
+						SchemaProps: spec.SchemaProps{
+							Description: "observedBackup is the last handled value of the annotation infra.socialweb.computer/backup.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"observedClaim": {
+						SchemaProps: spec.SchemaProps{
+							Description: "observedClaim is the last handled value of the annotation infra.socialweb.computer/claim-backups.",
 							Type:        []string{"string"},
 							Format:      "",
 						},

@@ -184,6 +184,9 @@ var schemaYAML = typed.YAMLObject(`types:
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.BackupLocation
   map:
     fields:
+    - name: fromApplied
+      type:
+        scalar: boolean
     - name: latest
       type:
         scalar: string
@@ -629,6 +632,9 @@ var schemaYAML = typed.YAMLObject(`types:
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractDataStatus
   map:
     fields:
+    - name: appliedFrom
+      type:
+        scalar: string
     - name: backups
       type:
         list:
@@ -639,6 +645,9 @@ var schemaYAML = typed.YAMLObject(`types:
       type:
         scalar: string
       default: ""
+    - name: finalBackupFailure
+      type:
+        scalar: string
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractEndpoint
   map:
     fields:
@@ -974,6 +983,12 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: lastRequest
       type:
         namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.BackupRequestResult
+    - name: observedBackup
+      type:
+        scalar: string
+    - name: observedClaim
+      type:
+        scalar: string
     - name: observedRequest
       type:
         scalar: string

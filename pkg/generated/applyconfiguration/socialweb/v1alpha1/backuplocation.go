@@ -21,6 +21,9 @@ type BackupLocationApplyConfiguration struct {
 	Predecessor *string `json:"predecessor,omitempty"`
 	// paused is true while the deployment is on hold. Backups continue, but none is pruned.
 	Paused *bool `json:"paused,omitempty"`
+	// fromApplied is true if the deployment's status shows that data.from was already applied. The
+	// value then does not apply again, even if the repository has no record of it.
+	FromApplied *bool `json:"fromApplied,omitempty"`
 }
 
 // BackupLocationApplyConfiguration constructs a declarative configuration of the BackupLocation type for use with
@@ -74,5 +77,13 @@ func (b *BackupLocationApplyConfiguration) WithPredecessor(value string) *Backup
 // If called multiple times, the Paused field is set to the value of the last call.
 func (b *BackupLocationApplyConfiguration) WithPaused(value bool) *BackupLocationApplyConfiguration {
 	b.Paused = &value
+	return b
+}
+
+// WithFromApplied sets the FromApplied field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the FromApplied field is set to the value of the last call.
+func (b *BackupLocationApplyConfiguration) WithFromApplied(value bool) *BackupLocationApplyConfiguration {
+	b.FromApplied = &value
 	return b
 }

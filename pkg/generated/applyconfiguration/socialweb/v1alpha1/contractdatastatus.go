@@ -11,6 +11,11 @@ type ContractDataStatusApplyConfiguration struct {
 	Contract *string `json:"contract,omitempty"`
 	// backups lists at most 64 backups, newest first.
 	Backups []BackupApplyConfiguration `json:"backups,omitempty"`
+	// appliedFrom is the value of data.from that was last applied.
+	AppliedFrom *string `json:"appliedFrom,omitempty"`
+	// finalBackupFailure explains which changes the contract's last guest did not back up, in at most
+	// 1024 bytes. It is cleared when a later guest makes a backup.
+	FinalBackupFailure *string `json:"finalBackupFailure,omitempty"`
 }
 
 // ContractDataStatusApplyConfiguration constructs a declarative configuration of the ContractDataStatus type for use with
@@ -37,5 +42,21 @@ func (b *ContractDataStatusApplyConfiguration) WithBackups(values ...*BackupAppl
 		}
 		b.Backups = append(b.Backups, *values[i])
 	}
+	return b
+}
+
+// WithAppliedFrom sets the AppliedFrom field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the AppliedFrom field is set to the value of the last call.
+func (b *ContractDataStatusApplyConfiguration) WithAppliedFrom(value string) *ContractDataStatusApplyConfiguration {
+	b.AppliedFrom = &value
+	return b
+}
+
+// WithFinalBackupFailure sets the FinalBackupFailure field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the FinalBackupFailure field is set to the value of the last call.
+func (b *ContractDataStatusApplyConfiguration) WithFinalBackupFailure(value string) *ContractDataStatusApplyConfiguration {
+	b.FinalBackupFailure = &value
 	return b
 }

@@ -30,6 +30,11 @@ type GuestDataStatusApplyConfiguration struct {
 	AppliedFrom []string `json:"appliedFrom,omitempty"`
 	// observedRequest is the last value of spec.backup.request that a backup has satisfied.
 	ObservedRequest *string `json:"observedRequest,omitempty"`
+	// observedBackup is the last handled value of the annotation infra.socialweb.computer/backup.
+	ObservedBackup *string `json:"observedBackup,omitempty"`
+	// observedClaim is the last handled value of the annotation
+	// infra.socialweb.computer/claim-backups.
+	ObservedClaim *string `json:"observedClaim,omitempty"`
 	// lastRequest is the outcome of the last backup or claim that an annotation requested.
 	LastRequest *BackupRequestResultApplyConfiguration `json:"lastRequest,omitempty"`
 	// progress describes the running transfer. It is absent if there is none.
@@ -115,6 +120,22 @@ func (b *GuestDataStatusApplyConfiguration) WithAppliedFrom(values ...string) *G
 // If called multiple times, the ObservedRequest field is set to the value of the last call.
 func (b *GuestDataStatusApplyConfiguration) WithObservedRequest(value string) *GuestDataStatusApplyConfiguration {
 	b.ObservedRequest = &value
+	return b
+}
+
+// WithObservedBackup sets the ObservedBackup field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the ObservedBackup field is set to the value of the last call.
+func (b *GuestDataStatusApplyConfiguration) WithObservedBackup(value string) *GuestDataStatusApplyConfiguration {
+	b.ObservedBackup = &value
+	return b
+}
+
+// WithObservedClaim sets the ObservedClaim field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the ObservedClaim field is set to the value of the last call.
+func (b *GuestDataStatusApplyConfiguration) WithObservedClaim(value string) *GuestDataStatusApplyConfiguration {
+	b.ObservedClaim = &value
 	return b
 }
 
