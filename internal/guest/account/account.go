@@ -20,9 +20,9 @@ var ErrUnknown = errors.New("no such user")
 
 // Account is an entry of /etc/passwd, together with the user's supplementary groups.
 type Account struct {
-	Name, Home, Shell string
-	UID, GID          uint32
-	Groups            []uint32
+	Name, FullName, Home, Shell string
+	UID, GID                    uint32
+	Groups                      []uint32
 }
 
 // Lookup finds a user by name, or by ID if the name has the form #ID.
@@ -41,7 +41,7 @@ func Lookup(name string) (*Account, error) {
 		if err != nil {
 			return err
 		}
-		found = &Account{Name: name, UID: mappedID("uid", uid), GID: mappedID("gid", gid), Home: f[5], Shell: f[6]}
+		found = &Account{Name: name, UID: mappedID("uid", uid), GID: mappedID("gid", gid), FullName: f[4], Home: f[5], Shell: f[6]}
 		if found.Shell == "" {
 			found.Shell = "/bin/sh"
 		}

@@ -10,6 +10,9 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
+
+	"golang.org/x/sys/unix"
 
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
@@ -102,7 +105,7 @@ func makeGroup(name string, system bool, preferred uint32) (uint32, error) {
 	if err != nil {
 		return 0, err
 	}
-	return mappedID("gid", gid), appendLine("/etc/group", name, "x", id(gid), "")
+	return mappedID("gid", gid), AddGroup(name, gid)
 }
 
 // Join makes user a member of group.
@@ -172,8 +175,20 @@ func edit(path string, change func([]string) ([]string, error)) error {
 	if err != nil {
 		return err
 	}
-	return atomicfile.Write(path, []byte(strings.Join(lines, "\n")+"\n"), info.Mode().Perm())
+	label := make([]byte, 256)
+	size, unlabeled := unix.Getxattr(path, selinuxLabel, label)
+	if err := atomicfile.Write(path, []byte(strings.Join(lines, "\n")+"\n"), info.Mode().Perm()); err != nil {
+		return err
+	}
+	// PAM reads /etc/shadow through the file's group and label. Some guests are not permitted to set them.
+	_ = os.Chown(path, -1, int(info.Sys().(*syscall.Stat_t).Gid))
+	if unlabeled == nil {
+		_ = unix.Setxattr(path, selinuxLabel, label[:size], 0)
+	}
+	return nil
 }
+
+const selinuxLabel = "security.selinux"
 
 // makeHome creates a home directory from /etc/skel, unless the directory already exists.
 func makeHome(home string, uid, gid int) error {

@@ -26,6 +26,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/cloudinit"
 	"socialweb.computer/infra-apiserver/internal/guest/control"
 	"socialweb.computer/infra-apiserver/internal/guest/firewall"
+	"socialweb.computer/infra-apiserver/internal/guest/freeze"
 	"socialweb.computer/infra-apiserver/internal/guest/logfile"
 	"socialweb.computer/infra-apiserver/internal/guest/openssh"
 	"socialweb.computer/infra-apiserver/internal/guest/process"
@@ -131,8 +132,8 @@ func Run(ctx context.Context, config Config) (ShutdownKind, error) {
 		},
 		HostKey: key, Processes: a.processes, Path: guest.Path, SFTP: sftpCommand, Maintenance: Maintenance,
 		Delegate: func(ctx context.Context, conn *net.TCPConn) bool {
-			// In maintenance, sshd and PAM may lack the file systems and services that they require.
-			return Maintenance() == "" && a.usesOpenSSH() && !selinux.Enforcing() && a.openSSH.Serve(ctx, conn)
+			// In maintenance and in a fenced guest, sshd and PAM may lack the file systems and services that they require.
+			return Maintenance() == "" && !freeze.Fenced() && a.usesOpenSSH() && !selinux.Enforcing() && a.openSSH.Serve(ctx, conn)
 		},
 	})
 	failed := make(chan error, 1)

@@ -45,6 +45,8 @@ func (a *Agent) handle(ctx context.Context, request control.Request, w io.Writer
 		return nil
 	case control.CancelEnd:
 		return a.cancelShutdown()
+	case control.Abandon:
+		return a.abandon()
 	}
 	return fmt.Errorf("unknown command %q", request.Command)
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/guest/freeze"
 	"socialweb.computer/infra-apiserver/internal/guest/setup"
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
@@ -81,6 +82,22 @@ func (a *Agent) cancelShutdown() error {
 		return errors.New("no shutdown is scheduled")
 	}
 	a.planned = nil
+	return nil
+}
+
+// abandon prepares a fenced guest for the killing of its processes. The user data ends as if the guest
+// had been stopped, so the agent neither reports a killed script nor runs the next step.
+func (a *Agent) abandon() error {
+	if !freeze.Fenced() {
+		return freeze.ErrNotFenced
+	}
+	_ = a.cancelShutdown() // fails if no shutdown is scheduled
+	a.mu.Lock()
+	if a.running != nil {
+		a.running(context.Canceled)
+	}
+	a.mu.Unlock()
+	a.setups.Wait()
 	return nil
 }
 

@@ -61,6 +61,13 @@ func UnusedDefaultUser() string {
 	return user.Name
 }
 
+// KeepDefaultUser makes UnusedDefaultUser return "". A restore calls it if the default user owns
+// files, because cloud-init could recreate that user with another ID. The marker looks like an earlier
+// instance, so that the agents of earlier releases honor it too.
+func KeepDefaultUser() error {
+	return os.MkdirAll(filepath.Join(cloudDir, "instances", idPrefix+"restored"), 0o700)
+}
+
 // pristine reports whether a home directory contains only authorized keys and copies of /etc/skel.
 func pristine(user *account.Account) bool {
 	return filepath.WalkDir(user.Home, func(path string, entry fs.DirEntry, err error) error {

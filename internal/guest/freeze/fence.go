@@ -34,7 +34,7 @@ func Fence(ctx context.Context, paths []string) (string, error) {
 	}
 	if o.record == nil {
 		o.record = &record{Fence: true}
-		if o.record.Except, err = o.alreadyStopped(); err != nil {
+		if o.record.Except, err = alreadyStopped(); err != nil {
 			return "", err
 		}
 	}

@@ -63,7 +63,7 @@ func Pause(ctx context.Context, limit time.Duration) (*Paused, error) {
 }
 
 func (o *operation) pause(ctx context.Context, dog *watchdog, deadline time.Time) error {
-	except, err := o.alreadyStopped()
+	except, err := alreadyStopped()
 	if err != nil {
 		return err
 	}

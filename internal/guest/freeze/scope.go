@@ -30,6 +30,9 @@ func findScope() (*scope, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNotInGuest, err)
 	}
+	if agent == os.Getpid() { // gVisor reports the caller as the socket's peer
+		agent = 1
+	}
 	return scopeOf(agent)
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"syscall"
 	"time"
@@ -26,6 +27,7 @@ func send(pid int, signal syscall.Signal) error {
 // shell or sudo therefore never sees a stopped child, and does not move the child to the background.
 // The order also lets a parent return from vfork, which waits for the child.
 func (s *scope) stopAll(ctx context.Context) error {
+	signaled := map[identity]bool{}
 	// A process can fork after a scan has listed /proc, and stop before the scan reads its state.
 	// Only a second scan finds that child.
 	for quiet := 0; quiet < 2; {
@@ -43,13 +45,16 @@ func (s *scope) stopAll(ctx context.Context) error {
 			if running[p.parent] {
 				continue
 			}
-			last = p
+			last, signaled[p.identity] = p, true
 			if err := send(p.PID, syscall.SIGSTOP); err != nil {
 				return err
 			}
 		}
 		if last == nil {
 			quiet++
+			if err := continueSpared(signaled, targets); err != nil {
+				return err
+			}
 			continue
 		}
 		quiet = 0
@@ -62,11 +67,27 @@ func (s *scope) stopAll(ctx context.Context) error {
 	return nil
 }
 
-// alreadyStopped returns the processes that the user has stopped, for example with Ctrl-Z.
-func (s *scope) alreadyStopped() ([]identity, error) {
-	targets, err := s.targets()
-	var stopped []identity
+// continueSpared continues the signaled processes that are no longer targets. A scan can mistake a
+// command of the requester, because a process has no command line in the middle of exec.
+func continueSpared(signaled map[identity]bool, targets []*process) error {
+	spared := maps.Clone(signaled)
 	for _, p := range targets {
+		delete(spared, p.identity)
+	}
+	var errs []error
+	for id := range spared {
+		if p, ok := readProcess(procDir(id.PID)); ok && p.identity == id {
+			errs = append(errs, send(id.PID, syscall.SIGCONT))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// alreadyStopped returns the processes that the user has stopped, for example with Ctrl-Z.
+func alreadyStopped() ([]identity, error) {
+	all, err := readProcesses()
+	var stopped []identity
+	for _, p := range all {
 		if p.state == 'T' {
 			stopped = append(stopped, p.identity)
 		}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/guest/account"
+	"socialweb.computer/infra-apiserver/internal/guest/cloudinit"
 )
 
 // maxAccounts limits the users and groups that one restore creates.
@@ -63,6 +64,11 @@ func Recreate(files []File) (map[Owner]IDs, error) {
 	for _, u := range users.missing {
 		if err := addUser(u.Name, users.ids[u.Name], files); err != nil {
 			return nil, fmt.Errorf("failed to create the user %s: %w", u.Name, err)
+		}
+	}
+	if name := cloudinit.UnusedDefaultUser(); name != "" && slices.ContainsFunc(files, func(f File) bool { return f.User == name || f.Group == name }) {
+		if err := cloudinit.KeepDefaultUser(); err != nil {
+			return nil, err
 		}
 	}
 	result := map[Owner]IDs{}

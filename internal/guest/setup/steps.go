@@ -50,6 +50,7 @@ func (s *Setup) steps(plan *userdata.Plan) []step {
 		return s.forBoot().runCommands(ctx, "bootcmd", plan.BootCommands)
 	})
 	if plan.CloudInit != nil {
+		add(len(plan.CloudInit.Users) > 0, "recreated users", false, simple(func() error { return completeRecreatedUsers(plan.CloudInit.Users) }))
 		steps = append(steps, s.cloudInitSteps(plan.CloudInit)...)
 	}
 	files(false)

@@ -34,17 +34,48 @@ func (s *Setup) makeUsers(users []userdata.User) error {
 	return errors.Join(errs...)
 }
 
-func (s *Setup) makeUser(u *userdata.User) error {
+func newAccount(u *userdata.User) *account.New {
 	hash := u.PasswordHash
 	if !u.Unlocked {
 		hash = "!" + hash
 	}
+	return &account.New{
+		Name: u.Name, FullName: u.FullName, Home: u.Home, Shell: u.Shell, PrimaryGroup: u.PrimaryGroup, Groups: u.Groups, UID: u.UID,
+		PasswordHash: hash, System: u.System, NoHome: u.NoHome, NoOwnGroup: u.NoOwnGroup,
+	}
+}
+
+// completeRecreated applies a user's settings if a restore has created that user. The user keeps the
+// ID that the restored files have.
+func completeRecreated(u *userdata.User) error {
+	a, err := account.Lookup(u.Name)
+	if err != nil || a.FullName != account.Recreated {
+		return nil //nolint:nilerr // the step that creates the users reports the error
+	}
+	settings := newAccount(u)
+	settings.UID = &a.UID
+	_, err = account.Make(settings)
+	return err
+}
+
+// completeRecreatedUsers runs before cloud-init, which ignores most settings of an existing user.
+func completeRecreatedUsers(users []userdata.User) error {
+	var errs []error
+	for i := range users {
+		if err := completeRecreated(&users[i]); err != nil {
+			errs = append(errs, fmt.Errorf("user %s: %w", users[i].Name, err))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func (s *Setup) makeUser(u *userdata.User) error {
+	if err := completeRecreated(u); err != nil {
+		return err
+	}
 	a, err := account.Lookup(u.Name)
 	if errors.Is(err, account.ErrUnknown) {
-		a, err = account.Make(&account.New{
-			Name: u.Name, FullName: u.FullName, Home: u.Home, Shell: u.Shell, PrimaryGroup: u.PrimaryGroup, Groups: u.Groups, UID: u.UID,
-			PasswordHash: hash, System: u.System, NoHome: u.NoHome, NoOwnGroup: u.NoOwnGroup,
-		})
+		a, err = account.Make(newAccount(u))
 		if err == nil && a.UID == 0 {
 			s.logf("user %s has root privileges: this guest has only one user ID", u.Name)
 		}

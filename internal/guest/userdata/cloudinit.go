@@ -20,6 +20,8 @@ type CloudInit struct {
 	// Files is set only if cloud-init's sole task would be to write these files. The agent can
 	// write them much faster than cloud-init.
 	Files []File
+	// Users lists the users that cloud-init creates. It is empty if the agent cannot read them.
+	Users []User
 
 	unread map[string]string // see parser.unread
 	parts  int
@@ -95,6 +97,7 @@ func (p *parser) delegate() error {
 	configuresCloudInit := slices.ContainsFunc(plan.BootCommands, func(c Command) bool { return cloudInitPath.MatchString(c.Text) })
 	if p.opaque || len(others) > 0 || configuresCloudInit {
 		plan.CloudInit = &CloudInit{UserData: p.encodeParts(), Opaque: p.opaque, unread: p.unread, parts: len(p.decoded)}
+		plan.CloudInit.Users = p.declaredUsers(others)
 		if !p.opaque && !configuresCloudInit {
 			plan.CloudInit.Files = p.plainFiles(others)
 		}
@@ -117,6 +120,17 @@ var (
 	cloudInitPath = regexp.MustCompile(`/var/lib/cloud/scripts|/etc/cloud/|/etc/skel/`)
 	statusCommand = regexp.MustCompile(`cloud-init[\s,"']+status`)
 )
+
+// declaredUsers returns the users under the key users, or nil if the agent cannot parse that key.
+func (p *parser) declaredUsers(keys []entry) []User {
+	trial := &parser{budget: p.budget}
+	for _, e := range keys {
+		if e.key == "users" && trial.users(e.value, e.key) != nil {
+			return nil
+		}
+	}
+	return trial.plan.Users
+}
 
 // plainFiles returns the files under the key write_files if the agent can write them without
 // cloud-init. Otherwise it returns nil. There are two conditions. First, cloud-init must have no

@@ -1,0 +1,84 @@
+package freeze_test
+
+import (
+	"testing"
+
+	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/guest/freeze"
+)
+
+// A fence must outlive its session and a pause, and the agent must keep answering. The fence must be
+// lost when a login writes a file or leaves a process running.
+func TestFence(t *testing.T) {
+	t.Parallel()
+	b := startWriter(t)
+	s := b.session()
+	s.expect("id", "")
+	id := s.fence()
+	s.expect("pause 1h", "")
+	s.expect("resume", "")
+	b.run("kill -KILL " + s.call("pid"))
+	if status, err := b.Dial(t).Status(t.Context()); err != nil || status.Phase != guest.Running {
+		t.Errorf("status = %+v, %v, want Running", status, err)
+	}
+	s = b.session()
+	s.expect("recover", "")
+	s.expect("id", id)
+	s.expect("fence", id)
+
+	for _, login := range []string{"echo line >>/srv/log", "sleep 1000 >/dev/null 2>&1 &"} {
+		b.run(login)
+		s.expect("id", "")
+		next := s.fence()
+		if next == id {
+			t.Errorf("the fence kept its ID after %q", login)
+		}
+		id = next
+		s.expect("id", id)
+	}
+	if got := b.run(countRunning); got != "0" {
+		t.Errorf("%s processes run in the fenced guest, want 0", got)
+	}
+
+	s.expect("unfence", "")
+	s.expect("id", "")
+	b.awaitWrite()
+}
+
+// The user data runs a job with signal handlers, and would power the guest off afterwards. Kill must
+// run neither a handler nor the next step, and the guest must not be fenced after a restart.
+func TestKill(t *testing.T) {
+	t.Parallel()
+	b := start(t, `#cloud-config
+write_files:
+- path: /tmp/job
+  content: |
+    trap 'touch /srv/ran' HUP TERM CONT
+    echo $$ >/tmp/pid
+    while :; do sleep 1000 & wait; done
+runcmd: [[bash, -c, 'set -m; sh /tmp/job & wait']]
+power_state: {mode: poweroff}
+`)
+	b.await("test -s /tmp/pid; echo $?", "0")
+	s := b.session()
+	s.expect("kill", "error: "+freeze.ErrNotFenced.Error())
+	id := s.fence()
+	s.expect("kill", "")
+	b.await("test -e /proc/$(cat /tmp/pid); echo $?", "1")
+	s.expect("kill", "")
+	s.expect("id", id)
+	if got := b.run("ls /srv"); got != "" {
+		t.Errorf("/srv contains %q, want no file from a signal handler", got)
+	}
+	if status, err := b.Dial(t).Status(t.Context()); err != nil || status.Phase != guest.Running {
+		t.Errorf("status = %+v, %v, want Running", status, err)
+	}
+
+	b.Terminate(t)
+	if end := b.End(t); end != nil {
+		t.Fatalf("the guest powered itself off: %+v", end)
+	}
+	b.Start(t)
+	b.login()
+	b.session().expect("id", "")
+}
