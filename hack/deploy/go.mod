@@ -105,3 +105,5 @@ replace (
 	golang.org/x/text => golang.org/x/text v0.41.0
 	google.golang.org/protobuf => google.golang.org/protobuf v1.36.12-0.20260120151049-f2248ac996af
 )
+
+replace github.com/klauspost/compress => github.com/klauspost/compress v1.19.0

@@ -80,6 +80,12 @@ func (d directory) write(ctx context.Context, name string, data []byte, publish 
 		return unavailable(err)
 	}
 	d.removeTemporaryFiles()
+	// Only packs are refused, because pruning must write locks and an index before it can free space.
+	if path.Base(path.Dir(path.Dir(name))) == "data" && len(path.Base(path.Dir(name))) == 2 {
+		if err := checkSpace(d.root, len(data)); err != nil {
+			return unavailable(err)
+		}
+	}
 	f, err := os.CreateTemp(filepath.Join(d.root, temporaryDir), "")
 	if err != nil {
 		return unavailable(err)

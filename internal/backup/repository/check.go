@@ -1,0 +1,74 @@
+package repository
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"socialweb.computer/infra-apiserver/internal/backup/format"
+	"socialweb.computer/infra-apiserver/internal/backup/storage"
+)
+
+// checkDays is the number of days in which Check rereads every pack once.
+const checkDays = 30
+
+// Check rereads the index, the snapshots and today's thirtieth of the packs, and verifies that all packs exist. It marks
+// damaged packs, so that the next backup saves their blobs again, and removes no backup. It returns ErrDamaged until Prune
+// has repaired the damage, and ErrLocked during pruning.
+func (r *Repository) Check(ctx context.Context) error {
+	w, err := r.begin(ctx, checkLock, 0)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = w.Close(ctx) }()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	today := r.clock.Now().Unix() / int64(day.Seconds())
+	var damaged []string
+	for _, id := range sortedIDs(r.index.packs) {
+		p := r.index.packs[id]
+		if !p.unusable && (int64(binary.BigEndian.Uint32(id[:]))-today)%checkDays == 0 {
+			if err := r.checkPack(ctx, p); err != nil {
+				return err
+			}
+		}
+		if p.unusable {
+			damaged = append(damaged, fileName(dataDir, id))
+		}
+	}
+	for _, id := range r.index.broken {
+		damaged = append(damaged, fileName(indexDir, id))
+	}
+	if _, err := r.loadSnapshots(ctx); err != nil {
+		return err
+	}
+	switch {
+	case len(r.brokenSnapshots) > 0:
+		return brokenSnapshot(r.brokenSnapshots[0])
+	case len(damaged) == 1:
+		return fmt.Errorf("%w: the file %s is missing or corrupt", ErrDamaged, damaged[0])
+	case len(damaged) > 1:
+		return fmt.Errorf("%w: %d files are missing or corrupt, including %s", ErrDamaged, len(damaged), damaged[0])
+	}
+	return nil
+}
+
+// checkPack marks a pack if two reads both fail to match its hash. The hash covers every blob and the header.
+func (r *Repository) checkPack(ctx context.Context, p *pack) error {
+	for range 2 {
+		hash := sha256.New()
+		for offset, size := int64(0), p.size(); offset < size; offset += 2 * packSize {
+			data, err := r.backend.Load(ctx, fileName(dataDir, p.id), offset, 2*packSize)
+			if err != nil && !errors.Is(err, storage.ErrNotFound) {
+				return err
+			}
+			hash.Write(data)
+		}
+		if format.ID(hash.Sum(nil)) == p.id {
+			return nil
+		}
+	}
+	return r.markDamaged(ctx, p)
+}

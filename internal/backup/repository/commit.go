@@ -1,0 +1,158 @@
+package repository
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"socialweb.computer/infra-apiserver/internal/backup/format"
+)
+
+// Snapshots reads the current list of snapshots. It omits an unreadable snapshot only if the storage wrote that file before
+// the newest snapshot. Otherwise it returns ErrDamaged, because older data would pass for the newest backup.
+func (r *Repository) Snapshots(ctx context.Context) (Snapshots, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.reads = readCache{}
+	return r.loadSnapshots(ctx)
+}
+
+func (r *Repository) loadSnapshots(ctx context.Context) (list Snapshots, err error) {
+	err = untilStable(func() error {
+		files, err := r.list(ctx, snapshotsDir)
+		if err != nil {
+			return err
+		}
+		loaded := make(map[format.ID]Snapshot, len(files))
+		r.brokenSnapshots = nil
+		for _, id := range sortedIDs(files) {
+			s, ok := r.snapshots[id]
+			if !ok {
+				var stored storedSnapshot
+				if err := r.loadJSON(ctx, snapshotsDir, id, &stored); errors.Is(err, ErrDamaged) {
+					r.brokenSnapshots = append(r.brokenSnapshots, id)
+					continue
+				} else if err != nil {
+					return err
+				}
+				s = stored.decode(id)
+			}
+			loaded[id] = s
+		}
+		r.snapshots, list = loaded, slices.Collect(maps.Values(loaded))
+		list.sort()
+		for _, id := range r.brokenSnapshots {
+			if len(list) == 0 || !files[id].ModTime.Before(files[list[0].ID].ModTime) {
+				return brokenSnapshot(id)
+			}
+		}
+		return nil
+	})
+	// This check comes last, so that a volume that was unmounted during the list does not yield an empty list.
+	if err == nil {
+		err = r.checkIdentity(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return list, nil
+}
+
+func brokenSnapshot(id format.ID) error {
+	return fmt.Errorf("%w: the file %s is unreadable; restore it, or delete it to give up that backup", ErrDamaged, fileName(snapshotsDir, id))
+}
+
+// AddSnapshot commits a snapshot of a tree that the repository already contains, such as the claim of a restored backup.
+func (r *Repository) AddSnapshot(ctx context.Context, s Snapshot) (Snapshot, error) {
+	w, err := r.Begin(ctx, 0)
+	if err != nil {
+		return Snapshot{}, err
+	}
+	defer func() { _ = w.Close(ctx) }()
+	return w.Commit(ctx, s)
+}
+
+// Commit stores the buffered blobs and then the snapshot. It sets ID, Time and Sequence, and adds the values of AppliedFrom
+// to those that the repository remembers. Generation and Kind are required.
+//
+// Commit returns ErrSuperseded if a higher generation exists, or if the generation belongs to another AuthorizedKey. It
+// returns ErrDamaged if a blob of the tree is missing. After an outage, the snapshot can exist despite the error.
+func (w *Writer) Commit(ctx context.Context, s Snapshot) (Snapshot, error) {
+	if s.Generation < 1 || s.Kind == "" {
+		return Snapshot{}, fmt.Errorf("%w: a snapshot has generation %d and kind %q", format.ErrInvalid, s.Generation, s.Kind)
+	}
+	return w.commit(ctx, s)
+}
+
+func (w *Writer) commit(ctx context.Context, s Snapshot) (Snapshot, error) {
+	r := w.repo
+	// The source is the repository itself, which can have intact blobs in damaged or unindexed packs.
+	if err := w.completeTree(ctx, s.Tree, 0, r.LoadBlob); err != nil {
+		return Snapshot{}, err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err := w.flush(ctx, format.DataBlob, format.TreeBlob); err != nil {
+		return Snapshot{}, err
+	}
+	list, err := r.loadSnapshots(ctx)
+	if err != nil {
+		return Snapshot{}, err
+	}
+	if newest := list.Newest(); newest != nil && s.Generation > 0 && s.Generation <= newest.Generation && compareOwners(&s, newest) != 0 {
+		return Snapshot{}, superseded(s, list)
+	}
+	if err := w.lock.verify(ctx); err != nil {
+		return Snapshot{}, err
+	}
+	s.Time = r.clock.Now().UTC()
+	stored := s.after(list).encode()
+	id, err := r.saveJSON(ctx, snapshotsDir, stored)
+	if err != nil {
+		return Snapshot{}, err
+	}
+	s = stored.decode(id)
+	r.snapshots[id] = s
+	if err := w.confirm(ctx, s); err != nil {
+		return Snapshot{}, err
+	}
+	return s, nil
+}
+
+// after returns s as the successor of the listed snapshots.
+func (s Snapshot) after(list Snapshots) Snapshot {
+	s.Sequence = 1
+	for i := range list {
+		s.Sequence = max(s.Sequence, list[i].Sequence+1)
+	}
+	applied := list.AppliedFrom()
+	for _, from := range s.AppliedFrom {
+		if from != "" && !slices.Contains(applied, from) {
+			applied = append(applied, from)
+		}
+	}
+	s.AppliedFrom = applied[max(0, len(applied)-maxAppliedFrom):]
+	return s
+}
+
+// confirm withdraws a new snapshot if the lock was lost, or if another guest claimed the repository during the write. If a
+// crash prevents the withdrawal, the superseded snapshot still sorts below the other guest's claim.
+func (w *Writer) confirm(ctx context.Context, s Snapshot) error {
+	err := w.lock.verify(ctx)
+	if err == nil && s.Generation > 0 {
+		var list Snapshots
+		if list, err = w.repo.loadSnapshots(ctx); err == nil && len(list) > 0 && compareOwners(&s, list.Newest()) < 0 {
+			err = superseded(s, list)
+		}
+	}
+	if errors.Is(err, errLockLost) || errors.Is(err, ErrSuperseded) {
+		return errors.Join(err, w.repo.backend.Remove(ctx, fileName(snapshotsDir, s.ID)))
+	}
+	return err
+}
+
+func superseded(s Snapshot, list Snapshots) error {
+	return fmt.Errorf("%w: this guest has generation %d, and another guest has claimed generation %d", ErrSuperseded, s.Generation, list.Generation())
+}

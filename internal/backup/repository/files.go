@@ -1,0 +1,119 @@
+package repository
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"path"
+	"sync"
+
+	"github.com/klauspost/compress/zstd"
+
+	"socialweb.computer/infra-apiserver/internal/backup/format"
+	"socialweb.computer/infra-apiserver/internal/backup/storage"
+)
+
+// The files and directories of a repository.
+const (
+	configFile   = "config"
+	keysDir      = "keys"
+	locksDir     = "locks"
+	snapshotsDir = "snapshots"
+	indexDir     = "index"
+	dataDir      = "data"
+	damagedDir   = "damaged"
+)
+
+const (
+	// maxFileSize limits an index, a snapshot and the header of a pack, both before and after decompression.
+	maxFileSize = 64 << 20
+	// maxSmallFileSize limits the configuration and a key file.
+	maxSmallFileSize = 64 << 10
+	// compressedJSON is the first byte of a file that contains compressed JSON.
+	compressedJSON = 2
+)
+
+// The constructors fail only for invalid options.
+var (
+	encoder = sync.OnceValue(func() *zstd.Encoder {
+		e, _ := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(2), zstd.WithWindowSize(512<<10), zstd.WithEncoderCRC(false))
+		return e
+	})
+	decoder = sync.OnceValue(func() *zstd.Decoder {
+		d, _ := zstd.NewReader(nil, zstd.WithDecoderConcurrency(2), zstd.WithDecoderMaxMemory(maxFileSize))
+		return d
+	})
+)
+
+func fileName(dir string, id format.ID) string {
+	s := id.String()
+	if dir == dataDir {
+		return path.Join(dir, s[:2], s)
+	}
+	return path.Join(dir, s)
+}
+
+// list returns the files of a directory by ID. It ignores other names, such as restic's temporary files.
+func (r *Repository) list(ctx context.Context, dir string) (map[format.ID]storage.File, error) {
+	files, err := r.backend.List(ctx, dir)
+	if err != nil {
+		return nil, err
+	}
+	byID := make(map[format.ID]storage.File, len(files))
+	for _, f := range files {
+		if id, err := format.ParseID(path.Base(f.Name)); err == nil && fileName(dir, id) == dir+"/"+f.Name {
+			byID[id] = f
+		}
+	}
+	return byID, nil
+}
+
+// saveJSON compresses and encrypts v. It returns the file's ID even if the storage fails, because the file can exist anyway.
+func (r *Repository) saveJSON(ctx context.Context, dir string, v any) (format.ID, error) {
+	plaintext, err := json.Marshal(v)
+	if err != nil {
+		return format.ID{}, err
+	}
+	data := r.key.seal(nil, encoder().EncodeAll(plaintext, []byte{compressedJSON}))
+	id := format.Hash(data)
+	return id, r.backend.Save(ctx, fileName(dir, id), data)
+}
+
+// loadJSON returns ErrDamaged if the file cannot be decoded.
+func (r *Repository) loadJSON(ctx context.Context, dir string, id format.ID, v any) error {
+	data, err := r.backend.Load(ctx, fileName(dir, id), 0, maxFileSize)
+	if err != nil {
+		return err
+	}
+	if format.Hash(data) != id {
+		return fmt.Errorf("%w: %s does not match its hash", ErrDamaged, fileName(dir, id))
+	}
+	if data, err = r.key.open(data); err == nil {
+		err = decodeJSON(data, v)
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %s: %.200s", ErrDamaged, fileName(dir, id), err.Error())
+	}
+	return nil
+}
+
+func decodeJSON(plaintext []byte, v any) error {
+	if len(plaintext) > 0 && plaintext[0] == compressedJSON {
+		var err error
+		if plaintext, err = decoder().DecodeAll(plaintext[1:], nil); err != nil {
+			return err
+		}
+	}
+	return json.Unmarshal(plaintext, v)
+}
+
+// untilStable repeats a function that lists and reads files, while another process removes a listed file.
+func untilStable(read func() error) error {
+	for range 5 {
+		if err := read(); !errors.Is(err, storage.ErrNotFound) {
+			return err
+		}
+	}
+	return fmt.Errorf("%w: its files keep changing", ErrLocked)
+}

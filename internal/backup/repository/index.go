@@ -1,0 +1,281 @@
+package repository
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"socialweb.computer/infra-apiserver/internal/backup/format"
+)
+
+const (
+	// indexFileBlobs keeps an index file below restic's limit of 8 MiB.
+	indexFileBlobs = 20000
+	// compactionThreshold is the number of small index files at which a backup merges them.
+	compactionThreshold = 32
+)
+
+type storedIndex struct {
+	Packs []storedPack `json:"packs"`
+}
+
+type storedPack struct {
+	ID    format.ID    `json:"id"`
+	Blobs []storedBlob `json:"blobs"`
+}
+
+type storedBlob struct {
+	ID           format.ID `json:"id"`
+	Type         string    `json:"type"`
+	Offset       uint32    `json:"offset"`
+	Length       uint32    `json:"length"`
+	Uncompressed uint32    `json:"uncompressed_length,omitempty"`
+}
+
+func encodeIndex(packs []*pack) storedIndex {
+	stored := storedIndex{Packs: make([]storedPack, len(packs))}
+	for i, p := range packs {
+		blobs := make([]storedBlob, len(p.entries))
+		for j, e := range p.entries {
+			blobs[j] = storedBlob{ID: e.id, Type: e.typ.String(), Offset: e.offset, Length: e.length, Uncompressed: e.uncompressed}
+		}
+		stored.Packs[i] = storedPack{ID: p.id, Blobs: blobs}
+	}
+	return stored
+}
+
+func (s storedIndex) decode() ([]*pack, error) {
+	var packs []*pack
+	for _, stored := range s.Packs {
+		p := &pack{id: stored.ID, entries: make([]entry, len(stored.Blobs))}
+		for i, b := range stored.Blobs {
+			e := entry{handle: handle{id: b.ID}, offset: b.Offset, length: b.Length, uncompressed: b.Uncompressed}
+			if b.Type == format.TreeBlob.String() {
+				e.typ = format.TreeBlob
+			}
+			if b.Type != e.typ.String() || !e.valid() {
+				return nil, fmt.Errorf("%w: the index has an invalid entry for pack %s", ErrDamaged, p.id.Short())
+			}
+			p.entries[i] = e
+		}
+		slices.SortFunc(p.entries, func(a, b entry) int { return int(int64(a.offset) - int64(b.offset)) })
+		if len(p.entries) > 0 {
+			packs = append(packs, p)
+		}
+	}
+	return packs, nil
+}
+
+// location is one stored copy of a blob.
+type location struct {
+	pack *pack
+	n    int
+}
+
+func (l location) entry() entry { return l.pack.entries[l.n] }
+
+// index is the content of all index files.
+type index struct {
+	files map[format.ID][]*pack
+	// broken lists the files that cannot be decoded.
+	broken []format.ID
+	packs  map[format.ID]*pack
+	// blobs contains the first copy of each blob, and duplicates contains the other copies.
+	blobs      map[handle]location
+	duplicates map[handle][]location
+	// complete contains trees below which every blob has a usable copy.
+	complete map[format.ID]bool
+}
+
+func newIndex() *index {
+	return &index{
+		files: map[format.ID][]*pack{}, packs: map[format.ID]*pack{},
+		blobs: map[handle]location{}, duplicates: map[handle][]location{}, complete: map[format.ID]bool{},
+	}
+}
+
+func (x *index) addFile(id format.ID, packs []*pack) {
+	listed := make([]*pack, len(packs))
+	for i, p := range packs {
+		x.addPack(p)
+		listed[i] = x.packs[p.id]
+	}
+	x.files[id] = listed
+}
+
+func (x *index) addPack(p *pack) {
+	if x.packs[p.id] != nil {
+		return
+	}
+	x.packs[p.id] = p
+	for n, e := range p.entries {
+		if _, ok := x.blobs[e.handle]; ok {
+			x.duplicates[e.handle] = append(x.duplicates[e.handle], location{p, n})
+		} else {
+			x.blobs[e.handle] = location{p, n}
+		}
+	}
+}
+
+func (x *index) copies(h handle) []location {
+	first, ok := x.blobs[h]
+	if !ok {
+		return nil
+	}
+	return append([]location{first}, x.duplicates[h]...)
+}
+
+// usable returns the first copy of a blob that a backup can rely on.
+func (x *index) usable(h handle) (location, bool) {
+	if l, ok := x.blobs[h]; !ok || !l.pack.unusable {
+		return l, ok
+	}
+	for _, l := range x.duplicates[h] {
+		if !l.pack.unusable {
+			return l, true
+		}
+	}
+	return location{}, false
+}
+
+func (x *index) setUnusable(p *pack, unusable bool) {
+	if unusable && !p.unusable {
+		clear(x.complete)
+	}
+	p.unusable = unusable
+}
+
+func sortedIDs[V any](m map[format.ID]V) []format.ID {
+	return slices.SortedFunc(maps.Keys(m), format.ID.Compare)
+}
+
+// refreshIndex reads new index files, and forgets those that another process removed.
+func (r *Repository) refreshIndex(ctx context.Context) error {
+	return untilStable(func() error {
+		files, err := r.list(ctx, indexDir)
+		if err != nil {
+			return err
+		}
+		old, x := r.index, r.index
+		for id := range old.files {
+			if _, ok := files[id]; !ok {
+				x = newIndex()
+				break
+			}
+		}
+		x.broken = nil
+		for _, id := range sortedIDs(files) {
+			packs, ok := old.files[id]
+			if !ok {
+				var stored storedIndex
+				if err = r.loadJSON(ctx, indexDir, id, &stored); err == nil {
+					packs, err = stored.decode()
+				}
+				if errors.Is(err, ErrDamaged) {
+					x.broken = append(x.broken, id)
+					continue
+				}
+				if err != nil {
+					return err
+				}
+			}
+			x.addFile(id, packs)
+		}
+		r.index = x
+		return nil
+	})
+}
+
+// survey refreshes the index, and compares it with the pack files. It lists the packs last, because they are written first.
+func (r *Repository) survey(ctx context.Context) error {
+	if err := r.refreshIndex(ctx); err != nil {
+		return err
+	}
+	marks, err := r.list(ctx, damagedDir)
+	if err != nil {
+		return err
+	}
+	files, err := r.list(ctx, dataDir)
+	if err != nil {
+		return err
+	}
+	r.packSizes, r.marked = make(map[format.ID]int64, len(files)), map[format.ID]bool{}
+	for id, f := range files {
+		r.packSizes[id] = f.Size
+	}
+	for id := range marks {
+		r.marked[id] = true
+	}
+	for id, p := range r.index.packs {
+		r.index.setUnusable(p, r.marked[id] || r.packSizes[id] != p.size())
+	}
+	return nil
+}
+
+// replaceIndex writes index files for packs, and then removes the old files.
+func (w *Writer) replaceIndex(ctx context.Context, old []format.ID, packs []*pack) error {
+	for len(packs) > 0 {
+		n := 0
+		for blobs := 0; n < len(packs) && blobs < indexFileBlobs; n++ {
+			blobs += len(packs[n].entries)
+		}
+		if err := w.saveIndex(ctx, packs[:n]); err != nil {
+			return err
+		}
+		packs = packs[n:]
+	}
+	return w.remove(ctx, indexDir, old)
+}
+
+func (w *Writer) saveIndex(ctx context.Context, packs []*pack) error {
+	if err := w.lock.verify(ctx); err != nil {
+		return err
+	}
+	id, err := w.repo.saveJSON(ctx, indexDir, encodeIndex(packs))
+	if err == nil {
+		w.repo.index.addFile(id, packs)
+	}
+	return err
+}
+
+// mergeIndex replaces index files with new files that have the same content.
+func (w *Writer) mergeIndex(ctx context.Context, files []format.ID) error {
+	x := w.repo.index
+	var packs []*pack
+	seen := map[*pack]bool{}
+	for _, id := range files {
+		for _, p := range x.files[id] {
+			if !seen[p] {
+				packs, seen[p] = append(packs, p), true
+			}
+		}
+	}
+	if err := w.replaceIndex(ctx, files, packs); err != nil {
+		return err
+	}
+	for _, id := range files {
+		delete(x.files, id)
+	}
+	return nil
+}
+
+// compactIndex merges the small index files if there are many. A running restic does not expect an index file to disappear,
+// so compactIndex does nothing beside another lock.
+func (w *Writer) compactIndex(ctx context.Context) error {
+	var small []format.ID
+	for id, packs := range w.repo.index.files {
+		blobs := 0
+		for _, p := range packs {
+			blobs += len(p.entries)
+		}
+		if blobs < indexFileBlobs/4 {
+			small = append(small, id)
+		}
+	}
+	if len(small) < compactionThreshold || !w.lock.alone {
+		return nil
+	}
+	return w.mergeIndex(ctx, small)
+}

@@ -1,0 +1,245 @@
+package repository
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"socialweb.computer/infra-apiserver/internal/backup/format"
+)
+
+const (
+	// maxUnusedPercent is the share of a pack that can be unused before pruning rewrites the pack.
+	maxUnusedPercent = 20
+	// Pruning merges the packs below smallPackSize once there are minSmallPacks of them.
+	smallPackSize = packSize / 4
+	minSmallPacks = 16
+)
+
+// Prune removes the expired snapshots and the data that no snapshot uses, and repairs what it can. It returns ErrLocked if
+// another process uses the repository, or if a backup interrupts it. It returns ErrDamaged if a kept snapshot lacks data.
+// While a snapshot or a tree is unreadable, Prune cannot know which data is in use, and removes none.
+func (r *Repository) Prune(ctx context.Context, policy Policy) error {
+	w, err := r.begin(ctx, pruneLock, 0)
+	if err != nil {
+		return err
+	}
+	p := &pruner{Writer: w, used: map[handle]bool{}, damagedTrees: map[format.ID]bool{}}
+	return errors.Join(p.run(ctx, policy), w.Close(ctx))
+}
+
+type pruner struct {
+	*Writer
+	// used contains the blobs of the kept snapshots.
+	used map[handle]bool
+	// damagedTrees contains the trees that lack a blob, and blind means that a tree is unreadable.
+	damagedTrees map[format.ID]bool
+	blind        bool
+}
+
+func (p *pruner) run(ctx context.Context, policy Policy) error {
+	r := p.repo
+	list, err := r.Snapshots(ctx)
+	if err != nil {
+		return err
+	}
+	var expired []format.ID
+	for _, s := range Expired(list, policy, r.clock.Now()) {
+		expired = append(expired, s.ID)
+	}
+	if err := p.remove(ctx, snapshotsDir, expired); err != nil {
+		return err
+	}
+	var damaged []format.ID
+	for _, s := range list {
+		if slices.Contains(expired, s.ID) {
+			continue
+		}
+		if err := p.markUsed(ctx, s.Tree, 0); err != nil {
+			return err
+		}
+		if p.damagedTrees[s.Tree] {
+			damaged = append(damaged, s.ID)
+		}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err := p.flush(ctx, format.DataBlob, format.TreeBlob); err != nil {
+		return err
+	}
+	if len(r.brokenSnapshots) > 0 {
+		return brokenSnapshot(r.brokenSnapshots[0])
+	}
+	if !p.blind {
+		if err := p.sweep(ctx); err != nil {
+			return err
+		}
+	}
+	if len(damaged) > 0 {
+		return fmt.Errorf("%w: data is missing from %d of its backups, of which %s is the newest", ErrDamaged, len(damaged), damaged[0].Short())
+	}
+	return nil
+}
+
+// markUsed records the blobs of a tree and its descendants. It saves a blob again if only an unusable pack contains it.
+func (p *pruner) markUsed(ctx context.Context, id format.ID, depth int) error {
+	if p.used[handle{id, format.TreeBlob}] {
+		return nil
+	}
+	p.used[handle{id, format.TreeBlob}] = true
+	tree, err := p.requireTree(ctx, id, depth, p.repo.LoadBlob)
+	if errors.Is(err, ErrDamaged) {
+		p.damagedTrees[id], p.blind = true, true
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	for i := range tree.Nodes {
+		n := &tree.Nodes[i]
+		for _, chunk := range n.Content {
+			h := handle{chunk, format.DataBlob}
+			p.used[h] = true
+			if err := p.require(ctx, h, p.repo.LoadBlob); errors.Is(err, ErrDamaged) {
+				p.damagedTrees[id] = true
+			} else if err != nil {
+				return err
+			}
+		}
+		if n.Subtree != nil {
+			if err := p.markUsed(ctx, *n.Subtree, depth+1); err != nil {
+				return err
+			}
+			if p.damagedTrees[*n.Subtree] {
+				p.damagedTrees[id] = true
+			}
+		}
+	}
+	return nil
+}
+
+// sweep first removes the packs that are entirely unused, which frees space on a full disk. It then rewrites packs.
+func (p *pruner) sweep(ctx context.Context) error {
+	obsolete, sparse, err := p.plan(ctx)
+	if err != nil {
+		return err
+	}
+	if err := p.removePacks(ctx, obsolete); err != nil {
+		return err
+	}
+	if len(sparse) == 0 {
+		return nil
+	}
+	obsolete = map[format.ID]bool{}
+	for _, s := range sparse {
+		for _, h := range s.used {
+			data, err := p.repo.loadBlob(ctx, h)
+			if err != nil {
+				return err
+			}
+			if err := p.add(ctx, h, data); err != nil {
+				return err
+			}
+		}
+		obsolete[s.id] = true
+	}
+	if err := p.flush(ctx, format.DataBlob, format.TreeBlob); err != nil {
+		return err
+	}
+	return p.removePacks(ctx, obsolete)
+}
+
+// sparsePack is a pack to rewrite, with the blobs to keep.
+type sparsePack struct {
+	id   format.ID
+	used []handle
+}
+
+// plan returns the packs to remove and the packs to rewrite.
+func (p *pruner) plan(ctx context.Context) (obsolete map[format.ID]bool, sparse []sparsePack, err error) {
+	r := p.repo
+	obsolete = map[format.ID]bool{}
+	for id := range r.packSizes {
+		if r.index.packs[id] == nil {
+			obsolete[id] = true
+		}
+	}
+	var small []sparsePack
+	for _, id := range sortedIDs(r.index.packs) {
+		candidate := r.index.packs[id]
+		used, unusedBytes, err := p.usage(ctx, candidate)
+		switch size := candidate.size(); {
+		case err != nil:
+			return nil, nil, err
+		case len(used) == 0:
+			obsolete[id] = true
+		case candidate.unusable:
+			// The pack has the only copy of a blob, so it is kept in case its file is repaired.
+		case unusedBytes*100 > size*maxUnusedPercent:
+			sparse = append(sparse, sparsePack{id, used})
+		case size < smallPackSize && len(candidate.entries) < maxPackBlobs/4:
+			small = append(small, sparsePack{id, used})
+		}
+	}
+	if len(small) >= minSmallPacks {
+		sparse = append(sparse, small...)
+	}
+	return obsolete, sparse, nil
+}
+
+// usage returns the used blobs for which a pack is responsible, and the size of the pack's other blobs. A pack stays
+// responsible for a duplicate unless the preferred copy passes verification.
+func (p *pruner) usage(ctx context.Context, candidate *pack) (used []handle, unusedBytes int64, err error) {
+	for n, e := range candidate.entries {
+		needed := p.used[e.handle]
+		if preferred, ok := p.repo.index.usable(e.handle); needed && ok && preferred != (location{candidate, n}) {
+			_, err := p.repo.loadCopy(ctx, preferred)
+			if err != nil && !errors.Is(err, ErrDamaged) {
+				return nil, 0, err
+			}
+			needed = err != nil
+		}
+		if needed {
+			used = append(used, e.handle)
+		} else {
+			unusedBytes += int64(e.length)
+		}
+	}
+	return used, unusedBytes, nil
+}
+
+// removePacks writes an index without the obsolete packs, removes the old index, and then removes the packs.
+func (p *pruner) removePacks(ctx context.Context, obsolete map[format.ID]bool) error {
+	r := p.repo
+	var kept []*pack
+	for _, id := range sortedIDs(r.index.packs) {
+		if !obsolete[id] {
+			kept = append(kept, r.index.packs[id])
+		}
+	}
+	old := slices.Concat(sortedIDs(r.index.files), r.index.broken)
+	if len(obsolete) > 0 || len(r.index.broken) > 0 || len(old) > 1+len(r.index.blobs)/indexFileBlobs {
+		if err := p.replaceIndex(ctx, old, kept); err != nil {
+			return err
+		}
+	}
+	r.reads = readCache{}
+	if err := r.refreshIndex(ctx); err != nil {
+		return err
+	}
+	// A backup that has lost its lock can still have written one index file.
+	for id := range obsolete {
+		if r.index.packs[id] != nil {
+			return fmt.Errorf("%w: another process changed the index during pruning", ErrLocked)
+		}
+	}
+	if err := p.remove(ctx, dataDir, sortedIDs(obsolete)); err != nil {
+		return err
+	}
+	stale := slices.DeleteFunc(sortedIDs(r.marked), func(id format.ID) bool { return r.index.packs[id] != nil })
+	for _, id := range stale {
+		delete(r.marked, id)
+	}
+	return p.remove(ctx, damagedDir, stale)
+}

@@ -1,0 +1,208 @@
+package repository
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+
+	"socialweb.computer/infra-apiserver/internal/backup/format"
+	"socialweb.computer/infra-apiserver/internal/backup/storage"
+)
+
+// maxWindows limits the parts of packs that are cached.
+const maxWindows = 4
+
+// readCache serves the reads of one operation. Snapshots, Begin and Close reset it.
+type readCache struct {
+	// windows are the most recently used parts of packs, with the latest first.
+	windows []window
+	// refreshed means that the index was read again after a blob was not found.
+	refreshed bool
+	// unindexed contains the packs that no index file lists. It is nil until a blob is not found in the refreshed index.
+	unindexed *index
+}
+
+type window struct {
+	pack   format.ID
+	offset int64
+	data   []byte
+}
+
+// LoadBlob returns the verified plaintext of a blob, or ErrDamaged if the repository has no intact copy.
+func (r *Repository) LoadBlob(ctx context.Context, typ format.BlobType, id format.ID) ([]byte, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.loadBlob(ctx, handle{id, typ})
+}
+
+// LoadTree loads and decodes a tree.
+func (r *Repository) LoadTree(ctx context.Context, id format.ID) (format.Tree, error) {
+	return loadTree(ctx, r.LoadBlob, id)
+}
+
+type loadFunc func(context.Context, format.BlobType, format.ID) ([]byte, error)
+
+func loadTree(ctx context.Context, load loadFunc, id format.ID) (format.Tree, error) {
+	data, err := load(ctx, format.TreeBlob, id)
+	if err != nil {
+		return format.Tree{}, err
+	}
+	return decodeTree(id, data)
+}
+
+func decodeTree(id format.ID, data []byte) (format.Tree, error) {
+	tree, err := format.DecodeTree(data)
+	if err != nil {
+		return tree, fmt.Errorf("%w: tree %s: %w", ErrDamaged, id.Short(), err)
+	}
+	return tree, nil
+}
+
+// loadBlob tries each known copy. It then searches the current index, and finally the packs that the index lacks.
+func (r *Repository) loadBlob(ctx context.Context, h handle) ([]byte, error) {
+	for range 10 {
+		copies := r.index.copies(h)
+		if l, ok := r.index.usable(h); ok && l != copies[0] {
+			copies = slices.Insert(copies, 0, l)
+		}
+		if r.reads.unindexed != nil {
+			copies = append(copies, r.reads.unindexed.copies(h)...)
+		}
+		for _, l := range copies {
+			if data, err := r.loadCopy(ctx, l); !errors.Is(err, ErrDamaged) {
+				return data, err
+			}
+		}
+		var err error
+		switch {
+		case !r.reads.refreshed:
+			err = r.refreshIndex(ctx)
+			r.reads.refreshed = err == nil
+		case r.reads.unindexed == nil:
+			err = r.findUnindexed(ctx)
+		default:
+			return nil, fmt.Errorf("%w: %s blob %s is missing or corrupt", ErrDamaged, h.typ, h.id.Short())
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return nil, fmt.Errorf("%w: its packs keep changing", ErrLocked)
+}
+
+func (r *Repository) loadCopy(ctx context.Context, l location) ([]byte, error) {
+	// A second read distinguishes a damaged file from a damaged transfer.
+	for range 2 {
+		sealed, err := r.readRange(ctx, l)
+		if errors.Is(err, storage.ErrNotFound) {
+			if !l.pack.unusable {
+				// Pruning can have moved the blob.
+				r.reads = readCache{}
+			}
+			r.index.setUnusable(l.pack, true)
+			return nil, ErrDamaged
+		}
+		if err != nil {
+			return nil, err
+		}
+		if data, err := r.key.openBlob(l.entry(), sealed); err == nil {
+			return data, nil
+		}
+		r.reads.windows = nil
+	}
+	// The storage can be read-only. Check finds the pack again in that case.
+	_ = r.markDamaged(ctx, l.pack)
+	return nil, ErrDamaged
+}
+
+func (r *Repository) markDamaged(ctx context.Context, p *pack) error {
+	r.index.setUnusable(p, true)
+	if r.marked[p.id] {
+		return nil
+	}
+	r.marked[p.id] = true
+	return r.backend.Save(ctx, fileName(damagedDir, p.id), nil)
+}
+
+// readRange returns a blob's ciphertext. To save round trips, it reads all trees of a small pack at once, and reads ahead
+// if the blob follows a cached window.
+func (r *Repository) readRange(ctx context.Context, l location) ([]byte, error) {
+	e := l.entry()
+	start, end := int64(e.offset), e.end()
+	packEnd := l.pack.entries[len(l.pack.entries)-1].end()
+	found := window{}
+	others := make([]window, 1, maxWindows+1)
+	for _, w := range r.reads.windows {
+		windowEnd := w.offset + int64(len(w.data))
+		switch {
+		case w.pack == l.pack.id && w.offset <= start && e.end() <= windowEnd:
+			found = w
+		case w.pack == l.pack.id && w.offset <= start && start <= windowEnd:
+			end = max(e.end(), min(packEnd, start+packSize))
+		default:
+			others = append(others, w)
+		}
+	}
+	if found.data == nil {
+		if e.typ == format.TreeBlob && packEnd <= packSize+packSize/4 {
+			start, end = 0, max(end, packEnd)
+		}
+		data, err := r.backend.Load(ctx, fileName(dataDir, l.pack.id), start, end-start)
+		if err != nil || start+int64(len(data)) < e.end() {
+			return nil, err
+		}
+		found = window{pack: l.pack.id, offset: start, data: data}
+	}
+	others[0] = found
+	r.reads.windows = others[:min(len(others), maxWindows)]
+	return found.data[int64(e.offset)-found.offset : e.end()-found.offset], nil
+}
+
+// findUnindexed reads the headers of the packs that the index lacks. Such a pack can be removed at any time, so a backup
+// never refers to it.
+func (r *Repository) findUnindexed(ctx context.Context) error {
+	if err := errors.Join(r.checkIdentity(ctx), r.survey(ctx)); err != nil {
+		return err
+	}
+	found := newIndex()
+	for _, id := range sortedIDs(r.packSizes) {
+		if r.index.packs[id] != nil {
+			continue
+		}
+		entries, err := r.loadHeader(ctx, id, r.packSizes[id])
+		if err != nil && !errors.Is(err, errHeader) && !errors.Is(err, storage.ErrNotFound) {
+			return err
+		}
+		found.addPack(&pack{id: id, entries: entries, unusable: true})
+	}
+	r.reads.unindexed = found
+	return nil
+}
+
+func (r *Repository) loadHeader(ctx context.Context, id format.ID, size int64) ([]entry, error) {
+	if size < lengthSize {
+		return nil, errHeader
+	}
+	trailer, err := r.backend.Load(ctx, fileName(dataDir, id), size-lengthSize, lengthSize)
+	if err != nil {
+		return nil, err
+	}
+	if len(trailer) != lengthSize {
+		return nil, errHeader
+	}
+	length := int64(binary.LittleEndian.Uint32(trailer))
+	if length < sealOverhead || length > min(size-lengthSize, maxFileSize) {
+		return nil, errHeader
+	}
+	sealed, err := r.backend.Load(ctx, fileName(dataDir, id), size-lengthSize-length, length)
+	if err != nil {
+		return nil, err
+	}
+	header, err := r.key.open(sealed)
+	if err != nil {
+		return nil, errHeader
+	}
+	return decodeHeader(header)
+}

@@ -1,0 +1,213 @@
+package repository
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"socialweb.computer/infra-apiserver/internal/backup/format"
+)
+
+// maxBlobs limits the memory of the index, which requires about 130 bytes for each blob.
+const maxBlobs = 5_000_000
+
+// Writer adds blobs and snapshots to a repository, under a lock. It is safe for concurrent use.
+type Writer struct {
+	repo *Repository
+	lock *lock
+	// size includes the buffers. A maxSize of 0 means no limit.
+	size, maxSize int64
+	// buffers has one element for each blob type, because a pack must not mix chunks and trees.
+	buffers  [2]packBuffer
+	buffered map[handle]entry
+	// err is the first failure to write a pack, or errClosed. The Writer stores nothing afterwards.
+	err error
+}
+
+// Begin starts a backup. SaveBlob refuses to grow the repository beyond maxSize bytes, unless maxSize is 0. Begin returns
+// ErrLocked while restic holds an exclusive lock. The caller must call Close.
+func (r *Repository) Begin(ctx context.Context, maxSize int64) (*Writer, error) {
+	return r.begin(ctx, backupLock, maxSize)
+}
+
+func (r *Repository) begin(ctx context.Context, mode lockMode, maxSize int64) (*Writer, error) {
+	if err := r.checkIdentity(ctx); err != nil {
+		return nil, err
+	}
+	l, err := r.acquire(ctx, mode)
+	if err != nil {
+		return nil, err
+	}
+	w := &Writer{repo: r, lock: l, maxSize: maxSize, buffered: map[handle]entry{}}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.reads = readCache{}
+	if mode != backupLock {
+		// Maintenance must see the stored files, which can have been damaged since they were cached.
+		r.index, r.snapshots = newIndex(), nil
+	}
+	if err = r.survey(ctx); err == nil && l.overrode {
+		err = w.mergeIndex(ctx, sortedIDs(r.index.files))
+	}
+	if err != nil {
+		return nil, errors.Join(err, l.release(ctx))
+	}
+	for _, size := range r.packSizes {
+		w.size += size
+	}
+	return w, nil
+}
+
+// Close stores the buffered blobs, so that a retry can skip them, and releases the lock. It works even if ctx is canceled.
+// An error does not affect a committed snapshot. Further calls do nothing.
+func (w *Writer) Close(ctx context.Context) error {
+	w.repo.mu.Lock()
+	defer w.repo.mu.Unlock()
+	if errors.Is(w.err, errClosed) {
+		return nil
+	}
+	var err error
+	if w.err == nil {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
+		defer cancel()
+		if err = w.flush(ctx, format.DataBlob, format.TreeBlob); err == nil && w.lock.mode == backupLock {
+			err = w.compactIndex(ctx)
+		}
+	}
+	w.fail(errClosed)
+	w.repo.reads = readCache{}
+	return errors.Join(err, w.lock.release(ctx))
+}
+
+// fail discards the buffers.
+func (w *Writer) fail(err error) {
+	if len(w.buffered) > 0 {
+		clear(w.repo.index.complete)
+	}
+	w.err, w.buffers, w.buffered = err, [2]packBuffer{}, nil
+}
+
+// Has reports whether a blob is stored or buffered. A blob in a missing or damaged pack counts as absent.
+func (w *Writer) Has(typ format.BlobType, id format.ID) bool {
+	_, ok := w.BlobSize(typ, id)
+	return ok
+}
+
+// BlobSize returns the size of a blob's plaintext, and the result of Has.
+func (w *Writer) BlobSize(typ format.BlobType, id format.ID) (int, bool) {
+	w.repo.mu.Lock()
+	defer w.repo.mu.Unlock()
+	return w.blobSize(handle{id, typ})
+}
+
+func (w *Writer) blobSize(h handle) (int, bool) {
+	if e, ok := w.buffered[h]; ok {
+		return e.plaintextSize(), true
+	}
+	if l, ok := w.repo.index.usable(h); ok {
+		return l.entry().plaintextSize(), true
+	}
+	return 0, false
+}
+
+// SaveBlob adds a blob unless the repository has it, and returns its ID. It does not retain data. It returns ErrFull at the
+// size limit.
+func (w *Writer) SaveBlob(ctx context.Context, typ format.BlobType, data []byte) (format.ID, error) {
+	h := handle{format.Hash(data), typ}
+	if typ > format.TreeBlob || len(data) > format.MaxTreeSize {
+		return h.id, fmt.Errorf("%w: a blob has type %d and %d bytes", format.ErrInvalid, typ, len(data))
+	}
+	w.repo.mu.Lock()
+	defer w.repo.mu.Unlock()
+	if _, ok := w.blobSize(h); ok {
+		return h.id, w.err
+	}
+	return h.id, w.add(ctx, h, data)
+}
+
+// add buffers a blob, even if the repository has another copy.
+func (w *Writer) add(ctx context.Context, h handle, data []byte) error {
+	if w.err != nil {
+		return w.err
+	}
+	b := &w.buffers[h.typ]
+	e := entry{handle: h, offset: uint32(len(b.data))}
+	if compressed := encoder().EncodeAll(data, make([]byte, 0, len(data)+64)); len(compressed) < len(data) {
+		e.uncompressed, data = uint32(len(data)), compressed
+	}
+	e.length = uint32(len(data) + sealOverhead)
+	// The size assumes that the blob starts a new pack, so the limit is never exceeded.
+	size := (&pack{entries: []entry{e}}).size()
+	if w.maxSize > 0 && w.size+size > w.maxSize {
+		return fmt.Errorf("%w: it has reached its limit of %d bytes", ErrFull, w.maxSize)
+	}
+	if w.lock.mode == backupLock && len(w.repo.index.blobs) >= maxBlobs {
+		return fmt.Errorf("%w: it has reached the limit of %d chunks and directories", ErrFull, maxBlobs)
+	}
+	w.size += size
+	b.data, b.entries, w.buffered[h] = w.repo.key.seal(b.data, data), append(b.entries, e), e
+	if b.full() {
+		return w.flush(ctx, h.typ)
+	}
+	return nil
+}
+
+// flush writes buffers as packs, and then an index file. A crash therefore loses only the packs of one flush.
+func (w *Writer) flush(ctx context.Context, types ...format.BlobType) error {
+	if w.err != nil {
+		return w.err
+	}
+	var packs []*pack
+	for _, typ := range types {
+		if b := &w.buffers[typ]; len(b.entries) > 0 {
+			p, data := b.finish(w.repo.key)
+			if err := w.repo.backend.Save(ctx, fileName(dataDir, p.id), data); err != nil {
+				w.fail(err)
+				return err
+			}
+			packs = append(packs, p)
+			*b = packBuffer{data: data[:0]}
+		}
+	}
+	if len(packs) == 0 {
+		return nil
+	}
+	if err := w.saveIndex(ctx, packs); err != nil {
+		w.fail(err)
+		return err
+	}
+	for _, p := range packs {
+		for _, e := range p.entries {
+			delete(w.buffered, e.handle)
+		}
+	}
+	return nil
+}
+
+// LoadBlob is like Repository.LoadBlob, but also finds buffered blobs.
+func (w *Writer) LoadBlob(ctx context.Context, typ format.BlobType, id format.ID) ([]byte, error) {
+	w.repo.mu.Lock()
+	defer w.repo.mu.Unlock()
+	if e, ok := w.buffered[handle{id, typ}]; ok {
+		return w.repo.key.openBlob(e, w.buffers[typ].data[e.offset:e.end()])
+	}
+	return w.repo.loadBlob(ctx, handle{id, typ})
+}
+
+// LoadTree is like Repository.LoadTree, but also finds buffered trees.
+func (w *Writer) LoadTree(ctx context.Context, id format.ID) (format.Tree, error) {
+	return loadTree(ctx, w.LoadBlob, id)
+}
+
+// remove removes files, and verifies the lock before each removal.
+func (w *Writer) remove(ctx context.Context, dir string, ids []format.ID) error {
+	for _, id := range ids {
+		if err := w.lock.verify(ctx); err != nil {
+			return err
+		}
+		if err := w.repo.backend.Remove(ctx, fileName(dir, id)); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,259 @@
+package storage
+
+import (
+	"bytes"
+	"context"
+	"crypto/md5" //nolint:gosec // S3 uses MD5 to detect a corrupted upload.
+	"crypto/sha256"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+)
+
+const (
+	// operationTimeout limits an operation that makes progress, including its retries.
+	operationTimeout = 10 * time.Minute
+	attempts         = 3
+)
+
+// S3Config describes a location in an S3 bucket. Nothing is read from the environment.
+type S3Config struct {
+	// URL has the form https://HOST[:PORT]/BUCKET[/PREFIX]. The scheme can be http, and restic's prefix "s3:" is accepted.
+	URL             string
+	AccessKeyID     string
+	SecretAccessKey string
+	// Region is optional. Without it, the server is asked.
+	Region string
+	// Dial makes every connection, so it decides which addresses are reachable. It is required.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// RootCAs replaces the system's certificate authorities.
+	RootCAs *x509.CertPool
+}
+
+type s3 struct {
+	client         *minio.Core
+	bucket, prefix string
+	redactor       *strings.Replacer
+}
+
+var (
+	keyPattern    = regexp.MustCompile(`^[!-~]{1,512}$`)
+	regionPattern = regexp.MustCompile(`^[\w.-]{0,64}$`)
+	codePattern   = regexp.MustCompile(`^[A-Za-z]{1,64}$`)
+)
+
+// NewS3 returns a Backend for an existing bucket, or ErrInvalidLocation. It makes no request. The Backend uses no proxy,
+// follows no redirect, and closes idle connections by itself.
+func NewS3(c S3Config) (Backend, error) {
+	u, bucket, prefix, err := parseS3URL(c.URL)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w; use the form https://HOST/BUCKET/PREFIX", ErrInvalidLocation, err)
+	}
+	id, secret, region := strings.TrimSpace(c.AccessKeyID), strings.TrimSpace(c.SecretAccessKey), strings.TrimSpace(c.Region)
+	switch {
+	case !keyPattern.MatchString(id) || !keyPattern.MatchString(secret):
+		return nil, fmt.Errorf("%w: S3 requires an access key ID and a secret access key, both in ASCII and without spaces", ErrInvalidLocation)
+	case !regionPattern.MatchString(region):
+		return nil, fmt.Errorf("%w: the region must be a name such as us-east-1", ErrInvalidLocation)
+	case c.Dial == nil:
+		return nil, fmt.Errorf("%w: S3Config.Dial is required", ErrInvalidLocation)
+	}
+	client, err := minio.NewCore(u.Host, &minio.Options{
+		Creds: credentials.NewStaticV4(id, secret, ""), Secure: u.Scheme == "https", Region: region,
+		Transport: newTransport(c), MaxRetries: attempts,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("%w: the url has the invalid host %.100q", ErrInvalidLocation, u.Host)
+	}
+	return &s3{client: client, bucket: bucket, prefix: prefix, redactor: strings.NewReplacer(secret, "REDACTED", id, "REDACTED")}, nil
+}
+
+// parseS3URL never quotes the whole URL, because a user can have put keys into it.
+func parseS3URL(raw string) (u *url.URL, bucket, prefix string, err error) {
+	raw = strings.TrimSpace(raw)
+	if rest, ok := strings.CutPrefix(raw, "s3:"); ok && !strings.HasPrefix(rest, "//") {
+		if raw = rest; !strings.Contains(rest, "://") {
+			raw = "https://" + rest
+		}
+	}
+	if strings.ContainsAny(raw, "@?#") {
+		return nil, "", "", errors.New("the url must not contain keys, a query or a fragment")
+	}
+	if u, err = url.Parse(raw); err != nil {
+		return nil, "", "", errors.New("the url is malformed")
+	}
+	if u.Scheme != "https" && u.Scheme != "http" || u.Hostname() == "" {
+		return nil, "", "", errors.New("the url must start with https:// or http:// and the server's name")
+	}
+	bucket, prefix, _ = strings.Cut(strings.TrimSuffix(strings.TrimPrefix(u.Path, "/"), "/"), "/")
+	switch {
+	case bucket == "":
+		return nil, "", "", errors.New("the url names no bucket")
+	case s3utils.CheckValidBucketName(bucket) != nil:
+		return nil, "", "", fmt.Errorf("the url has the invalid bucket name %.70q", bucket)
+	case prefix == "":
+		return u, bucket, "", nil
+	case checkName(prefix) != nil || len(prefix) > 400:
+		return nil, "", "", fmt.Errorf("the url has the invalid prefix %.70q", prefix)
+	}
+	return u, bucket, prefix + "/", nil
+}
+
+// fail describes an error without the server's message, which is untrusted and can repeat a key.
+func (s *s3) fail(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return unavailable(ctx.Err())
+	}
+	response := minio.ToErrorResponse(err)
+	if response.StatusCode == 0 {
+		var requestErr *url.Error
+		if errors.As(err, &requestErr) {
+			err = requestErr.Err
+		}
+		return unavailable(fmt.Errorf("the request to %s failed: %.300q", s.client.EndpointURL().Host, s.redactor.Replace(err.Error())))
+	}
+	answer := fmt.Sprintf("%s answered with status %d", s.client.EndpointURL().Host, response.StatusCode)
+	if codePattern.MatchString(response.Code) {
+		answer += " (" + s.redactor.Replace(response.Code) + ")"
+	}
+	switch {
+	case response.Code == minio.NoSuchBucket:
+		answer += fmt.Sprintf("; create the bucket %q, or correct the url", s.bucket)
+	case response.Code == "RequestTimeTooSkewed":
+		answer += "; correct this machine's clock"
+	case response.StatusCode == http.StatusForbidden || response.StatusCode == http.StatusUnauthorized:
+		answer += fmt.Sprintf("; check the keys, and their permissions for the bucket %q", s.bucket)
+	case response.StatusCode < http.StatusInternalServerError:
+		answer += "; check the url and the region"
+	}
+	return unavailable(errors.New(answer))
+}
+
+func (s *s3) Save(ctx context.Context, name string, data []byte) error {
+	return s.put(ctx, name, data, false)
+}
+
+func (s *s3) Create(ctx context.Context, name string, data []byte) error {
+	// Some servers ignore the condition of a conditional write.
+	if _, err := s.Load(ctx, name, 0, 1); err == nil {
+		return ErrExists
+	} else if !errors.Is(err, ErrNotFound) {
+		return err
+	}
+	return s.put(ctx, name, data, true)
+}
+
+func (s *s3) put(ctx context.Context, name string, data []byte, exclusive bool) error {
+	if err := checkName(name); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
+	defer cancel()
+	// The request signs the whole body, because not every server supports signed chunks.
+	opts := minio.PutObjectOptions{DisableContentSha256: true}
+	if exclusive {
+		opts.SetMatchETagExcept("*")
+	}
+	md5Sum, shaSum := md5.Sum(data), sha256.Sum256(data) //nolint:gosec // S3 uses MD5 to detect a corrupted upload.
+	// The HTTP transport can still read the body after a failed request has returned, so the body is a copy.
+	_, err := s.client.PutObject(ctx, s.bucket, s.prefix+name, bytes.NewReader(bytes.Clone(data)), int64(len(data)),
+		base64.StdEncoding.EncodeToString(md5Sum[:]), hex.EncodeToString(shaSum[:]), opts)
+	switch status := minio.ToErrorResponse(err).StatusCode; {
+	case err == nil:
+		return nil
+	case exclusive && status == http.StatusPreconditionFailed:
+		return ErrExists
+	case exclusive && status == http.StatusNotImplemented:
+		return s.put(ctx, name, data, false)
+	}
+	return s.fail(ctx, err)
+}
+
+func (s *s3) Load(ctx context.Context, name string, offset, length int64) ([]byte, error) {
+	if err := checkName(name); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
+	defer cancel()
+	var opts minio.GetObjectOptions
+	opts.Set("Range", fmt.Sprintf("bytes=%d-%d", offset, offset+max(length, 1)-1))
+	body, info, header, err := s.client.GetObject(ctx, s.bucket, s.prefix+name, opts)
+	switch response := minio.ToErrorResponse(err); {
+	case response.StatusCode == http.StatusRequestedRangeNotSatisfiable:
+		return nil, nil
+	case response.Code == minio.NoSuchKey:
+		// Any web server can answer with status 404. Only a list shows that the bucket exists.
+		if _, err := s.List(ctx, name); err != nil {
+			return nil, err
+		}
+		return nil, notFound(name)
+	case err != nil:
+		return nil, s.fail(ctx, err)
+	}
+	defer func() { _ = body.Close() }()
+	if offset > 0 && !strings.HasPrefix(header.Get("Content-Range"), fmt.Sprintf("bytes %d-", offset)) {
+		return nil, s.fail(ctx, errors.New("the server ignored the requested range"))
+	}
+	buffer := bytes.NewBuffer(make([]byte, 0, max(0, min(length, info.Size))+bytes.MinRead))
+	if _, err := buffer.ReadFrom(io.LimitReader(body, length)); err != nil {
+		return nil, s.fail(ctx, err)
+	}
+	return buffer.Bytes(), nil
+}
+
+func (s *s3) List(ctx context.Context, dir string) ([]File, error) {
+	if err := checkName(dir); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
+	defer cancel()
+	prefix := s.prefix + dir + "/"
+	var files []File
+	seen := 0
+	for object := range s.client.ListObjectsIter(ctx, s.bucket, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
+		if object.Err != nil {
+			return nil, s.fail(ctx, object.Err)
+		}
+		if seen++; seen > maxFiles {
+			return nil, unavailable(errTooManyFiles)
+		}
+		if name, ok := strings.CutPrefix(object.Key, prefix); ok && len(name) <= maxNameLength && checkName(name) == nil {
+			files = append(files, File{Name: strings.Clone(name), Size: max(0, object.Size), ModTime: object.LastModified})
+		}
+	}
+	// The iterator ends without an error if the context ends.
+	if err := ctx.Err(); err != nil {
+		return nil, unavailable(err)
+	}
+	return files, nil
+}
+
+func (s *s3) Remove(ctx context.Context, name string) error {
+	if err := checkName(name); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
+	defer cancel()
+	err := s.client.RemoveObject(ctx, s.bucket, s.prefix+name, minio.RemoveObjectOptions{})
+	if err == nil {
+		return nil
+	}
+	if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
+		_, err := s.List(ctx, name)
+		return err
+	}
+	return s.fail(ctx, err)
+}

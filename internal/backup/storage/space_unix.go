@@ -1,0 +1,17 @@
+//go:build unix
+
+package storage
+
+import (
+	"fmt"
+
+	"socialweb.computer/infra-apiserver/internal/util/freespace"
+)
+
+// checkSpace leaves free space for the store and for guests, which can share the disk with the backups.
+func checkSpace(root string, size int) error {
+	if space, err := freespace.Of(root); err == nil && space.Total > 0 && space.Usable() < int64(size) {
+		return fmt.Errorf("the disk of the backup directory %s is full; free some space, or use another location", root)
+	}
+	return nil
+}
