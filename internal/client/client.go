@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -28,6 +29,8 @@ type Client struct {
 	hosting hosting.HostingV1alpha1Interface
 	// failFast limits the retries of reads. See FailFast.
 	failFast bool
+	// blockedTimeout replaces the constant of the same name in tests.
+	blockedTimeout time.Duration
 }
 
 // New returns a client for the workspace that config selects.

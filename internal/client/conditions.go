@@ -23,6 +23,8 @@ var healthyStatus = map[string]metav1.ConditionStatus{
 	v1alpha1.ConditionGuestBooted:         metav1.ConditionTrue,
 	v1alpha1.ConditionRecordsWritable:     metav1.ConditionTrue,
 	v1alpha1.ConditionContractsSupported:  metav1.ConditionTrue,
+	v1alpha1.ConditionBackedUp:            metav1.ConditionTrue,
+	v1alpha1.ConditionRestored:            metav1.ConditionTrue,
 	v1alpha1.ConditionRecordEnded:         metav1.ConditionFalse,
 	v1alpha1.ConditionOnHold:              metav1.ConditionFalse,
 	v1alpha1.ConditionEnding:              metav1.ConditionFalse,
@@ -41,6 +43,9 @@ func Problems(conditions []metav1.Condition) []metav1.Condition {
 		}
 		if c.Type == v1alpha1.ConditionBidderFound && meta.IsStatusConditionFalse(conditions, v1alpha1.ConditionRecordsWritable) {
 			continue // The contract is waiting for the requester's own repository, not for a bidder.
+		}
+		if (c.Type == v1alpha1.ConditionBackedUp || c.Type == v1alpha1.ConditionRestored) && dataFailure(conditions, c.Type) == nil {
+			continue // A backup, a restore or a move is in progress.
 		}
 		found = append(found, c)
 	}

@@ -104,13 +104,17 @@ func (c *Client) Delete(ctx context.Context, x *Deletion, serverDryRun bool) err
 	})
 }
 
-// removeContracts removes contracts and their Secret bindings from a deployment.
+// removeContracts removes contracts from a deployment, together with their entries in spec.secrets
+// and spec.backups.
 func (c *Client) removeContracts(ctx context.Context, d *Deployment, names, dryRun []string) error {
 	spec := map[string][]map[string]string{}
 	for _, name := range names {
 		spec["contracts"] = append(spec["contracts"], map[string]string{"name": name, "$patch": "delete"})
 		if slices.ContainsFunc(d.Spec.Secrets, func(s v1alpha1.ContractSecret) bool { return s.Contract == name }) {
 			spec["secrets"] = append(spec["secrets"], map[string]string{"contract": name, "$patch": "delete"})
+		}
+		if d.Spec.BackupOf(name) != nil {
+			spec["backups"] = append(spec["backups"], map[string]string{"contract": name, "$patch": "delete"})
 		}
 	}
 	patch, err := json.Marshal(map[string]any{"metadata": map[string]string{"resourceVersion": d.Meta.ResourceVersion}, "spec": spec})

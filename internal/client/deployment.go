@@ -129,6 +129,10 @@ func (d *Deployment) EndedError(contract string) error {
 	if HasEnded(d) {
 		renew = RerunAdvice
 	}
+	if d.HasData(contract) {
+		return fmt.Errorf("contract %s of %s is %s%s; if its host has kept the disk, run `kubectl infra undelete %[5]s %[1]s`; "+
+			"to get a new guest with the data of the newest backup, %[6]s", contract, d.Describe(), phase, why, d.Arg(), renew)
+	}
 	return fmt.Errorf("contract %s of %s is %s%s; if its host has kept the disk, run `kubectl infra undelete %[5]s %[1]s`; "+
 		"to get a new disk, %[6]s", contract, d.Describe(), phase, why, d.Arg(), renew)
 }

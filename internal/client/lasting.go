@@ -1,8 +1,11 @@
 package client
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -26,6 +29,10 @@ type LastingOptions struct {
 	Public bool
 	// TTL is the guest's lifetime. If it is zero, the guest has no deadline.
 	TTL time.Duration
+	// DataPaths lists the directories to back up. It requires a TTL of zero.
+	DataPaths []string
+	// From is the backup that the guest starts with. It is optional.
+	From *BackupRef
 }
 
 // LastingDeployment returns an Infra that has one guest. If the options include a TTL, it returns
@@ -41,6 +48,9 @@ func LastingDeployment(o *LastingOptions) (*Deployment, error) {
 		contract.VMName = o.Name
 	}
 	spec := v1alpha1.InfraSpec{Contracts: []v1alpha1.Contract{contract}}
+	if err := o.addData(&spec); err != nil {
+		return nil, err
+	}
 	if !o.Public {
 		spec.Private = new(true)
 	}
@@ -52,6 +62,43 @@ func LastingDeployment(o *LastingOptions) (*Deployment, error) {
 	return AsDeployment(&v1alpha1.EphemeralInfra{ObjectMeta: meta, Spec: v1alpha1.EphemeralInfraSpec{
 		InfraSpec: spec, TTLSeconds: new(int32(o.TTL.Seconds())), TTLSecondsAfterFinished: new(int32(60)),
 	}}), nil
+}
+
+// addData sets up backups for the only contract of a spec. A clone uses the storage of its source,
+// and by default also the source's paths.
+func (o *LastingOptions) addData(spec *v1alpha1.InfraSpec) error {
+	c, binding, data := &spec.Contracts[0], v1alpha1.ContractBackup{Contract: GuestContract}, &v1alpha1.ContractData{}
+	for _, dir := range o.DataPaths {
+		if dir != "" {
+			dir = path.Clean(dir) // A shell completes a directory with a trailing slash.
+		}
+		data.Paths = append(data.Paths, dir)
+	}
+	if o.From != nil {
+		data.From = o.From.Value()
+		if d, name := o.From.Source.Deployment, o.From.Source.Contract; d != nil && d.HasData(name) && d.Spec.BackupOf(name) != nil {
+			binding.SecretRef = d.Spec.BackupOf(name).SecretRef
+			if len(data.Paths) == 0 {
+				data.Paths = d.Declared(name).Data.Paths
+			}
+		}
+	}
+	switch {
+	case len(data.Paths) == 0 && o.From != nil:
+		return errors.New("--from requires --data, because the paths of the backup are not known")
+	case len(data.Paths) == 0:
+		return nil
+	}
+	script := "#!/bin/sh\nmkdir -p"
+	for i, dir := range data.Paths {
+		if err := v1alpha1.CheckDataPath(dir, data.Paths[:i]...); err != nil {
+			return fmt.Errorf("invalid --data %q: %w", dir, err)
+		}
+		script += " '" + strings.ReplaceAll(dir, "'", `'\''`) + "'"
+	}
+	c.Data, c.Replace, c.UserData = data, v1alpha1.ReplaceOnChange, cmp.Or(c.UserData, script+"\n")
+	spec.Backups = []v1alpha1.ContractBackup{binding}
+	return nil
 }
 
 // ParsePorts parses ports of the form NUMBER or NAME=NUMBER. A port without a name gets a name such

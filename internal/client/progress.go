@@ -19,7 +19,10 @@ type Progress struct {
 	Step string
 	// Obstacle explains what blocks the request. Brief obstacles are normal.
 	Obstacle string
-	ready    bool
+	// Bytes and TotalBytes measure a transfer of data. TotalBytes is zero if it is unknown.
+	Bytes, TotalBytes int64
+	// blocked is true if the obstacle requires the user's action.
+	ready, blocked bool
 }
 
 // progressOf returns the progress of a deployment with one guest, or an error if its guest cannot become

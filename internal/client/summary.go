@@ -23,6 +23,10 @@ const (
 	StateStarting       GuestState = "Starting"
 	StateRunning        GuestState = "Running"
 	StateChanged        GuestState = "Changed"
+	StateRestoring      GuestState = "Restoring"
+	StateRestoreFailed  GuestState = "Restore failed"
+	StateMoving         GuestState = "Moving"
+	StateMoveBlocked    GuestState = "Move blocked"
 	StateStopping       GuestState = "Stopping"
 	StateStopped        GuestState = "Stopped"
 	StateSuspended      GuestState = "Suspended"
@@ -62,6 +66,8 @@ type GuestSummary struct {
 	EndsAt    *metav1.Time `json:"endsAt,omitempty"`
 	CreatedAt metav1.Time  `json:"createdAt"`
 	Private   bool         `json:"private"`
+	// Backup is nil if the contract declares no data.
+	Backup *BackupSummary `json:"backup,omitempty"`
 }
 
 // guestView contains what is known about the guest of one contract.
@@ -72,6 +78,8 @@ type guestView struct {
 	guest    v1alpha1.ContractGuest
 	// cc is nil if the contract has no ComputeContract, or if the user cannot read it.
 	cc *v1alpha1.ComputeContract
+	// next is the ComputeContract that replaces cc. It is nil unless a replacement is in progress.
+	next *v1alpha1.ComputeContract
 }
 
 // first returns the first matching item, or the zero value.
@@ -103,6 +111,10 @@ func summarize(d *Deployment, shadowed bool, contracts map[string]*v1alpha1.Comp
 		if cc := contracts[request.ComputeContract]; cc != nil && cc.UID == request.UID {
 			v.cc = cc
 		}
+		request = first(d.Status.Replacements, func(r v1alpha1.ContractRequest) bool { return r.Contract == name && !r.Superseded })
+		if cc := contracts[request.ComputeContract]; cc != nil && cc.UID == request.UID {
+			v.next = cc
+		}
 		out[i] = v.summary()
 		out[i].Name, out[i].Contract = d.GuestName(name, shadowed), name
 		if s := &out[i]; v.status.Winner != "" && (s.State == StateEnded || s.State == StateFailed) {
@@ -115,9 +127,12 @@ func summarize(d *Deployment, shadowed bool, contracts map[string]*v1alpha1.Comp
 func (v *guestView) summary() GuestSummary {
 	s := GuestSummary{
 		Kind: v.d.Kind.Name, Deployment: v.d.Name, Host: v.status.Winner, Image: v.contract.Image,
-		CreatedAt: v.d.Meta.CreationTimestamp, Private: v.d.Spec.Record == nil,
+		CreatedAt: v.d.Meta.CreationTimestamp, Private: v.d.Spec.Record == nil, Backup: v.backup(),
 	}
 	s.State, s.Message = v.state()
+	if s.Backup != nil && s.Message == "" {
+		s.Message = s.Backup.Message
+	}
 	size := v.contract.Resources
 	if v.cc != nil && !isFinal(v.status.Phase) { // An edit of the contract does not change its current guest.
 		size, s.Image = v.cc.Spec.Resources, v.cc.Spec.Image
@@ -200,8 +215,12 @@ func (v *guestView) state() (state GuestState, message string) {
 }
 
 // deployedState returns the state of a guest whose contract is Deployed. The host's notice comes
-// first, because the user must act before the announced time.
+// first, because the user must act before the announced time. Only a move precedes the notice.
 func (v *guestView) deployedState() (state GuestState, message string) {
+	dataState, dataMessage := v.dataState()
+	if dataState == StateMoving || dataState == StateMoveBlocked {
+		return dataState, dataMessage
+	}
 	if c := v.condition(v1alpha1.ConditionEnding, metav1.ConditionTrue); c != nil {
 		if v.condition(v1alpha1.ConditionGuestStopped, metav1.ConditionTrue) != nil {
 			return StateEnding, "the guest is stopped, and " + c.Message
@@ -228,12 +247,19 @@ func (v *guestView) deployedState() (state GuestState, message string) {
 		c.Reason != v1alpha1.ReasonPowerUnsupported && v.contract.PowerState == v1alpha1.PowerStopped {
 		return StateStopping, c.Message
 	}
+	if dataState != "" {
+		return dataState, dataMessage
+	}
 	configured := v1alpha1.ConditionContractsConfigured
 	if v.cc != nil {
 		configured = v1alpha1.ConditionConfigured
 	}
 	if c := v.condition(configured, metav1.ConditionFalse); c != nil {
 		return StateUserDataFailed, c.Message
+	}
+	if v.changed() && v.contract.Data != nil {
+		return StateChanged, "the contract has changed, but the change applies only to a new guest, which receives only the declared data: " +
+			"to get one, set replace: OnChange, or stage and request the contract"
 	}
 	if v.changed() {
 		return StateChanged, "the contract has changed, but the change applies only to a new guest with a new disk: to get one, stage and request the contract"

@@ -165,7 +165,14 @@ func (u *undeletion) finish(ctx context.Context, name string) error {
 	if err := u.setContract(ctx, v1alpha1.Contract{Name: u.Contract, State: v1alpha1.ContractRequested}); err != nil {
 		return fmt.Errorf("the guest is being undeleted, but you must still run `kubectl infra request %s %s`: %w", u.Target.Arg(), u.Contract, err)
 	}
-	return u.awaitGuest(ctx, name)
+	if err := u.awaitGuest(ctx, name); err != nil {
+		return err
+	}
+	if d, err := u.client.Deployment(ctx, u.Target); err == nil && d.HasData(u.Contract) {
+		fmt.Fprintf(u.Messages, "Warning: the guest has the files of its kept disk, and no backup was restored. If another guest has had the contract since, "+
+			"backups are refused until you run: kubectl infra backup %s %s --claim\n", u.Target.Arg(), u.Contract)
+	}
+	return nil
 }
 
 // findDisk returns the deployment and the single disk that the options select. The deployment is
@@ -260,7 +267,8 @@ func (u *undeletion) prepareContract(ctx context.Context, d *Deployment, disk *K
 }
 
 func (u *undeletion) warnCreated(what string) {
-	fmt.Fprintf(u.Messages, "Warning: created %s, with onPowerOff: Stop. Add the contract to your manifest, because a manifest without it can end the guest again\n", what)
+	fmt.Fprintf(u.Messages, "Warning: created %s, with onPowerOff: Stop. Add the contract to your manifest, because a manifest without it can end the guest again. "+
+		"The guest is not backed up until the contract declares data\n", what)
 }
 
 // setContract merges the given fields into a contract. It adds the contract to the deployment if

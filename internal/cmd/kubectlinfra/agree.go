@@ -1,15 +1,16 @@
 package kubectlinfra
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -18,17 +19,13 @@ func newAgree(f *factory, s Streams) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "agree (NAME | TYPE/NAME) [CONTRACT]",
-		Short: "Approve the recipients of a contract's Secret after they changed in the record",
-		Long: "Approve the recipients of a contract's Secret after they changed in the record. Without --yes, the command only " +
-			"shows the recipients. You need read access to the Secret.",
+		Short: "Approve the recipients of a contract's Secret and backups after they changed in the record",
+		Long: "Approve the recipients of a contract's Secret and backups, and its data, after they changed in the record. Without --yes, " +
+			"the command only shows them. You need read access to the Secrets, and for backups also the permission to log in to guests.",
 		Example: "  kubectl infra agree web front\n  kubectl infra agree web front --yes",
 		Args:    cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, g, err := f.contract(cmd.Context(), args)
-			if err != nil {
-				return err
-			}
-			return agree(cmd.Context(), c, g.Deployment, g.Contract, yes, s)
+			return agree(cmd.Context(), f, args, yes, s)
 		},
 		ValidArgsFunction: f.completeContracts(client.Infras, client.EphemeralInfras),
 	}
@@ -36,42 +33,33 @@ func newAgree(f *factory, s Streams) *cobra.Command {
 	return cmd
 }
 
-func agree(ctx context.Context, c *client.Client, d *client.Deployment, contract string, yes bool, s Streams) error {
-	var declared *v1alpha1.Contract
-	for i := range d.Spec.Contracts {
-		if d.Spec.Contracts[i].Name == contract {
-			declared = &d.Spec.Contracts[i]
-		}
-	}
-	if declared == nil {
-		return client.NoSuchContract(d, fmt.Sprintf("%q", contract))
-	}
-	for i := range d.Spec.Secrets {
-		e := &d.Spec.Secrets[i]
-		if e.Contract != contract {
-			continue
-		}
-		if err := showRecipient(s, e, declared); err != nil || !yes {
-			return err
-		}
-		patch, err := json.Marshal(map[string]any{
-			"metadata": map[string]any{"resourceVersion": d.Meta.ResourceVersion}, // The patch fails if the deployment has changed since it was shown.
-			"spec":     map[string]any{"secrets": []any{map[string]any{"contract": contract, "recipient": declared.Recipient()}}},
-		})
-		if err != nil {
-			return err
-		}
-		if _, err := c.Patch(ctx, d.Target, patch, metav1.PatchOptions{FieldManager: "kubectl-infra"}); err != nil {
-			return err
-		}
-		_, err = fmt.Fprintf(s.Out, "\n%s contract/%s agreed\n", d.Target, contract)
+func agree(ctx context.Context, f *factory, args []string, yes bool, s Streams) error {
+	c, g, err := f.contract(ctx, args)
+	if err != nil {
 		return err
 	}
-	return fmt.Errorf("contract %s of %s has no Secret", contract, d.Describe())
+	contracts, err := f.contracts(c)
+	if err != nil {
+		return err
+	}
+	a, err := contracts.Agreement(ctx, g)
+	if err != nil {
+		return err
+	}
+	if err := showAgreement(s, a); err != nil || !yes {
+		return err
+	}
+	if err := c.Agree(ctx, a); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(s.Out, "\n%s contract/%s agreed\n", g.Deployment.Target, g.Contract)
+	return err
 }
 
-// showRecipient prints the fields of a contract that determine who can read its Secret.
-func showRecipient(s Streams, e *v1alpha1.ContractSecret, c *v1alpha1.Contract) error {
+// showAgreement prints the fields of a contract that determine who can read its Secret, and who can
+// read or delete its backups.
+func showAgreement(s Streams, a *client.Agreement) error {
+	c := a.Declared
 	or := func(values []string, otherwise string) string {
 		if len(values) == 0 {
 			return otherwise
@@ -87,11 +75,44 @@ func showRecipient(s Streams, e *v1alpha1.ContractSecret, c *v1alpha1.Contract) 
 		}
 		return out
 	}
-	return table(s.Out, [][]string{
-		{"Secret:", e.SecretRef.Name},
+	var rows [][]string
+	if a.Secret != nil {
+		rows = append(rows, []string{"Secret:", a.Secret.SecretRef.Name})
+	}
+	rows = append(rows, [][]string{
 		{"Hosted by:", or(c.BidderDIDs, "any bidder that the installation allows")},
 		{"SSH keys:", or(quoted(c.SSHAuthorizedKeys...), "none in the contract")},
 		{"Image:", or(quoted(c.Image), none)},
 		{"User data:", or(quoted(c.UserData), none)},
-	})
+	}...)
+	if a.Backup != nil {
+		now, was := dataRows(c.Data), dataRows(a.ApprovedData)
+		for i, row := range now {
+			if a.ApprovedData != nil && row[1] != was[i][1] {
+				row[1] += " (was " + was[i][1] + ")"
+			}
+			rows = append(rows, row)
+		}
+	}
+	return table(s.Out, rows)
+}
+
+// dataRows returns one row for each field of a contract's data.
+func dataRows(d *v1alpha1.ContractData) [][]string {
+	var paths []string
+	from := "the newest backup"
+	if d != nil {
+		for _, path := range d.Paths {
+			paths = append(paths, quote(path))
+		}
+		from = cmp.Or(d.From, from)
+	}
+	return [][]string{
+		{"Data paths:", cmp.Or(strings.Join(paths, ", "), none)},
+		{"Restore from:", from},
+		{"Back up every:", units.FormatDuration(d.Every())},
+		{"Days to keep:", strconv.Itoa(d.Days())},
+		{"Longest pause:", units.FormatDuration(d.MaxPause())},
+		{"Size limit:", units.FormatSize(d.SizeLimit())},
+	}
 }

@@ -23,7 +23,7 @@ type verb struct {
 type contractCommand struct {
 	verb
 	Streams
-	all, yes             bool
+	all, yes, skipBackup bool
 	output, fieldManager string
 	dryRun               dryRunMode
 	// await waits for the change to take effect. It is nil if the verb does not wait.
@@ -73,13 +73,14 @@ func (m *contractCommand) command(f *factory) *cobra.Command {
 					return usage(cmd, "required contract not specified: use --all, or some of %s", strings.Join(contracts, ", "))
 				}
 			}
-			return m.run(cmd.Context(), c, d.Target, contracts)
+			return m.run(cmd.Context(), f, c, d.Target, contracts)
 		},
 		ValidArgsFunction: f.completeContracts(client.Infras, client.EphemeralInfras),
 	}
 	if m.endsGuests() {
 		cmd.Long += "\n\n" + diskHelp
 		cmd.Flags().BoolVarP(&m.yes, "yes", "y", false, "Do not ask before ending a guest.")
+		cmd.Flags().BoolVar(&m.skipBackup, "skip-backup", false, skipBackupHelp)
 	}
 	cmd.Flags().BoolVar(&m.all, "all", false, "Select all contracts that the deployment declares.")
 	cmd.Flags().StringVarP(&m.output, "output", "o", "", "Output format. One of: (json, name, yaml).")
@@ -89,14 +90,25 @@ func (m *contractCommand) command(f *factory) *cobra.Command {
 	return cmd
 }
 
-func (m *contractCommand) run(ctx context.Context, c *client.Client, t client.Target, contracts []string) error {
+func (m *contractCommand) run(ctx context.Context, f *factory, c *client.Client, t client.Target, contracts []string) error {
 	confirmed := sets.New[string]()
+	skipper, err := f.backupSkipper(c, m.skipBackup && m.dryRun == dryRunNone)
+	if err != nil {
+		return err
+	}
 	result, err := c.ChangeContracts(ctx, t, &client.ContractChange{
 		Edit: m.fields, Contracts: contracts, All: m.all, DryRun: string(m.dryRun), FieldManager: m.fieldManager,
 		Confirm: func(ctx context.Context, d *client.Deployment, changed []string) error {
-			return m.confirm(ctx, d, changed, confirmed)
+			if err := m.confirm(ctx, d, changed, confirmed); err != nil {
+				return err
+			}
+			return skipper.skip(ctx, d, changed)
 		},
 	})
+	if err != nil {
+		return skipper.undo(err)
+	}
+	err = skipper.skip(ctx, result.Deployment, result.Selected) // An earlier command may have started the release.
 	if err == nil && m.await != nil && m.dryRun == dryRunNone {
 		err = m.await(ctx, c, result.Deployment, result.Selected)
 	}

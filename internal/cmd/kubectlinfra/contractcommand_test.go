@@ -97,7 +97,7 @@ func testConflictRetry(t *testing.T, p plugin) {
 	}
 	var out strings.Builder
 	m := &contractCommand{verb: verb{name: "request", fields: client.SetState(v1alpha1.ContractRequested)}, all: true, dryRun: "none", Streams: Streams{Out: &out, Err: &out}}
-	if err := m.run(t.Context(), &client.Client{API: api}, client.Target{Kind: client.Infras, Name: "contested"}, nil); err != nil {
+	if err := m.run(t.Context(), nil, &client.Client{API: api}, client.Target{Kind: client.Infras, Name: "contested"}, nil); err != nil {
 		t.Fatal(err)
 	}
 	// Each attempt is one GET and one PATCH. The test's conflict causes a second attempt, and the

@@ -14,7 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-const diskHelp = "A contract's guest ends at once. Its host keeps the disk for a limited time, 24 hours by default, during which " +
+const diskHelp = "A contract's guest ends at once, or after a final backup if the contract declares data. Backups are never deleted with a guest. " +
+	"The guest's host keeps the disk for a limited time, 24 hours by default, during which " +
 	"`kubectl infra undelete` brings the guest back. The disk is deleted permanently if the host keeps no disks, or if the " +
 	"guest was requested with keepSeconds: 0, which is the default for an EphemeralInfra. To shut a guest down and keep it, " +
 	"use `kubectl infra stop`.\n\n" +
@@ -45,7 +46,7 @@ func (m *contractCommand) confirm(ctx context.Context, d *client.Deployment, cha
 		}
 		ask = true
 		confirmed.Insert(id)
-		fmt.Fprintf(m.Err, "This ends the guest of contract %q of %s. %s\n", status.Name, d.Describe(), diskFate(guest.KeepSeconds))
+		fmt.Fprintf(m.Err, "This ends the guest of contract %q of %s. %s%s\n", status.Name, d.Describe(), diskFate(guest.KeepSeconds), dataFate(d, status.Name, m.skipBackup))
 	}
 	if !ask {
 		return nil
@@ -59,6 +60,19 @@ func unknownGuest(d *client.Deployment, contract string) bool {
 	hold := meta.FindStatusCondition(d.Status.Conditions, v1alpha1.ConditionOnHold)
 	return hold != nil && hold.Reason == v1alpha1.ReasonUnknownGuest &&
 		!slices.ContainsFunc(d.Status.Requests, func(r v1alpha1.ContractRequest) bool { return r.Contract == contract })
+}
+
+const skipBackupHelp = "End the guests without a final backup. The changes since the last backup then exist only on a kept disk."
+
+// dataFate returns the sentences that follow diskFate if a contract declares data.
+func dataFate(d *client.Deployment, contract string, skipBackup bool) string {
+	switch {
+	case !d.HasData(contract):
+		return ""
+	case skipBackup:
+		return " Its backups are kept, but the changes since the last one are not backed up."
+	}
+	return " Its backups are kept, and it takes a final one if it is running and reachable."
 }
 
 func diskFate(keepSeconds *int32) string {

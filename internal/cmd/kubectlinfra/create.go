@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,7 +18,8 @@ import (
 type createOptions struct {
 	guestFlags
 	Streams
-	ports        []string
+	ports, data  []string
+	from         string
 	public, wait bool
 	ttl          time.Duration
 	dryRun       dryRunMode
@@ -32,8 +34,12 @@ func newCreate(f *factory, s Streams) *cobra.Command {
 		Short: "Create a guest that stays until you delete it",
 		Long: "Create a guest that stays until you delete it, and wait until you can log in. The guest belongs to a private Infra, " +
 			"and keeps its disk if it powers off. Its host, size and addresses are public in any case.\n\n" +
+			"With --data, the directories are backed up every hour, and restored into each guest that replaces this one. The contract gets " +
+			"replace: OnChange. Your user data must create the directories; without --user-data, they are created empty. If an earlier " +
+			"guest with this name has left backups, the newest one is restored.\n\n" +
 			"If you press Ctrl-C or --timeout expires, the Infra stays and the request continues.",
 		Example: "  kubectl infra create dev\n  kubectl infra create web --cpu 2 --memory 4Gi --port 80 --port admin=8080 --user-data setup.sh\n" +
+			"  kubectl infra create db --data /srv/db\n  kubectl infra create copy --from db@latest\n" +
 			"  kubectl infra create web --dry-run -o yaml > web.yaml",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			d, err := o.deployment(cmd, f, args)
@@ -47,6 +53,10 @@ func newCreate(f *factory, s Streams) *cobra.Command {
 	flags := cmd.Flags()
 	o.addFlags(flags, "How long to wait until the guest is ready.")
 	flags.StringSliceVarP(&o.ports, "port", "p", nil, "TCP port of the guest to expose, such as 80 or http=8080. The host chooses the public port. You can repeat the flag.")
+	flags.StringArrayVar(&o.data, "data", nil, "Directory of the guest to back up, such as /var/lib/postgresql. You can repeat the flag.")
+	flags.StringVar(&o.from, "from", "", `Start with the data of a backup: NAME[/CONTRACT]@ID, where ID can be "latest". --data defaults to the paths of that guest.`)
+	completeFlag(cmd, "data", cobra.NoFileCompletions)
+	completeFlag(cmd, "from", cobra.NoFileCompletions)
 	flags.BoolVar(&o.public, "public", false, "Publish the deployment, including its user data, as a record that anyone can read.")
 	flags.DurationVar(&o.ttl, "ttl", 0, "Delete the guest and its disk after this time. The deployment is then an EphemeralInfra. By default, there is no deadline.")
 	flags.BoolVar(&o.wait, "wait", true, "Wait until the guest is ready.")
@@ -69,6 +79,8 @@ func (o *createOptions) deployment(cmd *cobra.Command, f *factory, args []string
 		return nil, usage(cmd, "unable to match a printer suitable for the output format %q, allowed formats are: json,name,yaml", o.output)
 	case f.ephemeral && o.ttl == 0:
 		return nil, usage(cmd, "--ephemeral requires --ttl, such as --ttl 8h")
+	case o.ttl != 0 && (len(o.data) > 0 || o.from != ""):
+		return nil, usage(cmd, "an EphemeralInfra has no backups, so --ttl cannot be combined with --data or --from")
 	case o.ttl != 0 && checkTTL(cmd, o.ttl) != nil:
 		return nil, checkTTL(cmd, o.ttl)
 	}
@@ -90,7 +102,54 @@ func (o *createOptions) deployment(cmd *cobra.Command, f *factory, args []string
 	if o.public && guest.UserData != "" {
 		fmt.Fprintf(o.Err, "Warning: with --public, anyone can read the user data from %s; if it contains a secret, omit --public\n", o.userData)
 	}
-	return client.LastingDeployment(&client.LastingOptions{GuestOptions: guest, Name: args[0], Ports: ports, Public: o.public, TTL: o.ttl})
+	from, err := o.source(cmd.Context(), f)
+	if err != nil {
+		return nil, fmt.Errorf("--from: %w", err)
+	}
+	return client.LastingDeployment(&client.LastingOptions{
+		GuestOptions: guest, Name: args[0], Ports: ports, Public: o.public, TTL: o.ttl, DataPaths: o.data, From: from,
+	})
+}
+
+// source returns the backup that --from names, or nil without that flag. A client dry run reads the
+// cluster only if the flags are incomplete.
+func (o *createOptions) source(ctx context.Context, f *factory) (*client.BackupRef, error) {
+	switch {
+	case o.from == "":
+		return nil, nil
+	case o.dryRun == dryRunClient && len(o.data) > 0 && !client.IsLatest(o.from):
+		return client.ParseBackupRef(o.from)
+	}
+	c, err := f.client()
+	if err != nil {
+		return nil, err
+	}
+	data, err := f.dataOptions(c, o.Streams, o.progress(o.Streams))
+	if err != nil {
+		return nil, err
+	}
+	return c.FindBackup(ctx, client.DeclaredGuest{}, o.from, data)
+}
+
+// awaitData waits until the guest has its data, and says if that data comes from an earlier guest.
+func (o *createOptions) awaitData(ctx context.Context, f *factory, c *client.Client, d *client.Deployment, p *progress) error {
+	data, err := f.dataOptions(c, o.Streams, p)
+	if err != nil || !d.HasData(client.GuestContract) {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, o.timeout)
+	defer cancel()
+	id, reused, err := c.AwaitData(ctx, client.DeclaredGuest{Deployment: d, Contract: client.GuestContract}, data)
+	switch {
+	case err != nil || id == "" || !reused:
+	case o.from == "":
+		data.Warn(fmt.Sprintf("an earlier guest with this name has left backups, so the guest has the data of backup %s; "+
+			"to start empty, run kubectl infra restore %s --from none", client.ShortID(id), d.Name))
+	case !strings.HasPrefix(id, d.Declared(client.GuestContract).Data.From):
+		data.Warn(fmt.Sprintf("an earlier guest with this name has left backups. If it had the same --from, this guest has that guest's newest data instead; "+
+			"to be sure, run kubectl infra restore %s --from %s", d.Name, o.from))
+	}
+	return err
 }
 
 func (o *createOptions) run(cmd *cobra.Command, f *factory, d *client.Deployment) error {
@@ -122,7 +181,10 @@ func (o *createOptions) run(cmd *cobra.Command, f *factory, d *client.Deployment
 		return o.printResult(created)
 	}
 	p.show("Requesting a guest for " + d.Describe())
-	ready, err := o.await(ctx, c, d.Target, p)
+	var ready *client.Deployment
+	if err = o.awaitData(ctx, f, c, created, p); err == nil {
+		ready, err = o.await(ctx, c, d.Target, p)
+	}
 	p.show("")
 	if err != nil {
 		return notReady(ctx, d, args, err)
@@ -174,6 +236,9 @@ func (o *createOptions) printAccess(d *client.Deployment, args string) {
 				fmt.Fprintf(o.Out, "The port %s is reachable at %s.\n", e.Name, addressCell(e))
 			}
 		}
+	}
+	if c := d.Declared(client.GuestContract); c != nil && c.Data != nil {
+		fmt.Fprintf(o.Out, "Only %s is backed up.\n", strings.Join(c.Data.Paths, ", "))
 	}
 	if o.ttl != 0 {
 		fmt.Fprintf(o.Out, "The guest and its disk are deleted after %s.\n", units.FormatDuration(o.ttl))

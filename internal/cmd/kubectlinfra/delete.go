@@ -15,9 +15,9 @@ import (
 // deleteOptions contains the flags of `kubectl infra delete`.
 type deleteOptions struct {
 	Streams
-	yes, wait, ignoreNotFound bool
-	timeout                   time.Duration
-	dryRun                    dryRunMode
+	yes, wait, ignoreNotFound, skipBackup bool
+	timeout                               time.Duration
+	dryRun                                dryRunMode
 }
 
 // newDelete returns `kubectl infra delete`.
@@ -51,25 +51,30 @@ func newDelete(f *factory, s Streams) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return o.run(cmd.Context(), c, plan)
+			return o.run(cmd.Context(), f, c, plan)
 		},
 		ValidArgsFunction: f.completeNames(0, client.Infras, client.EphemeralInfras),
 	}
 	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "Do not ask before deleting.")
 	cmd.Flags().BoolVar(&o.ignoreNotFound, "ignore-not-found", false, "Skip the names that do not exist. You must then name an EphemeralInfra as einf/NAME.")
+	cmd.Flags().BoolVar(&o.skipBackup, "skip-backup", false, skipBackupHelp)
 	cmd.Flags().BoolVar(&o.wait, "wait", true, "Wait until the guests have ended, so that you can use their names again.")
 	cmd.Flags().DurationVar(&o.timeout, "timeout", 2*time.Minute, "How long to wait until the guests have ended.")
 	o.dryRun.addFlagWithOptionalValue(cmd)
 	return cmd
 }
 
-func (o *deleteOptions) run(ctx context.Context, c *client.Client, plan []*client.Deletion) error {
+func (o *deleteOptions) run(ctx context.Context, f *factory, c *client.Client, plan []*client.Deletion) error {
 	if err := o.confirm(ctx, plan); err != nil {
+		return err
+	}
+	data, err := f.dataOptions(c, o.Streams, o.newProgress(false))
+	if err != nil {
 		return err
 	}
 	for _, x := range plan {
 		if o.dryRun != dryRunClient {
-			if err := c.Delete(ctx, x, o.dryRun == dryRunServer); err != nil {
+			if err := o.deleteOne(ctx, f, c, x); err != nil {
 				return err
 			}
 		}
@@ -87,6 +92,7 @@ func (o *deleteOptions) run(ctx context.Context, c *client.Client, plan []*clien
 	limited, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
 	for _, x := range plan {
+		client.FollowFinalBackups(limited, x, data)
 		switch err := c.AwaitDeletion(limited, x); {
 		case err == nil:
 		case ctx.Err() != nil:
@@ -97,6 +103,20 @@ func (o *deleteOptions) run(ctx context.Context, c *client.Client, plan []*clien
 		default:
 			return err
 		}
+	}
+	return nil
+}
+
+func (o *deleteOptions) deleteOne(ctx context.Context, f *factory, c *client.Client, x *client.Deletion) error {
+	skipper, err := f.backupSkipper(c, o.skipBackup && o.dryRun == dryRunNone)
+	if err == nil {
+		err = skipper.skip(ctx, x.Deployment, x.Contracts)
+	}
+	if err != nil {
+		return err
+	}
+	if err := c.Delete(ctx, x, o.dryRun == dryRunServer); err != nil {
+		return skipper.undo(err)
 	}
 	return nil
 }
@@ -113,7 +133,7 @@ func (o *deleteOptions) confirm(ctx context.Context, plan []*client.Deletion) er
 		}
 		for _, name := range x.Contracts {
 			if i := slices.IndexFunc(d.Status.Guests, func(g v1alpha1.ContractGuest) bool { return g.Contract == name }); i >= 0 && d.EndedError(name) == nil {
-				fmt.Fprintf(o.Err, "This ends the guest of contract %q of %s. %s\n", name, d.Describe(), diskFate(d.Status.Guests[i].KeepSeconds))
+				fmt.Fprintf(o.Err, "This ends the guest of contract %q of %s. %s%s\n", name, d.Describe(), diskFate(d.Status.Guests[i].KeepSeconds), dataFate(d, name, o.skipBackup))
 			} else if !x.Whole() {
 				fmt.Fprintf(o.Err, "This removes contract %q from %s.\n", name, d.Describe())
 			}

@@ -2,10 +2,8 @@ package kubectlinfra
 
 import (
 	"io"
-	"strings"
 	"testing"
 
-	"github.com/creack/pty"
 	"github.com/stretchr/testify/require"
 
 	"socialweb.computer/infra-apiserver/internal/client"
@@ -15,19 +13,8 @@ import (
 func testDelete(t *testing.T, p plugin) {
 	p.create(t, "shop", contracts("till", "stock", "db")...)
 	p.create(t, "till", contracts("a")...)
-	typing := func(answer string, args ...string) result {
-		keyboard, terminal, err := pty.Open()
-		require.NoError(t, err)
-		t.Cleanup(func() { _, _ = keyboard.Close(), terminal.Close() })
-		_, err = keyboard.WriteString(answer)
-		require.NoError(t, err)
-		var out, errOut strings.Builder
-		code := Run(t.Context(), append([]string{"--kubeconfig", p.Kubeconfig}, args...), Streams{In: terminal, Out: &out, Err: &errOut})
-		return result{out.String(), errOut.String(), code}
-	}
-
 	require.Equal(t, result{err: "This deletes infra shop.\nDo you want to continue? (y/N): error: canceled: nothing was deleted\n", code: 1},
-		typing("\n", "delete", "shop"))
+		p.typing(t, "\n", "delete", "shop"))
 	require.Contains(t, p.do(t.Context(), "delete", "shop", "till").err, "specify shop/till as one argument")
 	require.Contains(t, p.do(t.Context(), "delete", "shop/db", "till").err, "specify shop/till as one argument")
 	require.Contains(t, p.do(t.Context(), "release", "shop/db", "till").err, `"till" is not of the form shop/CONTRACT`)
@@ -40,7 +27,7 @@ func testDelete(t *testing.T, p plugin) {
 	p.run(t, "delete", "shop/db", "--dry-run=server")
 	require.Equal(t, "till=Staged stock=Staged db=Staged", states(p.get(t, "shop")))
 
-	require.Equal(t, "infra.socialweb.computer/shop contract/stock deleted\n", typing("y\n", "delete", "shop/stock").out)
+	require.Equal(t, "infra.socialweb.computer/shop contract/stock deleted\n", p.typing(t, "y\n", "delete", "shop/stock").out)
 	require.Equal(t, "till=Staged db=Staged", states(p.get(t, "shop")))
 
 	// A contract is added after the user has confirmed a deletion. That deletion must fail.
@@ -52,6 +39,6 @@ func testDelete(t *testing.T, p plugin) {
 	require.ErrorContains(t, c.Delete(t.Context(), plan[0], false), "has changed in the meantime")
 
 	require.Equal(t, result{out: "infra.socialweb.computer/shop deleted\ninfra.socialweb.computer/till deleted\n"},
-		typing("n\n", "delete", "--yes", "--ignore-not-found", "shop/till", "shop/db", "till", "missing"))
+		p.typing(t, "n\n", "delete", "--yes", "--ignore-not-found", "shop/till", "shop/db", "till", "missing"))
 	require.Contains(t, p.do(t.Context(), "list", "shop").err, "not found")
 }

@@ -3,7 +3,6 @@ package kubectlinfra
 import (
 	"context"
 	"fmt"
-	"io"
 	"os"
 	"time"
 	"unicode/utf8"
@@ -54,13 +53,7 @@ func (o *guestFlags) checkTimeout(cmd *cobra.Command) error {
 	return nil
 }
 
-func (o *guestFlags) progress(s Streams) *progress {
-	p := &progress{out: s.Err, clock: s.Clock, started: s.Clock.Now()}
-	if o.quiet {
-		p.out = io.Discard
-	}
-	return p
-}
+func (o *guestFlags) progress(s Streams) *progress { return s.newProgress(o.quiet) }
 
 // guest returns the guest that the flags describe.
 func (o *guestFlags) guest(cmd *cobra.Command, f *factory) (client.GuestOptions, error) {

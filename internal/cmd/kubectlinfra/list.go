@@ -28,7 +28,8 @@ func newList(f *factory, s Streams) *cobra.Command {
 		Long: "List the guests of all Infras and EphemeralInfras, with one row for each contract. Every command accepts the names " +
 			"in the first column. With --ephemeral, only the guests of EphemeralInfras are listed.\n\n" +
 			"SIZE is the requested size, or \"default\" if the host has chosen it. ADDRESS is the SSH endpoint. TIME LEFT counts down " +
-			"to the deadline, or to the end that the host has announced. With -o wide, the list also shows the ports and explains each state.",
+			"to the deadline, or to the end that the host has announced. LAST BACKUP appears if a contract declares data, and shows in parentheses " +
+			"why backups are overdue or fail. With -o wide, the list also shows the ports and explains each state.",
 		Example: "  kubectl infra list\n  kubectl infra list -o wide -w\n  kubectl infra list dev -o jsonpath='{.items[0].state}'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			printer, err := newGuestPrinter(o, f.clusterIdentities())

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"text/template"
+	"time"
 	"unicode/utf8"
 
 	"k8s.io/apimachinery/pkg/api/equality"
@@ -38,6 +39,8 @@ type guestPrinter struct {
 	shown map[string]client.GuestSummary
 	// widths keeps the columns of a watch aligned. It is nil until the first row is printed.
 	widths map[int]int
+	// backups is true once a guest with data has been printed. The table then has the column LAST BACKUP.
+	backups bool
 }
 
 func newGuestPrinter(o *listOptions, identities *client.Identities) (*guestPrinter, error) {
@@ -139,10 +142,16 @@ func (p *guestPrinter) printRows(guests []client.GuestSummary) error {
 		return nil
 	}
 	var rows [][]string
+	if !p.backups && slices.ContainsFunc(guests, func(g client.GuestSummary) bool { return g.Backup != nil }) {
+		p.backups, p.widths = true, nil // A watch prints the new header.
+	}
 	if p.widths == nil {
 		p.widths = map[int]int{}
 		if !p.noHeaders {
 			head := []string{"NAME", "STATE", "HOST", "SIZE", "ADDRESS", "PRICE", "TIME LEFT"}
+			if p.backups {
+				head = append(head, "LAST BACKUP")
+			}
 			if p.output == "wide" {
 				head = append(head, "AGE", "KIND", "IMAGE", "PORTS", "MESSAGE")
 			}
@@ -180,11 +189,28 @@ func (p *guestPrinter) cells(g *client.GuestSummary) []string {
 		g.Name, string(g.State), cmp.Or(g.HostHandle, printable.Truncate(g.Host, 100), none),
 		sizeCell(g.Resources.CPU, g.Resources.Memory, g.Resources.Storage), address, cmp.Or(g.Price, none), left,
 	}
+	if p.backups {
+		cells = append(cells, backupCell(now, g.Backup))
+	}
 	if p.output != "wide" {
 		return cells
 	}
 	return append(cells, duration.HumanDuration(max(now.Sub(g.CreatedAt.Time), 0)), g.Kind, cmp.Or(printable.Truncate(g.Image, 60), "default"),
 		cmp.Or(strings.Join(ports, ","), none), printable.Truncate(g.Message, 300))
+}
+
+func backupCell(now time.Time, b *client.BackupSummary) string {
+	if b == nil {
+		return none
+	}
+	cell := "never"
+	if b.Time != nil {
+		cell = agoCell(now, b.Time.Time)
+	}
+	if b.Reason != "" {
+		cell += " (" + b.Reason + ")"
+	}
+	return cell
 }
 
 func addressCell(e v1alpha1.ContractEndpoint) string {

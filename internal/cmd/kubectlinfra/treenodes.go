@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -158,8 +159,28 @@ func (f *forest) computeContract(c *v1alpha1.ComputeContract) *node {
 	if len(c.Status.Endpoints) == 0 && c.Status.Endpoint != "" && !over {
 		n.children = append(n.children, &node{name: "Endpoint", detail: c.Status.Endpoint})
 	}
+	if c.Spec.Data != nil && !over {
+		n.children = append(n.children, f.data(c))
+	}
 	if r := c.Status.Receipt; r != nil {
 		n.children = append(n.children, receiptNode(r.URI, r.CID))
+	}
+	return n
+}
+
+// data returns the line that shows a guest's role, its running transfer and its newest backup.
+func (f *forest) data(c *v1alpha1.ComputeContract) *node {
+	n := &node{name: "Data", state: string(c.Spec.DataRole), detail: "no backup is known"}
+	data := c.Status.Data
+	if data == nil {
+		return n
+	}
+	if len(data.Backups) > 0 {
+		n.detail = "last backup " + client.ShortID(data.Backups[0].ID) + ", " + agoCell(f.now, data.Backups[0].Time.Time)
+	}
+	if p := data.Progress; p != nil {
+		n.phase = string(p.Operation)
+		n.detail = units.FormatSize(p.Bytes) + " transferred; " + n.detail
 	}
 	return n
 }

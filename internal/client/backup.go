@@ -1,0 +1,213 @@
+package client
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/util/wait"
+
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// shortIDLength is the number of digits with which messages and tables show a backup's ID. restic
+// shows the same number.
+const shortIDLength = 8
+
+// ShortID abbreviates a backup's ID.
+func ShortID(id string) string { return id[:min(len(id), shortIDLength)] }
+
+// Repository returns the path of the contract's repository, relative to its backup location.
+func (g DeclaredGuest) Repository() string {
+	return v1alpha1.BackupRepository(g.Deployment.Name, g.Contract)
+}
+
+// requireData returns an error if the contract is not set up for backups.
+func (g DeclaredGuest) requireData() error {
+	switch d := g.Deployment; {
+	case d.Kind != Infras:
+		return fmt.Errorf("%s has no backups, because only the contracts of an Infra can declare data", g)
+	case !d.HasData(g.Contract):
+		return fmt.Errorf("%s declares no data, so it is not backed up; to back up a directory, replace /srv in this command:\n  "+
+			`kubectl patch infra %s -p '{"spec":{"contracts":[{"name":%q,"data":{"paths":["/srv"]}}],"backups":[{"contract":%[3]q}]}}'`, g, d.Name, g.Contract)
+	case d.Spec.BackupOf(g.Contract) == nil:
+		return fmt.Errorf("%s has no entry in spec.backups; to use the default storage, run:\n  "+
+			`kubectl patch infra %s -p '{"spec":{"backups":[{"contract":%q}]}}'`, g, d.Name, g.Contract)
+	}
+	return nil
+}
+
+// backups returns the backups that the status of the contract's objects lists, newest first.
+func (p *guestPair) backups() []v1alpha1.Backup {
+	for _, cc := range []*v1alpha1.ComputeContract{p.next, p.current} {
+		if data := dataOf(cc); len(data.Backups) > 0 && cc.Spec.DataRole != v1alpha1.DataStandby && !cc.Status.Phase.Finished() {
+			return data.Backups
+		}
+	}
+	return p.remembered().Backups
+}
+
+// BackupList describes the backups of a contract.
+type BackupList struct {
+	// Repository is the path of the restic repository, relative to the backup location.
+	Repository string `json:"repository"`
+	// Items contains the backups that the status lists, newest first. The repository can have more.
+	Items []v1alpha1.Backup `json:"items"`
+	// Problem explains why backups fail or why the list may be outdated. It is empty otherwise.
+	Problem string `json:"problem,omitempty"`
+}
+
+// Backups lists the backups of a contract. The receiver must be the client that serves ComputeContracts.
+func (c *Client) Backups(ctx context.Context, g DeclaredGuest) (*BackupList, error) {
+	p, err := c.declaredPair(ctx, g)
+	if err != nil {
+		return nil, err
+	}
+	list := &BackupList{Repository: g.Repository(), Items: append([]v1alpha1.Backup{}, p.backups()...)}
+	if len(list.Items) == 0 {
+		if err := g.requireData(); err != nil {
+			return nil, err
+		}
+	}
+	if failure := g.remembered().FinalBackupFailure; failure != "" {
+		list.Problem = failure
+	} else if !p.running() {
+		list.Problem = "the contract has no guest, so the list shows only the backups that the deployment's status remembers"
+	} else if c := dataProblem(p.current.Status.Conditions); c != nil {
+		list.Problem = c.Message
+	}
+	return list, nil
+}
+
+// Backup asks for a manual backup. If claim is true, the guest first becomes the owner of the
+// contract's repository. Backup returns nil if it does not wait.
+func (c *Client) Backup(ctx context.Context, g DeclaredGuest, claim bool, o *DataOptions) (*v1alpha1.Backup, error) {
+	p, err := o.Contracts.declaredPair(ctx, g)
+	if err != nil {
+		return nil, err
+	}
+	if err := p.checkBackup(); err != nil {
+		return nil, err
+	}
+	key, token, uid := v1alpha1.AnnotationBackup, rand.Text(), p.current.UID
+	if claim {
+		key = v1alpha1.AnnotationClaimBackups
+		if err := o.confirm(ctx, "This makes the present data of %s its newest backup, which the next guest receives. "+
+			"No other guest can then add backups.", g); err != nil {
+			return nil, err
+		}
+	}
+	if err := o.instruct(ctx, p.current, key, token); err != nil || !o.Wait || o.isDryRun() {
+		return nil, err
+	}
+	p, err = c.follow(ctx, g, o, func(p *guestPair) (Progress, error) {
+		if p.current == nil || p.current.UID != uid {
+			return Progress{}, errors.New("the guest has ended")
+		}
+		// A later request replaces this one, and its backup is at least as recent.
+		if r := dataOf(p.current).LastRequest; r != nil && (r.Token == token || r.Token == p.current.Annotations[key]) {
+			if r.Error != "" {
+				return Progress{}, errors.New(printable.Line(r.Error))
+			}
+			return Progress{ready: true}, nil
+		}
+		if transfer, ok := transferOf(p.current); ok {
+			return transfer, nil
+		}
+		return Progress{Step: "Waiting for the backup to start"}, p.checkBackup()
+	})
+	if err != nil {
+		return nil, fmt.Errorf("the backup of %s is not complete: %w", g, err)
+	}
+	data := dataOf(p.current)
+	backup := first(data.Backups, func(b v1alpha1.Backup) bool { return b.ID == data.LastRequest.BackupID })
+	backup.ID = data.LastRequest.BackupID
+	if c := dataFailure(p.current.Status.Conditions, v1alpha1.ConditionBackedUp); c != nil {
+		o.Warn(printable.Line(c.Message))
+	}
+	return &backup, nil
+}
+
+// checkBackup returns an error if the contract's guest cannot take a manual backup now.
+func (p *guestPair) checkBackup() error {
+	if err := p.requireData(); err != nil {
+		return err
+	}
+	switch {
+	case !p.running():
+		if err := p.endedError(); err != nil {
+			return err
+		}
+		if _, err := p.ComputeContractName(); err != nil {
+			return err
+		}
+		return fmt.Errorf("%s has no running guest: see kubectl infra tree %s", p, p.Deployment.Arg())
+	case p.current.Spec.DataRole == v1alpha1.DataFenced:
+		return fmt.Errorf("%s is moving to a new guest: wait for the move, or run kubectl infra move %s --abort", p, p.args())
+	case p.current.Spec.Data == nil && meta.IsStatusConditionFalse(p.Deployment.Status.Conditions, v1alpha1.ConditionSecretsAgreed):
+		return errors.New(conditionMessage(p.Deployment, v1alpha1.ConditionSecretsAgreed))
+	}
+	return p.unavailable(p.current)
+}
+
+// SkipFinalBackups marks the guests of contracts, so that they end without a final backup. Call it
+// before the change that ends the guests. If that change fails, call the returned function, which
+// removes the marks. The receiver must be the client that serves ComputeContracts.
+func (c *Client) SkipFinalBackups(ctx context.Context, d *Deployment, contracts []string) (undo func() error, err error) {
+	var marked []*v1alpha1.ComputeContract
+	o := &DataOptions{Contracts: c}
+	undo = func() (err error) {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+		defer cancel()
+		for _, cc := range marked {
+			if failed := o.instruct(ctx, cc, v1alpha1.AnnotationSkipFinalBackup, ""); failed != nil && !IsAbsent(failed) {
+				err = errors.Join(err, fmt.Errorf("the guest may still end without a final backup; to prevent that, run `kubectl annotate computecontract %s %s-`: %w",
+					cc.Name, v1alpha1.AnnotationSkipFinalBackup, failed))
+			}
+		}
+		return err
+	}
+	for _, r := range slices.Concat(d.Status.Requests, d.Status.Replacements) {
+		if !slices.Contains(contracts, r.Contract) {
+			continue
+		}
+		cc, err := c.ComputeContract(ctx, r.ComputeContract)
+		if err == nil && cc.UID == r.UID && cc.Spec.Data != nil && cc.Annotations[v1alpha1.AnnotationSkipFinalBackup] == "" {
+			marked = append(marked, cc)
+			err = o.instruct(ctx, cc, v1alpha1.AnnotationSkipFinalBackup, "true")
+		}
+		if err != nil && !IsAbsent(err) {
+			return nil, errors.Join(err, undo())
+		}
+	}
+	return undo, nil
+}
+
+// FollowFinalBackups reports the final backups of a deletion until they have finished, and warns of
+// those that fail. It ignores a ComputeContract that it cannot read.
+func FollowFinalBackups(ctx context.Context, x *Deletion, o *DataOptions) {
+	for _, r := range x.Deployment.Status.Requests {
+		if !slices.Contains(x.Contracts, r.Contract) || !x.Deployment.HasData(r.Contract) {
+			continue
+		}
+		_ = wait.PollUntilContextCancel(ctx, 100*time.Millisecond, true, func(ctx context.Context) (bool, error) { // The caller checks ctx.
+			cc, err := o.Contracts.ComputeContract(ctx, r.ComputeContract)
+			if err != nil || cc.UID != r.UID {
+				return true, err
+			}
+			if c := dataFailure(cc.Status.Conditions, v1alpha1.ConditionBackedUp); c != nil && c.Reason == v1alpha1.ReasonFinalBackupFailed {
+				o.Warn("contract " + r.Contract + ": " + printable.Line(c.Message))
+				return true, nil
+			}
+			if transfer, ok := transferOf(cc); ok {
+				o.Report(transfer)
+			}
+			return dataOf(cc).Finished || cc.Status.Phase.Finished(), nil
+		})
+	}
+}

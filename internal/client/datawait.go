@@ -1,0 +1,243 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/wait"
+
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// blockedTimeout is how long a wait tolerates an obstacle that requires the user's action. A
+// condition can describe an earlier attempt, so the controllers get this time to update it.
+const blockedTimeout = 5 * time.Second
+
+// blocked returns the progress of an operation that cannot continue until the user acts.
+func blocked(message string) Progress {
+	return Progress{Obstacle: printable.Line(message), blocked: true}
+}
+
+// follow polls a contract and its ComputeContracts until the operation is complete or has failed.
+// The function "check" describes the operation's progress. follow returns the last state that it read.
+func (c *Client) follow(ctx context.Context, g DeclaredGuest, o *DataOptions, check func(*guestPair) (Progress, error)) (p *guestPair, err error) {
+	var last Progress
+	var since time.Time
+	err = wait.PollUntilContextCancel(ctx, contractPollInterval, true, func(ctx context.Context) (bool, error) {
+		var now Progress
+		read, err := c.cachedPair(ctx, g, o.Contracts)
+		switch {
+		case ctx.Err() != nil:
+			return false, ctx.Err()
+		case IsOutage(err):
+			now, err = Progress{Obstacle: "the API server is unavailable"}, nil
+		case err == nil && read.Deployment.Meta.Generation >= g.Deployment.Meta.Generation:
+			p = read
+			now, err = check(p)
+		}
+		if err != nil || now.ready {
+			return err == nil, err
+		}
+		if !now.blocked || !last.blocked {
+			since = time.Now()
+		}
+		if last = now; now.blocked && time.Since(since) >= cmp.Or(c.blockedTimeout, blockedTimeout) {
+			return false, errors.New(now.Obstacle)
+		}
+		o.Report(now)
+		return false, nil
+	})
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		err = fmt.Errorf("timed out: %s", cmp.Or(last.Obstacle, last.Step, "the API server has not answered"))
+	}
+	return p, err
+}
+
+// cachedPair reads the deployment from the server's cache, so that polling sends no request to the PDS.
+func (c *Client) cachedPair(ctx context.Context, g DeclaredGuest, contracts *Client) (*guestPair, error) {
+	d := g.Deployment
+	obj := d.Kind.new()
+	err := c.read(d.Kind).Name(d.Name).Param("resourceVersion", "0").Do(ctx).Into(obj)
+	if IsAbsent(err) || err == nil && AsDeployment(obj).Meta.UID != d.Meta.UID { // The cache may not have a new object yet.
+		obj, err = c.Get(ctx, d.Target)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if g.Deployment = AsDeployment(obj); g.Deployment.Meta.UID != d.Meta.UID {
+		return nil, fmt.Errorf("%s was deleted and created again", d.Describe())
+	}
+	return contracts.pair(ctx, g)
+}
+
+// transferOf describes the transfer that is running for a guest. The boolean is false if there is none.
+func transferOf(cc *v1alpha1.ComputeContract) (Progress, bool) {
+	t := dataOf(cc).Progress
+	if t == nil {
+		return Progress{}, false
+	}
+	step := "Backing up the data"
+	switch {
+	case t.Operation == v1alpha1.OperationRestore:
+		step = "Restoring the data"
+	case t.Operation == v1alpha1.OperationCopy:
+		step = "Copying the backup"
+	case cc.Spec.DataRole == v1alpha1.DataFenced || cc.Spec.Release:
+		step = "Taking the final backup"
+	}
+	return Progress{Step: step, Bytes: t.Bytes, TotalBytes: t.TotalBytes}, true
+}
+
+// harmlessReasons lists the reasons for which BackedUp or Restored is not True although nothing has failed.
+var harmlessReasons = []string{v1alpha1.ReasonNoBackupYet, v1alpha1.ReasonRestoring, v1alpha1.ReasonStandby, v1alpha1.ReasonFenced}
+
+// dataFailure returns the condition BackedUp or Restored if it reports a problem.
+func dataFailure(conditions []metav1.Condition, kind string) *metav1.Condition {
+	if c := meta.FindStatusCondition(conditions, kind); c != nil && c.Status == metav1.ConditionFalse && !slices.Contains(harmlessReasons, c.Reason) {
+		return c
+	}
+	return nil
+}
+
+// unavailable returns an error if the requester cannot reach a guest to back it up.
+func (g DeclaredGuest) unavailable(cc *v1alpha1.ComputeContract) error {
+	if err := StoppedError(cc); err != nil {
+		return fmt.Errorf("only a running guest can be backed up, so run `kubectl infra start %s` first: %w", g.args(), err)
+	}
+	if meta.IsStatusConditionFalse(cc.Status.Conditions, v1alpha1.ConditionGuestReachable) {
+		return fmt.Errorf("the guest does not answer SSH, so it cannot be backed up: run `kubectl infra restart %s`; to give up the changes "+
+			"since the last backup, run `kubectl infra stage %[1]s --skip-backup`, and request the contract again", g.args())
+	}
+	return nil
+}
+
+// startOf describes a new guest until it has its data and has applied its user data.
+func startOf(cc *v1alpha1.ComputeContract) (Progress, error) {
+	conditions := cc.Status.Conditions
+	configured := meta.FindStatusCondition(conditions, v1alpha1.ConditionConfigured)
+	held := cc.Status.Phase == v1alpha1.ComputeHeld
+	transfer, transferring := transferOf(cc)
+	switch failure := dataFailure(conditions, v1alpha1.ConditionRestored); {
+	case configured != nil && configured.Status == metav1.ConditionFalse && cc.Status.HeldAt != nil:
+		return Progress{}, fmt.Errorf("the new guest's user data failed: %s", printable.Line(configured.Message))
+	case cc.Status.Phase.Finished() || cc.Spec.Release:
+		return blocked("the new guest has failed or ended: " + cmp.Or(cc.Status.Message, "it was released")), nil
+	case !held && cc.Status.Winner != "":
+		return Progress{Step: "A bidder is starting the new guest"}, nil
+	case !held && failure != nil: // No guest is rented until the storage can be read.
+		return blocked(failure.Message), nil
+	case !held:
+		if c := meta.FindStatusCondition(conditions, v1alpha1.ConditionBidderFound); c != nil && c.Reason == v1alpha1.ReasonNobodyAsked {
+			return blocked(c.Message), nil
+		}
+		if problems := Problems(conditions); len(problems) > 0 && problems[0].Message != "" {
+			return Progress{Obstacle: printable.Line(problems[0].Message)}, nil
+		}
+		return Progress{Step: "Waiting for bids"}, nil
+	case cc.Spec.Data != nil && dataOf(cc).Generation == 0 && transferring:
+		return transfer, nil
+	case cc.Spec.Data != nil && dataOf(cc).Generation == 0 && failure != nil:
+		return blocked(failure.Message), nil
+	case cc.Spec.Data != nil && dataOf(cc).Generation == 0:
+		return Progress{Step: "Preparing the data"}, nil
+	case configured != nil && configured.Status == metav1.ConditionUnknown:
+		return Progress{Step: "Applying the user data"}, nil
+	}
+	return Progress{ready: true}, nil
+}
+
+// replacementOf describes the replacement of a contract's guest. The function "wanted" reports
+// whether a ComputeContract has the guest that the caller waits for.
+func replacementOf(p *guestPair, wanted func(*v1alpha1.ComputeContract) bool) (Progress, error) {
+	d := p.Deployment
+	switch {
+	case !p.wantsGuest():
+		return Progress{}, fmt.Errorf("%s was staged, released or deleted in the meantime", p)
+	case d.Status.ObservedGeneration < d.Meta.Generation:
+		return Progress{Step: "Waiting for the controller"}, nil
+	case meta.IsStatusConditionTrue(d.Status.Conditions, v1alpha1.ConditionOnHold):
+		return blocked(conditionMessage(d, v1alpha1.ConditionOnHold)), nil
+	case p.next != nil:
+		return handoverOf(p)
+	case p.running() && wanted(p.current):
+		return Progress{ready: true}, nil
+	case p.current != nil && !p.current.Spec.Release && (p.current.Status.HeldAt == nil || p.current.Spec.Data != nil && dataOf(p.current).Generation == 0):
+		return startOf(p.current) // The contract has no old guest.
+	case d.EndedError(p.Contract) != nil:
+		return blocked(d.EndedError(p.Contract).Error()), nil
+	}
+	for _, kind := range []string{v1alpha1.ConditionSecretsAgreed, v1alpha1.ConditionExecuting, v1alpha1.ConditionContractsAdmitted} {
+		if meta.IsStatusConditionFalse(d.Status.Conditions, kind) {
+			return blocked(conditionMessage(d, kind)), nil
+		}
+	}
+	if transfer, ok := transferOf(p.current); ok {
+		return transfer, nil
+	}
+	if slices.ContainsFunc(slices.Concat(d.Status.Requests, d.Status.Replacements), func(r v1alpha1.ContractRequest) bool {
+		return r.Contract == p.Contract && r.Superseded
+	}) {
+		return Progress{Step: "Waiting for an earlier guest to end"}, nil
+	}
+	return Progress{Step: "Requesting the new guest"}, nil
+}
+
+// handoverOf describes a contract that has an old and a new guest.
+func handoverOf(p *guestPair) (Progress, error) {
+	start, err := startOf(p.next)
+	if err != nil || start.blocked || start.Bytes > 0 || p.next.Status.Phase != v1alpha1.ComputeHeld {
+		return start, err
+	}
+	if start.ready {
+		return Progress{Step: "Switching to the new guest"}, nil
+	}
+	if p.next.Spec.DataRole != v1alpha1.DataStandby || !p.running() {
+		return start, nil
+	}
+	if transfer, ok := transferOf(p.current); ok {
+		return transfer, nil
+	}
+	if err := p.unavailable(p.current); err != nil {
+		return blocked(err.Error()), nil
+	}
+	old := dataOf(p.current)
+	pending := old.FinalBackup == "" && (p.current.Spec.DataRole == v1alpha1.DataFenced || old.ObservedRequest != string(p.next.UID))
+	// A rollback does not require a backup of a guest that has lost a declared directory.
+	if c := dataFailure(p.current.Status.Conditions, v1alpha1.ConditionBackedUp); c != nil && pending && c.Reason != v1alpha1.ReasonOverdue &&
+		(c.Reason != v1alpha1.ReasonPathMissing || old.PendingFrom == "") {
+		return blocked("the old guest cannot be backed up: " + c.Message), nil
+	}
+	return start, nil
+}
+
+// AwaitData waits until a new guest has received its data. It returns the restored backup's ID, or
+// an empty string if the guest starts empty. The boolean is true if an earlier guest has used the
+// contract's repository.
+func (c *Client) AwaitData(ctx context.Context, g DeclaredGuest, o *DataOptions) (id string, reused bool, err error) {
+	p, err := c.follow(ctx, g, o, func(p *guestPair) (Progress, error) {
+		switch request, err := progressOf(p.Deployment); {
+		case dataOf(p.current).Generation > 0:
+			return Progress{ready: true}, nil
+		case err != nil:
+			return request, err
+		case p.current == nil || !p.running() && dataFailure(p.current.Status.Conditions, v1alpha1.ConditionRestored) == nil:
+			request.ready = false
+			return request, nil
+		}
+		return startOf(p.current)
+	})
+	if err != nil {
+		return "", false, err
+	}
+	if id = dataOf(p.current).Restored; id == v1alpha1.FromNone {
+		id = ""
+	}
+	return id, dataOf(p.current).Generation > 1, nil
+}

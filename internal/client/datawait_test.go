@@ -1,0 +1,122 @@
+package client
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// movingPair returns a contract whose old guest is Active and whose new guest is Standby.
+func movingPair() *guestPair {
+	infra := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "shop"}}
+	infra.Spec.Contracts = []v1alpha1.Contract{{Name: "db", State: v1alpha1.ContractRequested, Data: &v1alpha1.ContractData{Paths: []string{"/srv"}}}}
+	guest := func(role v1alpha1.DataRole, generation int64) *v1alpha1.ComputeContract {
+		return &v1alpha1.ComputeContract{
+			Spec:   v1alpha1.ComputeContractSpec{Data: infra.Spec.Contracts[0].Data, DataRole: role},
+			Status: v1alpha1.ComputeContractStatus{Phase: v1alpha1.ComputeHeld, HeldAt: &metav1.Time{}, Data: &v1alpha1.GuestDataStatus{Generation: generation}},
+		}
+	}
+	p := &guestPair{DeclaredGuest: DeclaredGuest{AsDeployment(infra), "db"}, spec: &infra.Spec.Contracts[0]}
+	p.current, p.next = guest(v1alpha1.DataActive, 1), guest(v1alpha1.DataStandby, 0)
+	p.next.UID = "next"
+	return p
+}
+
+func failing(kind, reason string) []metav1.Condition {
+	return []metav1.Condition{{Type: kind, Status: metav1.ConditionFalse, Reason: reason, Message: "the remedy"}}
+}
+
+// A move meets one problem at a time. The move must count as blocked only if the user must act.
+func TestObstaclesOfAMove(t *testing.T) {
+	backedUp := func(reason string) []metav1.Condition { return failing(v1alpha1.ConditionBackedUp, reason) }
+	for name, c := range map[string]struct {
+		change  func(*guestPair)
+		blocked string
+	}{
+		"no problem": {func(p *guestPair) {
+			p.next.Status.Conditions = failing(v1alpha1.ConditionRestored, v1alpha1.ReasonStandby)
+		}, ""},
+		"no space": {func(p *guestPair) {
+			p.next.Status.Conditions = failing(v1alpha1.ConditionRestored, v1alpha1.ReasonNoSpace)
+		}, "the remedy"},
+		"no host": {func(p *guestPair) {
+			p.next.Status = v1alpha1.ComputeContractStatus{Phase: v1alpha1.ComputeFailed, Message: "no bid"}
+		}, "no bid"},
+		"hook fails": {func(p *guestPair) { p.current.Status.Conditions = backedUp(v1alpha1.ReasonHookFailed) }, "the remedy"},
+		"overdue":    {func(p *guestPair) { p.current.Status.Conditions = backedUp(v1alpha1.ReasonOverdue) }, ""},
+		"retry in progress": {func(p *guestPair) {
+			p.current.Status.Conditions, p.current.Status.Data.Progress = backedUp(v1alpha1.ReasonHookFailed), &v1alpha1.DataProgress{}
+		}, ""},
+		"rollback of a deleted directory": {func(p *guestPair) {
+			p.current.Status.Conditions, p.current.Status.Data.PendingFrom = backedUp(v1alpha1.ReasonPathMissing), "aaaaaaaa"
+		}, ""},
+		"unreachable": {func(p *guestPair) { p.current.Status.Conditions = failing(v1alpha1.ConditionGuestReachable, "") }, "stage shop db --skip-backup"},
+		"not agreed": {func(p *guestPair) {
+			p.next, p.Deployment.Status.Conditions = nil, failing(v1alpha1.ConditionSecretsAgreed, v1alpha1.ReasonRecordChanged)
+		}, "the remedy"},
+	} {
+		p := movingPair()
+		c.change(p)
+		progress, err := replacementOf(p, func(*v1alpha1.ComputeContract) bool { return false })
+		require.NoError(t, err, name)
+		assert.False(t, progress.ready, name)
+		assert.Equal(t, c.blocked != "", progress.blocked, name)
+		assert.Contains(t, progress.Obstacle, c.blocked, name)
+	}
+}
+
+// The server fails the first request, and the operation is blocked afterwards. The wait must
+// survive the outage, and must then fail with the obstacle.
+func TestFollowFailsAtALastingObstacle(t *testing.T) {
+	p := movingPair()
+	var requests atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if requests.Add(1) == 1 {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		assert.NoError(t, json.NewEncoder(w).Encode(manifestOf(p.Deployment)))
+	}))
+	defer server.Close()
+	c, err := New(&rest.Config{Host: server.URL})
+	require.NoError(t, err)
+	c.blockedTimeout = 10 * time.Millisecond
+	var reported []string
+	o := &DataOptions{Contracts: c, Report: func(p Progress) { reported = append(reported, p.Obstacle) }}
+	_, err = c.follow(t.Context(), p.DeclaredGuest, o, func(*guestPair) (Progress, error) { return blocked("the remedy"), nil })
+	require.EqualError(t, err, "the remedy")
+	assert.Equal(t, "the API server is unavailable", reported[0])
+}
+
+func manifestOf(d *Deployment) any {
+	obj := d.Object.DeepCopyObject()
+	obj.GetObjectKind().SetGroupVersionKind(v1alpha1.SchemeGroupVersion.WithKind(d.Kind.Name))
+	return obj
+}
+
+// A contract without a guest has no list of applied values. Two restores of one backup must still
+// use different values.
+func TestRestoreWithoutAGuestVariesTheValue(t *testing.T) {
+	p := movingPair()
+	p.current, p.next = nil, nil
+	r := &BackupRef{BackupSource: v1alpha1.BackupSource{ID: "01234567"}, Backup: v1alpha1.Backup{ID: "0123456789abcdef"}}
+	var values []string
+	for range 2 {
+		p.Deployment.Meta.Generation++
+		value, err := p.unusedValue(r)
+		require.NoError(t, err)
+		p.spec.Data.From, values = value, append(values, value)
+	}
+	assert.Equal(t, []string{"012345678", "0123456789"}, values)
+}

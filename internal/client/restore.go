@@ -1,0 +1,223 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// latest stands for the newest backup where a command accepts an ID.
+const latest = "latest"
+
+// BackupRef is a backup that the user has named.
+type BackupRef struct {
+	v1alpha1.BackupSource
+	// Source is the contract that has the backup. Its Deployment is nil if the Infra does not exist.
+	Source DeclaredGuest
+	// Backup is the backup's entry in the status. Its ID is empty if the status does not list the backup.
+	Backup v1alpha1.Backup
+}
+
+// value returns a value of data.from that names the backup with the given digits.
+func (r *BackupRef) value(id string) string {
+	if r.None {
+		return v1alpha1.FromNone
+	}
+	return strings.TrimPrefix(r.Repository+"@"+id, "@")
+}
+
+// Value returns the value of data.from for the backup.
+func (r *BackupRef) Value() string { return r.value(r.ID) }
+
+// ParseBackupRef parses [NAME[/CONTRACT]@]ID or "none" without calling the API. NAME without a
+// contract refers to a guest from LastingDeployment.
+func ParseBackupRef(text string) (*BackupRef, error) {
+	value := strings.ToLower(text)
+	if name, id, ok := strings.Cut(value, "@"); ok && !strings.Contains(name, "/") {
+		value = name + "/" + GuestContract + "@" + id
+	}
+	source, err := v1alpha1.ParseFrom(value)
+	if err != nil || value == "" {
+		return nil, fmt.Errorf("invalid backup %q: use an ID of 8 to 64 hexadecimal digits from `kubectl infra backups`, latest, NAME[/CONTRACT]@ID, or none", text)
+	}
+	return &BackupRef{BackupSource: source}, nil
+}
+
+// IsLatest reports whether a text names the newest backup of a contract.
+func IsLatest(text string) bool { return text == latest || strings.HasSuffix(text, "@"+latest) }
+
+// FindBackup is like ParseBackupRef, but also accepts the ID "latest", and checks the ID against the
+// status of the source. An ID without a source belongs to the contract "own", whose Deployment may be nil.
+func (c *Client) FindBackup(ctx context.Context, own DeclaredGuest, text string, o *DataOptions) (*BackupRef, error) {
+	parsed := text
+	if IsLatest(text) {
+		parsed = strings.TrimSuffix(text, latest) + strings.Repeat("0", shortIDLength)
+	}
+	r, err := ParseBackupRef(parsed)
+	if err != nil || r.None {
+		return r, err
+	}
+	if r.Source = own; r.Repository != "" {
+		if r.Source, err = c.backupSource(ctx, r, strings.Contains(text, "/")); err != nil {
+			return nil, err
+		}
+	}
+	var p *guestPair
+	var listed []v1alpha1.Backup
+	if r.Source.Deployment != nil {
+		if p, err = o.Contracts.pair(ctx, r.Source); err != nil {
+			return nil, err
+		}
+		listed = p.backups()
+	}
+	matches := slices.DeleteFunc(slices.Clone(listed), func(b v1alpha1.Backup) bool { return !strings.HasPrefix(b.ID, r.ID) })
+	switch {
+	case IsLatest(text) && len(listed) == 0:
+		return nil, fmt.Errorf("no backup is known for %q: take one with kubectl infra backup, or specify an ID", text)
+	case IsLatest(text):
+		r.Backup, r.ID = listed[0], ShortID(listed[0].ID)
+	case len(matches) == 1:
+		r.Backup = matches[0]
+	case len(matches) > 1:
+		return nil, fmt.Errorf("%d backups start with %s: specify more digits from kubectl infra backups %s -o wide", len(matches), r.ID, r.Source.args())
+	case p != nil && p.running() && len(listed) > 0 && len(listed) < v1alpha1.MaxListedBackups:
+		return nil, fmt.Errorf("%s has no backup %s, so nothing was changed: see kubectl infra backups %s", r.Source, r.ID, r.Source.args())
+	default:
+		o.Warn("no status lists the backup " + r.Value() + ", so only the controller can check that it exists")
+	}
+	if r.Backup.Inconsistent {
+		o.Warn("the backup " + ShortID(r.ID) + " is inconsistent, because files changed while it was taken")
+	}
+	return r, nil
+}
+
+// backupSource returns the contract whose repository a reference names. If the user has omitted the
+// contract, backupSource corrects the reference to the only contract of the Infra.
+func (c *Client) backupSource(ctx context.Context, r *BackupRef, hasContract bool) (DeclaredGuest, error) {
+	name, contract, _ := strings.Cut(r.Repository, "/")
+	d, err := c.Deployment(ctx, Target{Infras, name})
+	if IsAbsent(err) { // The backups of a deleted Infra still exist.
+		return DeclaredGuest{}, nil
+	}
+	if err == nil && !hasContract {
+		contract, err = d.OnlyContract()
+		r.Repository = name + "/" + contract
+	}
+	return DeclaredGuest{d, contract}, err
+}
+
+// Restore replaces a contract's guest with a guest that has the data of a backup. See FindBackup
+// for the forms of "from".
+func (c *Client) Restore(ctx context.Context, g DeclaredGuest, from string, o *DataOptions) (*DataResult, error) {
+	p, err := o.Contracts.declaredPair(ctx, g)
+	if err != nil {
+		return nil, err
+	}
+	if err := cmp.Or(p.requireData(), p.requireReplace()); err != nil {
+		return nil, err
+	}
+	r, err := c.FindBackup(ctx, g, from, o)
+	if err != nil {
+		return nil, err
+	}
+	edited := p.spec.DeepCopy()
+	if edited.Data.From, err = p.unusedValue(r); err != nil {
+		return nil, err
+	}
+	value := edited.Data.From
+	if value != p.spec.Data.From && p.running() && dataOf(p.current).Generation > 0 {
+		if err := p.confirmRestore(ctx, r, o); err != nil {
+			return nil, err
+		}
+	}
+	result, err := c.editContract(ctx, g, edited, o)
+	if err != nil {
+		return nil, err
+	}
+	err = c.awaitReplacement(ctx, p, result, o, func(p *guestPair) (Progress, error) { return restoreOf(p, value) })
+	if errors.Is(err, errNoSuchBackup) && result.Changed { // The value would block the contract's next guest.
+		quiet := &DataOptions{FieldManager: o.FieldManager}
+		if _, failed := c.editContract(ctx, DeclaredGuest{result.Deployment, g.Contract}, p.spec, quiet); failed != nil {
+			return nil, fmt.Errorf("%w; remove data.from from the contract, because it could not be reverted: %w", err, failed)
+		}
+		return nil, fmt.Errorf("%w; the contract was reverted", err)
+	}
+	return result, err
+}
+
+func (p *guestPair) confirmRestore(ctx context.Context, r *BackupRef, o *DataOptions) error {
+	if err := p.checkHandover(); err != nil {
+		return err
+	}
+	data := "has the data of backup " + r.Value()
+	if r.None {
+		data = "starts empty"
+	}
+	return o.confirm(ctx, "This replaces the guest of %s with a guest that %s. The old guest first takes a final backup of %s. "+
+		"Its other files are not kept.", p, data, p.paths())
+}
+
+// unusedValue returns a value of data.from that names the backup and that the repository has not
+// applied yet. Each value applies only once, so a repeated restore uses another prefix of the ID.
+func (p *guestPair) unusedValue(r *BackupRef) (string, error) {
+	id, applied := cmp.Or(r.Backup.ID, r.ID), append([]string{p.remembered().AppliedFrom}, dataOf(p.current).AppliedFrom...)
+	lengths := len(id) - shortIDLength + 1
+	start := len(r.ID) - shortIDLength
+	known := p.running() && dataOf(p.current).Generation > 0
+	if !known && !r.None {
+		// Only a guest's status lists the applied values. The generation differs for each edit, so it selects an unused length.
+		start = int(p.Deployment.Meta.Generation)
+	}
+	if r.None {
+		lengths, start = 1, 0
+	}
+	var unused []string
+	for i := range lengths {
+		if value := r.value(id[:min(len(id), shortIDLength+(start+i)%lengths)]); !slices.Contains(applied, value) {
+			unused = append(unused, value)
+		}
+	}
+	switch from := p.spec.Data.From; {
+	case len(unused) == 0 && r.None:
+		return "", fmt.Errorf("%s has already started empty once, and data.from: none applies only once: delete the files in the guest, or use another contract name", p)
+	case len(unused) == 0:
+		return "", fmt.Errorf("%s has already restored %s, and each value of data.from applies only once: specify more digits of the ID", p, r.Value())
+	case slices.Contains(unused, from) && (known || p.current != nil && p.wantsGuest() && !p.current.Status.Phase.Finished()):
+		return from, nil // An earlier command has started this restore.
+	}
+	return unused[0], nil
+}
+
+// restoreOf describes a restore, for which the contract has received the given value of data.from.
+func restoreOf(p *guestPair, value string) (Progress, error) {
+	if p.spec != nil && (p.spec.Data == nil || p.spec.Data.From != value) {
+		return Progress{}, errReverted
+	}
+	for _, cc := range []*v1alpha1.ComputeContract{p.next, p.current} {
+		if cc == nil || cc.Spec.Data == nil || cc.Spec.Data.From != value {
+			continue
+		}
+		for _, c := range cc.Status.Conditions {
+			if c.Reason == v1alpha1.ReasonBackupNotFound && c.ObservedGeneration == cc.Generation && strings.Contains(c.Message, value) {
+				return Progress{}, fmt.Errorf("%w: %s", errNoSuchBackup, printable.Line(c.Message))
+			}
+		}
+	}
+	applied := slices.Contains(dataOf(p.current).AppliedFrom, value) && dataOf(p.current).PendingFrom != value
+	progress, err := replacementOf(p, func(*v1alpha1.ComputeContract) bool { return applied })
+	switch {
+	case progress.ready:
+		return startOf(p.current)
+	case err == nil && p.next == nil && p.running() && progress.Obstacle == "" && dataOf(p.current).Progress == nil && dataOf(p.current).PendingFrom != value:
+		if c := dataProblem(p.current.Status.Conditions); c != nil && (c.Reason == v1alpha1.ReasonStorageUnavailable || c.Reason == v1alpha1.ReasonWrongPassword) {
+			return blocked(c.Message), nil
+		}
+	}
+	return progress, err
+}

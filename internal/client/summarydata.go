@@ -1,0 +1,75 @@
+package client
+
+import (
+	"cmp"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// BackupSummary describes the backups of a contract that declares data.
+type BackupSummary struct {
+	// ID and Time identify the newest backup. They are empty if no backup is known.
+	ID   string       `json:"id,omitempty"`
+	Time *metav1.Time `json:"time,omitempty"`
+	// Reason and Message explain why backups are overdue or fail. They are empty otherwise.
+	Reason  string `json:"reason,omitempty"`
+	Message string `json:"message,omitempty"`
+}
+
+// dataProblem returns the condition that reports a problem with a guest's data, or nil if there is none.
+func dataProblem(conditions []metav1.Condition) *metav1.Condition {
+	return cmp.Or(dataFailure(conditions, v1alpha1.ConditionBackedUp), dataFailure(conditions, v1alpha1.ConditionRestored))
+}
+
+func (v *guestView) pair() *guestPair {
+	return &guestPair{DeclaredGuest: DeclaredGuest{v.d, v.contract.Name}, spec: &v.contract, current: v.cc, next: v.next}
+}
+
+// backup returns nil if the contract declares no data.
+func (v *guestView) backup() *BackupSummary {
+	if v.contract.Data == nil {
+		return nil
+	}
+	s := &BackupSummary{}
+	if backups := v.pair().backups(); len(backups) > 0 {
+		s.ID, s.Time = backups[0].ID, &backups[0].Time
+	}
+	if failure := v.pair().remembered().FinalBackupFailure; failure != "" {
+		s.Reason, s.Message = v1alpha1.ReasonFinalBackupFailed, failure
+	}
+	if c := v.condition(v1alpha1.ConditionBackedUp, metav1.ConditionFalse); c != nil && dataFailure([]metav1.Condition{*c}, c.Type) != nil {
+		s.Reason, s.Message = c.Reason, c.Message
+	}
+	return s
+}
+
+// dataState returns the state of a deployed guest whose data is being moved or restored. The state
+// is empty for any other guest.
+func (v *guestView) dataState() (state GuestState, message string) {
+	switch {
+	case v.contract.Data == nil || v.cc == nil:
+		return "", ""
+	case v.next != nil:
+		progress, err := handoverOf(v.pair())
+		switch {
+		case err != nil:
+			return StateMoveBlocked, err.Error()
+		case progress.blocked:
+			return StateMoveBlocked, progress.Obstacle
+		}
+		return StateMoving, cmp.Or(progress.Obstacle, progress.Step)
+	case v.cc.Spec.DataRole == v1alpha1.DataFenced:
+		return StateMoving, "the guest's processes are stopped for a move"
+	case v.cc.Spec.Data == nil || dataOf(v.cc).Generation > 0 || v.cc.Status.AuthorityID != "":
+		return "", ""
+	}
+	if v.condition(v1alpha1.ConditionConfigured, metav1.ConditionTrue) != nil { // The data was declared after the guest had started.
+		return "", ""
+	}
+	if c := dataFailure(v.cc.Status.Conditions, v1alpha1.ConditionRestored); c != nil {
+		return StateRestoreFailed, c.Message
+	}
+	return StateRestoring, "the user data runs after the restore"
+}
