@@ -20,6 +20,9 @@ const (
 	SetPower Verb = "SetPower"
 	// SetBaseline sets AnnotationBaseline on a ComputeContract.
 	SetBaseline Verb = "SetBaseline"
+	// SetData applies the difference between Seen and Edited to a ComputeContract, if its
+	// resourceVersion is unchanged. The difference covers data, backup, dataRole, release and annotations.
+	SetData Verb = "SetData"
 	// RequestProbe sets a condition on the ComputeContract. That condition asks the requester to
 	// confirm that the guest is unreachable.
 	RequestProbe Verb = "RequestProbe"
@@ -50,14 +53,19 @@ type Action struct {
 	Spec *v1alpha1.ComputeContractSpec
 	// Power is the power request for SetPower.
 	Power v1alpha1.AwardPower
-	// Baseline is the value for SetBaseline.
+	// Baseline is the value for SetBaseline. For Create, it is set together with Requested.
 	Baseline string
+	// Requested is the fingerprint of the contract, if the spec for Create excludes a host that the
+	// contract permits.
+	Requested string
 	// Confirm is true if the action must not be based on a stale copy of the deployment. The caller
 	// must write the status before it applies the action, even if the status is unchanged. That
 	// write fails with a Conflict if the caller's copy is stale.
 	Confirm bool
-	// Seen is the observed ComputeContract, for Forget and RequestProbe.
+	// Seen is the observed ComputeContract, for Forget, RequestProbe and SetData.
 	Seen *v1alpha1.ComputeContract
+	// Edited is the changed copy of Seen, for SetData.
+	Edited *v1alpha1.ComputeContract
 	// Conditions are the conditions for RequestProbe.
 	Conditions []metav1.Condition
 }

@@ -1,6 +1,8 @@
 package lifecycle
 
 import (
+	"cmp"
+
 	"k8s.io/apimachinery/pkg/types"
 	metav1 "k8s.io/client-go/applyconfigurations/meta/v1"
 
@@ -43,18 +45,23 @@ func ApplyConfiguration(d *Deployment, a *Action, elsewhere bool) *apply.Compute
 		spec.WithPorts(apply.ContractPort().WithName(p.Name).WithPort(p.Port))
 	}
 	if s.SecretsRef != nil {
-		ref := apply.SecretReference().WithName(s.SecretsRef.Name)
-		setText(&ref.Namespace, s.SecretsRef.Namespace)
-		spec.WithSecretsRef(ref)
+		spec.WithSecretsRef(secretReference(s.SecretsRef))
 	}
 	out := apply.ComputeContract(a.Name).
 		WithLabels(Labels(d)).
 		WithLabels(map[string]string{v1alpha1.LabelContract: a.Contract}).
-		WithAnnotations(map[string]string{v1alpha1.AnnotationRequested: fingerprint(s)}).
+		WithAnnotations(map[string]string{v1alpha1.AnnotationRequested: cmp.Or(a.Requested, fingerprint(s))}).
 		WithAnnotations(recordAnnotations(d)).
 		WithAnnotations(checkAnnotations(d, a.Contract)).
 		WithFinalizers(v1alpha1.FinalizerRelease).
 		WithSpec(spec)
+	if a.Baseline != "" {
+		out.WithAnnotations(map[string]string{v1alpha1.AnnotationBaseline: a.Baseline})
+	}
+	if s.Data != nil {
+		applyData(spec, s)
+		out.WithAnnotations(map[string]string{v1alpha1.AnnotationCreatedWithData: "true"})
+	}
 	if elsewhere {
 		return out.WithAnnotations(OwnerAnnotation(d.Kind, d.Name, d.UID))
 	}
@@ -62,6 +69,28 @@ func ApplyConfiguration(d *Deployment, a *Action, elsewhere bool) *apply.Compute
 		WithAPIVersion(v1alpha1.SchemeGroupVersion.String()).
 		WithKind(d.Kind).WithName(d.Name).WithUID(d.UID).
 		WithController(true).WithBlockOwnerDeletion(true))
+}
+
+// applyData copies data, backup and dataRole.
+func applyData(to *apply.ComputeContractSpecApplyConfiguration, s *v1alpha1.ComputeContractSpec) {
+	data := apply.ContractData().WithPaths(s.Data.Paths...)
+	data.EverySeconds, data.KeepDays, data.MaxPauseSeconds, data.MaxSize = s.Data.EverySeconds, s.Data.KeepDays, s.Data.MaxPauseSeconds, s.Data.MaxSize
+	setText(&data.From, s.Data.From)
+	backup := apply.BackupLocation().WithRepository(s.Backup.Repository)
+	setText(&backup.Latest, s.Backup.Latest)
+	if s.Backup.FromApplied {
+		backup.WithFromApplied(true)
+	}
+	if s.Backup.SecretRef != nil {
+		backup.WithSecretRef(secretReference(s.Backup.SecretRef))
+	}
+	to.WithData(data).WithBackup(backup).WithDataRole(s.DataRole)
+}
+
+func secretReference(from *v1alpha1.SecretReference) *apply.SecretReferenceApplyConfiguration {
+	ref := apply.SecretReference().WithName(from.Name)
+	setText(&ref.Namespace, from.Namespace)
+	return ref
 }
 
 // setText sets an optional field unless s is empty.

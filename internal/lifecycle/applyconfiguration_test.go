@@ -25,6 +25,11 @@ func TestApplyConfigurationHasEveryField(t *testing.T) {
 	want := contractSpec(d, &d.Spec.Contracts[0])
 	want.SetPower(v1alpha1.AwardPower{PowerState: v1alpha1.PowerStopped, RestartToken: "1", OnPowerOff: v1alpha1.PowerOffStop})
 	want.KeepSeconds = new(int32(60))
+	want.Data = &v1alpha1.ContractData{
+		Paths: []string{"/srv"}, EverySeconds: new(int32(1)), KeepDays: new(int32(2)), MaxPauseSeconds: new(int32(3)), MaxSize: new(resource.MustParse("4Gi")), From: v1alpha1.FromNone,
+	}
+	want.Backup = &v1alpha1.BackupLocation{Repository: "web/a", SecretRef: &v1alpha1.SecretReference{Name: "s3"}, Latest: "0123abcd", FromApplied: true}
+	want.DataRole = v1alpha1.DataStandby
 	raw, err := json.Marshal(ApplyConfiguration(d, &Action{Do: Create, Contract: "a", Name: "c", Spec: want}, false).Spec)
 	if err != nil {
 		t.Fatal(err)

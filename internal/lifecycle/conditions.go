@@ -73,17 +73,29 @@ func (o *Observed) conditions(m mode, results []result, next *Decision) []metav1
 	default:
 		meta.RemoveStatusCondition(&out, v1alpha1.ConditionExecuting)
 	}
-	if withheld := namesOf(results, func(r result) bool { return r.withheld }); withheld != "" {
-		set(v1alpha1.ConditionSecretsAgreed, false, v1alpha1.ReasonRecordChanged,
-			"these contracts changed in the record after the recipients of their Secrets were approved: "+withheld+"; review them, then apply the spec that you want or run `kubectl infra agree`")
-	} else {
-		meta.RemoveStatusCondition(&out, v1alpha1.ConditionSecretsAgreed)
-	}
+	o.setSecretsAgreed(&out, set, results)
+	o.setDataConditions(&out, results, next.Status.Data)
 	mirrorGuestConditions(&out, set, results)
 	setPowerApplied(&out, set, results)
 	o.admittedCondition(&out, set, results, next)
 	workspaceCondition(o.Workspace, &out, "the deployment is kept, but no new guests are requested", set)
 	return out
+}
+
+// setSecretsAgreed reports the contracts that wait for `kubectl infra agree`.
+func (o *Observed) setSecretsAgreed(out *[]metav1.Condition, set func(kind string, is bool, reason, message string), results []result) {
+	d, what := o.Deployment, "Secrets"
+	backups := func(r result) bool { return (r.withheld || r.live != nil) && d.backupsWithheld(r.name) }
+	if slices.ContainsFunc(results, backups) {
+		what = "Secrets or backups"
+	}
+	withheld := namesOf(results, func(r result) bool { return r.withheld && d.secretWithheld(r.name) || backups(r) })
+	if withheld == "" {
+		meta.RemoveStatusCondition(out, v1alpha1.ConditionSecretsAgreed)
+		return
+	}
+	set(v1alpha1.ConditionSecretsAgreed, false, v1alpha1.ReasonRecordChanged,
+		"these contracts changed in the record after the recipients of their "+what+" were approved: "+withheld+"; review them, then apply the spec that you want or run `kubectl infra agree`")
 }
 
 // outdated describes the contracts that changed after they were requested. The reason is empty if
@@ -94,9 +106,11 @@ func outdated(results []result) (reason, message string) {
 		reason, follows string
 		is              func(result) bool
 	}{
-		{"Changed", "; stage and request them again to apply the changes, which gives them new, empty disks", func(r result) bool { return !r.replaced }},
+		{"Changed", "; stage and request them again to apply the changes, which gives them new, empty disks", func(r result) bool { return !r.replaced && roleOf(r.live) == "" }},
+		{"Changed", "; set replace to OnChange, or stage and request them again, to apply the changes. Only their data reaches the new guests", func(r result) bool { return !r.replaced && roleOf(r.live) != "" }},
 		{"ReplacementFailed", "; the new guest failed, so the old guest is kept. The replacement is retried 10 minutes after the last request, or when the contract changes", func(r result) bool { return r.replaced && r.replacementFailure != "" }},
-		{"Replacing", "; the old guest is deleted when the new one is ready", func(r result) bool { return r.replaced && r.replacementFailure == "" }},
+		{"Replacing", "; the old guest is deleted when the new one is ready", func(r result) bool { return r.replaced && r.replacementFailure == "" && r.move == nil }},
+		{"Replacing", "; see condition Moving", func(r result) bool { return r.replaced && r.replacementFailure == "" && r.move != nil }},
 	} {
 		names := explained(results, func(r result) bool { return r.stale && of.is(r) }, func(r result) string { return r.replacementFailure })
 		if len(names) == 0 {
@@ -126,11 +140,10 @@ func (o *Observed) ready(m mode, results []result, status *v1alpha1.EphemeralInf
 		return false, "Expired", messageExpired
 	}
 	other := namesOf(results, func(r result) bool { return !o.asAsked(m, r) })
-	over := namesOf(results, func(r result) bool { return o.over(m, r) && !o.renewed(r) && !o.asAsked(m, r) })
-	soon := namesOf(results, func(r result) bool { return o.over(m, r) && o.renewed(r) })
 	unreachable := explained(results, result.unreachable, func(r result) string { return r.live.Status.Endpoint })
 	powerReason, powerMessage := describeProblems(results, result.powerProblem)
 	bootReason, bootMessage := notBooted.describe(results)
+	unavailable := worst(results, result.dataUnavailable)
 	switch {
 	case o.onHold():
 		return false, v1alpha1.ConditionOnHold, "the store and the repository disagree: see condition OnHold"
@@ -138,12 +151,25 @@ func (o *Observed) ready(m mode, results []result, status *v1alpha1.EphemeralInf
 		return false, v1alpha1.ReasonGuestUnreachable, "these guests do not answer SSH: " + joinNames(unreachable)
 	case other == "" && bootReason != "":
 		return false, bootReason, "these guests have not finished booting: " + bootMessage
+	case other == "" && unavailable != nil:
+		return false, unavailable.Reason, "these guests do not serve their data: " + unavailable.Message
 	case other == "" && powerReason != "":
 		return false, powerReason, "these guests are not in the requested power state: " + powerMessage
 	case other == "" && meta.IsStatusConditionFalse(o.Deployment.Status.Conditions, v1alpha1.ConditionRecordValid):
 		return false, "RecordInvalid", "the deployment uses the last valid version of its record: see condition RecordValid"
 	case other == "":
 		return true, "AsAsked", ""
+	}
+	reason, message = o.notAsAsked(m, results)
+	return false, reason, message
+}
+
+// notAsAsked explains which contracts are not in their desired phase.
+func (o *Observed) notAsAsked(m mode, results []result) (reason, message string) {
+	other := namesOf(results, func(r result) bool { return !o.asAsked(m, r) })
+	over := namesOf(results, func(r result) bool { return o.over(m, r) && !o.renewed(r) && !o.asAsked(m, r) })
+	soon := namesOf(results, func(r result) bool { return o.over(m, r) && o.renewed(r) })
+	switch {
 	case slices.ContainsFunc(results, func(r result) bool { return r.status != nil && r.status.Phase == v1alpha1.ContractPhaseFailed }):
 		reason = "Failed"
 	case other == over:
@@ -158,7 +184,7 @@ func (o *Observed) ready(m mode, results []result, status *v1alpha1.EphemeralInf
 	if soon != "" {
 		message += "; these will be requested again within 10 minutes: " + soon
 	}
-	return false, reason, message
+	return reason, message
 }
 
 // renewed reports whether a contract will be requested again automatically.

@@ -84,7 +84,7 @@ func (o *Observed) decide() Decision {
 		}
 	}
 	fit(status.Contracts)
-	status.Guests = guestsOf(results)
+	status.Guests, status.Data = guestsOf(results), d.dataStatus(results)
 	status.Phase = deploymentPhase(m, status.Contracts)
 
 	out := Decision{Status: status}
@@ -161,9 +161,12 @@ func (o *Observed) steps(m mode, adopted []v1alpha1.ContractRequest) []result {
 			s.found, s.known = o.unnamed(s.entry.UID), true // just adopted
 		}
 		s.other, s.replacement, s.canReplace = d.replacement(name), o.Replacements[name], aside > 0
+		s.data = s.rememberData()
 		s = s.exchanged()
 		r := s.decide()
+		r.data = s.data
 		s.replace(&r)
+		s.syncData(&r)
 		s.syncPower(&r)
 		s.storeBaselines(&r)
 		if s.entry == nil && r.entry != nil {

@@ -97,11 +97,27 @@ func (d *Deployment) lastPhase(contract string) v1alpha1.ContractPhase {
 	return ""
 }
 
-// withheld reports whether a contract's Secret must not be sent to the guest. A user approves each
-// Secret for one recipient. If a later edit of the record gives the contract a different recipient,
+// withheld reports whether a contract gets no new guest until a user acts through the API.
+func (d *Deployment) withheld(contract string) bool { return d.withheldMessage(contract) != "" }
+
+// withheldMessage explains why a contract gets no new guest. It returns "" if nothing is withheld.
+func (d *Deployment) withheldMessage(contract string) string {
+	switch {
+	case d.lacksBackups(contract):
+		return messageNoBackups
+	case d.secretWithheld(contract):
+		return messageWithheld
+	case d.backupsWithheld(contract):
+		return messageBackupsWithheld
+	}
+	return ""
+}
+
+// secretWithheld reports whether a contract's Secret must not be sent to the guest. A user approves
+// each Secret for one recipient. If a later edit of the record gives the contract a different recipient,
 // the Secret is withheld. Earlier versions of this software stored no recipient, so a Secret
 // without a recipient is never withheld.
-func (d *Deployment) withheld(contract string) bool {
+func (d *Deployment) secretWithheld(contract string) bool {
 	c := d.contract(contract)
 	for i := range d.Spec.Secrets {
 		if e := &d.Spec.Secrets[i]; e.Contract == contract && e.Recipient != "" {

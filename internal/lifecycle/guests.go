@@ -122,6 +122,10 @@ func (r result) waitsFor() string {
 	if c := r.condition(v1alpha1.ConditionRecordsWritable, metav1.ConditionFalse); c != nil {
 		return c.Message
 	}
+	if c := r.condition(v1alpha1.ConditionRestored, metav1.ConditionFalse); c != nil && awaitsRestore(r.live) && !departing(r.live) &&
+		(r.live.Status.Receipt != nil || dataOf(r.live).Restoring == "") {
+		return c.Message
+	}
 	switch phase := r.live.Status.Phase; {
 	case phase == "" || phase == v1alpha1.ComputePending:
 		if c := r.condition(v1alpha1.ConditionBidderFound, metav1.ConditionFalse); c != nil {
@@ -130,6 +134,8 @@ func (r result) waitsFor() string {
 		return cmp.Or(r.live.Status.Message, "no requester has claimed it yet"+requesterRemedy)
 	case phase == v1alpha1.ComputeReleasing:
 		return ""
+	case r.live.Spec.Release && dataOf(r.live).Generation > 0 && !dataOf(r.live).Finished:
+		return "waiting for the guest's final backup" + dataProblem(r.live, v1alpha1.ConditionBackedUp)
 	case r.live.Spec.Release:
 		return "no requester has started to release it yet" + requesterRemedy
 	}

@@ -80,8 +80,10 @@ func (o *Observed) contractHealth(r result) health.Verdict {
 		return health.Stalled(o.Gate.Reason, o.Gate.Message)
 	case r.blocked:
 		return health.Reconciling(o.Gate.Reason, o.Gate.Message)
+	case r.withheld && o.Deployment.lacksBackups(r.name):
+		return health.Stalled(v1alpha1.ReasonBackupsMissing, messageNoBackups)
 	case r.withheld:
-		return health.Stalled(v1alpha1.ReasonRecordChanged, messageWithheld)
+		return health.Stalled(v1alpha1.ReasonRecordChanged, o.Deployment.withheldMessage(r.name))
 	case phase == v1alpha1.ContractPhaseFailed:
 		return health.Reconciling("Retrying", "failed, and will be requested again within 10 minutes: "+r.why())
 	case phase == v1alpha1.ContractPhaseReleased && asAsked:
@@ -94,7 +96,9 @@ func (o *Observed) contractHealth(r result) health.Verdict {
 
 // requestHealth returns the health of a requested contract that is neither blocked nor finished.
 func (o *Observed) requestHealth(r result, phase v1alpha1.ContractPhase) health.Verdict {
-	switch {
+	switch data := o.dataHealth(r); {
+	case data.Type != "":
+		return data
 	case (r.entry == nil || r.stale) && o.Deployment.unrunnable(r.name) != "":
 		return health.Stalled("NotRunnable", o.Deployment.unrunnable(r.name))
 	case r.replacementFailure != "":
@@ -153,7 +157,11 @@ func (o *Observed) userDataDeadline(r result) time.Time {
 	if r.live == nil || r.configured != metav1.ConditionUnknown || r.live.Spec.UserData == "" || r.live.Status.HeldAt == nil || r.stopReason() != "" {
 		return time.Time{}
 	}
-	return r.live.Status.HeldAt.Add(health.UserDataTimeout)
+	start := r.live.Status.HeldAt.Time
+	if c := r.condition(v1alpha1.ConditionRestored, metav1.ConditionTrue); c != nil && r.live.Annotations[v1alpha1.AnnotationCreatedWithData] != "" && c.LastTransitionTime.After(start) {
+		start = c.LastTransitionTime.Time // The user data starts after the restore.
+	}
+	return start.Add(health.UserDataTimeout)
 }
 
 // final reports whether the verdict keeps blocking requests until a person changes a policy.

@@ -60,6 +60,8 @@ type Lookup struct {
 	UID types.UID
 	// Replacement is true for an entry in status.replacements.
 	Replacement bool
+	// Live is true if the caller must read from the API server in any case. A move requires that.
+	Live bool
 }
 
 // Lookups returns the ComputeContracts that must be read before a decision.
@@ -70,10 +72,10 @@ func Lookups(d *Deployment, gate Verdict) []Lookup {
 		if w := m.want(d.contract(r.Contract)); settled(d, &r) && w != wantStaged && w != wantDropped {
 			continue
 		}
-		out = append(out, Lookup{Contract: r.Contract, Name: r.ComputeContract, UID: r.UID})
+		out = append(out, Lookup{Contract: r.Contract, Name: r.ComputeContract, UID: r.UID, Live: d.mayMove(r.Contract)})
 	}
 	for _, r := range d.Status.Replacements {
-		out = append(out, Lookup{Contract: r.Contract, Name: r.ComputeContract, UID: r.UID, Replacement: true})
+		out = append(out, Lookup{Contract: r.Contract, Name: r.ComputeContract, UID: r.UID, Replacement: true, Live: d.mayMove(r.Contract)})
 	}
 	for i := range d.Spec.Contracts {
 		c := &d.Spec.Contracts[i]
@@ -82,6 +84,13 @@ func Lookups(d *Deployment, gate Verdict) []Lookup {
 		}
 	}
 	return out
+}
+
+// mayMove reports whether a contract has a replacement that may take over data.
+func (d *Deployment) mayMove(contract string) bool {
+	next, c := d.replacement(contract), d.contract(contract)
+	return next != nil && !next.Superseded && (c != nil && c.Data != nil ||
+		slices.ContainsFunc(d.Status.Data, func(e v1alpha1.ContractDataStatus) bool { return e.Contract == contract }))
 }
 
 // settled reports whether a request's outcome is recorded and can no longer change.

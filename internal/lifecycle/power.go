@@ -9,9 +9,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The power request is the only part of a contract that is copied to an existing ComputeContract.
-// The fingerprint of the spec excludes the power request. A new power request therefore never makes
-// a guest outdated, and never triggers a replacement.
+// The power request is copied to an existing ComputeContract, and the fingerprint of the spec
+// excludes it. A new power request therefore never makes a guest outdated, and never triggers a
+// replacement.
 
 // syncPower adds the actions that copy the contract's power request to its ComputeContracts.
 func (s step) syncPower(r *result) {
@@ -20,11 +20,14 @@ func (s step) syncPower(r *result) {
 		return
 	}
 	for _, cc := range []*v1alpha1.ComputeContract{r.live, r.replacement} {
+		if s.committed() && roleOf(cc) == v1alpha1.DataFenced && dataOf(s.replacement).Generation > 0 {
+			continue // A restart would end the fence, and the guest would serve outdated data.
+		}
 		if cc != nil && !Finished(cc) && !cc.Spec.Release && cc.Spec.Power() != c.Power() {
 			r.acts = append(r.acts, Action{Do: SetPower, Contract: s.name, Name: cc.Name, UID: cc.UID, Power: c.Power(), Confirm: true})
 		}
 	}
-	if r.live != nil && !r.live.Spec.Release {
+	if r.live != nil && !r.live.Spec.Release && !s.committed() {
 		r.power = powerCondition(c, r.live)
 	}
 }

@@ -38,7 +38,7 @@ const messageNames = "the names for its ComputeContract belong to other objects;
 // read the message from the status, and use its prefix to tell which action was refused.
 func (v Verb) refused() string {
 	what := map[Verb]string{
-		Create: "creation", Release: "release", SetPower: "power request", SetBaseline: "annotation", RequestProbe: "probe request",
+		Create: "creation", Release: "release", SetPower: "power request", SetBaseline: "annotation", SetData: "change of the data settings", RequestProbe: "probe request",
 		Delete: "deletion", Forget: "removal of the finalizer",
 		RemoveFinalizer: "end of the deployment's finalizer", End: "deletion of the deployment", AddFinalizer: "the deployment's finalizer",
 	}
@@ -125,6 +125,11 @@ func (d *Deployment) hideSecrets(text string) string {
 	return words.ReplaceAllStringFunc(text, func(word string) string {
 		for i := range d.Spec.Secrets {
 			if ref := d.Spec.Secrets[i].SecretRef; word == ref.Name || word == ref.Namespace {
+				return hidden
+			}
+		}
+		for i := range d.Spec.Backups {
+			if ref := d.Spec.Backups[i].SecretRef; ref != nil && (word == ref.Name || word == ref.Namespace) {
 				return hidden
 			}
 		}

@@ -20,11 +20,17 @@ func (s step) exchanged() step {
 	if s.other == nil || s.other.Superseded || s.entry == nil || s.entry.Superseded || s.want != wantRequested || !s.known || s.paused {
 		return s
 	}
-	c := s.Deployment.contract(s.name)
-	if c.Replace != v1alpha1.ReplaceOnChange {
+	if s.moves() {
+		if s.takesOver() {
+			return s.swapped()
+		}
 		return s
 	}
+	c := s.Deployment.contract(s.name)
 	ended := !s.matches(s.entry, s.found) || Finished(s.found)
+	if c.Replace != v1alpha1.ReplaceOnChange || s.hasData() { // This replacement would not receive the data.
+		return s
+	}
 	switch next := s.replacement; {
 	case !s.matches(s.other, next):
 		if !ended || next != nil || s.other.UID != "" {
@@ -34,6 +40,11 @@ func (s step) exchanged() step {
 	case !ended || next.Spec.Release || next.Status.Phase == v1alpha1.ComputeReleased:
 		return s
 	}
+	return s.swapped()
+}
+
+// swapped makes the replacement the contract's guest, and supersedes the previous guest.
+func (s step) swapped() step {
 	before := *s.entry
 	before.Superseded = true
 	s.entry, s.found, s.other, s.replacement = s.other, s.replacement, &before, s.found
@@ -55,12 +66,16 @@ func (s step) replace(r *result) {
 		s.next(r)
 		return
 	}
+	if s.moves() && s.want == wantRequested && r.live != nil && !r.entry.Superseded {
+		s.move(r)
+		return
+	}
 	cc, other := s.replacement, *s.other
 	if s.paused && s.want == wantRequested && !other.Superseded {
 		r.other = &other
 		return
 	}
-	other.Superseded = other.Superseded || !r.replaced
+	other.Superseded = other.Superseded || !r.replaced || s.hasData()
 	if !s.matches(&other, cc) {
 		if other.UID != "" || other.Superseded {
 			return // the replacement was deleted or never created
@@ -70,7 +85,7 @@ func (s step) replace(r *result) {
 			r.taken, r.requeue = true, true
 			return
 		}
-		r.acts = append(r.acts, s.create(other.ComputeContract))
+		r.acts = append(r.acts, s.create(other.ComputeContract, ""))
 		return
 	}
 	other.UID, r.other, r.replacement = cc.UID, &other, cc
@@ -95,13 +110,24 @@ func (s step) next(r *result) {
 	untracked := func(cc *v1alpha1.ComputeContract) bool {
 		return cc.Labels[v1alpha1.LabelContract] == s.name && (r.entry == nil || cc.UID != r.entry.UID)
 	}
+	due := r.replaced
+	if s.want == wantRequested && r.live != nil && !r.entry.Superseded && !departing(r.live) {
+		if s.hasData() {
+			due = s.readyToMove(r)
+		} else if roleOf(r.live) != "" && !s.Deployment.withheld(s.name) {
+			due = false // The guest's data is removed from its ComputeContract first.
+		}
+	}
 	switch {
-	case !r.replaced || s.found.Spec.Release || s.found.Status.Phase == v1alpha1.ComputeReleasing:
+	case !due || s.found.Spec.Release || s.found.Status.Phase == v1alpha1.ComputeReleasing:
 	case !s.Gate.Allowed:
 		r.blocked = true
 	case s.Deployment.withheld(s.name):
 		r.withheld = true
 	case s.canReplace && !slices.ContainsFunc(s.Untracked, untracked):
 		r.other = &v1alpha1.ContractRequest{Contract: s.name, ComputeContract: NextName(s.Deployment, s.name, r.entry.ComputeContract)}
+		if s.hasData() {
+			r.move = moveAt(v1alpha1.ReasonWaitingForHost, "requesting the new guest")
+		}
 	}
 }

@@ -45,6 +45,8 @@ type step struct {
 	other       *v1alpha1.ContractRequest
 	replacement *v1alpha1.ComputeContract
 	canReplace  bool
+	// data is the contract's next entry in status.data.
+	data v1alpha1.ContractDataStatus
 }
 
 // result is the decision about one contract.
@@ -62,7 +64,7 @@ type result struct {
 	replacementFailure string
 	// blocked is true if the contract is requested but Gate does not allow requests.
 	blocked bool
-	// withheld is true if the contract's Secret was approved for a different recipient.
+	// withheld is true if the contract needs a new guest, but its Secret or backups lack approval.
 	withheld bool
 	// taken is true if all possible names for the contract's ComputeContract belong to other
 	// objects.
@@ -83,6 +85,12 @@ type result struct {
 	live *v1alpha1.ComputeContract
 	// replacement is the ComputeContract of the entry in status.replacements, or nil.
 	replacement *v1alpha1.ComputeContract
+	// data is the contract's next entry in status.data.
+	data v1alpha1.ContractDataStatus
+	// move describes the move that is due or in progress, or is nil.
+	move *moveState
+	// edits collects the SetData actions until syncData adds them to acts.
+	edits []Action
 }
 
 // decide selects the handler for the contract's stage in the lifecycle.
@@ -91,7 +99,10 @@ func (s step) decide() result {
 		return s.unrequested()
 	}
 	entry := *s.entry
-	entry.Superseded = entry.Superseded || s.want == wantStaged || s.want == wantDropped || s.replaced() || s.replacesUnreachable()
+	entry.Superseded = entry.Superseded || s.want == wantStaged || s.want == wantDropped || s.replaced() || s.replacesUnreachable() || s.replacesEmpty()
+	// A release also releases the new guest of a move. The old guest must never continue after that,
+	// because it may lack the new guest's writes.
+	entry.Superseded = entry.Superseded || s.want == wantReleased && s.moves() && roleOf(s.found) == v1alpha1.DataFenced
 	s.entry = &entry
 	switch cc := s.found; {
 	case !s.known: // The ComputeContract was not looked up, because its outcome is already recorded.
@@ -139,7 +150,7 @@ func (s step) unrequested() result {
 		r.blocked = true
 		return r
 	case s.Deployment.withheld(s.name):
-		r := s.show(v1alpha1.ContractPhaseStaged, messageWithheld)
+		r := s.show(v1alpha1.ContractPhaseStaged, s.Deployment.withheldMessage(s.name))
 		r.withheld = true
 		return r
 	case !s.canRequest:
@@ -170,7 +181,7 @@ func (s step) uncreated() result {
 	if s.want == wantReleased || s.entry.Superseded || s.Deployment.unrunnable(s.name) != "" {
 		return s.over(v1alpha1.ContractPhaseReleased)
 	}
-	if s.observer() {
+	if s.observer() || s.Deployment.lacksBackups(s.name) || s.Deployment.backupsWithheld(s.name) {
 		return s.over(v1alpha1.ContractPhaseStaged)
 	}
 	if s.paused {
@@ -188,15 +199,17 @@ func (s step) uncreated() result {
 		return s.show(v1alpha1.ContractPhaseRequesting, "")
 	}
 	r := s.show(v1alpha1.ContractPhaseRequesting, "")
-	r.acts = []Action{s.create(s.entry.ComputeContract)}
+	r.acts = []Action{s.create(s.entry.ComputeContract, v1alpha1.DataActive)}
 	return r
 }
 
-// create returns the action that creates a ComputeContract from the contract's spec.
-func (s step) create(name string) Action {
+// create returns the action that creates a ComputeContract from the contract's spec. The role
+// applies only if the contract has data.
+func (s step) create(name string, role v1alpha1.DataRole) Action {
 	c := s.Deployment.contract(s.name)
 	spec := contractSpec(s.Deployment, c)
 	spec.SetPower(c.Power())
+	s.addData(spec, role)
 	if spec.KeepSeconds = c.KeepSeconds; c.KeepSeconds == nil && s.Deployment.Kind == KindEphemeralInfra {
 		spec.KeepSeconds = new(int32(0))
 	}
@@ -227,7 +240,7 @@ func (s step) existing(cc *v1alpha1.ComputeContract) result {
 	}
 	c := s.Deployment.contract(s.name)
 	r.requeue, r.acts = !s.unreachableDeadline().IsZero(), s.requestProbe(cc)
-	r.stale = c != nil && !current(s.Deployment, c, cc)
+	r.stale = c != nil && (!current(s.Deployment, c, cc) || s.needsRollback(cc))
 	if s.want == wantReleased && !cc.Spec.Release {
 		// Set Confirm, because a user may have requested the contract again since the deployment
 		// was read. A deployment that has ended needs no confirmation, because its end cannot be

@@ -38,10 +38,11 @@ func (s step) unreachableDeadline() time.Time {
 
 // unreachableTooLong reports whether the status shows that the guest has been unreachable long
 // enough to be replaced. It returns false if no new guest can be requested at the moment, or if a
-// replacement is already in progress.
+// replacement is already in progress. A move is an exception, because it waits for the old guest.
 func (s step) unreachableTooLong() bool {
 	deadline := s.unreachableDeadline()
-	return !deadline.IsZero() && !s.Now.Before(deadline) && s.other == nil && s.Gate.Allowed && !s.Deployment.withheld(s.name) &&
+	free := s.other == nil || s.moves() && !s.committed()
+	return !deadline.IsZero() && !s.Now.Before(deadline) && free && s.Gate.Allowed && !s.Deployment.withheld(s.name) &&
 		!meta.IsStatusConditionFalse(s.found.Status.Conditions, v1alpha1.ConditionRecordsWritable)
 }
 

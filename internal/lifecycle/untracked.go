@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"cmp"
 	"slices"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -22,7 +23,8 @@ func adopt(o *Observed, m mode) (adopted []v1alpha1.ContractRequest, unwanted []
 	slices.SortStableFunc(unnamed, func(a, b *v1alpha1.ComputeContract) int {
 		switch {
 		case runs(a) == runs(b):
-			return 0
+			// After a move, the guest with the highest generation has the data.
+			return cmp.Or(cmp.Compare(dataOf(b).Generation, dataOf(a).Generation), cmp.Compare(roleOf(a), roleOf(b)))
 		case runs(a):
 			return -1
 		}

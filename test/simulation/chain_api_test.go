@@ -188,6 +188,19 @@ func (a controllerAPI) SetBaseline(ctx context.Context, _, name string, uid type
 	return a.contracts.patch(ctx, &metav1.ObjectMeta{Name: name, UID: uid}, func(c *contract) { c.Annotations[v1alpha1.AnnotationBaseline] = baseline })
 }
 
+func (a controllerAPI) SetData(ctx context.Context, seen, edited *contract) error {
+	return a.contracts.patch(ctx, seen, func(c *contract) {
+		if !equality.Semantic.DeepEqual(c.Spec, edited.Spec) {
+			c.Generation++
+		}
+		if c.Spec.DataRole != edited.Spec.DataRole {
+			a.note("  %s: %s (%.8s) becomes %s", a.name, c.Name, c.UID, edited.Spec.DataRole)
+		}
+		c.Spec, c.Annotations = edited.Spec, edited.Annotations
+		a.must(a.contracts.kind.ValidateUpdate(convert(c, a.contracts.kind.New()), convert(seen, a.contracts.kind.New())).ToAggregate())
+	})
+}
+
 func (a controllerAPI) Delete(ctx context.Context, _, name string, uid types.UID) error {
 	return a.contracts.remove(ctx, name, uid)
 }

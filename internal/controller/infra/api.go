@@ -41,6 +41,9 @@ type API interface {
 	SetPower(ctx context.Context, workspace, name string, uid types.UID, power v1alpha1.AwardPower) error
 	// SetBaseline sets AnnotationBaseline on a ComputeContract if its UID matches.
 	SetBaseline(ctx context.Context, workspace, name string, uid types.UID, baseline string) error
+	// SetData applies the difference between the spec and annotations of seen and those of edited, if
+	// the resourceVersion of seen is current.
+	SetData(ctx context.Context, seen, edited *v1alpha1.ComputeContract) error
 	// Delete deletes a ComputeContract if its UID matches.
 	Delete(ctx context.Context, workspace, name string, uid types.UID) error
 	// Withdraw sets a ComputeContract's phase to Released if the resourceVersion is current.

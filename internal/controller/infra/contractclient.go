@@ -3,10 +3,12 @@ package infra
 import (
 	"context"
 	"encoding/json"
+	"maps"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/jsonmergepatch"
 
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/lifecycle"
@@ -100,6 +102,41 @@ func (c *apiClient) SetBaseline(ctx context.Context, workspace, name string, uid
 	var p metaPatch
 	p.Metadata.UID, p.Metadata.Annotations = uid, map[string]string{v1alpha1.AnnotationBaseline: baseline}
 	return c.patch(ctx, workspace, name, &p)
+}
+
+// SetData implements API.
+func (c *apiClient) SetData(ctx context.Context, seen, edited *v1alpha1.ComputeContract) error {
+	patch, err := dataPatch(seen, edited)
+	if err != nil {
+		return err
+	}
+	client, err := c.contracts.Socialweb(framework.WorkspaceOf(seen))
+	if err != nil {
+		return err
+	}
+	_, err = client.ComputeContracts().Patch(ctx, seen.Name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: fieldManager})
+	return err
+}
+
+// dataPatch returns the merge patch for SetData. Only the target has a UID and a resourceVersion, so
+// the patch contains both as preconditions.
+func dataPatch(seen, edited *v1alpha1.ComputeContract) ([]byte, error) {
+	// An empty map is kept, because null would remove the annotations that the cache has dropped.
+	encode := func(cc *v1alpha1.ComputeContract, metadata map[string]any) ([]byte, error) {
+		annotations := map[string]string{}
+		maps.Copy(annotations, cc.Annotations)
+		metadata["annotations"] = annotations
+		return json.Marshal(map[string]any{"metadata": metadata, "spec": cc.Spec})
+	}
+	from, err := encode(seen, map[string]any{})
+	if err != nil {
+		return nil, err
+	}
+	to, err := encode(edited, map[string]any{"uid": seen.UID, "resourceVersion": seen.ResourceVersion})
+	if err != nil {
+		return nil, err
+	}
+	return jsonmergepatch.CreateThreeWayJSONMergePatch(from, to, from)
 }
 
 // Delete implements API.

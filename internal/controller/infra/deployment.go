@@ -124,6 +124,8 @@ func (r *reconciler) apply(ctx context.Context, k Key, d *lifecycle.Deployment, 
 		return framework.IgnoreGone(r.api.SetPower(ctx, k.Workspace, a.Name, a.UID, a.Power))
 	case lifecycle.SetBaseline:
 		return framework.IgnoreGone(r.api.SetBaseline(ctx, k.Workspace, a.Name, a.UID, a.Baseline))
+	case lifecycle.SetData:
+		return framework.IgnoreGone(r.api.SetData(ctx, a.Seen, a.Edited))
 	case lifecycle.RequestProbe:
 		return framework.IgnoreGone(r.api.SetConditions(ctx, a.Seen, a.Conditions))
 	case lifecycle.Delete:

@@ -41,6 +41,12 @@ func newChangeReporter(all events.EventRecorder) changeReporter {
 			}
 			recorder.Eventf(regarding(is, c.contract), nil, kind, c.to, actionReconcile, "%s", c.note(recordURI(is)))
 		}
+		for _, e := range dataEvents(was, is) {
+			log.Info("Data changed state", "contract", e.contract, "reason", e.reason, "message", e.note)
+			if recorder != nil {
+				recorder.Eventf(regarding(is, e.contract), nil, e.kind, e.reason, actionReconcile, "%s", withRecord(e.note, recordURI(is)))
+			}
+		}
 		before, now := refused(was), refused(is)
 		switch {
 		case now == nil && before != nil:

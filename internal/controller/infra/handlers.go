@@ -90,6 +90,10 @@ func (w eventHandlers) deployment(was, is any) {
 // reference, the deployment is found through the labels. That works only if the deployment's name
 // fits in a label.
 func (w eventHandlers) contract(was, is any) {
+	a, _ := was.(*v1alpha1.ComputeContract)
+	if b, _ := is.(*v1alpha1.ComputeContract); a != nil && b != nil && framework.OnlyProgressChanged(a, b) {
+		return
+	}
 	for _, o := range []any{was, is} {
 		cc, ok := o.(*v1alpha1.ComputeContract)
 		if !ok {

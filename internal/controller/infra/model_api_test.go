@@ -231,6 +231,12 @@ func (a *steppedAPI) SetBaseline(_ context.Context, _, name string, uid types.UI
 	return a.changeContract("set baseline", name, uid, "", func(cc *v1alpha1.ComputeContract) { cc.Annotations[v1alpha1.AnnotationBaseline] = baseline })
 }
 
+func (a *steppedAPI) SetData(_ context.Context, seen, edited *v1alpha1.ComputeContract) error {
+	return a.changeContract("set data", seen.Name, seen.UID, seen.ResourceVersion, func(cc *v1alpha1.ComputeContract) {
+		cc.Spec, cc.Annotations = edited.Spec, edited.Annotations
+	})
+}
+
 func (a *steppedAPI) Delete(_ context.Context, _, name string, uid types.UID) error {
 	return a.changeContract("delete", name, uid, "", func(cc *v1alpha1.ComputeContract) {
 		a.invariants.deleted(cc)

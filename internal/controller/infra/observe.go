@@ -78,7 +78,7 @@ func (r *reconciler) findMany(ctx context.Context, d *lifecycle.Deployment, ques
 
 // find returns the ComputeContract that a lookup specifies. It uses the cache if the UID is known.
 func (r *reconciler) find(ctx context.Context, workspace string, q lifecycle.Lookup, cached []*v1alpha1.ComputeContract) (*v1alpha1.ComputeContract, error) {
-	if q.UID != "" {
+	if q.UID != "" && !q.Live {
 		for _, cc := range cached {
 			if cc.UID == q.UID {
 				return cc, nil

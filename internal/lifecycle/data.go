@@ -1,0 +1,228 @@
+package lifecycle
+
+import (
+	"fmt"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// This file keeps data, backup and dataRole of a contract's ComputeContracts up to date. These
+// fields are not part of the fingerprint, so a change to them replaces no guest.
+
+// These messages are published in the record.
+const (
+	messageNoBackups       = "the contract has data but no entry in spec.backups; add an entry with the contract's name through the API"
+	messageBackupsWithheld = "waiting for approval through the API: the contract changed in the record after the recipient of its backups was approved; review it and run `kubectl infra agree`"
+)
+
+// lacksBackups reports whether a contract has data but no entry in spec.backups.
+func (d *Deployment) lacksBackups(contract string) bool {
+	c := d.contract(contract)
+	return c != nil && c.Data != nil && d.Spec.BackupOf(contract) == nil
+}
+
+// backupsWithheld reports whether a contract's backups were approved for a different recipient.
+func (d *Deployment) backupsWithheld(contract string) bool {
+	c, entry := d.contract(contract), d.Spec.BackupOf(contract)
+	return c != nil && entry != nil && entry.Recipient != c.BackupRecipient()
+}
+
+// agreedData returns a contract's data if a user has approved it through the API, and nil otherwise.
+func (d *Deployment) agreedData(contract string) *v1alpha1.ContractData {
+	c := d.contract(contract)
+	if c == nil || d.lacksBackups(contract) || d.backupsWithheld(contract) {
+		return nil
+	}
+	return c.Data
+}
+
+// dataOf returns a ComputeContract's status.data, or the zero value.
+func dataOf(cc *v1alpha1.ComputeContract) v1alpha1.GuestDataStatus {
+	if cc == nil || cc.Status.Data == nil {
+		return v1alpha1.GuestDataStatus{}
+	}
+	return *cc.Status.Data
+}
+
+// roleOf returns a ComputeContract's dataRole. It returns "" if cc is nil or has no data.
+func roleOf(cc *v1alpha1.ComputeContract) v1alpha1.DataRole {
+	if cc == nil || cc.Spec.Data == nil || cc.Spec.Backup == nil {
+		return ""
+	}
+	return cc.Spec.DataRole
+}
+
+// awaitsRestore reports whether a guest still waits for its data. The guest's user data has not
+// run, so the guest has nothing to lose.
+func awaitsRestore(cc *v1alpha1.ComputeContract) bool {
+	return roleOf(cc) != "" && cc.Annotations[v1alpha1.AnnotationCreatedWithData] != "" && dataOf(cc).Generation == 0 &&
+		!meta.IsStatusConditionTrue(cc.Status.Conditions, v1alpha1.ConditionConfigured)
+}
+
+// departing reports whether a guest has ended or is certain to end.
+func departing(cc *v1alpha1.ComputeContract) bool {
+	return Finished(cc) || cc.Spec.Release || cc.DeletionTimestamp != nil || cc.Status.Phase == v1alpha1.ComputeReleasing
+}
+
+// silenced reports whether a guest can add no more backups. Another guest may then become Active.
+func silenced(cc *v1alpha1.ComputeContract) bool {
+	return roleOf(cc) == "" || Finished(cc) ||
+		departing(cc) && (roleOf(cc) == v1alpha1.DataStandby || roleOf(cc) == v1alpha1.DataFenced && (dataOf(cc).Finished || cc.Status.Phase == v1alpha1.ComputeReleasing))
+}
+
+// needsRollback reports whether data.from names a backup that only a new guest can receive.
+func (s step) needsRollback(cc *v1alpha1.ComputeContract) bool {
+	data := s.Deployment.agreedData(s.name)
+	return data != nil && data.From != "" && dataOf(cc).PendingFrom == data.From && !awaitsRestore(cc)
+}
+
+// replacesEmpty reports whether to release an outdated guest that still waits for its data. Such a
+// guest has nothing to move.
+func (s step) replacesEmpty() bool {
+	if s.want != wantRequested || !s.matches(s.entry, s.found) || !awaitsRestore(s.found) || departing(s.found) {
+		return false
+	}
+	d := s.Deployment
+	c := d.contract(s.name)
+	return c.Replace == v1alpha1.ReplaceOnChange && !current(d, c, s.found) &&
+		s.other == nil && !s.paused && s.Gate.Allowed && !d.withheld(s.name) && d.unrunnable(s.name) == ""
+}
+
+// addData adds the agreed data to a spec that has none.
+func (s step) addData(spec *v1alpha1.ComputeContractSpec, role v1alpha1.DataRole) {
+	data := s.Deployment.agreedData(s.name)
+	if data == nil {
+		return
+	}
+	spec.Data, spec.DataRole = data.DeepCopy(), role
+	spec.Backup = &v1alpha1.BackupLocation{
+		Repository:  v1alpha1.BackupRepository(s.Deployment.Name, s.name),
+		SecretRef:   s.Deployment.Spec.BackupOf(s.name).SecretRef.DeepCopy(),
+		Latest:      newest(s.data.Backups).ID,
+		FromApplied: data.From != "" && data.From == s.data.AppliedFrom,
+	}
+}
+
+// edit returns a copy of a ComputeContract for the caller to change. All changes to one
+// ComputeContract become a single SetData action.
+func (r *result) edit(cc *v1alpha1.ComputeContract) *v1alpha1.ComputeContract {
+	for i := range r.edits {
+		if r.edits[i].UID == cc.UID {
+			return r.edits[i].Edited
+		}
+	}
+	edited := cc.DeepCopy()
+	r.edits = append(r.edits, Action{Do: SetData, Contract: r.name, Name: cc.Name, UID: cc.UID, Seen: cc, Edited: edited, Confirm: true})
+	return edited
+}
+
+// syncData adds the SetData actions for a contract. They precede the other actions, because they
+// require the observed resourceVersion.
+func (s step) syncData(r *result) {
+	if s.want == wantRequested && r.live != nil && !r.entry.Superseded && !departing(r.live) {
+		s.syncSettings(r, r.live)
+		if roleOf(r.live) != "" && !s.moves() {
+			s.activate(r)
+		}
+		s.backUpOnNotice(r)
+	}
+	if s.moves() && roleOf(r.replacement) != "" && !r.other.Superseded && !departing(r.replacement) {
+		s.syncSettings(r, r.replacement)
+	}
+	changed := slices.DeleteFunc(r.edits, func(a Action) bool {
+		return equality.Semantic.DeepEqual(a.Seen.Spec, a.Edited.Spec) && equality.Semantic.DeepEqual(a.Seen.Annotations, a.Edited.Annotations)
+	})
+	r.edits, r.acts = nil, slices.Concat(changed, r.acts)
+}
+
+// syncSettings copies the agreed data and the location of the backups to a ComputeContract. Without
+// approval, the ComputeContract keeps the last agreed values.
+func (s step) syncSettings(r *result, cc *v1alpha1.ComputeContract) {
+	d := s.Deployment
+	data := d.agreedData(s.name)
+	if roleOf(cc) == "" {
+		if data != nil {
+			s.addData(&r.edit(cc).Spec, v1alpha1.DataActive)
+		}
+		return
+	}
+	next := r.edit(cc)
+	switch {
+	case data != nil && (!s.moves() || s.sameData(cc)): // Both guests of a move must transfer the same data.
+		next.Spec.Data, next.Spec.Backup.SecretRef = data.DeepCopy(), d.Spec.BackupOf(s.name).SecretRef.DeepCopy()
+		next.Spec.Backup.FromApplied = data.From != "" && data.From == s.data.AppliedFrom
+	case d.backupsWithheld(s.name), s.moves():
+	case d.lacksBackups(s.name) && awaitsRestore(cc): // Without data, the guest would start empty.
+	case roleOf(cc) == v1alpha1.DataActive && dataOf(cc).FenceID == "":
+		next.Spec.Data, next.Spec.Backup, next.Spec.DataRole = nil, nil, ""
+		delete(next.Annotations, v1alpha1.AnnotationCreatedWithData)
+		delete(next.Annotations, v1alpha1.AnnotationAbortedMove)
+		return
+	}
+	if s.EvidenceErr == nil || s.onHold() {
+		next.Spec.Backup.Paused = s.onHold()
+	}
+	// A guest that has claimed the repository knows its own backups. Each change to its spec would
+	// also make its conditions outdated for a moment.
+	if latest := newest(s.data.Backups).ID; latest != "" && dataOf(cc).Generation == 0 {
+		next.Spec.Backup.Latest = latest
+	}
+}
+
+// activate makes the contract's guest Active if no move is in progress. The guest has another role
+// if it has taken over from a guest that ended in the middle of a move.
+func (s step) activate(r *result) {
+	cc := r.live
+	forced := cc.Annotations[v1alpha1.AnnotationAbortMove] != ""
+	if roleOf(cc) == v1alpha1.DataActive {
+		// The annotation permits the guest's claim until the fence has ended. It must then be removed,
+		// because the next move can reuse the name in it.
+		if dataOf(cc).FenceID == "" {
+			delete(r.edit(cc).Annotations, v1alpha1.AnnotationAbortMove)
+		}
+		return
+	}
+	rivals := slices.DeleteFunc(append([]*v1alpha1.ComputeContract{r.replacement}, s.Untracked...), func(other *v1alpha1.ComputeContract) bool {
+		return silenced(other) || other.UID == cc.UID || other.Labels[v1alpha1.LabelContract] != s.name
+	})
+	switch {
+	case s.paused:
+		r.move = blockedMove(s.Gate.Message + "; the guest continues afterwards")
+	case len(rivals) > 0:
+		for _, other := range rivals {
+			if roleOf(other) == v1alpha1.DataActive {
+				r.edit(other).Spec.DataRole = v1alpha1.DataFenced
+			}
+		}
+		r.move = moveAt(v1alpha1.ReasonFinalBackup, "waiting for the release of "+rivals[0].Name)
+	case roleOf(cc) == v1alpha1.DataFenced && !forced && !awaitsRestore(cc) && newest(s.data.Backups).Generation > dataOf(cc).Generation:
+		r.move = blockedMove("the guest stays fenced, because a later guest has changed the data; stage and request the contract to continue from the newest backup")
+	default:
+		next := r.edit(cc)
+		next.Spec.DataRole, next.Spec.Backup.Predecessor = v1alpha1.DataActive, ""
+		if roleOf(cc) == v1alpha1.DataStandby && r.other != nil {
+			next.Spec.Backup.Predecessor = r.other.ComputeContract
+		}
+	}
+}
+
+// notice returns the condition in which the host announces the end of a guest, or nil.
+func notice(cc *v1alpha1.ComputeContract) *metav1.Condition {
+	return result{live: cc}.condition(v1alpha1.ConditionEnding, metav1.ConditionTrue)
+}
+
+// backUpOnNotice requests a backup after a drain or eviction notice, unless a move requests one.
+func (s step) backUpOnNotice(r *result) {
+	announced := notice(r.live)
+	if announced == nil || roleOf(r.live) != v1alpha1.DataActive {
+		return
+	}
+	if backup := r.edit(r.live).Spec.Backup; backup != nil && (r.replacement == nil || backup.Request != string(r.replacement.UID)) {
+		backup.Request = fmt.Sprint("notice-", announced.LastTransitionTime.Unix())
+	}
+}

@@ -1,0 +1,147 @@
+package lifecycle
+
+import (
+	"fmt"
+	"testing"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+func TestNoGuestWithoutAgreedBackups(t *testing.T) {
+	w := newDataWorld(t)
+	w.d.Spec.Backups = nil
+	w.expect("")
+	w.expectCondition("Stalled", metav1.ConditionTrue, v1alpha1.ReasonBackupsMissing, "spec.backups")
+	w.agree()
+	w.contract().Data.From = v1alpha1.FromNone
+	w.expect("")
+	w.expectCondition(v1alpha1.ConditionSecretsAgreed, metav1.ConditionFalse, v1alpha1.ReasonRecordChanged, "kubectl infra agree")
+	w.agree()
+	w.expect("Active")
+	w.expectCondition(v1alpha1.ConditionRestored, metav1.ConditionFalse, v1alpha1.ReasonRestoring, "")
+}
+
+func TestGuestKeepsAgreedDataUntilAgree(t *testing.T) {
+	for _, data := range []*v1alpha1.ContractData{nil, {Paths: []string{"/home"}, KeepDays: new(int32(1))}} {
+		w := servingWorld(t)
+		cc := w.guests[0]
+		w.contract().Data = data
+		w.expectCondition(v1alpha1.ConditionSecretsAgreed, metav1.ConditionFalse, v1alpha1.ReasonRecordChanged, "")
+		if cc.Spec.Data.Days() != v1alpha1.DefaultBackupKeepDays || cc.Spec.Data.Paths[0] != "/srv" {
+			t.Errorf("data = %+v, want the agreed data", cc.Spec.Data)
+		}
+		w.agree()
+		if w.settle(); cc.Spec.Data.Days() != data.Days() || (cc.Spec.Backup == nil) != (data == nil) || len(w.guests) != 1 {
+			t.Errorf("spec = %+v, want the data %+v on the same guest", cc.Spec, data)
+		}
+	}
+}
+
+func TestRunningGuestGainsDataBeforeItMoves(t *testing.T) {
+	w := newDataWorld(t)
+	data := w.contract().Data
+	w.contract().Data, w.d.Spec.Backups = nil, nil
+	w.settle()
+	w.place(w.guests[0], hostA)
+	w.configure(w.guests[0], metav1.ConditionTrue)
+	w.edit("larger")
+	w.settle()
+	w.contract().Data = data
+	w.agree()
+	w.configure(w.guests[1], metav1.ConditionTrue)
+	w.expect("Active !")
+	w.guests[1].Status.Phase = v1alpha1.ComputeReleased
+	w.expect("Active - WaitingForHost")
+	w.claim(w.guests[0])
+	w.expect("Active - Standby WaitingForHost")
+}
+
+func TestWaitingGuestNeverLosesItsData(t *testing.T) {
+	w := newDataWorld(t)
+	w.settle()
+	w.d.Spec.Backups = nil
+	w.expect("Active")
+}
+
+func TestEditReplacesGuestThatWaitsForItsData(t *testing.T) {
+	w := newDataWorld(t)
+	w.settle()
+	w.place(w.guests[0], hostA)
+	w.set(w.guests[0], v1alpha1.ConditionRestored, metav1.ConditionFalse, v1alpha1.ReasonNoSpace)
+	w.expectCondition("Stalled", metav1.ConditionTrue, v1alpha1.ReasonNoSpace, "about NoSpace")
+	w.expectCondition(v1alpha1.ConditionReady, metav1.ConditionFalse, "InProgress", "about NoSpace")
+	w.edit("larger")
+	w.expect("Active!")
+	w.guests[0].Status.Phase = v1alpha1.ComputeReleased
+	w.expect("- Active")
+}
+
+func TestFromStartsMoveOnlyIfItsBackupExists(t *testing.T) {
+	w := servingWorld(t)
+	old := w.guests[0]
+	w.contract().Data.From = "0123abcd"
+	w.agree()
+	w.expect("Active")
+	old.Status.Data.PendingFrom = "0123abcd"
+	_, next := w.advance(1)
+	// The user has deleted the directory, so no backup of the old guest succeeds.
+	w.set(old, v1alpha1.ConditionBackedUp, metav1.ConditionFalse, v1alpha1.ReasonPathMissing)
+	next.Status.Data.Restored = "0123abcd"
+	w.expect("Fenced Standby FinalBackup")
+	old.Status.Data.FenceID = "f"
+	w.expect("Fenced Active Restoring")
+	w.claim(next)
+	next.Status.Data.AppliedFrom = []string{"0123abcd"}
+	if w.settle(); !next.Spec.Backup.FromApplied || next.Spec.Backup.Predecessor != "" {
+		t.Errorf("backup = %+v, want fromApplied and no predecessor", next.Spec.Backup)
+	}
+}
+
+func TestStatusRemembersBackupsAndLossOfRemovedContract(t *testing.T) {
+	w := servingWorld(t)
+	cc, declared := w.guests[0], w.d.Spec.Contracts
+	id := w.backUp(cc, v1alpha1.BackupScheduled)
+	w.d.Spec.Contracts = nil
+	w.expect("Active!")
+	w.set(cc, v1alpha1.ConditionBackedUp, metav1.ConditionFalse, v1alpha1.ReasonFinalBackupFailed)
+	cc.Status.Phase = v1alpha1.ComputeReleased
+	w.expect("-")
+	w.expectCondition(v1alpha1.ConditionBackedUp, metav1.ConditionFalse, v1alpha1.ReasonFinalBackupFailed, "about FinalBackupFailed")
+	w.d.Spec.Contracts = declared
+	w.expect("- Active")
+	if cc = w.guests[1]; cc.Spec.Backup.Latest != id {
+		t.Fatalf("latest = %q, want %q", cc.Spec.Backup.Latest, id)
+	}
+	w.claim(cc)
+	w.expectCondition(v1alpha1.ConditionBackedUp, metav1.ConditionTrue, v1alpha1.ReasonBackedUp, "about FinalBackupFailed")
+	w.backUp(cc, v1alpha1.BackupScheduled)
+	if w.settle(); w.d.Status.Data[0].FinalBackupFailure != "" {
+		t.Errorf("status.data = %+v, want no failure after a new backup", w.d.Status.Data)
+	}
+}
+
+func TestFailedBackupDoesNotAffectReady(t *testing.T) {
+	w := servingWorld(t)
+	w.set(w.guests[0], v1alpha1.ConditionBackedUp, metav1.ConditionFalse, v1alpha1.ReasonOverdue)
+	w.expectCondition(v1alpha1.ConditionBackedUp, metav1.ConditionFalse, v1alpha1.ReasonOverdue, "front (about Overdue)")
+	w.expectCondition(v1alpha1.ConditionReady, metav1.ConditionTrue, "AsAsked", "")
+}
+
+func TestStatusDataIsBounded(t *testing.T) {
+	w := servingWorld(t)
+	for i := range 300 {
+		w.d.Status.Data = append(w.d.Status.Data, v1alpha1.ContractDataStatus{Contract: fmt.Sprint("c", i), Backups: make([]v1alpha1.Backup, v1alpha1.MaxListedBackups)})
+	}
+	w.settle()
+	total := 0
+	for _, e := range w.d.Status.Data {
+		if total += len(e.Backups); len(e.Backups) == 0 {
+			t.Errorf("%s has no backup, want at least its newest", e.Contract)
+		}
+	}
+	if data := w.d.Status.Data; len(data) > maxRequests || total > v1alpha1.MaxListedBackupsTotal || data[0].Contract != "front" {
+		t.Errorf("got %d contracts and %d backups, want the declared contract first and both within the limits", len(data), total)
+	}
+}

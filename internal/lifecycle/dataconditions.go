@@ -1,0 +1,235 @@
+package lifecycle
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/util/health"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// This file computes the conditions BackedUp, Restored and Moving.
+
+const messageStartFirst = "a stopped guest cannot be backed up; run `kubectl infra start` to let the move proceed"
+
+// lossRetention is how long BackedUp reports the failed final backup of a removed contract. No host
+// keeps a disk for longer.
+const lossRetention = 30 * 24 * time.Hour
+
+// moveSteps numbers the steps of a move for users.
+var moveSteps = map[string]int{
+	v1alpha1.ReasonWaitingForHost: 1, v1alpha1.ReasonCopyingData: 1, v1alpha1.ReasonFinalBackup: 2,
+	v1alpha1.ReasonRestoring: 3, v1alpha1.ReasonStarting: 4, v1alpha1.ReasonReleasingOldGuest: 5,
+}
+
+// dataReasons lists the reasons that a deployment copies from BackedUp and Restored. A value is true
+// if the problem persists until a user acts.
+var dataReasons = map[string]bool{
+	v1alpha1.ReasonRepositoryMissing: true, v1alpha1.ReasonRepositoryDamaged: true, v1alpha1.ReasonRepositoryFull: true,
+	v1alpha1.ReasonWrongPassword: true, v1alpha1.ReasonNoSpace: true, v1alpha1.ReasonSuperseded: true,
+	v1alpha1.ReasonAgentTooOld: true, v1alpha1.ReasonBackupNotFound: true,
+	v1alpha1.ReasonStorageUnavailable: false, v1alpha1.ReasonInconsistent: false, v1alpha1.ReasonFinalBackupFailed: false,
+	v1alpha1.ReasonPathMissing: false, v1alpha1.ReasonHookFailed: false, v1alpha1.ReasonOverdue: false,
+	v1alpha1.ReasonBackupFailed: false, v1alpha1.ReasonRestoreFailed: false, v1alpha1.ReasonNoBackupYet: false,
+	v1alpha1.ReasonRestoring: false, v1alpha1.ReasonStandby: false, v1alpha1.ReasonFenced: false,
+	v1alpha1.ReasonBackedUp: false, v1alpha1.ReasonRestored: false, v1alpha1.ReasonNothingToRestore: false,
+	v1alpha1.ReasonPredecessorLost: false, v1alpha1.ReasonStopped: false,
+}
+
+// moveState describes the move of one contract.
+type moveState struct {
+	// proceeds is false if the move waits for a user.
+	proceeds        bool
+	reason, message string
+}
+
+func moveAt(reason, message string) *moveState {
+	return &moveState{true, reason, fmt.Sprintf("step %d of 5: %s", moveSteps[reason], message)}
+}
+
+func abortingMove() *moveState {
+	return &moveState{true, v1alpha1.ReasonAborting, "the new guest is released, and the old guest continues"}
+}
+
+func blockedMove(message string) *moveState {
+	return &moveState{reason: v1alpha1.ReasonMoveBlocked, message: message}
+}
+
+func failedMove(why string) *moveState {
+	return &moveState{reason: v1alpha1.ReasonMoveFailed, message: "both guests are kept and neither serves; run `kubectl infra move --abort` to continue with the old guest, " +
+		"which lacks the new guest's writes. The new guest failed: " + cmp.Or(why, "it was fenced or released")}
+}
+
+// dataProblem describes what keeps a guest from making progress, in the form ": reason". It returns
+// "" if the given condition reports no problem.
+func dataProblem(cc *v1alpha1.ComputeContract, kind string) string {
+	switch c := meta.FindStatusCondition(cc.Status.Conditions, kind); {
+	case result{live: cc}.unreachable():
+		return ": the guest does not answer SSH"
+	case stopped(cc):
+		return ": the guest is stopped"
+	case c != nil && c.Status != metav1.ConditionTrue && c.Message != "":
+		return ": " + c.Message
+	}
+	return ""
+}
+
+// dataCondition returns a copy of a ComputeContract's BackedUp or Restored condition, or nil. The
+// fallback replaces a reason that this version does not know.
+func dataCondition(cc *v1alpha1.ComputeContract, kind, fallback string) *metav1.Condition {
+	found := meta.FindStatusCondition(cc.Status.Conditions, kind)
+	if found == nil {
+		return nil
+	}
+	c := *found
+	if _, known := dataReasons[c.Reason]; !known && c.Status == metav1.ConditionTrue {
+		c.Reason = kind
+	} else if !known {
+		c.Reason = fallback
+	}
+	return &c
+}
+
+// restored returns the contract's part of the condition Restored, or nil. During a move, it describes
+// the new guest.
+func (r result) restored() *metav1.Condition {
+	cc := r.live
+	if r.move != nil && roleOf(r.replacement) != "" && !departing(r.replacement) {
+		cc = r.replacement
+	}
+	if roleOf(cc) == "" || departing(cc) {
+		return nil
+	}
+	c := dataCondition(cc, v1alpha1.ConditionRestored, v1alpha1.ReasonRestoreFailed)
+	if awaitsRestore(cc) && (c == nil || c.Status == metav1.ConditionTrue) {
+		return &metav1.Condition{Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonRestoring, Message: "the guest waits for its data"}
+	}
+	return c
+}
+
+// backedUp returns the contract's part of the condition BackedUp, or nil.
+func (o *Observed) backedUp(r result) *metav1.Condition {
+	d, cc := o.Deployment, r.live
+	if roleOf(r.replacement) == v1alpha1.DataActive && dataOf(r.replacement).Generation > dataOf(cc).Generation && !Finished(r.replacement) {
+		cc = r.replacement
+	}
+	var reported *metav1.Condition
+	if roleOf(cc) != "" {
+		reported = dataCondition(cc, v1alpha1.ConditionBackedUp, v1alpha1.ReasonBackupFailed)
+	}
+	loss := r.data.FinalBackupFailure
+	if d.contract(r.name) == nil && r.entry == nil && o.Now.Sub(newest(r.data.Backups).Time.Time) > lossRetention {
+		loss = ""
+	}
+	switch {
+	case d.lacksBackups(r.name) && !o.observer() && (cc != nil || r.withheld):
+		return &metav1.Condition{Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonBackupsMissing, Message: messageNoBackups}
+	case loss != "" && (reported == nil || awaitsRestore(cc)):
+		return &metav1.Condition{Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonFinalBackupFailed, Message: loss}
+	case loss != "" && reported.Status == metav1.ConditionTrue:
+		reported.Message = "for an earlier guest: " + loss
+	case reported == nil && cc != nil && d.backupsWithheld(r.name) && roleOf(cc) == "" && d.contract(r.name).Data != nil:
+		return &metav1.Condition{Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonRecordChanged, Message: messageBackupsWithheld}
+	case reported == nil && cc != nil && (roleOf(cc) != "" || d.agreedData(r.name) != nil):
+		return &metav1.Condition{Status: metav1.ConditionUnknown, Reason: v1alpha1.ReasonNoBackupYet}
+	}
+	return reported
+}
+
+// moving returns the contract's part of the condition Moving, or nil.
+func (r result) moving() *metav1.Condition {
+	move := r.move
+	if move == nil && roleOf(r.live) == v1alpha1.DataActive && roleOf(r.replacement) == v1alpha1.DataFenced &&
+		!Finished(r.replacement) && r.live.Annotations[v1alpha1.AnnotationAbortedMove] == "" {
+		move = moveAt(v1alpha1.ReasonReleasingOldGuest, "the new guest has taken over, and the old guest is being released")
+	}
+	if move == nil {
+		return nil
+	}
+	c := condition(v1alpha1.ConditionMoving, move.proceeds, move.reason, move.message, 0, time.Time{})
+	return &c
+}
+
+// setDataConditions sets BackedUp, Restored and Moving. Each condition describes the contracts with
+// the worst status, and is absent if it applies to no contract.
+func (o *Observed) setDataConditions(out *[]metav1.Condition, results []result, data []v1alpha1.ContractDataStatus) {
+	all := slices.Clone(results)
+	for _, e := range data {
+		if !slices.ContainsFunc(results, func(r result) bool { return r.name == e.Contract }) {
+			all = append(all, result{name: e.Contract, data: e})
+		}
+	}
+	for _, part := range []struct {
+		kind string
+		of   func(result) *metav1.Condition
+	}{{v1alpha1.ConditionBackedUp, o.backedUp}, {v1alpha1.ConditionRestored, result.restored}, {v1alpha1.ConditionMoving, result.moving}} {
+		if c := worst(all, part.of); c != nil {
+			next := condition(part.kind, false, c.Reason, c.Message, o.Deployment.Generation, o.Now)
+			next.Status = c.Status
+			meta.SetStatusCondition(out, next)
+		} else {
+			meta.RemoveStatusCondition(out, part.kind)
+		}
+	}
+}
+
+// worst combines the conditions of the contracts that have the worst status. It returns nil if no
+// contract has the condition.
+func worst(results []result, of func(result) *metav1.Condition) *metav1.Condition {
+	for _, status := range []metav1.ConditionStatus{metav1.ConditionFalse, metav1.ConditionUnknown, metav1.ConditionTrue} {
+		affected := func(r result) bool { c := of(r); return c != nil && c.Status == status }
+		if first := slices.IndexFunc(results, affected); first >= 0 {
+			names := explained(results, affected, func(r result) string { return of(r).Message })
+			return &metav1.Condition{Status: status, Reason: of(results[first]).Reason, Message: joinNames(names)}
+		}
+	}
+	return nil
+}
+
+// dataUnavailable returns why a contract's guest does not serve its data, or nil. A failed backup
+// does not keep a guest from serving.
+func (r result) dataUnavailable() *metav1.Condition {
+	role := roleOf(r.live)
+	switch {
+	case role == "" || departing(r.live):
+		return nil
+	case awaitsRestore(r.live):
+		c := result{live: r.live}.restored()
+		c.Status = metav1.ConditionFalse
+		return c
+	case role == v1alpha1.DataActive && dataOf(r.live).FenceID == "":
+		return nil
+	case r.move != nil && !r.move.proceeds:
+		return &metav1.Condition{Status: metav1.ConditionFalse, Reason: r.move.reason, Message: r.move.message}
+	case r.move != nil:
+		return &metav1.Condition{Status: metav1.ConditionFalse, Reason: v1alpha1.ConditionMoving, Message: r.move.message}
+	}
+	return &metav1.Condition{Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonFenced, Message: "the guest is fenced" + dataProblem(r.live, v1alpha1.ConditionBackedUp)}
+}
+
+// dataHealth returns the health of a running contract's data. The verdict is empty if the data needs
+// no attention.
+func (o *Observed) dataHealth(r result) health.Verdict {
+	restored, unavailable := r.restored(), r.dataUnavailable()
+	switch d := o.Deployment; {
+	case r.live == nil:
+	case d.lacksBackups(r.name):
+		return health.Stalled(v1alpha1.ReasonBackupsMissing, messageNoBackups)
+	case r.move != nil && !r.move.proceeds:
+		return health.Stalled(r.move.reason, r.move.message)
+	case restored != nil && restored.Status == metav1.ConditionFalse && dataReasons[restored.Reason]:
+		return health.Stalled(restored.Reason, restored.Message)
+	case r.move != nil:
+		return health.Reconciling(v1alpha1.ConditionMoving, r.move.message)
+	case d.backupsWithheld(r.name):
+		return health.Stalled(v1alpha1.ReasonRecordChanged, messageBackupsWithheld)
+	case unavailable != nil && r.live.Status.Receipt != nil && !r.stale:
+		return health.Reconciling(unavailable.Reason, unavailable.Message)
+	}
+	return health.Verdict{}
+}

@@ -1,0 +1,110 @@
+package lifecycle
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// This file decides whether a contract requires a move, and whether that move may start.
+
+// maxDenied is the API's limit for the entries of denyBidderDids.
+const maxDenied = 64
+
+// evacuates reports whether a guest with data must leave its host, which has announced the guest's end.
+func (s step) evacuates(old *v1alpha1.ComputeContract) bool {
+	return s.want == wantRequested && s.hasData() && old != nil && notice(old) != nil &&
+		renews(s.Deployment.contract(s.name), v1alpha1.ContractPhaseFailed) && s.Deployment.unrunnable(s.name) == ""
+}
+
+// permits reports whether a spec accepts the bids of a host.
+func permits(spec *v1alpha1.ComputeContractSpec, host string) bool {
+	return !slices.Contains(spec.DenyBidderDIDs, host) && (len(spec.BidderDIDs) == 0 || slices.Contains(spec.BidderDIDs, host))
+}
+
+// exclude changes a spec so that it rejects the bids of a host. It returns false and changes nothing
+// if that is impossible, for example because the spec names only that host.
+func exclude(spec *v1alpha1.ComputeContractSpec, host string) bool {
+	switch {
+	case !permits(spec, host):
+	case len(spec.BidderDIDs) > 1:
+		spec.BidderDIDs = slices.DeleteFunc(slices.Clone(spec.BidderDIDs), func(did string) bool { return did == host })
+	case len(spec.BidderDIDs) == 1 || host == "" || len(spec.DenyBidderDIDs) >= maxDenied:
+		return false
+	default:
+		spec.DenyBidderDIDs = append(slices.Clone(spec.DenyBidderDIDs), host)
+	}
+	return true
+}
+
+// canLeave reports whether the contract permits another host than the old guest's.
+func (s step) canLeave(old *v1alpha1.ComputeContract) bool {
+	return exclude(contractSpec(s.Deployment, s.Deployment.contract(s.name)), old.Status.Winner)
+}
+
+// moveKey identifies the purpose of a move. It is the value of AnnotationAbortedMove.
+func moveKey(requested string, data *v1alpha1.ContractData, evacuation bool) string {
+	if data == nil {
+		data = &v1alpha1.ContractData{}
+	}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s %q %q %t", requested, data.Paths, data.From, evacuation))
+	return fmt.Sprintf("%x", sum[:16])
+}
+
+// aborted reports whether a user has aborted the move that the contract requires now. A later notice
+// is a new reason to move, but a cancelled notice is not.
+func (s step) aborted(old *v1alpha1.ComputeContract) bool {
+	c := s.Deployment.contract(s.name)
+	key, requested := old.Annotations[v1alpha1.AnnotationAbortedMove], fingerprint(contractSpec(s.Deployment, c))
+	return key == moveKey(requested, c.Data, true) || key == moveKey(requested, c.Data, notice(old) != nil)
+}
+
+// sameData reports whether a ComputeContract has the agreed paths and the agreed value of from.
+func (s step) sameData(cc *v1alpha1.ComputeContract) bool {
+	data := s.Deployment.agreedData(s.name)
+	return data != nil && roleOf(cc) != "" && slices.Equal(cc.Spec.Data.Paths, data.Paths) && cc.Spec.Data.From == data.From
+}
+
+// wantsMove reports whether the contract still requires the move that is in progress.
+func (s step) wantsMove(r *result) bool {
+	old, next := r.live, r.replacement
+	evacuates := s.evacuates(old) && s.canLeave(old)
+	switch {
+	case !r.replaced && !evacuates || s.aborted(old) || !s.sameData(old):
+		return false
+	case next == nil:
+		return true
+	case evacuates && permits(&next.Spec, old.Status.Winner) && (next.Status.Winner == "" || next.Status.Winner == old.Status.Winner):
+		return false // The new guest was requested before the notice.
+	}
+	return s.sameData(next) && current(s.Deployment, s.Deployment.contract(s.name), next)
+}
+
+// readyToMove reports whether a move may start. If a move is due but cannot start, it reports why.
+func (s step) readyToMove(r *result) bool {
+	old := r.live
+	switch {
+	case !r.replaced && !s.evacuates(old):
+		if old.Annotations[v1alpha1.AnnotationAbortedMove] != "" && !s.Deployment.withheld(s.name) {
+			delete(r.edit(old).Annotations, v1alpha1.AnnotationAbortedMove)
+		}
+	case awaitsRestore(old): // See replacesEmpty.
+	case s.aborted(old):
+		r.move = &moveState{reason: v1alpha1.ReasonMoveAborted, message: "the move was aborted; revert or change the contract, or remove the annotation " + v1alpha1.AnnotationAbortedMove + " from " + old.Name + " to try again"}
+	case !r.replaced && !s.canLeave(old):
+		r.move = blockedMove("the host will end the guest, and the contract permits no other host; add one to bidderDids")
+	case !s.Gate.Allowed:
+		r.blocked, r.move = true, blockedMove(s.Gate.Message)
+	case s.Deployment.withheld(s.name):
+		r.withheld, r.move = true, blockedMove(s.Deployment.withheldMessage(s.name))
+	case stopped(old) || s.Deployment.contract(s.name).PowerState == v1alpha1.PowerStopped:
+		r.move = blockedMove(messageStartFirst)
+	case !s.sameData(old) || roleOf(old) != v1alpha1.DataActive || dataOf(old).Generation == 0 || dataOf(old).FenceID != "" || old.Annotations[v1alpha1.AnnotationAbortMove] != "":
+		r.move = moveAt(v1alpha1.ReasonWaitingForHost, "waiting until the old guest can be backed up"+dataProblem(old, v1alpha1.ConditionBackedUp))
+	default:
+		return true
+	}
+	return false
+}
