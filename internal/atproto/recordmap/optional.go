@@ -43,3 +43,11 @@ type StatusFollower interface {
 	// record.
 	FollowStatus(record map[string]any, obj runtime.Object, observer, unseen bool) bool
 }
+
+// Pruner is an optional interface of a Mapper whose kind has gained a field. An earlier release
+// stored that field in the remainder.
+type Pruner interface {
+	// Prune removes the values that obj now declares itself from the remainder. It reports whether
+	// it changed the remainder.
+	Prune(obj runtime.Object, remainder map[string]any) bool
+}

@@ -73,7 +73,8 @@ func (w Warner) Deployment(ctx context.Context, change registry.Change) []string
 		if i := slices.IndexFunc(old.status.Requests, func(r socialweb.ContractRequest) bool { return r.Contract == status.Name }); i >= 0 {
 			request = old.status.Requests[i]
 		}
-		if request.Superseded || g.Replaced && !w.replaces(ctx, old, updated, status, request.ComputeContract) {
+		if request.Superseded || g.Replaced && !w.replaces(ctx, old, updated, status, request.ComputeContract) &&
+			!w.restores(ctx, old, updated, status.Name, request.ComputeContract) {
 			continue
 		}
 		// A guest without a ComputeContract either belongs to another installation or is an orphan.
@@ -85,6 +86,7 @@ func (w Warner) Deployment(ctx context.Context, change registry.Change) []string
 		if i := slices.IndexFunc(old.status.Guests, func(g socialweb.ContractGuest) bool { return g.Contract == status.Name }); i >= 0 {
 			g.Award, g.KeepSeconds = old.status.Guests[i].Award, old.status.Guests[i].KeepSeconds
 		}
+		g.Data = w.contractDataFate(ctx, old, updated, status.Name, request.ComputeContract)
 		warnings = append(warnings, g.Warning())
 	}
 	return warnings

@@ -30,6 +30,8 @@ type guest struct {
 	Replaced bool
 	// Elsewhere is true if another installation manages the guest.
 	Elsewhere bool
+	// Data describes what happens to the guest's data. It is empty if the guest has no backups.
+	Data string
 }
 
 // Warning returns the text of the warning. The command comes last, so that it is easy to copy.
@@ -44,6 +46,9 @@ func (g guest) Warning() string {
 	}
 	if g.Replaced {
 		event, command = "the guest is replaced", command+" --replace"
+	}
+	if g.Data != "" {
+		event += " (" + g.Data + ")"
 	}
 	run := "run"
 	if g.Elsewhere {

@@ -51,6 +51,11 @@ func (w Warner) ComputeContract(ctx context.Context, change registry.Change) []s
 	// If the ComputeContract has no deployment, the undelete command creates a deployment for the
 	// guest.
 	g := guest{Deployment: c.Name, Contract: defaultContract, Subject: `ComputeContract "` + c.Name + `"`, KeepSeconds: c.Status.KeepSeconds}
+	if updated, ok := change.New.(*socialweb.ComputeContract); ok {
+		g.Data = dataFate(updated)
+	} else {
+		g.Data = dataFate(c)
+	}
 	if a := c.Status.Attempt; a != nil {
 		g.Award = path.Base(a.RFP.URI)
 	}

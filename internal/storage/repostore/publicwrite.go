@@ -136,7 +136,10 @@ func (s *Store) prepare(ctx context.Context, w publicWrite) (*objectdb.Intent, m
 		if st.Status, err = mapping.StatusDigest(record); err != nil {
 			return nil, nil, err
 		}
-		st.URI, st.Remainder, st.Published = w.uri.String(), w.base.Stamp.Remainder, st.Status
+		if st.Remainder, err = s.translate.RemainderAfter(w.base, w.obj); err != nil {
+			return nil, nil, err
+		}
+		st.URI, st.Published = w.uri.String(), st.Status
 		if st.Status == w.base.Stamp.Published { // a new status resets the count
 			st.Overwritten = w.base.Stamp.Overwritten
 		}

@@ -12,6 +12,7 @@ type (
 	Indexed            = recordmap.Indexed
 	Transitioner       = recordmap.Transitioner
 	Concluder          = recordmap.Concluder
+	Pruner             = recordmap.Pruner
 	Releaser           = recordmap.Releaser
 	StatusFollower     = recordmap.StatusFollower
 	Binding            = recordmap.Binding

@@ -67,6 +67,19 @@ func (t *Translator) decodeRecord(rkey string, rec *atproto.Record, obj runtime.
 // invalid, so that the repository's other records can still be ingested.
 const maxRecordBytes = 1 << 20
 
+// RemainderAfter returns the remainder to store when obj replaces the view's object.
+func (t *Translator) RemainderAfter(v objectdb.View, obj runtime.Object) (json.RawMessage, error) {
+	pruner, ok := t.mapper.(Pruner)
+	if !ok {
+		return v.Stamp.Remainder, nil
+	}
+	remainder, err := v.Remainder()
+	if err != nil || !pruner.Prune(obj, remainder) {
+		return v.Stamp.Remainder, err
+	}
+	return encodeRemainder(remainder)
+}
+
 func encodeRemainder(remainder map[string]any) (json.RawMessage, error) {
 	if len(remainder) == 0 {
 		return nil, nil

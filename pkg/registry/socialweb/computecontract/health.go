@@ -24,10 +24,11 @@ func healthOf(c *socialweb.ComputeContract) health.Verdict {
 		v1alpha1.ReasonEmergencyMode, v1alpha1.ReasonRescueMode, v1alpha1.ReasonPoweredOff, v1alpha1.ReasonSuspended)
 	failed, running := find(v1alpha1.ConditionConfigured, metav1.ConditionFalse), find(v1alpha1.ConditionConfigured, metav1.ConditionUnknown)
 	power := find(v1alpha1.ConditionPowerApplied, metav1.ConditionFalse)
+	restore := find(v1alpha1.ConditionRestored, metav1.ConditionFalse)
 	switch {
 	case c.Status.Phase.Finished():
 	case c.Status.Phase != socialweb.ComputeHeld:
-		if obstacle := cmp.Or(find(v1alpha1.ConditionRecordsWritable, metav1.ConditionFalse), failed, running); obstacle != nil {
+		if obstacle := cmp.Or(find(v1alpha1.ConditionRecordsWritable, metav1.ConditionFalse), restore, failed, running); obstacle != nil {
 			v.Message = obstacle.Message
 		}
 	case c.Spec.Release:

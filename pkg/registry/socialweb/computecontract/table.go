@@ -2,6 +2,7 @@ package computecontract
 
 import (
 	"strconv"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -19,6 +20,9 @@ var columns = registry.Columns{
 			}
 			if s := &contract(o).Status; s.Phase == socialweb.ComputeHeld && meta.IsStatusConditionFalse(s.Conditions, v1alpha1.ConditionConfigured) {
 				return string(s.Phase) + " (user data failed)"
+			}
+			if c := contract(o); !c.Status.Phase.Finished() && (c.Spec.DataRole == socialweb.DataStandby || c.Spec.DataRole == socialweb.DataFenced) {
+				return string(c.Status.Phase) + " (" + strings.ToLower(string(c.Spec.DataRole)) + ")"
 			}
 			return registry.OrNone(string(contract(o).Status.Phase))
 		}},

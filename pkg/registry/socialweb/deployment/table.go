@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"socialweb.computer/infra-apiserver/internal/util/health"
@@ -30,7 +31,7 @@ func columns(p parts) registry.Columns {
 	}
 	return registry.Columns{
 		Narrow: []registry.Column{
-			{Name: "Phase", Description: "Summary of the contracts' phases, followed by OnHold, GuestStopped, Suspended, GuestUnreachable and GuestEnding if they apply, and by any other problem that the phase Deployed would hide.", Cell: func(o runtime.Object) string {
+			{Name: "Phase", Description: "Summary of the contracts' phases, followed by OnHold, GuestStopped, Suspended, GuestUnreachable, GuestEnding and NotBackedUp if they apply, and by any other problem that the phase Deployed would hide.", Cell: func(o runtime.Object) string {
 				_, status := p(o)
 				phase := []string{registry.OrNone(string(status.Phase))}
 				for _, kind := range []string{v1alpha1.ConditionOnHold, v1alpha1.ConditionGuestStopped} {
@@ -73,6 +74,10 @@ func guestProblems(status *socialweb.InfraStatus) []string {
 	}
 	if meta.IsStatusConditionTrue(status.Conditions, v1alpha1.ConditionEnding) {
 		words = append(words, "GuestEnding") // Ending is also the name of a phase.
+	}
+	expected := []string{v1alpha1.ReasonNoBackupYet, v1alpha1.ReasonStandby, v1alpha1.ReasonFenced}
+	if c := meta.FindStatusCondition(status.Conditions, v1alpha1.ConditionBackedUp); c != nil && c.Status == metav1.ConditionFalse && !slices.Contains(expected, c.Reason) {
+		words = append(words, "NotBackedUp")
 	}
 	return words
 }

@@ -4,8 +4,10 @@ import (
 	"maps"
 	"math"
 
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"socialweb.computer/infra-apiserver/internal/atproto/recordmap"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/registry/quantity"
 )
@@ -84,4 +86,19 @@ func restoreUnknownData(contract map[string]any, stored any) {
 	} else if isObject && more["paths"] != nil {
 		contract["data"] = stored
 	}
+}
+
+var _ recordmap.Pruner = mapper{}
+
+// Prune implements recordmap.Pruner. If the data that an earlier release stored were kept, it would
+// return to the record when the user removes the contract's own data.
+func (m mapper) Prune(obj runtime.Object, rest map[string]any) (changed bool) {
+	contracts, stored := m.parts(obj).spec.Contracts, readRemainder(rest).contracts
+	for i := range contracts {
+		extra := stored[contracts[i].Name]
+		if data, _ := extra["data"].(map[string]any); contracts[i].Data != nil && data["paths"] != nil {
+			extra["data"], changed = unknownFields(data, knownData), true
+		}
+	}
+	return changed
 }

@@ -1,0 +1,79 @@
+package guestwarning
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/utils/ptr"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// dataFate describes what happens to the data of a guest that ends. It returns "" if the guest has
+// no backups.
+func dataFate(c *socialweb.ComputeContract) string {
+	switch {
+	case c.Spec.Data == nil:
+		return ""
+	case c.Annotations[v1alpha1.AnnotationSkipFinalBackup] != "":
+		return "no final backup is taken; earlier backups are kept"
+	case meta.IsStatusConditionTrue(c.Status.Conditions, v1alpha1.ConditionGuestStopped):
+		return "no final backup is taken of a stopped guest; earlier backups are kept"
+	}
+	return "a final backup is attempted first; backups are kept"
+}
+
+// contractDataFate is like dataFate, for a write to the guest's deployment. It also describes the
+// data that a replacement receives.
+func (w Warner) contractDataFate(ctx context.Context, old, updated *deployment, name, computeContract string) string {
+	if computeContract == "" {
+		return ""
+	}
+	c, ok := w.get(ctx, "computecontracts", computeContract, "").(*socialweb.ComputeContract)
+	if !ok || c.Spec.Data == nil {
+		return ""
+	}
+	next := updated.requested(name)
+	switch from := newFrom(old.requested(name), next, c); {
+	case next == nil:
+		return dataFate(c)
+	case next.Data == nil, from == v1alpha1.FromNone:
+		return "the new guest starts without data; backups are kept"
+	case from != "":
+		return fmt.Sprintf("the new guest starts from backup %s, without later changes", from)
+	}
+	return "the directories in data.paths move to the new guest"
+}
+
+// restores reports whether a write replaces the guest of a requested contract by changing
+// data.from.
+func (w Warner) restores(ctx context.Context, old, updated *deployment, name, computeContract string) bool {
+	was, is := old.requested(name), updated.requested(name)
+	if is.Replace != socialweb.ReplaceOnChange || is.Data == nil || is.Data.From == "" || computeContract == "" {
+		return false
+	}
+	c, ok := w.get(ctx, "computecontracts", computeContract, "").(*socialweb.ComputeContract)
+	if !ok {
+		return false
+	}
+	from := newFrom(was, is, c)
+	// With "none", a running guest claims a missing repository and keeps its data.
+	backedUp := meta.FindStatusCondition(c.Status.Conditions, v1alpha1.ConditionBackedUp)
+	return from != "" && (from != v1alpha1.FromNone || backedUp == nil || backedUp.Reason != v1alpha1.ReasonRepositoryMissing)
+}
+
+// newFrom returns the value of data.from that a write puts into effect, or "" if there is none. The
+// argument "is" is nil if the write ends the contract.
+func newFrom(was, is *socialweb.Contract, c *socialweb.ComputeContract) string {
+	if is == nil || is.Data == nil {
+		return ""
+	}
+	unchanged := was.Data != nil && was.Data.From == is.Data.From && was.Replace == is.Replace
+	if unchanged || slices.Contains(ptr.Deref(c.Status.Data, socialweb.GuestDataStatus{}).AppliedFrom, is.Data.From) {
+		return ""
+	}
+	return is.Data.From
+}
