@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"maps"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -78,7 +79,12 @@ func TestAPIDocumentListsKindsConditionsAndLabels(t *testing.T) {
 		t.Fatal(err)
 	}
 	names := constantsWithPrefix(t, "conditions.go", "Condition")
-	for value, constant := range constantsWithPrefix(t, "names.go", "Label", "Annotation", "Finalizer") {
+	keys := constantsWithPrefix(t, "names.go", "Label", "Annotation", "Finalizer")
+	for _, file := range []string{"conditions_data.go", "conditions_move.go"} {
+		maps.Copy(names, constantsWithPrefix(t, file, "Condition"))
+		maps.Copy(keys, constantsWithPrefix(t, file, "Annotation"))
+	}
+	for value, constant := range keys {
 		names["`"+strings.TrimPrefix(value, "infra.socialweb.computer/")+"`"] = constant
 	}
 	if len(names) < 25 {

@@ -24,11 +24,11 @@ import (
 const userHeader = "X-Test-User"
 
 // allButExecute is an authorizer that allows the verb "execute" only for the user "owner". It
-// allows all other verbs for every user.
+// allows all other verbs for every user, except that the user "tenant" may not patch.
 type allButExecute struct{ authorizer.Authorizer }
 
 func (a allButExecute) Authorize(ctx context.Context, attrs authorizer.Attributes) (authorizer.Decision, string, error) {
-	if attrs.GetVerb() == "execute" && attrs.GetUser().GetName() != "owner" {
+	if attrs.GetVerb() == "execute" && attrs.GetUser().GetName() != "owner" || attrs.GetVerb() == "patch" && attrs.GetUser().GetName() == "tenant" {
 		return authorizer.DecisionNoOpinion, "no rule allows it", nil
 	}
 	return a.Authorizer.Authorize(ctx, attrs)

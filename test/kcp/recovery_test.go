@@ -28,6 +28,7 @@ func checkRecovery(t *testing.T, e *env, w *tenant) {
 	w.refused(t, request{method: http.MethodPost, path: computeContracts + "/-/recoverykey"}, http.StatusForbidden, "operator")
 
 	other := e.workspace(t, "intruder")
+	checkBackupSubresources(t, w, other, "infra-"+name+"-web")
 	other.account = w.account
 	e.mount(t, other)
 	other.must(t, takeover)
@@ -70,4 +71,21 @@ func checkRecovery(t *testing.T, e *env, w *tenant) {
 	w.remove(t, name)
 	w.awaitGone(t, infras+"/"+name)
 	e.noGuests(t)
+}
+
+// checkBackupSubresources checks that each workspace has its own default backup password, and can
+// request backups only of its own guests.
+func checkBackupSubresources(t *testing.T, w, other *tenant, object string) {
+	t.Helper()
+	key := request{method: http.MethodPost, path: computeContracts + "/-/backupkey"}
+	own := decode[recovery.BackupKeyResponse](t, w.must(t, key).body).Passwords
+	require.Len(t, own, 1)
+	require.NotEqual(t, own, decode[recovery.BackupKeyResponse](t, other.must(t, key).body).Passwords)
+
+	backup := request{method: http.MethodPost, path: computeContracts + "/" + object + "/backup", body: recovery.Instruction{Annotation: v1alpha1.AnnotationBackup, Value: "1"}}
+	other.refused(t, backup, http.StatusNotFound)
+	w.must(t, backup)
+	c, err := w.client.ComputeContracts().Get(t.Context(), object, metav1.GetOptions{})
+	require.NoError(t, err)
+	require.Equal(t, "1", c.Annotations[v1alpha1.AnnotationBackup])
 }

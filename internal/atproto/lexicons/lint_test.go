@@ -116,7 +116,7 @@ func TestEveryReferenceResolves(t *testing.T) {
 			descend(sf.ID, def.Inner)
 		}
 	}
-	if refs != 28 {
-		t.Errorf("%d references were followed, want 28", refs)
+	if refs != 29 {
+		t.Errorf("%d references were followed, want 29", refs)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"socialweb.computer/infra-apiserver/internal/lifecycle"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/computecontract"
@@ -47,6 +48,7 @@ func backupPassword(key []byte, workspace string) (string, error) {
 // instructions lists the annotations that the backup subresource can set.
 var instructions = []string{
 	v1alpha1.AnnotationBackup, v1alpha1.AnnotationClaimBackups, v1alpha1.AnnotationSkipFinalBackup, v1alpha1.AnnotationAbortMove,
+	v1alpha1.AnnotationAbortedMove,
 }
 
 // instruct sets one backup annotation of a ComputeContract.
@@ -67,4 +69,26 @@ func (s *Server) instruct(ctx context.Context, name string, instruction recovery
 	}
 	_, err = client.ComputeContracts().Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{})
 	return none{}, err
+}
+
+// setData gives an adopted or undeleted guest its contract's approved data, so that even an
+// immediate release takes a final backup. Pruning stays paused until the deployment controller has
+// checked for a hold.
+func setData(spec *v1alpha1.ComputeContractSpec, d *lifecycle.Deployment, contract string) {
+	entry := d.Spec.BackupOf(contract)
+	i := slices.IndexFunc(d.Spec.Contracts, func(c v1alpha1.Contract) bool { return c.Name == contract })
+	if entry == nil || i < 0 || d.Spec.Contracts[i].Data == nil || entry.Recipient != d.Spec.Contracts[i].BackupRecipient() {
+		return
+	}
+	spec.Data, spec.DataRole = d.Spec.Contracts[i].Data.DeepCopy(), v1alpha1.DataActive
+	spec.Backup = &v1alpha1.BackupLocation{Repository: v1alpha1.BackupRepository(d.Name, contract), SecretRef: entry.SecretRef.DeepCopy(), Paused: true}
+	for _, known := range d.Status.Data {
+		if known.Contract != contract {
+			continue
+		}
+		spec.Backup.FromApplied = spec.Data.From != "" && spec.Data.From == known.AppliedFrom
+		if len(known.Backups) > 0 {
+			spec.Backup.Latest = known.Backups[0].ID
+		}
+	}
 }

@@ -58,10 +58,17 @@ func (s *Server) undeletion(ctx context.Context, scope orphanScope, repo string,
 			return nil, err
 		}
 	}
+	var undeleted *v1alpha1.ComputeContract
 	if request.DryRun {
-		return scope.account.Undeletion(repo, disk, lifecycle.ContractMeta(deployment, request.Contract), scope.contracts, s.Clock.Now())
+		undeleted, err = scope.account.Undeletion(repo, disk, lifecycle.ContractMeta(deployment, request.Contract), scope.contracts, s.Clock.Now())
+	} else {
+		undeleted, err = lifecycle.Undeletion(scope.account, repo, disk, deployment, request.Contract, scope.contracts, s.Clock.Now())
 	}
-	return lifecycle.Undeletion(scope.account, repo, disk, deployment, request.Contract, scope.contracts, s.Clock.Now())
+	if err != nil {
+		return nil, err
+	}
+	setData(&undeleted.Spec, deployment, request.Contract)
+	return undeleted, nil
 }
 
 // hosts returns a reader for the hosts' records that is valid for one request.

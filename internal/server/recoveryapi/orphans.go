@@ -117,7 +117,12 @@ func (*Server) adoption(ctx context.Context, scope orphanScope, repo string, req
 	if err != nil {
 		return nil, err
 	}
-	return scope.account.Adoption(ctx, repo, request.Award, object, scope.contracts)
+	adopted, err := scope.account.Adoption(ctx, repo, request.Award, object, scope.contracts)
+	if err != nil {
+		return nil, err
+	}
+	setData(&adopted.Spec, deployment, request.Contract)
+	return adopted, nil
 }
 
 func getDeployment(ctx context.Context, client typed.SocialwebV1alpha1Interface, request recovery.AdoptRequest) (*lifecycle.Deployment, error) {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"socialweb.computer/infra-apiserver/lexicons"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // schema contains the fields of a lexicon definition that the tests read.
@@ -39,7 +40,7 @@ func defs(t *testing.T, nsid string) map[string]schema {
 // the server could not publish some valid objects, or could not serve some valid records.
 func TestLimitsMatchTheLexicons(t *testing.T) {
 	infra, ephemeral := defs(t, lexicons.Infra), defs(t, lexicons.EphemeralInfra)
-	contract := infra["contract"].Properties
+	contract, data := infra["contract"].Properties, infra["data"].Properties
 	contractStatus := infra["contractStatus"].Properties
 
 	for name, bound := range map[string]struct {
@@ -63,6 +64,11 @@ func TestLimitsMatchTheLexicons(t *testing.T) {
 		"policyArgs":            {contract["policyArgs"].MaxLength, MaxPolicyArgs},
 		"argument":              {contract["policyArgs"].Items.MaxLength, MaxPolicyArg},
 		"vmReadyTimeoutSec":     {contract["vmReadyTimeoutSec"].Maximum, MaxVMReadyTimeoutSec},
+		"paths":                 {data["paths"].MaxLength, v1alpha1.MaxDataPaths},
+		"path":                  {data["paths"].Items.MaxLength, v1alpha1.MaxDataPathBytes},
+		"everySeconds":          {data["everySeconds"].Maximum, maxEverySeconds},
+		"keepDays":              {data["keepDays"].Maximum, maxKeepDays},
+		"maxPauseSeconds":       {data["maxPauseSeconds"].Maximum, maxPauseSeconds},
 		"least ttlSeconds":      {ephemeral["main"].Record.Properties["ttlSeconds"].Minimum, MinTTLSeconds},
 		"most ttlSeconds":       {ephemeral["main"].Record.Properties["ttlSeconds"].Maximum, MaxTTLSeconds},
 		"status":                {infra["status"].Properties["contracts"].MaxLength, MaxContractStatuses},

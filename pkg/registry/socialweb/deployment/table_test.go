@@ -98,6 +98,8 @@ func TestPhaseColumnShowsProblemsOfGuests(t *testing.T) {
 		"Deployed":                              {Conditions: []metav1.Condition{{Type: "GuestReachable", Status: metav1.ConditionTrue}}},
 		"Deployed,GuestUnreachable":             {Conditions: []metav1.Condition{unreachable}},
 		"Deployed,GuestUnreachable,GuestEnding": {Conditions: []metav1.Condition{ending, unreachable}},
+		"Deployed,NotBackedUp":                  {Conditions: []metav1.Condition{{Type: "BackedUp", Status: metav1.ConditionFalse, Reason: "Overdue"}}},
+		"Deployed,GuestEnding":                  {Conditions: []metav1.Condition{ending, {Type: "BackedUp", Status: metav1.ConditionFalse, Reason: "NoBackupYet"}}},
 		"Deployed,UserDataFailed,GuestEnding":   {Conditions: []metav1.Condition{ending, {Type: "ContractsConfigured", Status: metav1.ConditionFalse}}},
 		"Deployed,GuestStopped,Suspended": {
 			Conditions: []metav1.Condition{{Type: "GuestStopped", Status: metav1.ConditionTrue}},

@@ -1,0 +1,163 @@
+package validation
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/validation/field"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// withBackups returns a valid Infra whose first contract has data.
+func withBackups(t *testing.T) *socialweb.Infra {
+	t.Helper()
+	infra := newInfra(t)
+	infra.Spec.Contracts[0].Data = &socialweb.ContractData{Paths: []string{"/srv"}}
+	infra.Spec.Backups = []socialweb.ContractBackup{{Contract: "front"}}
+	return infra
+}
+
+func TestDataOfAnInfra(t *testing.T) {
+	const at, invalid = "spec.contracts[0].data.", field.ErrorTypeInvalid
+	type data = socialweb.ContractData
+	for name, c := range map[string]struct {
+		edit func(*data)
+		kind field.ErrorType
+		path string
+	}{
+		"defaults":       {func(*data) {}, "", ""},
+		"no pause":       {func(d *data) { d.MaxPauseSeconds = new(int32(0)) }, "", ""},
+		"no paths":       {func(d *data) { d.Paths = nil }, field.ErrorTypeRequired, "paths"},
+		"many paths":     {func(d *data) { d.Paths = make([]string, 33) }, field.ErrorTypeTooMany, "paths"},
+		"overlap":        {func(d *data) { d.Paths = []string{"/srv/a", "/opt", "/srv"} }, invalid, "paths[2]"},
+		"one bad path":   {func(d *data) { d.Paths = []string{"/var", "/var/www"} }, invalid, "paths[0]"},
+		"no interval":    {func(d *data) { d.EverySeconds = new(int32(0)) }, invalid, "everySeconds"},
+		"long interval":  {func(d *data) { d.EverySeconds = new(int32(maxEverySeconds + 1)) }, invalid, "everySeconds"},
+		"no days":        {func(d *data) { d.KeepDays = new(int32(0)) }, invalid, "keepDays"},
+		"negative pause": {func(d *data) { d.MaxPauseSeconds = new(int32(-1)) }, invalid, "maxPauseSeconds"},
+		"size in bytes":  {func(d *data) { d.MaxSize = new(resource.MustParse("50")) }, invalid, "maxSize"},
+		"huge size":      {func(d *data) { d.MaxSize = new(resource.MustParse("2Pi")) }, invalid, "maxSize"},
+		"from":           {func(d *data) { d.From = "latest" }, invalid, "from"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			infra := withBackups(t)
+			c.edit(infra.Spec.Contracts[0].Data)
+			want(t, ValidateInfraCreate(infra), c.kind, at+c.path)
+			want(t, ValidateInfraUpdate(infra, newInfra(t)), c.kind, at+c.path)
+		})
+	}
+}
+
+func TestBackupEntries(t *testing.T) {
+	for path, c := range map[string]struct {
+		entry socialweb.ContractBackup
+		kind  field.ErrorType
+	}{
+		"spec.backups[1].contract":       {socialweb.ContractBackup{Contract: "front"}, field.ErrorTypeDuplicate},
+		"spec.backups[1].secretRef.name": {socialweb.ContractBackup{Contract: "back", SecretRef: &socialweb.SecretReference{}}, field.ErrorTypeRequired},
+	} {
+		infra := withBackups(t)
+		infra.Spec.Backups = append(infra.Spec.Backups, c.entry)
+		want(t, ValidateInfraCreate(infra), c.kind, path)
+	}
+
+	// Only an edit of the record may leave an entry without its contract.
+	dangling := withBackups(t)
+	dangling.Spec.Contracts, dangling.Spec.Secrets = dangling.Spec.Contracts[1:], nil
+	dangling.Spec.Backups[0].SecretRef = &socialweb.SecretReference{Name: "s3"}
+	want(t, ValidateInfraUpdate(dangling, withBackups(t)), field.ErrorTypeInvalid, "spec.backups[0].contract")
+	want(t, ValidateInfraUpdate(dangling.DeepCopy(), dangling), "", "")
+}
+
+func TestEphemeralInfraHasNoBackups(t *testing.T) {
+	job := newEphemeral(t)
+	job.Spec.Contracts[0].Data = &socialweb.ContractData{Paths: []string{"/srv"}}
+	want(t, ValidateEphemeralInfraCreate(job), field.ErrorTypeForbidden, "spec.contracts[0].data")
+	job = newEphemeral(t)
+	job.Spec.Backups = []socialweb.ContractBackup{{Contract: "run"}}
+	want(t, ValidateEphemeralInfraUpdate(job, newEphemeral(t)), field.ErrorTypeForbidden, "spec.backups")
+}
+
+func TestDataWarnings(t *testing.T) {
+	infra := withBackups(t)
+	require.Empty(t, InfraWarnings(&infra.Spec))
+	infra.Spec.Backups[0].Contract = "back"
+	got := InfraWarnings(&infra.Spec)
+	require.Len(t, got, 2)
+	require.Contains(t, got[0], "add {contract: front} to spec.backups")
+	require.Contains(t, got[1], `contract "back" declares no data`)
+
+	infra, old := withBackups(t), withBackups(t)
+	infra.Spec.Contracts[0].Data.From = "0123abcd"
+	require.Empty(t, InfraUpdateWarnings(infra, old), "the contract has no guest")
+	old.Status.Contracts = []socialweb.ContractStatus{{Name: "front", Phase: socialweb.ContractPhaseDeployed}}
+	got = InfraUpdateWarnings(infra, old)
+	require.Len(t, got, 1)
+	require.Contains(t, got[0], "set replace to OnChange")
+	infra.Spec.Contracts[0].Replace = socialweb.ReplaceOnChange
+	require.Empty(t, InfraUpdateWarnings(infra, old))
+}
+
+func TestDataOfAComputeContract(t *testing.T) {
+	type contract = socialweb.ComputeContract
+	plain := &contract{ObjectMeta: metav1.ObjectMeta{Name: "c", ResourceVersion: "1"}}
+	valid := plain.DeepCopy()
+	valid.Spec.Data, valid.Spec.DataRole = &socialweb.ContractData{Paths: []string{"/srv"}}, socialweb.DataActive
+	valid.Spec.Backup = &socialweb.BackupLocation{Repository: "shop/db"}
+	want(t, ValidateComputeContractUpdate(valid, plain), "", "")
+	want(t, ValidateComputeContractUpdate(plain, valid), "", "")
+	for path, c := range map[string]struct {
+		edit func(*contract)
+		kind field.ErrorType
+	}{
+		"":                       {func(c *contract) { c.Spec.DataRole, c.Spec.Backup.Request = socialweb.DataFenced, "move" }, ""},
+		"spec.data":              {func(c *contract) { c.Spec.Data = nil }, field.ErrorTypeRequired},
+		"spec.data.paths[0]":     {func(c *contract) { c.Spec.Data.Paths[0] = "/etc" }, field.ErrorTypeInvalid},
+		"spec.backup":            {func(c *contract) { c.Spec.Backup = nil }, field.ErrorTypeRequired},
+		"spec.backup.repository": {func(c *contract) { c.Spec.Backup.Repository = "../other/shop/db" }, field.ErrorTypeInvalid},
+		"spec.backup.latest":     {func(c *contract) { c.Spec.Backup.Latest = "newest" }, field.ErrorTypeInvalid},
+		"spec.dataRole":          {func(c *contract) { c.Spec.DataRole = "" }, field.ErrorTypeNotSupported},
+		"metadata.annotations[" + v1alpha1.AnnotationBackup + "]": {
+			func(c *contract) { c.Annotations = map[string]string{v1alpha1.AnnotationBackup: long(254)} }, field.ErrorTypeTooLong,
+		},
+	} {
+		edited := valid.DeepCopy()
+		c.edit(edited)
+		want(t, ValidateComputeContractCreate(edited), c.kind, path)
+		want(t, ValidateComputeContractUpdate(edited, valid), c.kind, path)
+	}
+}
+
+func TestDataStatusIsBounded(t *testing.T) {
+	full := slices.Repeat([]socialweb.Backup{{ID: "0123abcd", Kind: socialweb.BackupManual}}, v1alpha1.MaxListedBackups)
+	old := &socialweb.ComputeContract{ObjectMeta: metav1.ObjectMeta{Name: "c", ResourceVersion: "1"}}
+	old.Status.Phase = socialweb.ComputePending
+	for path, c := range map[string]struct {
+		status socialweb.GuestDataStatus
+		kind   field.ErrorType
+	}{
+		"":                   {socialweb.GuestDataStatus{Restoring: "none", Restored: "0123abcd", Backups: full}, ""},
+		"backups":            {socialweb.GuestDataStatus{Backups: slices.Concat(full, full[:1])}, field.ErrorTypeTooMany},
+		"backups[0].id":      {socialweb.GuestDataStatus{Backups: []socialweb.Backup{{}}}, field.ErrorTypeRequired},
+		"finalBackup":        {socialweb.GuestDataStatus{FinalBackup: "none"}, field.ErrorTypeInvalid},
+		"lastRequest.error":  {socialweb.GuestDataStatus{LastRequest: &socialweb.BackupRequestResult{Error: long(1025)}}, field.ErrorTypeTooLong},
+		"progress.operation": {socialweb.GuestDataStatus{Progress: &socialweb.DataProgress{}}, field.ErrorTypeNotSupported},
+	} {
+		updated := old.DeepCopy()
+		updated.Status.Data = &c.status
+		want(t, ValidateComputeContractStatusUpdate(updated, old), c.kind, "status.data."+path)
+	}
+
+	infra := newInfra(t)
+	for i := range v1alpha1.MaxListedBackupsTotal / len(full) {
+		infra.Status.Data = append(infra.Status.Data, socialweb.ContractDataStatus{Contract: long(i + 1), Backups: full})
+	}
+	want(t, ValidateInfraStatusUpdate(infra, newInfra(t)), "", "")
+	infra.Status.Data = append(infra.Status.Data, socialweb.ContractDataStatus{Contract: "db", Backups: full[:1]})
+	want(t, ValidateInfraStatusUpdate(infra, newInfra(t)), field.ErrorTypeInvalid, "status.data")
+}
