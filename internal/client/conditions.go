@@ -25,6 +25,7 @@ var healthyStatus = map[string]metav1.ConditionStatus{
 	v1alpha1.ConditionContractsSupported:  metav1.ConditionTrue,
 	v1alpha1.ConditionBackedUp:            metav1.ConditionTrue,
 	v1alpha1.ConditionRestored:            metav1.ConditionTrue,
+	v1alpha1.ConditionMoving:              metav1.ConditionTrue,
 	v1alpha1.ConditionRecordEnded:         metav1.ConditionFalse,
 	v1alpha1.ConditionOnHold:              metav1.ConditionFalse,
 	v1alpha1.ConditionEnding:              metav1.ConditionFalse,

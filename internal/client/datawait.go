@@ -164,6 +164,8 @@ func replacementOf(p *guestPair, wanted func(*v1alpha1.ComputeContract) bool) (P
 		return Progress{Step: "Waiting for the controller"}, nil
 	case meta.IsStatusConditionTrue(d.Status.Conditions, v1alpha1.ConditionOnHold):
 		return blocked(conditionMessage(d, v1alpha1.ConditionOnHold)), nil
+	case p.moveProblem() != "":
+		return blocked(p.moveProblem()), nil
 	case p.next != nil:
 		return handoverOf(p)
 	case p.running() && wanted(p.current):
@@ -187,6 +189,19 @@ func replacementOf(p *guestPair, wanted func(*v1alpha1.ComputeContract) bool) (P
 		return Progress{Step: "Waiting for an earlier guest to end"}, nil
 	}
 	return Progress{Step: "Requesting the new guest"}, nil
+}
+
+// moveProblem returns the reason why the contract's move requires the user's attention, or an empty
+// string if the deployment reports none.
+func (g DeclaredGuest) moveProblem() string {
+	c := meta.FindStatusCondition(g.Deployment.Status.Conditions, v1alpha1.ConditionMoving)
+	if c == nil || c.Status != metav1.ConditionFalse {
+		return ""
+	}
+	if contract, text := firstEntry(c.Message); contract == g.Contract {
+		return cmp.Or(text, c.Message)
+	}
+	return ""
 }
 
 // handoverOf describes a contract that has an old and a new guest.

@@ -61,6 +61,10 @@ func TestObstaclesOfAMove(t *testing.T) {
 			p.current.Status.Conditions, p.current.Status.Data.PendingFrom = backedUp(v1alpha1.ReasonPathMissing), "aaaaaaaa"
 		}, ""},
 		"unreachable": {func(p *guestPair) { p.current.Status.Conditions = failing(v1alpha1.ConditionGuestReachable, "") }, "stage shop db --skip-backup"},
+		"aborted": {func(p *guestPair) {
+			p.next, p.Deployment.Status.Conditions = nil, failing(v1alpha1.ConditionMoving, v1alpha1.ReasonMoveAborted)
+			p.Deployment.Status.Conditions[0].Message = "db (the remedy)"
+		}, "the remedy"},
 		"not agreed": {func(p *guestPair) {
 			p.next, p.Deployment.Status.Conditions = nil, failing(v1alpha1.ConditionSecretsAgreed, v1alpha1.ReasonRecordChanged)
 		}, "the remedy"},

@@ -99,6 +99,11 @@ func (c *Client) awaitReplacement(ctx context.Context, p *guestPair, result *Dat
 		o.Warn(fmt.Sprintf("%s has no guest, so the change applies to its next guest; to get one, run: %s", p, p.requestAdvice()))
 		return nil
 	}
+	if p.running() && p.current.Annotations[v1alpha1.AnnotationAbortedMove] != "" { // An aborted move restarts only on request.
+		if err := o.instruct(ctx, p.current, v1alpha1.AnnotationAbortedMove, ""); err != nil {
+			return err
+		}
+	}
 	if !o.Wait || o.isDryRun() {
 		return nil
 	}

@@ -218,12 +218,15 @@ func (v *guestView) state() (state GuestState, message string) {
 // first, because the user must act before the announced time. Only a move precedes the notice.
 func (v *guestView) deployedState() (state GuestState, message string) {
 	dataState, dataMessage := v.dataState()
-	if dataState == StateMoving || dataState == StateMoveBlocked {
+	if dataState == StateMoving || dataState == StateMoveBlocked && v.next != nil {
 		return dataState, dataMessage
 	}
 	if c := v.condition(v1alpha1.ConditionEnding, metav1.ConditionTrue); c != nil {
 		if v.condition(v1alpha1.ConditionGuestStopped, metav1.ConditionTrue) != nil {
 			return StateEnding, "the guest is stopped, and " + c.Message
+		}
+		if dataState == StateMoveBlocked {
+			return StateEnding, c.Message + "; " + dataMessage
 		}
 		return StateEnding, c.Message
 	}

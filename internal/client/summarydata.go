@@ -51,6 +51,8 @@ func (v *guestView) dataState() (state GuestState, message string) {
 	switch {
 	case v.contract.Data == nil || v.cc == nil:
 		return "", ""
+	case v.pair().moveProblem() != "":
+		return StateMoveBlocked, v.pair().moveProblem()
 	case v.next != nil:
 		progress, err := handoverOf(v.pair())
 		switch {
@@ -62,10 +64,7 @@ func (v *guestView) dataState() (state GuestState, message string) {
 		return StateMoving, cmp.Or(progress.Obstacle, progress.Step)
 	case v.cc.Spec.DataRole == v1alpha1.DataFenced:
 		return StateMoving, "the guest's processes are stopped for a move"
-	case v.cc.Spec.Data == nil || dataOf(v.cc).Generation > 0 || v.cc.Status.AuthorityID != "":
-		return "", ""
-	}
-	if v.condition(v1alpha1.ConditionConfigured, metav1.ConditionTrue) != nil { // The data was declared after the guest had started.
+	case v.cc.Spec.Data == nil || dataOf(v.cc).Generation > 0 || v.cc.Annotations[v1alpha1.AnnotationCreatedWithData] == "":
 		return "", ""
 	}
 	if c := dataFailure(v.cc.Status.Conditions, v1alpha1.ConditionRestored); c != nil {
