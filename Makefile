@@ -113,14 +113,14 @@ STORE_PKGS := ./internal/storage/repostore ./internal/storage/quota ./internal/s
 STORE_TESTS := ^Test(StorageSuite|Crash|Order|Resum|Count|Compacted|Bound|Fault)
 
 # Compilers, linkers and most tests are short processes, so trade memory for less garbage collection.
-verify cross test test-integration test-postgres race fuzz e2e e2e-guests e2e-control-planes e2e-oldest-kubernetes e2e-tools e2e-qemu e2e-debian e2e-standalone node release: export GOGC := 400
+verify cross test test-integration test-postgres race fuzz e2e e2e-guests e2e-control-planes e2e-oldest-kubernetes e2e-backups e2e-tools e2e-qemu e2e-debian e2e-standalone node release: export GOGC := 400
 
 # Results are never cached, because Go cannot see the programs and scripts that a test starts.
 # `make lint` runs go vet, so the tests do not run it again.
 GO_TEST = $(GO) test -count=1 -vet=off
 
 GATE := verify test test-postgres e2e-guests
-SLOW := test-integration verify-monitoring simulation cross race fuzz e2e-control-planes e2e-oldest-kubernetes e2e-helm e2e-tools e2e-qemu e2e-debian e2e-standalone node
+SLOW := test-integration verify-monitoring simulation cross race fuzz e2e-control-planes e2e-oldest-kubernetes e2e-helm e2e-backups e2e-tools e2e-qemu e2e-debian e2e-standalone node
 
 .PHONY: gate
 gate: needs-gate user-namespaces ## Run what every change must pass: verify, test, test-postgres and e2e-guests
@@ -172,10 +172,11 @@ CONTROL_PLANE := needs-e2e build $(KUBE_PROGRAMS) $(REFERENCE_PDS)
 .PHONY: e2e
 e2e: ## Run all end-to-end suites below, or some packages of them (PKGS=…)
 ifeq ($(PKGS),./...)
-e2e: needs-node e2e-guests e2e-control-planes e2e-oldest-kubernetes e2e-helm e2e-tools e2e-qemu e2e-debian e2e-standalone node
+e2e: needs-node e2e-guests e2e-control-planes e2e-oldest-kubernetes e2e-helm e2e-backups e2e-tools e2e-qemu e2e-debian e2e-standalone node
 else
 E2E_PKGS := $(filter-out $(NODE_PKGS),$(PKGS))
-e2e: $(if $(filter ./internal/% ./test/qemu ./test/debian ./test/standalone,$(E2E_PKGS)),needs-qemu bin/machine/initrd bin/machine/cloud.qcow2) $(CONTROL_PLANE) $(if $(ON_NODE),node)
+e2e: $(if $(filter ./internal/backup/% ./test/e2e/backups,$(E2E_PKGS)),needs-test bin/weed)
+e2e: $(if $(filter ./internal/% ./test/qemu ./test/debian ./test/standalone,$(filter-out ./internal/backup/%,$(E2E_PKGS))),needs-qemu bin/machine/initrd bin/machine/cloud.qcow2) $(CONTROL_PLANE) $(if $(ON_NODE),node)
 	$(if $(E2E_PKGS),$(E2E_TEST) $(E2E_PKGS))
 endif
 
@@ -186,11 +187,15 @@ e2e-guests: $(CONTROL_PLANE) ## Request, use and release real guests through a r
 # The longest package comes first, so that it does not run alone at the end.
 .PHONY: e2e-control-planes
 e2e-control-planes: $(CONTROL_PLANE) ## Run the other tests on real control planes: API behavior, outages, manifests, kubectl
-	$(E2E_TEST) ./test/cases $$($(GO) list -tags e2e ./test/e2e/... | grep -vE '/(guests|recovery)$$') ./test/kubectl
+	$(E2E_TEST) ./test/cases $$($(GO) list -tags e2e ./test/e2e/... | grep -vE '/(guests|recovery|backups)$$') ./test/kubectl
 
 .PHONY: e2e-helm
 e2e-helm: bin/helm $(CONTROL_PLANE) ## Install, upgrade and roll back real guests with Helm
 	$(E2E_TEST) -tags e2e,helm -run '^TestHelm' ./test/e2e/guests
+
+.PHONY: e2e-backups
+e2e-backups: needs-test needs-postgres user-namespaces bin/weed $(CONTROL_PLANE) ## Back up, move and recover real guests, and test S3 with SeaweedFS (requires micromamba)
+	$(E2E_TEST) ./test/e2e/backups ./internal/backup/...
 
 .PHONY: e2e-oldest-kubernetes
 e2e-oldest-kubernetes: $(OLDEST_KUBE)/bin/kube-apiserver ## Run e2e-control-planes and e2e-guests on the oldest supported Kubernetes (requires micromamba)
@@ -249,7 +254,7 @@ BENCH_PKGS = $(if $(filter ./...,$(PKGS)),./test/bench ./test/bench/controlplane
 
 # Packages run one at a time, so that they do not disturb each other's measurements.
 .PHONY: bench
-bench: needs-postgres needs-relay needs-qemu build bin/machine/initrd bin/machine/cloud.qcow2 $(KUBE_PROGRAMS) $(REFERENCE_PDS) ## Compare performance with a PDS and a CRD, and write docs/benchmarks.md (PKGS=…, ARGS=…)
+bench: needs-test needs-postgres needs-relay needs-qemu build bin/machine/initrd bin/machine/cloud.qcow2 $(KUBE_PROGRAMS) $(REFERENCE_PDS) ## Compare performance with a PDS and a CRD, and write docs/benchmarks.md (PKGS=…, ARGS=…)
 	$(GO) test -tags e2e -run '^$$' -bench . -benchtime 1x -p 1 -timeout 90m $(BENCH_PKGS) -report $(CURDIR)/docs/benchmarks.md $(ARGS)
 
 ##@ Check
@@ -308,6 +313,13 @@ bin/helm:
 	@command -v micromamba >/dev/null || { echo "Install micromamba, or copy Helm $(HELM_VERSION) to bin/helm." >&2; exit 1; }
 	micromamba create --yes --quiet --prefix $(CURDIR)/.cache/helm --channel conda-forge kubernetes-helm=$(HELM_VERSION)
 	install -D .cache/helm/bin/helm $@
+
+# SeaweedFS is the S3 server of the tests.
+SEAWEEDFS_VERSION := 4.18
+bin/weed:
+	@command -v micromamba >/dev/null || { echo "Install micromamba, or copy weed of SeaweedFS $(SEAWEEDFS_VERSION) to bin/weed." >&2; exit 1; }
+	micromamba create --yes --quiet --override-channels --channel conda-forge --prefix $(CURDIR)/.cache/seaweedfs seaweedfs=$(SEAWEEDFS_VERSION)
+	install -D .cache/seaweedfs/bin/weed $@
 
 bin/nfpm: hack/nfpm/go.mod hack/nfpm/go.sum
 	@mkdir -p bin

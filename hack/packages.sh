@@ -36,6 +36,8 @@ while read -r package suites files; do
   done
 done <<'END'
 openssh-client               test,postgres,race,e2e,qemu,node  ssh
+restic                       test,race                         restic
+sqlite3                      test,race                         sqlite3
 rsync                        tools                             rsync
 ansible-core                 tools                             ansible-playbook
 postgresql                   postgres,race                     initdb /usr/lib/postgresql/*/bin/initdb

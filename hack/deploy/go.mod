@@ -95,6 +95,7 @@ require (
 // packages once for both modules. hack/verify-modules.sh checks the versions.
 replace (
 	github.com/go-logr/logr => github.com/go-logr/logr v1.4.3
+	github.com/klauspost/compress => github.com/klauspost/compress v1.19.0
 	github.com/sirupsen/logrus => github.com/sirupsen/logrus v1.9.4
 	go.yaml.in/yaml/v3 => go.yaml.in/yaml/v3 v3.0.4
 	golang.org/x/crypto => golang.org/x/crypto v0.54.0
@@ -105,5 +106,3 @@ replace (
 	golang.org/x/text => golang.org/x/text v0.41.0
 	google.golang.org/protobuf => google.golang.org/protobuf v1.36.12-0.20260120151049-f2248ac996af
 )
-
-replace github.com/klauspost/compress => github.com/klauspost/compress v1.19.0
