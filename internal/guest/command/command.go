@@ -8,6 +8,7 @@ import (
 	"io"
 	"path/filepath"
 
+	"socialweb.computer/infra-apiserver/internal/guest/freeze"
 	"socialweb.computer/infra-apiserver/internal/guest/sandbox"
 )
 
@@ -42,6 +43,9 @@ var commands = map[string]command{
 	"su":             switchCommand("su", parseSu),
 	"runuser":        switchCommand("runuser", parseSu),
 	"cloud-init-per": cloudInitPer,
+	"data":           serveData,
+
+	freeze.WatchdogCommand: watchdog,
 }
 
 const usage = `infra-guest is the agent that turns a Linux system into a guest.
@@ -64,6 +68,7 @@ In a guest, as root:
   infra-guest status [--wait]
   infra-guest log [--follow]
   infra-guest acknowledge
+  infra-guest data [--version]
   poweroff, halt, reboot, shutdown [-r] [now | +MINUTES], shutdown -c
 `
 

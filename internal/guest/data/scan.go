@@ -1,0 +1,219 @@
+package data
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"hash/maphash"
+	"maps"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"socialweb.computer/infra-apiserver/internal/backup/format"
+	"socialweb.computer/infra-apiserver/internal/backup/transfer/wire"
+)
+
+// scan is one walk through the declared paths.
+type scan struct {
+	*backup
+	// emit receives the blobs that the cache does not know. If emit is nil, the scan is a survey: it
+	// reads only the status of each entry, and builds no trees.
+	emit  func(ref wire.Ref, data []byte) error
+	links map[inode]format.Node // the first node of each file that has hard links
+
+	root format.ID
+	// stamp is a hash of the status of all entries. If two scans have the same stamp, no entry changed
+	// between its two visits. The first scan then shows the files as they were when that scan ended.
+	stamp         maphash.Hash
+	entries, size int64
+	// changed is the total length of the files that a survey did not find in the cache.
+	changed int64
+	found   []string // the declared paths that exist
+}
+
+var stampSeed = maphash.MakeSeed()
+
+func (b *backup) scan(ctx context.Context, emit func(wire.Ref, []byte) error) (*scan, error) {
+	root, err := openRoot(b.session.Root)
+	if err != nil {
+		return nil, err
+	}
+	defer root.close()
+	s := &scan{backup: b, emit: emit, links: map[inode]format.Node{}}
+	s.stamp.SetSeed(stampSeed)
+	b.cache.scan++
+	if s.root, err = s.directory(ctx, root, b.selection, 1); err != nil {
+		return nil, err
+	}
+	if emit != nil {
+		b.cache.sweep()
+	}
+	return s, nil
+}
+
+func (s *scan) equal(other *scan) bool { return s.stamp.Sum64() == other.stamp.Sum64() }
+
+func (s *scan) directory(ctx context.Context, d dir, selection wire.Selection, depth int) (format.ID, error) {
+	names := slices.Sorted(maps.Keys(selection))
+	if selection == nil {
+		var err error
+		if names, err = d.names(); err != nil {
+			return format.ID{}, err
+		}
+	}
+	var tree format.Tree
+	for _, name := range names {
+		node, err := s.entry(ctx, d, name, selection[name], depth)
+		if err != nil && !vanished(err) {
+			return format.ID{}, err
+		}
+		if err != nil || node == nil {
+			continue
+		}
+		if selection != nil && selection[name] == nil {
+			s.found = append(s.found, d.join(name))
+		}
+		if s.emit != nil {
+			tree.Nodes = append(tree.Nodes, *node)
+		}
+	}
+	if s.emit == nil {
+		return format.ID{}, nil
+	}
+	data, err := tree.Encode()
+	if errors.Is(err, format.ErrInvalid) {
+		return format.ID{}, wire.Failf(wire.TooLarge, "%.400s/: %v; spread its files over subdirectories", d.path, err)
+	}
+	id := format.Hash(data)
+	if err == nil && s.cache.putTree(id) {
+		err = s.emit(wire.Ref{Type: format.TreeBlob, ID: id}, data)
+	}
+	return id, err
+}
+
+// entry returns nil if the backup leaves the entry out. If below is not nil, the entry is an ancestor
+// of a declared path.
+func (s *scan) entry(ctx context.Context, d dir, name string, below wire.Selection, depth int) (*format.Node, error) {
+	st, err := d.stat(name)
+	if err != nil || st == nil || d.excluded(name, st) {
+		return nil, err
+	}
+	if typeOf(st) == format.Symlink && (below != nil || slices.Contains(s.request.Paths, d.join(name))) {
+		// A backup of only the link would contain none of the data that the user meant.
+		target, err := d.readLink(name)
+		s.warnings.addf("%s is a symbolic link to %.200s, and backups do not follow links; declare the real path", d.join(name), target)
+		return nil, err
+	}
+	if below != nil {
+		if typeOf(st) != format.Dir {
+			return nil, nil
+		}
+		// A change elsewhere in an ancestor must not count as a change of the data.
+		st = &unix.Stat_t{Ino: st.Ino, Mode: st.Mode, Uid: st.Uid, Gid: st.Gid}
+	}
+	if err := s.count(ctx, name, st, depth); err != nil {
+		return nil, err
+	}
+	node := &format.Node{Name: name, Type: typeOf(st)}
+	switch {
+	case node.Type == format.Dir:
+		err = d.within(name, func(sub dir) error {
+			id, err := s.directory(ctx, sub, below, depth+1)
+			node.Subtree = &id
+			return err
+		})
+	case s.emit == nil:
+		if node.Type == format.File && s.cache.unchanged(st) == nil {
+			s.changed += min(st.Size, st.Blocks*512)
+		}
+	case node.Type == format.File:
+		return s.file(ctx, d, name, st)
+	case node.Type == format.Symlink:
+		node.LinkTarget, err = d.readLink(name)
+	}
+	if err == nil && s.emit != nil && below == nil {
+		node.ExtendedAttributes, err = s.attributes.read(d, name)
+	}
+	s.describe(node, st)
+	return node, err
+}
+
+// count adds an entry to the stamp, and enforces the limits.
+func (s *scan) count(ctx context.Context, name string, st *unix.Stat_t, depth int) error {
+	_, _ = s.stamp.WriteString(name)
+	maphash.WriteComparable(&s.stamp, struct {
+		version        version
+		number         uint64
+		mode, uid, gid uint32
+	}{versionOf(st), st.Ino, st.Mode, st.Uid, st.Gid})
+	if s.entries++; typeOf(st) == format.File {
+		s.size += min(st.Size, s.request.MaxSize+1)
+	}
+	switch {
+	case s.entries > wire.MaxEntries:
+		return wire.Failf(wire.TooLarge, "the paths contain more than %d entries; declare fewer paths", wire.MaxEntries)
+	case depth > wire.MaxDepth:
+		return wire.Failf(wire.TooLarge, "the paths contain more than %d levels of directories; declare fewer paths", wire.MaxDepth)
+	case s.size > s.request.MaxSize:
+		return wire.Failf(wire.TooLarge, "the files have more than %d bytes; raise data.maxSize", s.request.MaxSize)
+	}
+	return s.session.advance(ctx, entryWork)
+}
+
+// describe sets the fields that all types of entries have. It records only the modification time,
+// because a restore cannot set the change time and any read can alter the access time.
+func (s *scan) describe(node *format.Node, st *unix.Stat_t) {
+	node.Mode, node.ModTime = modeOf(st), modTime(st)
+	node.AccessTime, node.ChangeTime = node.ModTime, node.ModTime
+	node.UID, node.GID, node.User, node.Group = st.Uid, st.Gid, s.names.User(st.Uid), s.names.Group(st.Gid)
+}
+
+func (s *scan) file(ctx context.Context, d dir, name string, st *unix.Stat_t) (*format.Node, error) {
+	if first, linked := s.links[inodeOf(st)]; linked && st.Nlink > 1 {
+		// The links must have equal nodes, even if the file has changed since the first visit.
+		first.Name = name
+		return &first, nil
+	}
+	entry := s.cache.unchanged(st)
+	if entry == nil {
+		var err error
+		entry, err = s.read(ctx, d, name, st, func(c *chunk) error { return s.emit(wire.Ref{ID: c.id}, c.data) })
+		if err == nil {
+			err = s.emitZeros(entry.chunks)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	attributes, err := s.fileAttributes(d, name, entry)
+	if err != nil {
+		return nil, err
+	}
+	node := &format.Node{Name: name, Type: format.File, Size: uint64(st.Size), Content: joinHoles(entry.chunks), ExtendedAttributes: attributes}
+	s.describe(node, st)
+	if st.Nlink > 1 {
+		// The real numbers would differ after a restore, so the first path identifies the file.
+		id := format.Hash([]byte(d.join(name)))
+		node.Inode, node.Links = binary.BigEndian.Uint64(id[:])>>1, 2
+		s.links[inodeOf(st)] = *node
+	}
+	return node, nil
+}
+
+// emitZeros emits the blobs that stand for a file's holes, once for each backup.
+func (s *scan) emitZeros(chunks []format.ID) error {
+	if !slices.Contains(chunks, holeID()) {
+		return nil
+	}
+	content := joinHoles(chunks)
+	for id, size := range map[format.ID]int{holeID(): format.ChunkSize, format.ZeroChunkID: format.ZeroChunkSize} {
+		if !s.zerosEmitted[id] && slices.Contains(content, id) {
+			s.zerosEmitted[id] = true
+			if err := s.emit(wire.Ref{ID: id}, zeros[:size]); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

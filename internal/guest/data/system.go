@@ -1,0 +1,72 @@
+package data
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"time"
+
+	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/guest/control"
+	"socialweb.computer/infra-apiserver/internal/guest/freeze"
+	"socialweb.computer/infra-apiserver/internal/guest/owners"
+)
+
+// System contains the operations that affect the whole guest. The packages freeze and owners
+// describe them.
+type System interface {
+	// Configured reports whether the guest has received its user data.
+	Configured() (bool, error)
+	// Pause stops the processes. The function resume fails if the processes did not stay stopped.
+	Pause(ctx context.Context, limit time.Duration) (resume func() error, err error)
+	Fence(ctx context.Context, paths []string) (string, error)
+	FenceID(ctx context.Context) (string, error)
+	Fenced() bool
+	Unfence(ctx context.Context) error
+	Kill(ctx context.Context) error
+	Names() (Names, error)
+	RecreateOwners(files []owners.File) (map[owners.Owner]owners.IDs, error)
+}
+
+// Names returns the name of a user or a group, or "" if the ID has no name.
+type Names interface {
+	User(uid uint32) string
+	Group(gid uint32) string
+}
+
+// ThisGuest returns the System of the guest in which this process runs.
+func ThisGuest() System { return thisGuest{} }
+
+type thisGuest struct{}
+
+func (thisGuest) Configured() (bool, error) {
+	var reply bytes.Buffer
+	if err := control.Call(control.Socket, control.Request{Command: control.Status}, &reply); err != nil {
+		return false, err
+	}
+	var status guest.Status
+	err := json.Unmarshal(reply.Bytes(), &status)
+	return status.Phase != guest.Unconfigured, err
+}
+
+func (thisGuest) Pause(ctx context.Context, limit time.Duration) (func() error, error) {
+	paused, err := freeze.Pause(ctx, limit)
+	if err != nil {
+		return nil, err
+	}
+	return paused.Resume, nil
+}
+
+func (thisGuest) Fence(ctx context.Context, paths []string) (string, error) {
+	return freeze.Fence(ctx, paths)
+}
+
+func (thisGuest) FenceID(ctx context.Context) (string, error) { return freeze.FenceID(ctx) }
+func (thisGuest) Fenced() bool                                { return freeze.Fenced() }
+func (thisGuest) Unfence(ctx context.Context) error           { return freeze.Unfence(ctx) }
+func (thisGuest) Kill(ctx context.Context) error              { return freeze.Kill(ctx) }
+func (thisGuest) Names() (Names, error)                       { return owners.ReadNames() }
+
+func (thisGuest) RecreateOwners(files []owners.File) (map[owners.Owner]owners.IDs, error) {
+	return owners.Recreate(files)
+}
