@@ -87,3 +87,13 @@ func TestUnusedGuestIsReleasedAtOnce(t *testing.T) {
 		t.Errorf("status = %+v, want a closed attempt", s.Contract.Status)
 	}
 }
+
+func TestDataGoesOnlyToNamedBidders(t *testing.T) {
+	s := newScenario(t, &v1alpha1.ComputeContractSpec{}, Anybody)
+	s.addData(v1alpha1.DataActive, 0)
+	s.Contract.Status.Data.Restoring = v1alpha1.FromNone
+	s.decide()
+	if got := condition(s.Contract.Status.Conditions, v1alpha1.ConditionBidderFound); s.Contract.Status.Attempt != nil || got.Reason != v1alpha1.ReasonNobodyAsked {
+		t.Errorf("status = %+v, want no attempt and the reason NobodyAsked", s.Contract.Status)
+	}
+}

@@ -80,10 +80,10 @@ func startsRelease(c *v1alpha1.ComputeContract) bool {
 }
 
 // observeVouches fills in s.Vouched with the bidders that the contract's account has vouched for.
-// If the contract has a Secret, vouching for a bidder has no effect.
+// If the contract has a Secret or data, vouching for a bidder has no effect.
 func (r *contractReconciler) observeVouches(s *Observed) {
 	c := s.Contract
-	if !slices.Contains(r.rules().Bidders, market.Vouched) || len(c.Spec.BidderDIDs) > 0 || c.Spec.SecretsRef != nil {
+	if !slices.Contains(r.rules().Bidders, market.Vouched) || len(c.Spec.BidderDIDs) > 0 || confidential(c) {
 		return
 	}
 	var known bool

@@ -13,7 +13,7 @@ import (
 type Rules struct {
 	// Bidders lists the DIDs that may bid on a contract that names no bidders. The entry "*" admits
 	// any account. The entry market.Vouched admits the accounts for which the contract's account
-	// has vouched. Neither of these entries applies to a contract with a Secret.
+	// has vouched. Neither of these entries applies to a contract with a Secret or data.
 	Bidders []string
 	// MaxPrice is the price limit for one guest.
 	MaxPrice market.Price
