@@ -1,0 +1,213 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/klog/v2"
+
+	"socialweb.computer/infra-apiserver/internal/backup/repository"
+	"socialweb.computer/infra-apiserver/internal/backup/transfer"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// inspect updates the status of a guest that holds data from the repository. An Active guest that owns
+// the repository must run, but it can have a fence that the status lacks after a restore of the store.
+func (p *pass) inspect(ctx context.Context) error {
+	if err := p.open(ctx); err != nil {
+		return err
+	}
+	p.checkFrom(ctx)
+	if !p.owns() {
+		_, err := p.generation(ctx)
+		return err
+	}
+	if p.c.Spec.DataRole != v1alpha1.DataActive || offline(p.c) != nil {
+		return nil
+	}
+	if err := p.lock(); err != nil {
+		return err
+	}
+	return p.unfence(ctx)
+}
+
+// generation returns the generation of the next snapshot of a guest that holds data. The result
+// exceeds the repository's generation if the guest may claim the repository.
+func (p *pass) generation(ctx context.Context) (int64, error) {
+	highest := p.snapshots.Generation()
+	switch {
+	case p.owns():
+		return highest, nil
+	case p.task == taskRequestedBackup && (claimToken(p.c) != "" || p.abortsMove()):
+		return highest + 1, p.awaitReleases()
+	case len(p.snapshots) == 0:
+		return 1, p.checkEmpty(ctx)
+	}
+	return 0, repository.ErrSuperseded
+}
+
+// abortsMove reports whether the user has told a fenced guest to continue. A change of the role is not
+// enough, because a restored store may not know that a successor has taken over.
+func (p *pass) abortsMove() bool {
+	return dataOf(p.c).FenceID != "" && p.c.Annotations[v1alpha1.AnnotationAbortMove] != ""
+}
+
+// backUp takes a backup of an Active guest, and answers the request that asked for it.
+func (p *pass) backUp(ctx context.Context) (err error) {
+	defer p.measure(operationBackup, &err)
+	if err := p.lock(); err != nil {
+		return err
+	}
+	s, err := p.backUpAndContinue(ctx)
+	switch {
+	case err == nil:
+		p.answer(s.ID.String(), "")
+	case isFailure(err) && ctx.Err() == nil:
+		p.answer("", explain(p.c, err, v1alpha1.ReasonBackupFailed).message)
+	}
+	return err
+}
+
+// backUpAndContinue takes a backup, and lifts any fence unless another guest owns the repository. A
+// guest that was Fenced continues even if its backup fails, because a failing backup is a usual reason
+// to give up a move.
+func (p *pass) backUpAndContinue(ctx context.Context) (s repository.Snapshot, err error) {
+	wasFenced := p.data().FenceID != ""
+	var generation int64
+	if err = p.open(ctx); err == nil {
+		p.checkFrom(ctx)
+		generation, err = p.generation(ctx)
+	}
+	if errors.Is(err, repository.ErrSuperseded) || errors.Is(err, errWaiting) {
+		return s, err
+	}
+	if wasFenced && p.owns() {
+		if err := p.unfence(ctx); err != nil {
+			return s, err
+		}
+		wasFenced = false
+	}
+	var result transfer.BackupResult
+	if err == nil {
+		kind := repository.Scheduled
+		if manualToken(p.c) != "" || claimToken(p.c) != "" {
+			kind = repository.Manual
+		}
+		s, result, err = p.transfer(ctx, kind, generation)
+	}
+	if err != nil {
+		p.logout()
+	}
+	if wasFenced || result.FenceID != "" {
+		if unfenceErr := p.unfence(ctx); err == nil {
+			err = unfenceErr
+		}
+	}
+	return s, err
+}
+
+// transfer copies the guest's data and adds the snapshot. A backup of the kind Final fences the guest.
+func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation int64) (s repository.Snapshot, result transfer.BackupResult, err error) {
+	guest, err := p.login(ctx)
+	if err != nil {
+		return s, result, err
+	}
+	if err := p.create(ctx); err != nil {
+		return s, result, err
+	}
+	spec := p.c.Spec.Data
+	w, err := p.repo.Begin(ctx, spec.SizeLimit())
+	if err != nil {
+		return s, result, err
+	}
+	defer p.closeWriter(ctx, w)
+	options := transfer.BackupOptions{
+		Paths: spec.Paths, MaxSize: spec.SizeLimit(), MaxPause: spec.MaxPause(), Fence: kind == repository.Final, Progress: p.progress(ctx, v1alpha1.OperationBackup),
+	}
+	if len(p.snapshots) > 0 {
+		options.Required = p.snapshots[0].Paths
+	}
+	if result, err = guest.Backup(ctx, w, options); err != nil {
+		p.memory.maintenanceOwed = p.memory.maintenanceOwed || errors.Is(err, repository.ErrFull)
+		return s, result, err
+	}
+	s = repository.Snapshot{
+		Tree: result.Tree, Paths: result.Paths, Size: result.Size, Inconsistent: result.Inconsistent != "",
+		Kind: kind, Generation: generation, AuthorizedKey: p.c.Status.Attempt.AuthorizedKey,
+	}
+	if s.Inconsistent && kind == repository.Final {
+		s.Kind = repository.Scheduled
+	}
+	if !p.owns() {
+		if s.Kind == repository.Scheduled {
+			s.Kind = repository.Claim
+		}
+		// A new repository records a spent value too, so that the value cannot replace this guest.
+		if len(p.snapshots) == 0 && spec.From != "" && (spec.From == v1alpha1.FromNone || p.newFrom() == "") {
+			s.AppliedFrom = []string{spec.From}
+		}
+		if err := p.confirm(ctx); err != nil {
+			return s, result, err
+		}
+	}
+	if s, err = w.Commit(ctx, s); err != nil {
+		return s, result, err
+	}
+	p.added(s)
+	if request := p.c.Spec.Backup.Request; request != "" {
+		p.data().ObservedRequest = request
+	}
+	if p.newFrom() == "" {
+		p.checkFrom(ctx)
+	}
+	p.reportBackup(s, result)
+	return s, result, nil
+}
+
+// closeWriter keeps the chunks of a failed or canceled backup for the next attempt, and unlocks the
+// repository.
+func (p *pass) closeWriter(ctx context.Context, w *repository.Writer) {
+	if err := w.Close(ctx); err != nil {
+		klog.FromContext(ctx).V(1).Info("Failed to close the repository", "err", err)
+	}
+}
+
+// reportBackup sets BackedUp after a backup.
+func (p *pass) reportBackup(s repository.Snapshot, result transfer.BackupResult) {
+	status, reason, message := metav1.ConditionFalse, "", ""
+	switch {
+	case result.Inconsistent != "":
+		reason = v1alpha1.ReasonInconsistent
+		message = fmt.Sprintf("files changed for longer than the %.0f s pause; raise data.maxPauseSeconds: %s", p.c.Spec.Data.MaxPause().Seconds(), result.Inconsistent)
+	case len(result.Missing) > 0:
+		reason = v1alpha1.ReasonPathMissing
+		message = "the backup lacks " + strings.Join(result.Missing, ", ") + ", which the guest does not have; create the path in the guest, or correct data.paths"
+	case p.memory.damage != "":
+		reason, message = v1alpha1.ReasonRepositoryDamaged, p.memory.damage
+	default:
+		status, reason = metav1.ConditionTrue, v1alpha1.ReasonBackedUp
+		message = fmt.Sprintf("the newest backup is %.8s from %s", s.ID.String(), timeText(s.Time))
+	}
+	if result.Warning != "" {
+		message += "; " + result.Warning
+	}
+	p.set(v1alpha1.ConditionBackedUp, status, reason, message)
+}
+
+// forget removes this controller's part of the status from a contract that no longer has data.
+func (p *pass) forget(ctx context.Context) error {
+	if p.data().FenceID != "" && hasGuest(p.c) && !stopped(p.c) {
+		if err := p.unfence(ctx); err != nil {
+			return err
+		}
+	}
+	p.c.Status.Data = nil
+	for _, kind := range ownConditions {
+		meta.RemoveStatusCondition(&p.c.Status.Conditions, kind)
+	}
+	return nil
+}

@@ -1,0 +1,251 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/events"
+	"k8s.io/klog/v2"
+	"k8s.io/utils/clock"
+	"k8s.io/utils/lru"
+
+	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
+	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/generated/informers/externalversions"
+)
+
+const (
+	fieldManager = "infra-backup"
+	// indexRepository finds ComputeContracts by workspace and repository.
+	indexRepository = "repository"
+	// gaugeInterval is how often the gauges are updated. A backup becomes overdue without any event.
+	gaugeInterval = 15 * time.Second
+)
+
+// Config configures a Controller.
+type Config struct {
+	// Server is the API server that has the AtprotoRepos.
+	Server *rest.Config
+	// Contracts is the API server that has the ComputeContracts. It defaults to Server.
+	Contracts *rest.Config
+	// Workspaces makes the controller manage all workspaces, through the endpoints /clusters/<workspace>.
+	Workspaces bool
+	// Directory contains the default location of each workspace. The controller does not create it. If it
+	// is empty, every contract needs a Secret with an S3 url.
+	Directory string
+	// Secrets is the source of the Secrets that describe other locations. It may be nil.
+	Secrets Secrets
+	// AllowPrivateGuests and AllowPrivateStorage allow loopback, link-local and private addresses.
+	AllowPrivateGuests, AllowPrivateStorage bool
+	// Recorder records Events. If it is nil, changes are only logged.
+	Recorder events.EventRecorder
+	// Clock defaults to the real clock.
+	Clock clock.WithTicker
+}
+
+// Controller backs up and restores the guests of a server's ComputeContracts. It must run wherever the
+// requester runs, because the requester waits for it.
+type Controller struct {
+	api        *apiClient
+	factory    framework.InformerFactory
+	runner     *framework.Runner[Key]
+	reconciler *Reconciler
+	clock      clock.WithTicker
+}
+
+// New returns a Controller. It does not contact the server.
+func New(c Config) (*Controller, error) {
+	if c.Server == nil {
+		return nil, errors.New("backup: Config.Server is required")
+	}
+	if c.Clock == nil {
+		c.Clock = clock.RealClock{}
+	}
+	api := &apiClient{}
+	var err error
+	if api.repos, err = framework.NewClients(c.Server, c.Workspaces); err != nil {
+		return nil, err
+	}
+	if api.contracts, err = framework.NewClients(cmp.Or(c.Contracts, c.Server), c.Workspaces); err != nil {
+		return nil, err
+	}
+	seen, err := api.contracts.InformerClient()
+	if err != nil {
+		return nil, err
+	}
+	factory := externalversions.NewSharedInformerFactoryWithOptions(seen, 0, append(framework.InformerOptions(), externalversions.WithTransform(trim))...)
+	api.informer = factory.Socialweb().V1alpha1().ComputeContracts().Informer()
+	if err := api.informer.AddIndexers(cache.Indexers{indexRepository: byRepository}); err != nil {
+		return nil, err
+	}
+	RegisterMetrics()
+	ctrl := &Controller{api: api, factory: factory, clock: c.Clock, runner: framework.NewRunner[Key]("infra_backup", workers, c.Clock)}
+	ctrl.reconciler = NewReconciler(&Environment{
+		API: api, Clock: c.Clock, Enqueue: ctrl.runner.Queue.Add, Recorder: c.Recorder,
+		Guests: SSHGuests(guestlogin.Login{Contracts: api.contracts, Dialer: pdsnet.NewDialer(c.AllowPrivateGuests)}.Dial),
+		Storage: &locations{
+			directory: c.Directory, secrets: c.Secrets, passwords: api.passwords, dialer: pdsnet.NewDialer(c.AllowPrivateStorage), buckets: lru.New(maxBuckets),
+		},
+	})
+	return ctrl, nil
+}
+
+// Ready returns a channel that is closed when the cache has synced.
+func (c *Controller) Ready() <-chan struct{} { return c.runner.Ready() }
+
+// Run runs the controller until ctx is canceled, and waits for it to stop. Call it only once.
+func (c *Controller) Run(ctx context.Context) error {
+	ctx = klog.NewContext(ctx, klog.FromContext(ctx).WithName("infra-backup"))
+	return c.runner.Run(ctx, &framework.Loop[Key]{
+		Factories: []framework.InformerFactory{c.factory},
+		Watches:   []framework.Watch{framework.OnChange(c.api.informer, c.changed)},
+		Tasks:     []func(context.Context){c.updateGauges},
+		Reconcile: c.reconciler.Reconcile,
+	})
+}
+
+// changed enqueues a contract with data, and the other contracts of its repository.
+func (c *Controller) changed(old, current any) {
+	was, _ := old.(*v1alpha1.ComputeContract)
+	is, _ := current.(*v1alpha1.ComputeContract)
+	cc := cmp.Or(is, was)
+	if !relevant(was) && !relevant(is) || was != nil && is != nil && framework.OnlyProgressChanged(was, is) {
+		return
+	}
+	k := Key{framework.WorkspaceOf(cc), cc.Name}
+	c.reconciler.Changed(k, was, is)
+	c.runner.Queue.Add(k)
+	if hasData(cc) {
+		for _, other := range c.api.Sharing(k.Workspace, cc.Spec.Backup.Repository) {
+			if other.Name != k.Name && !ended(other) {
+				c.runner.Queue.Add(Key{k.Workspace, other.Name})
+			}
+		}
+	}
+}
+
+func relevant(c *v1alpha1.ComputeContract) bool {
+	return c != nil && (hasData(c) || c.Status.Data != nil)
+}
+
+// trim keeps only the identity of a contract without data, so that such a contract costs little memory.
+func trim(o any) (any, error) {
+	c, ok := o.(*v1alpha1.ComputeContract)
+	if !ok {
+		return o, nil
+	}
+	c.ManagedFields, c.Spec.UserData = nil, ""
+	if !relevant(c) {
+		c.Spec, c.Status = v1alpha1.ComputeContractSpec{}, v1alpha1.ComputeContractStatus{}
+	}
+	return c, nil
+}
+
+func byRepository(o any) ([]string, error) {
+	if c := o.(*v1alpha1.ComputeContract); hasData(c) {
+		return []string{framework.WorkspaceOf(c) + "/" + c.Spec.Backup.Repository}, nil
+	}
+	return nil, nil
+}
+
+func (c *Controller) updateGauges(ctx context.Context) {
+	ticker := c.clock.NewTicker(gaugeInterval)
+	defer ticker.Stop()
+	defer setGauges(nil, time.Time{}) // Another replica reports after this one has stopped.
+	for {
+		setGauges(c.api.informer.GetStore().List(), c.clock.Now())
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C():
+		}
+	}
+}
+
+func setGauges(contracts []any, now time.Time) {
+	late, waiting := 0, 0
+	for _, o := range contracts {
+		c := o.(*v1alpha1.ComputeContract)
+		if overdue(c, now) {
+			late++
+		}
+		if reason := reasonOf(c, v1alpha1.ConditionRestored); reason != "" && !slices.Contains(normalReasons, reason) && !holdsData(c) && !ended(c) {
+			waiting++
+		}
+	}
+	overdueContracts.Set(float64(late))
+	waitingContracts.Set(float64(waiting))
+}
+
+// apiClient implements API with the generated clients.
+type apiClient struct {
+	repos, contracts *framework.Clients
+	informer         cache.SharedIndexInformer
+}
+
+// Contract implements API.
+func (a *apiClient) Contract(ctx context.Context, k Key) (*v1alpha1.ComputeContract, error) {
+	client, err := a.contracts.Socialweb(k.Workspace)
+	if err != nil {
+		return nil, err
+	}
+	return client.ComputeContracts().Get(ctx, k.Name, metav1.GetOptions{})
+}
+
+// Sharing implements API.
+func (a *apiClient) Sharing(workspace, repository string) []*v1alpha1.ComputeContract {
+	found, _ := a.informer.GetIndexer().ByIndex(indexRepository, workspace+"/"+repository) // the index exists
+	contracts := make([]*v1alpha1.ComputeContract, len(found))
+	for i := range found {
+		contracts[i] = found[i].(*v1alpha1.ComputeContract)
+	}
+	return contracts
+}
+
+// UpdateStatus implements API.
+func (a *apiClient) UpdateStatus(ctx context.Context, c *v1alpha1.ComputeContract) (*v1alpha1.ComputeContract, error) {
+	client, err := a.contracts.Socialweb(framework.WorkspaceOf(c))
+	if err != nil {
+		return nil, err
+	}
+	return client.ComputeContracts().UpdateStatus(ctx, c, metav1.UpdateOptions{FieldManager: fieldManager})
+}
+
+// Holder implements API.
+func (a *apiClient) Holder(ctx context.Context, workspace, repo string) (string, error) {
+	client, err := a.repos.Socialweb(workspace)
+	if err != nil {
+		return "", err
+	}
+	found, err := client.AtprotoRepos().Get(ctx, repo, metav1.GetOptions{})
+	if err != nil {
+		return "", err
+	}
+	return string(found.UID), nil
+}
+
+// Evidence implements API.
+func (a *apiClient) Evidence(ctx context.Context, workspace, repo string, query recovery.Query) (*recovery.Evidence, error) {
+	client, err := a.repos.Socialweb(workspace)
+	if err != nil {
+		return nil, err
+	}
+	return recovery.Client{API: client.RESTClient()}.Evidence(ctx, repo, query)
+}
+
+func (a *apiClient) passwords(ctx context.Context, workspace string) ([]string, error) {
+	client, err := a.contracts.Socialweb(workspace)
+	if err != nil {
+		return nil, err
+	}
+	return recovery.Client{API: client.RESTClient()}.BackupPasswords(ctx)
+}

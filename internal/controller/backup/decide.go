@@ -1,0 +1,170 @@
+package backup
+
+import (
+	"slices"
+	"time"
+
+	"socialweb.computer/infra-apiserver/internal/util/awake"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+const (
+	// fenceCheckInterval is how often the controller checks that a Fenced guest has not restarted.
+	fenceCheckInterval = time.Minute
+	// maxUrgentDelay limits the backoff while a guest or a release waits, and maxRoutineDelay limits it
+	// for scheduled backups.
+	maxUrgentDelay, maxRoutineDelay = 30 * time.Second, 5 * time.Minute
+	// minMaintenanceInterval limits how often a failed check or prune is repeated.
+	minMaintenanceInterval = time.Hour
+)
+
+// A task is the work of one reconcile.
+type task int
+
+const (
+	taskNone task = iota
+	// taskForget removes the status of a contract that no longer has data.
+	taskForget
+	// taskCheckStorage chooses the data for a guest that has not been rented yet.
+	taskCheckStorage
+	taskRestore
+	// taskInspect reads the repository of an Active guest, and lifts a fence that the guest must not have.
+	taskInspect
+	taskScheduledBackup
+	taskRequestedBackup
+	taskMaintain
+	taskFence
+	taskFinish
+)
+
+// memory is what the controller remembers about a contract. A restart loses it, which causes at most
+// an early retry, another read of the repository, or a longer wait for a final backup.
+type memory struct {
+	inputs inputs
+	// status is status.data as of the last reconcile. A difference shows that another writer has changed
+	// the status, or that the store was restored.
+	status v1alpha1.GuestDataStatus
+	// inspected is true if a task has succeeded since the inputs or the status changed.
+	inspected bool
+	// configured is true if the guest has reported user data that the status does not show.
+	configured bool
+
+	failures int
+	// failedAt is the time of the last failure, and delay is the backoff after it.
+	failedAt time.Time
+	delay    time.Duration
+
+	backedUpAt, fenceCheckedAt, maintainedAt time.Time
+	// maintenanceOwed is true from the first backup of a day until a check and a prune have succeeded.
+	maintenanceOwed bool
+	// damage describes the damage that the last maintenance left in the repository.
+	damage string
+	// repairOwed is true from the discovery of damage until the next backup, which sends the lost data again.
+	repairOwed bool
+
+	// progressAt is when the final backup of a release began or last stored data. unreachableAt is when
+	// its logins began to fail.
+	progressAt, unreachableAt time.Time
+}
+
+// remaining returns the rest of a period, counting any sleep. If the clock was set back to before the
+// period's start, the period has ended.
+func remaining(since time.Time, period time.Duration, now time.Time) time.Duration {
+	if since.IsZero() || since.After(now) {
+		return 0
+	}
+	return max(period-awake.Elapsed(since, now), 0)
+}
+
+// decide returns the next task for a contract, and how long that task must wait. It does no I/O.
+func decide(c *v1alpha1.ComputeContract, m *memory, now time.Time) (task, time.Duration) {
+	t, wait := nextTask(c, m, now)
+	if t == taskMaintain { // A prune is the remedy for a full repository, so it ignores the backoff.
+		return t, wait
+	}
+	return t, max(wait, remaining(m.failedAt, m.delay, now))
+}
+
+func nextTask(c *v1alpha1.ComputeContract, m *memory, now time.Time) (task, time.Duration) {
+	data := dataOf(c)
+	switch {
+	case ended(c) || data.Finished:
+	case !hasData(c):
+		if c.Status.Data != nil && !releasing(c) {
+			return taskForget, 0
+		}
+	case releasing(c):
+		if hasGuest(c) {
+			return taskFinish, 0
+		}
+	case !hasGuest(c):
+		if !adopted(c) && data.Restoring == "" {
+			return taskCheckStorage, 0
+		}
+	case !holdsData(c) && !m.configured:
+		return taskOfNewGuest(c, m), 0
+	case c.Spec.DataRole == v1alpha1.DataActive:
+		return taskOfActiveGuest(c, m, now)
+	case c.Spec.DataRole != v1alpha1.DataFenced:
+		if !m.inspected {
+			return taskInspect, 0
+		}
+	case data.FinalBackup == "":
+		return taskFence, 0
+	case offline(c) == nil:
+		return taskFence, remaining(m.fenceCheckedAt, fenceCheckInterval, now)
+	}
+	return taskNone, 0
+}
+
+func taskOfNewGuest(c *v1alpha1.ComputeContract, m *memory) task {
+	switch {
+	case c.Status.Data == nil && c.Status.ObservedGeneration < c.Generation:
+		// The contract gained its data after the request. The requester may be delivering the user data
+		// until it has seen that change.
+		return taskNone
+	case c.Spec.DataRole == v1alpha1.DataActive, c.Spec.DataRole == v1alpha1.DataStandby && !m.inspected:
+		return taskRestore
+	}
+	return taskNone
+}
+
+func taskOfActiveGuest(c *v1alpha1.ComputeContract, m *memory, now time.Time) (task, time.Duration) {
+	online := offline(c) == nil
+	wait := max(untilBackup(c, m, now), userDataWait(c, now))
+	switch {
+	case online && (manualToken(c) != "" || claimToken(c) != "" || requested(c) || dataOf(c).FenceID != ""):
+		return taskRequestedBackup, 0
+	case m.maintenanceOwed && remaining(m.maintainedAt, minMaintenanceInterval, now) == 0:
+		return taskMaintain, 0
+	case !m.inspected && (wait > 0 || !online):
+		return taskInspect, 0
+	case online:
+		return taskScheduledBackup, wait
+	}
+	return taskNone, 0
+}
+
+// completedReasons are the reasons of BackedUp that a completed backup can leave.
+var completedReasons = []string{v1alpha1.ReasonBackedUp, v1alpha1.ReasonInconsistent, v1alpha1.ReasonPathMissing, v1alpha1.ReasonRepositoryDamaged}
+
+// untilBackup returns the time until the next scheduled backup. After a failure, a backup is due.
+func untilBackup(c *v1alpha1.ComputeContract, m *memory, now time.Time) time.Duration {
+	last := lastBackup(c)
+	if last.IsZero() || m.repairOwed || !slices.Contains(completedReasons, reasonOf(c, v1alpha1.ConditionBackedUp)) {
+		return 0
+	}
+	if !m.backedUpAt.IsZero() { // This time is exact, and a change of the clock does not affect it.
+		last = m.backedUpAt
+	}
+	return remaining(last, c.Spec.Data.Every(), now)
+}
+
+// backoff returns the delay after a number of consecutive failures of a task.
+func backoff(t task, failures int, every time.Duration) time.Duration {
+	limit := maxUrgentDelay
+	if t == taskScheduledBackup || t == taskInspect {
+		limit = min(every, maxRoutineDelay)
+	}
+	return min(time.Second<<min(failures-1, 16), limit)
+}

@@ -1,0 +1,138 @@
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"socialweb.computer/infra-apiserver/internal/backup/repository"
+	"socialweb.computer/infra-apiserver/internal/backup/storage"
+	"socialweb.computer/infra-apiserver/internal/backup/transfer"
+	"socialweb.computer/infra-apiserver/internal/guest/client"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+var (
+	// errInterrupted means that the contract changed during a task. The next reconcile starts at once.
+	errInterrupted = errors.New("the contract has changed")
+	// errWaiting means that the task waits for the task of another contract. It is not a failure.
+	errWaiting = errors.New("waiting for another guest")
+
+	// errSkipped means that the user has released the guest without a final backup.
+	errSkipped = errors.New("the final backup was skipped")
+	// errInconsistent means that files changed although the guest was fenced.
+	errInconsistent = errors.New("files changed during the final backup")
+
+	errStopped     = &problem{v1alpha1.ReasonStopped, "the guest is stopped; start it with `kubectl infra start NAME`"}
+	errUnreachable = &problem{v1alpha1.ReasonGuestUnreachable, "the guest does not answer SSH; check the guest, its host and the requester's network"}
+)
+
+// A problem is a failure as a condition reports it.
+type problem struct{ reason, message string }
+
+func (p *problem) Error() string { return p.message }
+
+func problemf(reason, format string, args ...any) *problem {
+	return &problem{reason, fmt.Sprintf(format, args...)}
+}
+
+// isUnreachable reports whether an error means that the guest did not answer.
+func isUnreachable(err error) bool {
+	return errors.Is(err, errUnreachable) || errors.Is(err, client.ErrUnreachable) || errors.Is(err, client.ErrHostKey)
+}
+
+// contractName returns the name by which the user knows the contract.
+func contractName(c *v1alpha1.ComputeContract) string {
+	_, name, _ := strings.Cut(c.Spec.Backup.Repository, "/")
+	return name
+}
+
+// locationName names the setting that the user must check if the storage is wrong.
+func locationName(c *v1alpha1.ComputeContract) string {
+	if ref := c.Spec.Backup.SecretRef; ref != nil {
+		return "the Secret " + ref.Name
+	}
+	return "the backup directory"
+}
+
+// explain returns the reason and the message for an error. An unknown error gets the fallback reason.
+func explain(c *v1alpha1.ComputeContract, err error, fallback string) *problem {
+	var known *problem
+	if errors.As(err, &known) {
+		return known
+	}
+	if p := explainStorage(c, err); p != nil {
+		return p
+	}
+	var space *transfer.NoSpaceError
+	switch {
+	case errors.As(err, &space):
+		return problemf(v1alpha1.ReasonNoSpace, "the backup needs %s and the guest has %s; raise resources.storage", sizeText(space.Need), sizeText(space.Have))
+	case errors.Is(err, transfer.ErrNoSpace):
+		return problemf(v1alpha1.ReasonNoSpace, "%v; raise resources.storage", err)
+	case errors.Is(err, transfer.ErrHookFailed):
+		return problemf(v1alpha1.ReasonHookFailed, "correct or remove /etc/infra/before-backup in the guest: %v", err)
+	case errors.Is(err, transfer.ErrPathMissing):
+		return problemf(v1alpha1.ReasonPathMissing, "%v, although the previous backup contains it; create the path in the guest, or remove it from data.paths", err)
+	case errors.Is(err, transfer.ErrTooLarge):
+		return problemf(v1alpha1.ReasonRepositoryFull, "%v; raise data.maxSize, or declare fewer files in data.paths", err)
+	case errors.Is(err, client.ErrAgentTooOld), errors.Is(err, transfer.ErrVersion):
+		return problemf(v1alpha1.ReasonAgentTooOld, "%v", err)
+	case isUnreachable(err):
+		return errUnreachable
+	}
+	return problemf(fallback, "%v", err)
+}
+
+// explainStorage returns nil unless the error comes from the repository or its storage.
+func explainStorage(c *v1alpha1.ComputeContract, err error) *problem {
+	name := contractName(c)
+	switch {
+	case errors.Is(err, storage.ErrUnavailable), errors.Is(err, storage.ErrInvalidLocation):
+		if !holdsData(c) {
+			return problemf(v1alpha1.ReasonStorageUnavailable, "cannot read the backups of %s, so its guest waits; check %s: %v", name, locationName(c), err)
+		}
+		return problemf(v1alpha1.ReasonStorageUnavailable, "cannot store the backups of %s; check %s: %v", name, locationName(c), err)
+	case errors.Is(err, repository.ErrLocked):
+		return problemf(v1alpha1.ReasonStorageUnavailable, "another program has locked the backups of %s; wait for it, or run `restic unlock`: %v", name, err)
+	case errors.Is(err, repository.ErrWrongPassword):
+		if c.Spec.Backup.SecretRef != nil {
+			return problemf(v1alpha1.ReasonWrongPassword, "the password does not open the backups of %s; correct the key password in %s", name, locationName(c))
+		}
+		return problemf(v1alpha1.ReasonWrongPassword, "no default password opens the backups of %s; import the recovery key of the installation that wrote them, or put their password in a Secret", name)
+	case errors.Is(err, repository.ErrSuperseded):
+		return problemf(v1alpha1.ReasonSuperseded, "a newer guest owns the backups of %s; release this guest, or run backup --claim", name)
+	case errors.Is(err, repository.ErrFull):
+		return problemf(v1alpha1.ReasonRepositoryFull, "the backups of %s have reached %s; raise data.maxSize, or lower data.keepDays", name, sizeText(c.Spec.Data.SizeLimit()))
+	case errors.Is(err, repository.ErrDamaged), errors.Is(err, transfer.ErrIncomplete) && !holdsData(c):
+		return problemf(v1alpha1.ReasonRepositoryDamaged, "the backups of %s are damaged; check the storage with `restic check --read-data`, and set data.from to an intact backup if a restore fails: %v", name, err)
+	}
+	return nil
+}
+
+// repositoryMissing is the problem of an empty repository for a contract that may have had backups.
+func (p *pass) repositoryMissing(evidence string) *problem {
+	location, remedy := "the backup directory", "set data.from to none"
+	if p.c.Spec.Backup.SecretRef != nil {
+		location = "the url"
+	}
+	switch spent := p.c.Spec.Data.From == v1alpha1.FromNone; {
+	case holdsData(p.c) && spent:
+		remedy = "run backup --claim"
+	case spent:
+		remedy = "remove data.from and then set it to none again, because each value applies once"
+	}
+	return problemf(v1alpha1.ReasonRepositoryMissing, "%s %s, but the storage has none; correct %s, or %s", contractName(p.c), evidence, location, remedy)
+}
+
+// sizeText returns a size with a binary suffix, such as 12Gi or 1.5Mi.
+func sizeText(bytes int64) string {
+	value, suffix := float64(bytes), " bytes"
+	for _, next := range []string{"Ki", "Mi", "Gi", "Ti", "Pi"} {
+		if value < 1024 {
+			break
+		}
+		value, suffix = value/1024, next
+	}
+	return strings.TrimSuffix(fmt.Sprintf("%.1f", value), ".0") + suffix
+}

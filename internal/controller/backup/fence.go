@@ -1,0 +1,260 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/klog/v2"
+
+	"socialweb.computer/infra-apiserver/internal/backup/repository"
+	"socialweb.computer/infra-apiserver/internal/backup/transfer"
+	"socialweb.computer/infra-apiserver/internal/guest/client"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// fenceRequested is the value of status.data.fenceID while the guest may have a fence but has no final
+// backup. The controller stores it before it stops any process, so that a crash cannot hide a fence.
+const fenceRequested = "requested"
+
+const (
+	// A release gives up its final backup after releaseTimeout without progress, or after loginTimeout
+	// without an answer from the guest.
+	releaseTimeout, loginTimeout = 10 * time.Minute, 30 * time.Second
+	// minProgress is how many bytes a failed attempt must store to count as progress.
+	minProgress = 1 << 20
+	// killTimeout limits the last call to a guest that is being released.
+	killTimeout = time.Minute
+)
+
+// fence keeps a Fenced guest stopped, with a final backup of its state.
+func (p *pass) fence(ctx context.Context) error {
+	err := p.ensureFinalBackup(ctx)
+	if !isFailure(err) || ctx.Err() != nil {
+		return err
+	}
+	// The old guest of a move keeps serving while its backup fails. A guest that has a successor, or
+	// that failed as a successor, must stop in any case.
+	isPredecessor := func(other *v1alpha1.ComputeContract) bool { return other.Name == p.c.Spec.Backup.Predecessor }
+	if errors.Is(err, repository.ErrSuperseded) && p.data().FenceID != "" || slices.ContainsFunc(p.others(), isPredecessor) {
+		if err := p.stopProcesses(ctx); err != nil {
+			klog.FromContext(ctx).V(1).Info("Failed to fence the guest", "err", err)
+		}
+	}
+	return err
+}
+
+func (p *pass) stopProcesses(ctx context.Context) error {
+	p.logout()
+	guest, err := p.login(ctx)
+	if err != nil {
+		return err
+	}
+	if err := p.announceFence(ctx); err != nil {
+		return err
+	}
+	_, err = guest.Fence(ctx, p.c.Spec.Data.Paths)
+	return err
+}
+
+func (p *pass) announceFence(ctx context.Context) error {
+	if p.data().FenceID == "" {
+		p.data().FenceID = fenceRequested
+	}
+	return p.confirm(ctx)
+}
+
+// ensureFinalBackup returns nil if the guest is fenced and status.data.finalBackup has its state.
+func (p *pass) ensureFinalBackup(ctx context.Context) error {
+	guest, err := p.login(ctx)
+	if err != nil {
+		return err
+	}
+	p.memory.unreachableAt = time.Time{}
+	if p.data().FinalBackup != "" {
+		fence, err := guest.FenceState(ctx)
+		if err != nil {
+			return err
+		}
+		if fence == p.data().FenceID {
+			p.memory.fenceCheckedAt = p.Clock.Now()
+			return nil
+		}
+		p.withdrawFinalBackup()
+		if err := p.confirm(ctx); err != nil {
+			return err
+		}
+	}
+	return p.takeFinalBackup(ctx)
+}
+
+func (p *pass) takeFinalBackup(ctx context.Context) (err error) {
+	defer p.measure(operationFinalBackup, &err)
+	if err := p.lock(); err != nil {
+		return err
+	}
+	if err := p.open(ctx); err != nil {
+		return err
+	}
+	generation, err := p.generation(ctx)
+	if err != nil {
+		return err
+	}
+	if err := p.announceFence(ctx); err != nil {
+		return err
+	}
+	var before int64
+	if p.task == taskFinish {
+		before = p.size(ctx)
+	}
+	s, result, err := p.transfer(ctx, repository.Final, generation)
+	switch {
+	case err != nil:
+		if p.task == taskFinish && before >= 0 && p.size(ctx) >= before+minProgress {
+			p.memory.progressAt = p.Clock.Now()
+		}
+		return err
+	case s.Inconsistent:
+		return fmt.Errorf("%w: %w", errInconsistent, problemf(v1alpha1.ReasonInconsistent,
+			"files changed although the guest's processes are stopped; remove from data.paths what systemd writes: %s", result.Inconsistent))
+	}
+	p.data().FinalBackup, p.data().FenceID, p.memory.fenceCheckedAt = s.ID.String(), result.FenceID, p.Clock.Now()
+	p.set(v1alpha1.ConditionBackedUp, metav1.ConditionTrue, v1alpha1.ReasonFenced, fmt.Sprintf("the guest's processes are stopped, and backup %.8s has its last state", s.ID.String()))
+	return nil
+}
+
+// size returns the size of the repository in bytes, or -1 if it cannot be read.
+func (p *pass) size(ctx context.Context) int64 {
+	if p.repo == nil {
+		return 0
+	}
+	size, err := p.repo.Size(ctx)
+	if err != nil {
+		return -1
+	}
+	return size
+}
+
+// withdrawFinalBackup records that the guest may have changed since its final backup.
+func (p *pass) withdrawFinalBackup() {
+	if data := p.data(); data.FinalBackup != "" {
+		data.FinalBackup, data.FenceID = "", fenceRequested
+		p.set(v1alpha1.ConditionBackedUp, metav1.ConditionUnknown, v1alpha1.ReasonFenced, "the guest has continued since its final backup, so it needs another backup")
+	}
+}
+
+// unfence lets the guest's processes continue. The status keeps its fenceID until the guest owns the
+// repository, because that value entitles the guest of an aborted move to claim.
+func (p *pass) unfence(ctx context.Context) error {
+	guest, err := p.login(ctx)
+	if err != nil {
+		return err
+	}
+	if p.data().FinalBackup != "" && p.memory.backedUpAt.Equal(p.began) {
+		p.data().FinalBackup = "" // The condition already describes this pass's backup.
+	}
+	p.withdrawFinalBackup()
+	if err := p.confirm(ctx); err != nil {
+		return err
+	}
+	if err := guest.Unfence(ctx); err != nil {
+		return err
+	}
+	if p.owns() || !p.abortsMove() {
+		p.data().FenceID = ""
+	}
+	return nil
+}
+
+// finish prepares the release of the guest, and sets status.data.finished when the release may proceed.
+func (p *pass) finish(ctx context.Context) error {
+	if !holdsData(p.c) {
+		p.data().Finished = true
+		return nil
+	}
+	if p.memory.progressAt.IsZero() {
+		p.memory.progressAt = p.began
+	}
+	err := errSkipped
+	if !skipsFinalBackup(p.c) {
+		// The stored fenceID also shows the requester that the final backup has begun.
+		if err := p.announceFence(ctx); err != nil {
+			return err
+		}
+		err = p.ensureFinalBackup(ctx)
+	}
+	if err != nil && (!isFailure(err) || ctx.Err() != nil || !p.givesUp(err)) {
+		return err
+	}
+	if p.data().FinalBackup == "" {
+		p.reportLoss(err)
+	}
+	if err != nil {
+		p.logout()
+	}
+	// A final backup must be in the status before the kill, which ends the state that it describes.
+	if err := p.confirm(ctx); err != nil {
+		return err
+	}
+	if !isUnreachable(err) && p.data().FenceID != "" {
+		p.kill(ctx)
+	}
+	p.data().Finished = true
+	return nil
+}
+
+// givesUp reports whether a release proceeds after its final backup has failed. The durations use the
+// monotonic clock, so a sleep of the requester's machine does not count.
+func (p *pass) givesUp(err error) bool {
+	m, now := p.memory, p.Clock.Now()
+	for _, lasting := range []error{errSkipped, errStopped, errUnreachable, errInconsistent, repository.ErrSuperseded, transfer.ErrStalled, client.ErrAgentTooOld} {
+		if errors.Is(err, lasting) {
+			return true
+		}
+	}
+	if isUnreachable(err) {
+		if m.unreachableAt.IsZero() {
+			m.unreachableAt = p.began
+		}
+		if p.data().FinalBackup != "" || now.Sub(m.unreachableAt) >= loginTimeout {
+			return true
+		}
+	}
+	return now.Sub(m.progressAt) >= releaseTimeout
+}
+
+// reportLoss reports a release without a final backup.
+func (p *pass) reportLoss(cause error) {
+	if !errors.Is(cause, errSkipped) && reasonOf(p.stored, v1alpha1.ConditionBackedUp) != v1alpha1.ReasonFinalBackupFailed {
+		abandoned.Inc()
+	}
+	remedy := "run kubectl infra undelete to see whether the host keeps the disk"
+	switch keep := p.c.Status.KeepSeconds; {
+	case keep == nil:
+	case *keep == 0:
+		remedy = "the host does not keep the disk"
+	default:
+		remedy = "run kubectl infra undelete before " + timeText(p.Clock.Now().Add(time.Duration(*keep)*time.Second)) + " to get the disk back"
+	}
+	// The remedy of the cause no longer applies, because the guest is about to end.
+	why, _, _ := strings.Cut(explain(p.c, cause, v1alpha1.ReasonBackupFailed).message, "; ")
+	p.set(v1alpha1.ConditionBackedUp, metav1.ConditionFalse, v1alpha1.ReasonFinalBackupFailed, p.notBackedUp()+"; "+remedy+" ("+why+")")
+}
+
+// kill kills the processes of a fenced guest, so that they cannot continue while the guest shuts down.
+// A failure does not delay the release. A guest without a fence refuses, and shuts down as usual.
+func (p *pass) kill(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, killTimeout)
+	defer cancel()
+	guest, err := p.login(ctx)
+	if err == nil {
+		err = guest.Kill(ctx)
+	}
+	if err != nil {
+		klog.FromContext(ctx).V(1).Info("The guest's processes were not killed", "err", err)
+	}
+}

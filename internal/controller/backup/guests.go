@@ -1,0 +1,66 @@
+package backup
+
+import (
+	"context"
+	"time"
+
+	"socialweb.computer/infra-apiserver/internal/backup/transfer"
+	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/guest/client"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+const (
+	// callTimeout limits a login, and a call that transfers no data.
+	callTimeout = 20 * time.Second
+	// startTimeout limits the start of the data command, which can include the upload of an agent.
+	startTimeout = 10 * time.Minute
+)
+
+// SSHGuests implements Guests with a function that logs in over SSH.
+type SSHGuests func(context.Context, *v1alpha1.ComputeContract) (*client.Client, error)
+
+// Open implements Guests.
+func (dial SSHGuests) Open(ctx context.Context, c *v1alpha1.ComputeContract) (Guest, error) {
+	login, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	conn, err := dial(login, c)
+	if err != nil {
+		return nil, err
+	}
+	// The stream outlives this call, so the timeout closes the connection instead of ending ctx.
+	late := time.AfterFunc(startTimeout, func() { _ = conn.Close() })
+	defer late.Stop()
+	stream, err := conn.Data(ctx)
+	if err != nil {
+		_ = conn.Close() // the first error is the cause
+		return nil, err
+	}
+	return &sshGuest{Session: transfer.New(stream), conn: conn}, nil
+}
+
+type sshGuest struct {
+	*transfer.Session
+	conn *client.Client
+}
+
+// Configured implements Guest.
+func (g *sshGuest) Configured(ctx context.Context) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	status, err := g.conn.Status(ctx)
+	return err == nil && status.Phase != guest.Unconfigured, err
+}
+
+// FenceState implements Guest. It has a short timeout, because a move's downtime includes the call.
+func (g *sshGuest) FenceState(ctx context.Context) (string, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, callTimeout, client.ErrUnreachable)
+	defer cancel()
+	return g.Session.FenceState(ctx)
+}
+
+// Close implements Guest.
+func (g *sshGuest) Close() error {
+	_ = g.Session.Close() // closing the connection also ends the stream
+	return g.conn.Close()
+}

@@ -1,0 +1,135 @@
+package backup
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/url"
+	"slices"
+	"strings"
+
+	"k8s.io/utils/lru"
+
+	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
+	"socialweb.computer/infra-apiserver/internal/backup/storage"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// These are the keys of the Secret that spec.backup.secretRef names.
+const (
+	keyPassword        = "password"
+	keyURL             = "url"
+	keyAccessKeyID     = "accessKeyID"
+	keySecretAccessKey = "secretAccessKey"
+	keyRegion          = "region"
+	keyCA              = "ca.crt"
+)
+
+var secretKeys = []string{keyPassword, keyURL, keyAccessKeyID, keySecretAccessKey, keyRegion, keyCA}
+
+// maxBuckets limits the S3 clients that are kept, with their connections.
+const maxBuckets = 256
+
+// Secrets is a source of Secrets.
+type Secrets interface {
+	// Secret returns the data of a Secret in the workspace. Errors never contain that data.
+	Secret(ctx context.Context, workspace string, ref v1alpha1.SecretReference) (map[string][]byte, error)
+}
+
+// locations implements Storage with a directory and with S3.
+type locations struct {
+	directory string
+	secrets   Secrets
+	// passwords returns the default passwords of a workspace.
+	passwords func(ctx context.Context, workspace string) ([]string, error)
+	dialer    pdsnet.Dialer
+	buckets   *lru.Cache // settings → storage.Backend
+}
+
+// settings is the content of a Secret.
+type settings struct{ password, url, accessKeyID, secretAccessKey, region, ca string }
+
+// Locate implements Storage.
+func (l *locations) Locate(ctx context.Context, workspace string, secret *v1alpha1.SecretReference) (storage.Backend, []string, error) {
+	var s settings
+	var passwords []string
+	var err error
+	if secret == nil {
+		passwords, err = l.passwords(ctx, workspace)
+	} else {
+		s, err = l.read(ctx, workspace, *secret)
+		passwords = []string{s.password}
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("%w: %w", storage.ErrUnavailable, err)
+	}
+	if s.url != "" {
+		bucket, err := l.bucket(s)
+		return bucket, passwords, err
+	}
+	if l.directory == "" {
+		return nil, nil, fmt.Errorf("%w: the controller has no --backup-dir (Helm: backups.enabled); ask your administrator for one, or name a Secret with an S3 url in spec.backups", storage.ErrInvalidLocation)
+	}
+	// The escaped name is one path element. The backend refuses the elements "." and "..".
+	return storage.Sub(storage.NewDirectory(l.directory), url.PathEscape(workspace)), passwords, nil
+}
+
+// read returns the settings in a Secret. An unknown key is an error, because a misspelled url would
+// otherwise select the directory.
+func (l *locations) read(ctx context.Context, workspace string, ref v1alpha1.SecretReference) (settings, error) {
+	if l.secrets == nil {
+		return settings{}, errors.New("this installation has no source of Secrets; remove secretRef from spec.backups")
+	}
+	data, err := l.secrets.Secret(ctx, workspace, ref)
+	if err != nil {
+		return settings{}, err
+	}
+	for _, key := range slices.Sorted(maps.Keys(data)) {
+		if !slices.Contains(secretKeys, key) {
+			return settings{}, fmt.Errorf("the Secret has the unknown key %.64q; use only %s", key, strings.Join(secretKeys, ", "))
+		}
+	}
+	// Editors and echo add a newline. Restic also ignores white space around a password in a file.
+	value := func(key string) string { return strings.TrimSpace(string(data[key])) }
+	required := []string{keyPassword}
+	if len(data) > 1 {
+		required = append(required, keyURL, keyAccessKeyID, keySecretAccessKey)
+	}
+	for _, key := range required {
+		if value(key) == "" {
+			return settings{}, fmt.Errorf("the key %s is missing or empty; the Secret needs %s, and for S3 also %s, %s and %s", key, keyPassword, keyURL, keyAccessKeyID, keySecretAccessKey)
+		}
+	}
+	return settings{value(keyPassword), value(keyURL), value(keyAccessKeyID), value(keySecretAccessKey), value(keyRegion), value(keyCA)}, nil
+}
+
+func (l *locations) bucket(s settings) (storage.Backend, error) {
+	s.password = ""
+	if found, ok := l.buckets.Get(s); ok {
+		return found.(storage.Backend), nil
+	}
+	config := storage.S3Config{URL: s.url, AccessKeyID: s.accessKeyID, SecretAccessKey: s.secretAccessKey, Region: s.region, Dial: l.dial}
+	if s.ca != "" {
+		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM([]byte(s.ca)) {
+			return nil, fmt.Errorf("%w: the key %s contains no certificate in PEM format", storage.ErrInvalidLocation, keyCA)
+		}
+	}
+	bucket, err := storage.NewS3(config)
+	if err != nil {
+		return nil, err
+	}
+	l.buckets.Add(s, bucket)
+	return bucket, nil
+}
+
+func (l *locations) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := l.dialer.DialContext(ctx, network, address)
+	if errors.Is(err, pdsnet.ErrAddressRefused) {
+		// The original error names the resolved address, which would reveal the operator's network.
+		return nil, fmt.Errorf("%w: the url does not have a public address; an administrator can allow it with --allow-private-backup-storage", pdsnet.ErrAddressRefused)
+	}
+	return conn, err
+}

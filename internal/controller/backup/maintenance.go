@@ -1,0 +1,65 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"k8s.io/klog/v2"
+
+	"socialweb.computer/infra-apiserver/internal/backup/repository"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// maintain rereads a part of the repository and prunes it. Only damage is reported in the status. The
+// next backup reports any other problem of the storage.
+func (p *pass) maintain(ctx context.Context) error {
+	if err := p.lock(); err != nil {
+		return err
+	}
+	m := p.memory
+	pruned, err := p.checkAndPrune(ctx)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	p.measure(operationMaintenance, &err)
+	m.maintainedAt, m.failedAt = p.Clock.Now(), time.Time{}
+	switch {
+	case errors.Is(err, repository.ErrDamaged):
+		m.repairOwed = m.repairOwed || m.damage == ""
+		m.damage = explain(p.c, err, v1alpha1.ReasonRepositoryDamaged).message
+		return err
+	case err != nil:
+		klog.FromContext(ctx).Info("Failed to check or prune backups", "err", err)
+	default:
+		// If backups are failing, the repository may need the prune that a hold or a move has prevented.
+		m.maintenanceOwed, m.damage = !pruned && m.failures > 0, ""
+	}
+	return nil
+}
+
+// checkAndPrune reports whether it has pruned. Nothing is pruned during a hold, or while another guest
+// may be restoring from the repository.
+func (p *pass) checkAndPrune(ctx context.Context) (pruned bool, err error) {
+	if err := p.open(ctx); err != nil || !p.owns() {
+		return false, err
+	}
+	damage := p.repo.Check(ctx)
+	if damage != nil && !errors.Is(damage, repository.ErrDamaged) || p.c.Spec.Backup.Paused || len(p.others()) > 0 {
+		return false, damage
+	}
+	if err := p.confirm(ctx); err != nil {
+		return false, err
+	}
+	policy := repository.Policy{KeepDays: p.c.Spec.Data.Days()}
+	source, _ := v1alpha1.ParseFrom(p.newFrom()) // The server has validated the value.
+	for _, id := range []string{source.ID, p.c.Spec.Backup.Latest} {
+		if s, err := p.snapshots.Find(id); id != "" && err == nil {
+			policy.Keep = append(policy.Keep, s.ID)
+		}
+	}
+	if err = p.repo.Prune(ctx, policy); err == nil {
+		err = p.list(ctx)
+	}
+	return true, errors.Join(damage, err)
+}

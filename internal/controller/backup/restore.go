@@ -1,0 +1,256 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/backup/format"
+	"socialweb.computer/infra-apiserver/internal/backup/repository"
+	"socialweb.computer/infra-apiserver/internal/backup/transfer"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// checkStorage chooses the data for a guest that has not been rented yet. The requester waits for the
+// choice, so that a wrong location, password or data.from rents nothing.
+func (p *pass) checkStorage(ctx context.Context) error {
+	if err := p.open(ctx); err != nil {
+		return err
+	}
+	chosen, err := p.choose(ctx, "")
+	if err != nil {
+		return err
+	}
+	p.data().Restoring = chosen.id()
+	p.set(v1alpha1.ConditionRestored, metav1.ConditionFalse, v1alpha1.ReasonRestoring, "the backups can be read; waiting for the guest")
+	return nil
+}
+
+// choose returns the data for a new guest: a new value of data.from, or else the newest backup. The
+// argument final is the predecessor's final backup, if there is one.
+func (p *pass) choose(ctx context.Context, final string) (choice, error) {
+	if from := p.newFrom(); from != "" {
+		return p.resolve(ctx, from)
+	}
+	if len(p.snapshots) == 0 {
+		if final != "" {
+			return choice{}, p.repositoryMissing("had backups")
+		}
+		return choice{}, p.checkEmpty(ctx)
+	}
+	for _, known := range []string{final, p.c.Spec.Backup.Latest} {
+		if _, err := p.snapshots.Find(known); known != "" && err != nil {
+			return choice{}, problemf(v1alpha1.ReasonBackupNotFound, "the storage lacks backup %.8s, which is the last known backup of %s; check %s, or set data.from to %.8s, which is the newest backup there",
+				known, contractName(p.c), locationName(p.c), p.snapshots[0].ID.String())
+		}
+	}
+	return choice{snapshot: &p.snapshots[0]}, nil
+}
+
+// restore gives a new guest its data. An Active guest then claims the repository. A Standby takes no
+// lock, so that its long restore does not delay the backups of the guest that still serves.
+func (p *pass) restore(ctx context.Context) error {
+	active := p.c.Spec.DataRole == v1alpha1.DataActive
+	var before predecessor
+	if active {
+		var err error
+		if before, err = p.awaitTurn(ctx); err != nil {
+			return err
+		}
+	}
+	if err := p.open(ctx); err != nil {
+		return err
+	}
+	if p.owns() { // The status has missed the claim.
+		p.reportClaim("")
+		return nil
+	}
+	chosen, err := p.choose(ctx, before.finalBackup)
+	if err != nil {
+		return err
+	}
+	claim, warning, err := p.deliver(ctx, chosen, active)
+	if errors.Is(err, transfer.ErrConfigured) {
+		p.memory.configured = true
+		return errInterrupted
+	}
+	if err != nil {
+		return err
+	}
+	if !active {
+		p.set(v1alpha1.ConditionRestored, metav1.ConditionFalse, v1alpha1.ReasonStandby, "the guest waits for the final backup of the guest that it replaces")
+		return nil
+	}
+	if err := p.claim(ctx, claim, before); err != nil {
+		return err
+	}
+	if s := chosen.snapshot; before.ended && before.finalBackup == "" && chosen.from == "" && s != nil && (before.contract != nil || s.Kind != repository.Final) {
+		p.set(v1alpha1.ConditionRestored, metav1.ConditionTrue, v1alpha1.ReasonPredecessorLost, fmt.Sprintf(
+			"the old guest ended without a final backup, so this guest has backup %.8s and lacks the changes since %s; `kubectl infra undelete` lists the disks that hosts still keep", chosen.id(), timeText(s.Time)))
+	}
+	p.reportClaim(warning)
+	return nil
+}
+
+// deliver makes the guest's data equal to the choice, and returns the snapshot for the claim. If
+// verify is false, it trusts an earlier restore of the same backup.
+func (p *pass) deliver(ctx context.Context, chosen choice, verify bool) (claim repository.Snapshot, warning string, err error) {
+	data := p.data()
+	if !verify && data.Restored == chosen.id() && data.Restoring == chosen.id() {
+		return claim, "", nil
+	}
+	defer p.measure(operationRestore, &err)
+	guest, err := p.login(ctx)
+	if err != nil {
+		return claim, "", err
+	}
+	if chosen.from != "" {
+		claim.AppliedFrom = []string{chosen.from}
+	}
+	s := chosen.snapshot
+	if s == nil || len(s.Paths) == 0 {
+		if err := p.startEmpty(ctx, guest); err != nil {
+			return claim, "", err
+		}
+		data.Restoring, data.Restored = chosen.id(), chosen.id()
+		return claim, "", nil
+	}
+	for i, path := range s.Paths {
+		if err := v1alpha1.CheckDataPath(path, s.Paths[:i]...); err != nil {
+			return claim, "", fmt.Errorf("set data.from to another backup, because backup %.8s contains the path %.200q: %w", chosen.id(), path, err)
+		}
+	}
+	data.Restoring = chosen.id()
+	if p.memory.failures == 0 { // A retry keeps showing the failure.
+		p.set(v1alpha1.ConditionRestored, metav1.ConditionFalse, v1alpha1.ReasonRestoring, fmt.Sprintf("restoring backup %.8s from %s", chosen.id(), timeText(s.Time)))
+	}
+	if err := p.confirm(ctx); err != nil {
+		return claim, "", err
+	}
+	if err := p.copy(ctx, chosen); err != nil {
+		return claim, "", err
+	}
+	result, err := guest.Restore(ctx, p.repo, transfer.RestoreOptions{Tree: s.Tree, Paths: s.Paths, Progress: p.progress(ctx, v1alpha1.OperationRestore)})
+	if err != nil {
+		return claim, "", err
+	}
+	data.Restored = chosen.id()
+	claim.Tree, claim.Paths, claim.Size, claim.Inconsistent = s.Tree, s.Paths, result.Size, s.Inconsistent
+	return claim, result.Warning, nil
+}
+
+// copy copies the chosen backup if it belongs to another contract.
+func (p *pass) copy(ctx context.Context, chosen choice) error {
+	if chosen.source == nil {
+		return nil
+	}
+	if err := p.create(ctx); err != nil {
+		return err
+	}
+	report, total := p.progress(ctx, v1alpha1.OperationCopy), chosen.snapshot.Size
+	_, err := p.repo.Copy(ctx, chosen.source, *chosen.snapshot, p.c.Spec.Data.SizeLimit(), func(bytes int64) { report(min(bytes, total), total) })
+	return err
+}
+
+// startEmpty prepares a guest that receives no data. If the guest may have received part of another
+// backup, startEmpty removes that part.
+func (p *pass) startEmpty(ctx context.Context, guest Guest) error {
+	if earlier, err := p.snapshots.Find(p.data().Restoring); p.data().Restoring != v1alpha1.FromNone && p.data().Restoring != "" && (err != nil || len(earlier.Paths) > 0) {
+		_, err := guest.Restore(ctx, emptySource{}, transfer.RestoreOptions{Tree: format.Hash(emptyTree), Paths: p.c.Spec.Data.Paths})
+		return err
+	}
+	configured, err := guest.Configured(ctx)
+	if err == nil && configured {
+		return transfer.ErrConfigured
+	}
+	return err
+}
+
+// emptyTree is the encoding of a directory without entries.
+var emptyTree = []byte("{\"nodes\":[]}\n")
+
+// emptySource contains only emptyTree.
+type emptySource struct{}
+
+// LoadBlob implements transfer.Source.
+func (emptySource) LoadBlob(context.Context, format.BlobType, format.ID) ([]byte, error) {
+	return emptyTree, nil
+}
+
+// claim adds the snapshot that gives a new guest the next generation.
+func (p *pass) claim(ctx context.Context, claim repository.Snapshot, before predecessor) error {
+	if err := p.create(ctx); err != nil {
+		return err
+	}
+	w, err := p.repo.Begin(ctx, p.c.Spec.Data.SizeLimit())
+	if err != nil {
+		return err
+	}
+	defer p.closeWriter(ctx, w)
+	if len(claim.Paths) == 0 {
+		if claim.Tree, err = w.SaveBlob(ctx, format.TreeBlob, emptyTree); err != nil {
+			return err
+		}
+	}
+	if err := p.checkFence(ctx, before); err != nil {
+		return err
+	}
+	// Another installation may have added a backup during the restore.
+	seen := p.snapshots
+	if err := p.list(ctx); err != nil {
+		return err
+	}
+	if len(p.snapshots) > 0 && (len(seen) == 0 || seen[0].ID != p.snapshots[0].ID) {
+		return errInterrupted
+	}
+	if err := p.confirm(ctx); err != nil {
+		return err
+	}
+	claim.Kind, claim.Generation, claim.AuthorizedKey = repository.Claim, p.snapshots.Generation()+1, p.c.Status.Attempt.AuthorizedKey
+	if claim, err = w.Commit(ctx, claim); err != nil {
+		return err
+	}
+	p.added(claim)
+	return nil
+}
+
+// reportClaim sets both conditions for a new guest that owns the repository.
+func (p *pass) reportClaim(warning string) {
+	if p.reportRestored(); warning != "" {
+		c := meta.FindStatusCondition(p.c.Status.Conditions, v1alpha1.ConditionRestored)
+		p.set(c.Type, c.Status, c.Reason, c.Message+"; "+warning)
+	}
+	if s := p.snapshots[0]; len(s.Paths) > 0 {
+		p.reportBackup(s, transfer.BackupResult{})
+	} else {
+		p.set(v1alpha1.ConditionBackedUp, metav1.ConditionUnknown, v1alpha1.ReasonNoBackupYet, "the first backup follows the user data")
+	}
+}
+
+// reportRestored sets Restored to True for a guest that has claimed the repository.
+func (p *pass) reportRestored() {
+	data := p.data()
+	restored, err := p.snapshots.Find(data.Restored)
+	switch {
+	case meta.IsStatusConditionTrue(p.c.Status.Conditions, v1alpha1.ConditionRestored):
+	case data.Generation == 0:
+		meta.RemoveStatusCondition(&p.c.Status.Conditions, v1alpha1.ConditionRestored)
+	case data.Restored == "":
+		p.set(v1alpha1.ConditionRestored, metav1.ConditionTrue, v1alpha1.ReasonNothingToRestore, "the guest has kept its own data")
+	case data.Restored == v1alpha1.FromNone || err == nil && len(restored.Paths) == 0:
+		p.set(v1alpha1.ConditionRestored, metav1.ConditionTrue, v1alpha1.ReasonNothingToRestore, "the guest started without data")
+	default:
+		message := fmt.Sprintf("restored backup %.8s", data.Restored)
+		if err == nil {
+			message += " from " + timeText(restored.Time) + " with " + strings.Join(restored.Paths, ", ")
+		}
+		if restored.Inconsistent {
+			message += "; files changed while that backup was taken"
+		}
+		p.set(v1alpha1.ConditionRestored, metav1.ConditionTrue, v1alpha1.ReasonRestored, message)
+	}
+}
