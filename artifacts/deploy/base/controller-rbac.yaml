@@ -99,9 +99,9 @@ subjects:
   name: infra-controller
   namespace: "infra-system"
 ---
-# For --controllers=requester, which fulfills ComputeContracts and writes market records through
-# AtprotoRepos. Not bound by default; see docs/deploy.md. To grant access to Secrets for guests,
-# create a Role in their namespace.
+# For --controllers=requester, which fulfills ComputeContracts, writes market records through
+# AtprotoRepos and backs up guests' data. Not bound by default; see docs/deploy.md. To grant access
+# to the Secrets for guests and backups, create a Role in their namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -133,6 +133,7 @@ rules:
   - socialweb.computer
   resources:
   - atprotorepos/evidence
+  - computecontracts/backupkey
   - computecontracts/ssh
   verbs:
   - create

@@ -29,6 +29,7 @@ var variants = []struct {
 	{"default", []string{"etcd"}, nil},
 	{"external etcd", []string{"external-etcd"}, withExternalEtcd()},
 	{"cert-manager", []string{"etcd", "cert-manager"}, Values{"certManager": Values{"enabled": true}}},
+	{"backups", []string{"etcd", "backups"}, withBackups()},
 	{"database", []string{"database"}, withDatabase()},
 	{"database and cert-manager", []string{"cert-manager", "database"}, set(withDatabase(), "certManager.enabled", true)},
 	{"both", []string{"cert-manager", "external-etcd"}, set(withExternalEtcd(), "certManager.enabled", true)},
@@ -37,6 +38,8 @@ var variants = []struct {
 func withExternalEtcd() Values {
 	return Values{"etcd": Values{"enabled": false}, "externalEtcd": Values{"servers": externalEtcd}}
 }
+
+func withBackups() Values { return Values{"backups": Values{"enabled": true}} }
 
 func withDatabase() Values {
 	return Values{"database": Values{"secretName": "infra-apiserver-database"}}
@@ -64,7 +67,7 @@ func TestFilesAreUpToDate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, dir := range []string{"base", "components/etcd", "components/cert-manager"} {
+	for _, dir := range []string{"base", "components/etcd", "components/backups", "components/cert-manager"} {
 		found, err := filepath.Glob(filepath.Join(deployed, dir, "*.yaml"))
 		if err != nil {
 			t.Fatal(err)

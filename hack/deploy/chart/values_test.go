@@ -29,6 +29,8 @@ func TestEveryValueChangesTheOutput(t *testing.T) {
 		"etcd.enabled":                 false, "etcd.image": "registry.test/etcd:1", "etcd.storage": "77Gi", "etcd.storageClassName": "other-class",
 		"etcd.resources": map[string]any{"limits": map[string]any{"memory": "78Mi"}}, "externalEtcd.servers": "https://other:2379",
 		"certManager.enabled": true, "database.secretName": "other-database",
+		"backups.enabled": true, "backups.storage": "76Gi", "backups.storageClassName": "backup-class",
+		"backups.accessMode": "ReadWriteMany", "backups.existingClaim": "other-claim",
 	}
 	content, err := os.ReadFile(filepath.Join(deployed, chartDir, "values.yaml"))
 	if err != nil {
@@ -48,6 +50,10 @@ func TestEveryValueChangesTheOutput(t *testing.T) {
 			values := set(Values{}, name, value)
 			if strings.HasPrefix(name, "externalEtcd.") || name == "etcd.enabled" {
 				values = set(set(values, "etcd.enabled", false), "externalEtcd.servers", "https://other:2379")
+			}
+			before := before
+			if strings.HasPrefix(name, "backups.") && name != "backups.enabled" {
+				before, values = text(t, helm(t, withBackups())), set(values, "backups.enabled", true)
 			}
 			after := text(t, helm(t, values))
 			if after == before {
@@ -90,6 +96,7 @@ func TestChartRejectsInvalidValues(t *testing.T) {
 	}{
 		{map[string]any{"replica": 3}, "replica"},
 		{map[string]any{"replicas": "three"}, "replicas"},
+		{set(withBackups(), "backups.accessMode", "ReadOnlyMany"), "accessMode"},
 		{map[string]any{"image": ""}, "set image"},
 		{map[string]any{"etcd": map[string]any{"enabled": false}}, "set externalEtcd.servers"},
 	} {

@@ -52,6 +52,19 @@ controller:
   extraVolumeMounts: []
   # Annotations for the controller's pods.
   podAnnotations: {}
+backups:
+  # Mount a volume for the backups of guests' data in the controller. Without it, each contract that
+  # declares data requires an S3 bucket. The volume is kept when you uninstall the release.
+  enabled: false
+  # Size of the volume. You can increase it later if the storage class allows expansion.
+  storage: 100Gi
+  # Storage class of the volume. If empty, the cluster's default class is used.
+  storageClassName: ""
+  # Access mode of the volume. With ReadWriteOnce, the controller has only one replica. With
+  # ReadWriteMany, controller.replicas applies.
+  accessMode: ReadWriteOnce
+  # Name of a PersistentVolumeClaim to use instead of creating one. Set accessMode to its mode.
+  existingClaim: ""
 networkPolicy:
   # Create NetworkPolicies that restrict traffic to and from the pods.
   enabled: true

@@ -1,3 +1,5 @@
+{{- /* helm upgrade --reuse-values omits the defaults that an earlier release did not have. */}}
+{{- $backups := .Values.backups | default dict }}
 {{- if .Values.controller.enabled }}
 ---
 # The controller reconciles contracts. One replica is the leader and the other is on standby. It
@@ -11,7 +13,18 @@ metadata:
   name: infra-controller
   namespace: "{{ .Release.Namespace }}"
 spec:
+{{- if and $backups.enabled (ne ($backups.accessMode | default "") "ReadWriteMany") }}
+  # Only one node can mount the backups' volume, so the only replica stops before its successor starts.
+  # The strategy Recreate does the same, but server-side apply cannot switch a Deployment to it.
+  replicas: {{ min 1 .Values.controller.replicas }}
+  strategy:
+    rollingUpdate:
+      maxSurge: 0
+      maxUnavailable: 1
+    type: RollingUpdate
+{{- else }}
   replicas: {{ .Values.controller.replicas }}
+{{- end }}
   selector:
     matchLabels:
       app.kubernetes.io/component: controller
@@ -31,6 +44,9 @@ spec:
       - args:
         - --health-address=:8080
         - "--leader-elect-resource-namespace={{ .Release.Namespace }}"
+{{- if $backups.enabled }}
+        - --backup-dir=/var/lib/infra-backups
+{{- end }}
 {{- with .Values.controller.extraArgs }}
         {{- toYaml . | nindent 8 }}
 {{- end }}
@@ -68,9 +84,15 @@ spec:
             drop:
             - ALL
           readOnlyRootFilesystem: true
-{{- with .Values.controller.extraVolumeMounts }}
+{{- if or $backups.enabled .Values.controller.extraVolumeMounts }}
         volumeMounts:
-          {{- toYaml . | nindent 10 }}
+{{- end }}
+{{- if $backups.enabled }}
+        - mountPath: /var/lib/infra-backups
+          name: infra-backups
+{{- end }}
+{{- with .Values.controller.extraVolumeMounts }}
+        {{- toYaml . | nindent 8 }}
 {{- end }}
 {{- with .Values.imagePullSecrets }}
       imagePullSecrets:
@@ -85,6 +107,10 @@ spec:
         fsGroup: {{ . | int64 }}
         runAsGroup: {{ . | int64 }}
         runAsUser: {{ . | int64 }}
+{{- end }}
+{{- if $backups.enabled }}
+        # Otherwise, the kubelet changes the group of every backup file at each start.
+        fsGroupChangePolicy: OnRootMismatch
 {{- end }}
         runAsNonRoot: true
         seccompProfile:
@@ -115,9 +141,16 @@ spec:
         maxSkew: 1
         topologyKey: topology.kubernetes.io/zone
         whenUnsatisfiable: ScheduleAnyway
-{{- with .Values.controller.extraVolumes }}
+{{- if or $backups.enabled .Values.controller.extraVolumes }}
       volumes:
-        {{- toYaml . | nindent 8 }}
+{{- end }}
+{{- if $backups.enabled }}
+      - name: infra-backups
+        persistentVolumeClaim:
+          claimName: {{ $backups.existingClaim | default "infra-backups" | quote }}
+{{- end }}
+{{- with .Values.controller.extraVolumes }}
+      {{- toYaml . | nindent 6 }}
 {{- end }}
 {{- end }}
 {{- if .Values.controller.enabled }}
