@@ -10,7 +10,8 @@ metadata:
   namespace: "infra-system"
 ---
 # Allows the controller to read deployments, update their status, and create, release and delete
-# ComputeContracts.
+# ComputeContracts. A ComputeContract with data requires computecontracts/ssh, because its guest
+# receives backups.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -80,6 +81,7 @@ rules:
   - socialweb.computer
   resources:
   - atprotorepos/evidence
+  - computecontracts/ssh
   verbs:
   - create
 ---

@@ -167,6 +167,7 @@ func TestControllerPermissions(t *testing.T) {
 		"/ atprotorepos.socialweb.computer get,list,watch",
 		"/ atprotorepos/evidence.socialweb.computer create",
 		"/ computecontracts.socialweb.computer create,delete,get,list,patch,watch",
+		"/ computecontracts/ssh.socialweb.computer create",
 		"/ computecontracts/status.socialweb.computer patch",
 		"/ ephemeralinfracollections.socialweb.computer get,list,watch",
 		"/ ephemeralinfras.socialweb.computer delete",

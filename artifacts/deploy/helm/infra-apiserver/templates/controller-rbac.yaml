@@ -13,7 +13,8 @@ metadata:
 {{- if .Values.controller.enabled }}
 ---
 # Allows the controller to read deployments, update their status, and create, release and delete
-# ComputeContracts.
+# ComputeContracts. A ComputeContract with data requires computecontracts/ssh, because its guest
+# receives backups.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -83,6 +84,7 @@ rules:
   - socialweb.computer
   resources:
   - atprotorepos/evidence
+  - computecontracts/ssh
   verbs:
   - create
 {{- end }}
