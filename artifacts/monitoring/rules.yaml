@@ -302,6 +302,32 @@ groups:
       summary: "{{ $value }} guests of another installation have no heartbeat"
       description: Their hosts will delete them about 12 days after the last heartbeat. Run kubectl infra takeover to keep them.
       runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#rented-orphans
+  - alert: InfraBackupsOverdue
+    expr: max(infra_backup_overdue_contracts{job="infra-controller"}) > 0
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: "{{ $value }} guests have had no backup for two intervals"
+      description: If their hosts fail, all changes since their last backups are lost. The BackedUp condition of each ComputeContract gives the cause.
+      runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#backups-overdue
+  - alert: InfraRestoreFails
+    expr: max(infra_backup_waiting_contracts{job="infra-controller"}) > 0
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: "{{ $value }} new guests cannot get their data"
+      description: Their user data has not run. The Restored condition of each ComputeContract gives the cause.
+      runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#restore-waits
+  - alert: InfraFinalBackupFailed
+    expr: sum(increase(infra_backup_final_backups_abandoned_total{job="infra-controller"}[1h])) > 0
+    labels:
+      severity: warning
+    annotations:
+      summary: A guest was released without a final backup
+      description: Its last changes exist only on the disk that its host keeps for a limited time. Run kubectl infra undelete to get the disk back.
+      runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#final-backup
   - alert: InfraGuestsOrphaned
     expr: max(infra_hosting_orphans{job="infra-controller"}) > 0
     for: 1h

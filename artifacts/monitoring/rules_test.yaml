@@ -655,3 +655,48 @@ tests:
         summary: 2 guests of another installation have no heartbeat
         description: Their hosts will delete them about 12 days after the last heartbeat. Run kubectl infra takeover to keep them.
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#rented-orphans
+- name: overdue backups on the leader, and none on the standby
+  interval: 1m
+  input_series:
+  - series: 'infra_backup_overdue_contracts{job="infra-controller",instance="a"}'
+    values: '0x10 2x29 0x10'
+  - series: 'infra_backup_overdue_contracts{job="infra-controller",instance="b"}'
+    values: '0x51'
+  alert_rule_test:
+  - {eval_time: 20m, alertname: InfraBackupsOverdue, exp_alerts: []}
+  - eval_time: 30m
+    alertname: InfraBackupsOverdue
+    exp_alerts:
+    - exp_labels: {severity: warning}
+      exp_annotations:
+        summary: 2 guests have had no backup for two intervals
+        description: If their hosts fail, all changes since their last backups are lost. The BackedUp condition of each ComputeContract gives the cause.
+        runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#backups-overdue
+  - {eval_time: 45m, alertname: InfraBackupsOverdue, exp_alerts: []}
+- name: a restore fails, and a final backup is abandoned
+  interval: 1m
+  input_series:
+  - series: 'infra_backup_waiting_contracts{job="infra-controller",instance="a"}'
+    values: '0x10 2x30'
+  - series: 'infra_backup_final_backups_abandoned_total{job="infra-controller",instance="a"}'
+    values: '0x25 1x100'
+  alert_rule_test:
+  - {eval_time: 20m, alertname: InfraRestoreFails, exp_alerts: []}
+  - eval_time: 30m
+    alertname: InfraRestoreFails
+    exp_alerts:
+    - exp_labels: {severity: warning}
+      exp_annotations:
+        summary: 2 new guests cannot get their data
+        description: Their user data has not run. The Restored condition of each ComputeContract gives the cause.
+        runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#restore-waits
+  - {eval_time: 20m, alertname: InfraFinalBackupFailed, exp_alerts: []}
+  - eval_time: 30m
+    alertname: InfraFinalBackupFailed
+    exp_alerts:
+    - exp_labels: {severity: warning}
+      exp_annotations:
+        summary: A guest was released without a final backup
+        description: Its last changes exist only on the disk that its host keeps for a limited time. Run kubectl infra undelete to get the disk back.
+        runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#final-backup
+  - {eval_time: 100m, alertname: InfraFinalBackupFailed, exp_alerts: []}
