@@ -34,6 +34,10 @@ func WritePrivate(path string, content []byte) error {
 // CredentialsDir returns the directory of the credentials, which has the layout of --credentials-dir.
 func CredentialsDir(dataDir string) string { return filepath.Join(dataDir, "credentials") }
 
+// DefaultBackupDir returns the default directory for the backups of guests' data. It lies beside the
+// store's directory, so that deleting or restoring the store does not affect it.
+func DefaultBackupDir(dataDir string) string { return filepath.Join(dataDir, "backups") }
+
 // CheckDataDir creates the data directory and checks that it is writable.
 func CheckDataDir(dir string) error {
 	refused := func(err error) error {

@@ -10,6 +10,7 @@
 //	pki/              the certificate authority and its certificates
 //	credentials/      the credentials of each AtprotoRepo
 //	secrets/          the Secrets that guests receive
+//	backups/          the backups of guests' data, unless Config.BackupDir is set
 //	admin.kubeconfig  a client certificate for system:masters
 //	server.log        the command's log, except for errors
 package installation
@@ -30,6 +31,9 @@ const DefaultPort = 7443
 type Config struct {
 	// DataDir contains all persistent data. It is created if it does not exist.
 	DataDir string
+	// BackupDir is an existing directory for the backups of guests' data. If it is empty, the
+	// installation creates and uses DefaultBackupDir.
+	BackupDir string
 	// Database is the address of a PostgreSQL database that replaces the embedded etcd, or empty.
 	Database string
 	// Port is the API server's port on 127.0.0.1. Zero selects a free port.

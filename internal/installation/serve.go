@@ -3,9 +3,11 @@ package installation
 import (
 	"context"
 	"fmt"
+	"os"
 	"path/filepath"
 
 	"k8s.io/client-go/rest"
+	"k8s.io/klog/v2"
 
 	"socialweb.computer/infra-apiserver/internal/controller/manager"
 	"socialweb.computer/infra-apiserver/internal/controller/requester"
@@ -26,7 +28,7 @@ type Components struct {
 	// Apply, if set, creates or updates other API objects before the controllers start.
 	Apply func(ctx context.Context, server *rest.Config) error
 	// Controllers configures the controllers. The API server also uses Controllers.Network. Serve
-	// fills in the fields Server, Workspaces and Secrets.
+	// fills in the fields Server, Workspaces, Secrets and Backups.Dir.
 	Controllers manager.Config
 	// Tasks run as long as the controllers do.
 	Tasks []func(context.Context, Running)
@@ -117,6 +119,9 @@ func (in *Installation) startControllers(ctx context.Context, running *runGroup,
 	config := c.Controllers
 	config.Server, config.Workspaces = server, true
 	config.Secrets = requester.DirectorySecrets(filepath.Join(in.config.DataDir, "secrets"))
+	if config.Requester != nil {
+		config.Backups.Dir = in.backupDir(ctx)
+	}
 	controllers, err := manager.New(ctx, config)
 	if err != nil {
 		return err
@@ -153,4 +158,18 @@ func (in *Installation) startControllers(ctx context.Context, running *runGroup,
 		problem, err := waitForOffer(ctx, server, c.Offer)
 		return c.Summary + problem, err
 	})
+}
+
+// backupDir returns the directory for the backups of guests' data. It creates only the default
+// directory, because a missing directory elsewhere may be on a volume that is not mounted. A failure
+// does not prevent the start, because the guests still require heartbeats.
+func (in *Installation) backupDir(ctx context.Context) string {
+	if in.config.BackupDir != "" {
+		return in.config.BackupDir
+	}
+	dir := DefaultBackupDir(in.config.DataDir)
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		klog.FromContext(ctx).Error(err, "Guests cannot be backed up until you create the backup directory")
+	}
+	return dir
 }

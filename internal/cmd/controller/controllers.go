@@ -25,7 +25,7 @@ import (
 const (
 	// Deployments requests and releases the contracts of deployments.
 	Deployments = "deployments"
-	// Requester fulfills ComputeContracts through the market.
+	// Requester fulfills ComputeContracts through the market, and backs up their guests' data.
 	Requester = "requester"
 	// Bidder offers guests on the market.
 	Bidder = "bidder"
@@ -54,6 +54,10 @@ type Market struct {
 	// SecretsNamespace is the default namespace of a Secret reference. With kcp, it is the
 	// namespace of the Secrets in each workspace.
 	SecretsNamespace string
+	// BackupDir is the directory for the backups of guests' data. If it is empty, only backups in S3 work.
+	BackupDir string
+	// AllowPrivateBackupStorage allows S3 servers at private addresses.
+	AllowPrivateBackupStorage bool
 	// GuestsDir is the data directory of the local provider. If it is empty, the provider is
 	// disabled.
 	GuestsDir string
@@ -97,6 +101,10 @@ func (m *Market) addFlags(fs *pflag.FlagSet) {
 	fs.StringVar(&m.PLCURL, "plc-url", m.PLCURL, "requester, bidder: URL of the did:plc directory. Defaults to https://plc.directory.")
 	fs.StringVar(&m.SecretsNamespace, "secrets-namespace", m.SecretsNamespace,
 		"requester: default namespace for a contract's Secret reference. With kcp, the namespace of the Secrets in each workspace.")
+	fs.StringVar(&m.BackupDir, "backup-dir", m.BackupDir, "requester: existing directory for the backups of guests' data. All replicas "+
+		"must share it. If empty, each contract that declares data requires a Secret with an S3 url.")
+	fs.BoolVar(&m.AllowPrivateBackupStorage, "allow-private-backup-storage", m.AllowPrivateBackupStorage,
+		"requester: also store backups on S3 servers at loopback, link-local and private addresses.")
 	fs.StringVar(&m.GuestsDir, "local-guests-dir", m.GuestsDir, "hosting: data directory of the local provider, which runs "+
 		"guests as processes on this host. If empty, the provider is disabled.")
 	fs.StringSliceVar(&m.GuestsFor, "local-guests-for", m.GuestsFor,

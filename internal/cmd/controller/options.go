@@ -106,7 +106,7 @@ func (o *Options) AddFlags(fs *pflag.FlagSet) {
 	fs.StringVar(&o.KCPExport, "kcp-export", o.KCPExport, "Name of the APIExport and its APIExportEndpointSlice.")
 	fs.StringSliceVar(&o.Controllers, "controllers", o.Controllers,
 		"Controllers to run: deployments requests and releases the contracts of Infras and EphemeralInfras; requester "+
-			"fulfills ComputeContracts through the market; bidder offers guests on the market; hosting runs guests.")
+			"fulfills ComputeContracts through the market, and backs up guests' data; bidder offers guests on the market; hosting runs guests.")
 	o.Market.addFlags(fs)
 	fs.IntVar(&o.Workers, "concurrent-syncs", o.Workers, "Number of objects to reconcile concurrently.")
 	fs.Float32Var(&o.QPS, "kube-api-qps", o.QPS, "Maximum average number of requests per second to each API server.")

@@ -12,6 +12,7 @@ import (
 	_ "k8s.io/component-base/metrics/prometheus/clientgo" // metrics of calls, queues and elections
 	_ "k8s.io/component-base/metrics/prometheus/version"  // which version it is
 
+	"socialweb.computer/infra-apiserver/internal/controller/backup"
 	"socialweb.computer/infra-apiserver/internal/controller/hosting"
 	"socialweb.computer/infra-apiserver/internal/controller/manager"
 	"socialweb.computer/infra-apiserver/internal/controller/requester"
@@ -49,6 +50,7 @@ func Run(ctx context.Context, o *Options) (err error) {
 	defer endEvents()
 	c.Recorder = recorder
 	requester.RegisterMetrics()
+	backup.RegisterMetrics()
 	hosting.RegisterMetrics()
 	defer func() { err = errors.Join(err, c.Providers.Close()) }()
 	if o.runs(Hosting) {
@@ -122,6 +124,7 @@ func (o *Options) managerConfig(host *rest.Config, cluster kubernetes.Interface)
 		price, err := market.ParsePrice(m.MaxPrice)
 		errs = append(errs, err)
 		c.Requester, c.Secrets = &requester.Rules{Bidders: m.Bidders, MaxPrice: price, AllowPrivate: m.AllowPrivateGuests}, o.secrets(c, cluster)
+		c.Backups = manager.Backups{Dir: m.BackupDir, AllowPrivate: m.AllowPrivateBackupStorage}
 	}
 	return c, errors.Join(errs...)
 }

@@ -46,6 +46,7 @@ func (o *Options) addGuests(ctx context.Context, p *pds, c *installation.Compone
 	}
 	c.Controllers.Host, c.Controllers.Bidder = "dev", true
 	c.Controllers.Requester = &requester.Rules{Bidders: []string{p.bidder.did}, MaxPrice: market.Free, AllowPrivate: true}
+	c.Controllers.Backups.AllowPrivate = true
 	c.Offer, c.Summary = offerName, "run as "+how+", hosted by "+p.bidder.did
 	c.Apply = func(ctx context.Context, server *rest.Config) error {
 		return seedOffer(ctx, server, p, o.Guests, image)

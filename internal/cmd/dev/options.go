@@ -27,6 +27,9 @@ const (
 type Options struct {
 	// DataDir contains all persistent data.
 	DataDir string
+	// BackupDir is an existing directory for the backups of guests' data. It defaults to a directory
+	// in DataDir.
+	BackupDir string
 	// Port is the API server's port on 127.0.0.1. Zero selects a free port.
 	Port int
 	// PDSPort is the embedded PDS's port on 127.0.0.1. Zero selects a free port.
@@ -108,6 +111,7 @@ func NewOptions() *Options {
 func (o *Options) AddFlags(fs *pflag.FlagSet) {
 	o.given = fs.Changed
 	fs.StringVar(&o.DataDir, "data-dir", o.DataDir, "Directory for all persistent data. Only one process can use it at a time.")
+	fs.StringVar(&o.BackupDir, "backup-dir", o.BackupDir, "Existing directory for the backups of guests' data. Defaults to backups in --data-dir.")
 	fs.IntVar(&o.Port, "secure-port", o.Port, "Port of the API server on 127.0.0.1. Use 0 for any free port.")
 	fs.IntVar(&o.PDSPort, "pds-port", o.PDSPort, "Port of the embedded PDS on 127.0.0.1. Use 0 for any free port.")
 	fs.BoolVar(&o.Workspaces, "workspaces", o.Workspaces, "Also serve /clusters/<workspace>/apis/….")

@@ -17,7 +17,9 @@ func Run(ctx context.Context, o *Options) (err error) {
 		return err
 	}
 	steps := installation.NewSteps(o.Out, o.Clock)
-	in, err := installation.Open(ctx, installation.Config{DataDir: o.DataDir, Database: o.Database, Port: o.Port, PortSetting: "--secure-port", Steps: steps})
+	in, err := installation.Open(ctx, installation.Config{
+		DataDir: o.DataDir, BackupDir: o.BackupDir, Database: o.Database, Port: o.Port, PortSetting: "--secure-port", Steps: steps,
+	})
 	if err != nil {
 		return err
 	}

@@ -38,6 +38,9 @@ func (o *Options) Validate() error {
 			errs = append(errs, fmt.Errorf("--database: %w", err))
 		}
 	}
+	if info, err := os.Stat(o.BackupDir); o.BackupDir != "" && (err != nil || !info.IsDir()) {
+		errs = append(errs, fmt.Errorf("--backup-dir %q: not a directory: create it, or remove the flag", o.BackupDir))
+	}
 	if o.DataDir == "" {
 		errs = append(errs, errors.New(`--data-dir "": must not be empty: specify a directory, such as `+DefaultDataDir))
 	}

@@ -46,7 +46,8 @@ func (c *cli) newBackup() *cobra.Command {
 		Use:   "backup FILE",
 		Short: "Save the configuration, the credentials and the store in one file",
 		Long: "Save the configuration, the credentials, the Secrets and the store in one file. The service can keep running.\n\n" +
-			"Anyone who has the file can use your account and log in to your guests. It contains neither guests' disks nor an OAuth session.",
+			"Anyone who has the file can use your account and log in to your guests. It does not contain guests' disks, the backups of guests' data, " +
+			"or an OAuth session.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if _, err := readBackup(args[0]); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -75,6 +76,9 @@ func (c *cli) newBackup() *cobra.Command {
 				return err
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "Saved the backup in %s. Keep it secret, and away from this machine.\n", args[0])
+			if config.hasGuestBackups() {
+				fmt.Fprintf(cmd.OutOrStdout(), "It does not contain the backups of your guests' data. Copy %s separately.\n", config.backupDir())
+			}
 			return nil
 		},
 	}
@@ -131,7 +135,7 @@ func (c *cli) newRestore() *cobra.Command {
 		Use:   "restore FILE",
 		Short: "Restore the store from a backup, on this machine or a new one",
 		Long: "Restore the store from a backup. Stop the service first. The configuration, credentials and Secrets are restored only if " +
-			"they are missing, and guests' disks are never changed.\n\nThe previous embedded store is kept next to the new one. A database must be empty.",
+			"they are missing, and guests' disks and backups are never changed.\n\nThe previous embedded store is kept next to the new one. A database must be empty.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			b, err := readBackup(args[0])
@@ -238,6 +242,9 @@ func (c *cli) restore(ctx context.Context, b *backup, dataDir string, out io.Wri
 			fmt.Fprintf(out, "Warning: %s is missing or empty. If you host guests, copy %s from the previous data directory before you start the service.\n",
 				config.path(o.provider()), o.provider())
 		}
+	}
+	if config.Request != nil && !config.hasGuestBackups() {
+		fmt.Fprintf(out, "If your contracts declare data, copy their backups to %s before you start the service.\n", config.backupDir())
 	}
 	fmt.Fprintf(out, "Start the service:\n%s%sThen look for guests that are newer than the backup:\n  kubectl-infra orphans\n",
 		c.prepareStart(), c.installKubeconfig(config))

@@ -19,6 +19,7 @@ import (
 type Config struct {
 	Account                string   `json:"account"`
 	DataDir                string   `json:"dataDir"`
+	BackupDir              string   `json:"backupDir,omitempty"`
 	Port                   int      `json:"port,omitempty"`
 	Database               string   `json:"database,omitempty"`
 	PLCURL                 string   `json:"plcURL,omitempty"`

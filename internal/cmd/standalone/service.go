@@ -62,7 +62,7 @@ func serve(ctx context.Context, cli *cli, c *Config, out io.Writer) (err error) 
 		return err
 	}
 	in, err := installation.Open(ctx, installation.Config{
-		DataDir: c.DataDir, Database: c.Database, Port: c.port(), PortSetting: "port", Steps: installation.NewSteps(out, clock.RealClock{}),
+		DataDir: c.DataDir, BackupDir: c.BackupDir, Database: c.Database, Port: c.port(), PortSetting: "port", Steps: installation.NewSteps(out, clock.RealClock{}),
 	})
 	if errors.Is(err, installation.ErrLocked) {
 		return fmt.Errorf("dataDir %q is in use: stop the service or the backup that is running", c.DataDir)
@@ -151,6 +151,7 @@ func (c *Config) components() (installation.Components, error) {
 		}
 		private := c.AllowPrivateAddresses || c.Offer != nil && c.Offer.provider() == local.Name
 		controllers.Deployments, controllers.Requester = true, &requester.Rules{Bidders: r.Bidders, MaxPrice: price, AllowPrivate: private}
+		controllers.Backups.AllowPrivate = c.AllowPrivateAddresses
 		roles = append(roles, "requested from "+describe(r.Bidders))
 	}
 	if c.Offer != nil {

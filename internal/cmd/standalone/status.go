@@ -97,7 +97,7 @@ func (s *status) run(ctx context.Context, total *report) {
 			} else {
 				r.line("Max price", "0, so you request only free guests")
 			}
-		})
+		}, s.reportBackups)
 	}
 	if offer := s.config.Offer; offer != nil {
 		checks = append(checks,

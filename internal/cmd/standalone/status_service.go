@@ -27,12 +27,16 @@ import (
 	hostingclient "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned/typed/hosting/v1alpha1"
 )
 
+// writable is W_OK in access(2).
+const writable = 2
+
 // serviceState is what the service's API reports. If err is set, the objects are nil.
 type serviceState struct {
 	// server is the URL at which the service last listened.
 	server string
 	err    error
 	repo   *v1alpha1.AtprotoRepo
+	rented []v1alpha1.ComputeContract
 	// offer is nil if the service has no offer.
 	offer  *hosting.ComputeOffer
 	guests []hosting.ManagedDeployment
@@ -74,6 +78,11 @@ func (s *serviceState) read(ctx context.Context, server *rest.Config) error {
 	if s.repo, err = api.AtprotoRepos().Get(ctx, installation.RepoName, metav1.GetOptions{}); err != nil {
 		return err
 	}
+	rented, err := api.ComputeContracts().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return err
+	}
+	s.rented = rented.Items
 	offer, err := hosts.ComputeOffers().Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil
@@ -145,7 +154,6 @@ func (s *status) reportDisk(r *report) {
 		return
 	}
 	r.line("Disk", "%s of %s is free in %s", units.FormatSize(space.Free), units.FormatSize(space.Total), dir)
-	const writable = 2 // W_OK in access(2)
 	switch err := syscall.Access(dir, writable); {
 	case err != nil:
 		r.problem("", "the directory is not writable (%v): check its owner, and that its disk is mounted read-write", err)

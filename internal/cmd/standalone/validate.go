@@ -48,6 +48,7 @@ func (c *Config) validate() error {
 	if !filepath.IsAbs(c.DataDir) {
 		p.add("dataDir %q: must be an absolute path", c.DataDir)
 	}
+	p.check("backupDir", c.validateBackupDir())
 	if c.Port < 0 || c.Port > 65535 {
 		p.add("port %d: must be from 1 to 65535", c.Port)
 	}

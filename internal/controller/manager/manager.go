@@ -13,6 +13,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/controller/backup"
 	"socialweb.computer/infra-apiserver/internal/controller/bidder"
 	"socialweb.computer/infra-apiserver/internal/controller/hosting"
 	"socialweb.computer/infra-apiserver/internal/controller/infra"
@@ -44,10 +45,12 @@ type Config struct {
 	// Clock measures the deadlines of deployments. It defaults to the real clock.
 	Clock clock.WithTicker
 
-	// Requester, if set, enables the requester.
+	// Requester, if set, enables the requester and the backup controller.
 	Requester *requester.Rules
-	// Secrets supplies the Secrets that guests receive.
+	// Secrets supplies the Secrets that guests receive, and those that describe backup storage.
 	Secrets requester.Secrets
+	// Backups configures the backup controller.
+	Backups Backups
 
 	// Bidder enables the bidder.
 	Bidder bool
@@ -62,6 +65,14 @@ type Config struct {
 	Providers Providers
 	// Host is the name of the machine that has the providers' disks.
 	Host string
+}
+
+// Backups configures where guests' data is backed up.
+type Backups struct {
+	// Dir is an existing directory. If it is empty, each contract with data requires an S3 bucket.
+	Dir string
+	// AllowPrivate allows S3 servers at loopback, link-local and private addresses.
+	AllowPrivate bool
 }
 
 // Manager is a group of controllers.
@@ -104,6 +115,11 @@ func New(ctx context.Context, c Config) (*Manager, error) {
 			Network: m.network, Rules: *c.Requester, Secrets: c.Secrets,
 		})
 		add(m.Requester, err)
+		// The backup controller keeps its own number of workers, because each worker holds a transfer's buffers.
+		add(backup.New(backup.Config{
+			Server: c.Server, Contracts: c.Contracts, Workspaces: c.Workspaces, Recorder: c.Recorder, Secrets: c.Secrets,
+			Directory: c.Backups.Dir, AllowPrivateStorage: c.Backups.AllowPrivate, AllowPrivateGuests: c.Requester.AllowPrivate,
+		}))
 	}
 	warnings := c.Providers.warnings(ctx)
 	if c.Bidder {

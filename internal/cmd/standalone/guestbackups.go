@@ -1,0 +1,84 @@
+package standalone
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/provider/local"
+	"socialweb.computer/infra-apiserver/internal/provider/qemu"
+	"socialweb.computer/infra-apiserver/internal/util/freespace"
+	"socialweb.computer/infra-apiserver/internal/util/units"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// backupDir returns the directory for the backups of guests' data.
+func (c *Config) backupDir() string {
+	return cmp.Or(c.BackupDir, installation.DefaultBackupDir(c.DataDir))
+}
+
+func (c *Config) hasGuestBackups() bool {
+	entries, _ := os.ReadDir(c.backupDir()) // the directory may not exist
+	return len(entries) > 0
+}
+
+// validateBackupDir refuses directories that the service uses for something else. The restore command
+// would move backups in the store's directory, and the backup command would read others into memory.
+// The error starts with the invalid value.
+func (c *Config) validateBackupDir() error {
+	if c.BackupDir == "" {
+		return nil
+	}
+	if !filepath.IsAbs(c.BackupDir) {
+		return fmt.Errorf("%q: must be an absolute path", c.BackupDir)
+	}
+	below, _ := filepath.Rel(c.DataDir, c.BackupDir) // it fails only for a dataDir that validate reports
+	top, _, _ := strings.Cut(filepath.ToSlash(below), "/")
+	if slices.Contains(backedUp, top) || slices.Contains([]string{".", "etcd", local.Name, qemu.Name}, top) {
+		return fmt.Errorf("%q: the service uses %s for other data: choose a directory outside dataDir, or remove the key", c.BackupDir, c.path(top))
+	}
+	return nil
+}
+
+// waitingReasons are the reasons of BackedUp=False and Restored=False that pass without the user's help.
+var waitingReasons = []string{v1alpha1.ReasonNoBackupYet, v1alpha1.ReasonRestoring, v1alpha1.ReasonStandby, v1alpha1.ReasonFenced}
+
+// reportBackups reports the backup directory, and each rented guest whose backup or restore fails.
+func (s *status) reportBackups(r *report) {
+	const label = "Backups"
+	dir := s.config.backupDir()
+	switch space, err := freespace.Of(dir); {
+	case errors.Is(err, fs.ErrNotExist) && s.config.BackupDir == "" && s.service().err != nil:
+		r.line(label, "the service creates %s when it starts", dir)
+	case err != nil:
+		r.problem(label, "%s: %v: mount its volume, create the directory, or correct backupDir in %s", dir, err, s.configPath())
+	case syscall.Access(dir, writable) != nil:
+		r.problem(label, "%s is not writable: check its owner, and that its disk is mounted read-write", dir)
+	case space.Usable() <= 0 && s.config.BackupDir != "": // reportDisk reports the data directory's disk
+		r.problem(label, "the disk of %s is full: delete files until more than %s is free", dir, units.FormatSize(space.Floor()))
+	default:
+		r.line(label, "guests' data is backed up to %s, where %s is free", dir, units.FormatSize(space.Free))
+	}
+	for i := range s.service().rented {
+		c := &s.service().rented[i]
+		if c.Spec.Data == nil || c.Status.Phase.Finished() {
+			continue
+		}
+		for _, kind := range []string{v1alpha1.ConditionRestored, v1alpha1.ConditionBackedUp} {
+			if got := meta.FindStatusCondition(c.Status.Conditions, kind); got != nil && got.Status == metav1.ConditionFalse && !slices.Contains(waitingReasons, got.Reason) {
+				r.problem("", "ComputeContract %s reports %s: %s", c.Name, got.Reason, got.Message)
+				break
+			}
+		}
+	}
+}

@@ -1,0 +1,95 @@
+package standalone
+
+import (
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+func TestBackupDirMustNotMixWithOtherData(t *testing.T) {
+	for dir, want := range map[string]string{
+		"": "", "/mnt/disk/backups": "", "/data/backups": "", "/data-backups": "", "/data/etcd-guests": "",
+		"backups":               "must be an absolute path",
+		"/data/":                "uses /data for other data",
+		"/data/etcd/backups":    "uses /data/etcd for other data",
+		"/data/x/../secrets/db": "uses /data/secrets for other data",
+		"/data/qemu":            "uses /data/qemu for other data",
+	} {
+		err := (&Config{Account: "did:web:example.com", DataDir: "/data", BackupDir: dir, Request: &Request{}}).validate()
+		if want == "" {
+			require.NoError(t, err, dir)
+		} else {
+			require.ErrorContains(t, err, want, dir)
+		}
+	}
+}
+
+// The service has created its backup directory, which contains a guest's backup. The backup command
+// must omit that directory, and the restore command must leave it unchanged.
+func TestBackupAndRestoreLeaveGuestsBackupsAlone(t *testing.T) {
+	m := newMachine(t)
+	require.NoError(t, m.setup(m.pds.Accounts[0].Password, "--request"))
+	m.start()
+	dir := filepath.Join(m.data, "backups")
+	require.DirExists(t, dir)
+	m.stop()
+	snapshot, file := filepath.Join(dir, "default", "web", "main", "snapshots", "1"), filepath.Join(t.TempDir(), "backup")
+	require.NoError(t, installation.WritePrivate(snapshot, []byte("before")))
+
+	require.Contains(t, m.run("backup", file), "Copy "+dir+" separately")
+	b, err := readBackup(file)
+	require.NoError(t, err)
+	require.NotContains(t, strings.Join(slices.Collect(maps.Keys(b.Files)), " "), "backups")
+
+	require.NoError(t, installation.WritePrivate(snapshot, []byte("after")))
+	require.NotContains(t, m.run("restore", file), "copy their backups")
+	require.Equal(t, "after", m.read(snapshot))
+	require.NoError(t, os.RemoveAll(dir))
+	require.Contains(t, m.run("restore", file), "copy their backups to "+dir)
+}
+
+// The configured directory is on a volume that is not mounted. The service must start without
+// creating the directory, and the status command must report the directory.
+func TestMissingBackupDirIsNotCreated(t *testing.T) {
+	m := newMachine(t)
+	require.NoError(t, m.setup(m.pds.Accounts[0].Password, "--request"))
+	dir := filepath.Join(t.TempDir(), "backups")
+	m.edit("dataDir:", "backupDir: "+dir+"\ndataDir:")
+	m.start()
+	require.NoDirExists(t, dir)
+	require.Contains(t, m.needsAttention(), "Problem: "+dir+": no such file or directory: mount its volume")
+	require.NoError(t, os.Mkdir(dir, 0o700))
+	require.Contains(t, m.run("status"), "is backed up to "+dir)
+}
+
+func TestStatusReportsFailingBackups(t *testing.T) {
+	contract := func(name string, phase v1alpha1.ComputeContractPhase, condition, reason string) v1alpha1.ComputeContract {
+		return v1alpha1.ComputeContract{
+			ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: v1alpha1.ComputeContractSpec{Data: &v1alpha1.ContractData{}},
+			Status: v1alpha1.ComputeContractStatus{Phase: phase, Conditions: []metav1.Condition{
+				{Type: condition, Status: metav1.ConditionFalse, Reason: reason, Message: "the remedy"},
+			}},
+		}
+	}
+	state := &serviceState{rented: []v1alpha1.ComputeContract{
+		contract("new", v1alpha1.ComputeHeld, v1alpha1.ConditionBackedUp, v1alpha1.ReasonNoBackupYet),
+		contract("ended", v1alpha1.ComputeFailed, v1alpha1.ConditionBackedUp, v1alpha1.ReasonOverdue),
+		contract("late", v1alpha1.ComputeHeld, v1alpha1.ConditionBackedUp, v1alpha1.ReasonOverdue),
+		contract("locked", v1alpha1.ComputeHeld, v1alpha1.ConditionRestored, v1alpha1.ReasonWrongPassword),
+	}}
+	var out strings.Builder
+	r := &report{out: &out}
+	(&status{cli: &cli{}, config: &Config{BackupDir: t.TempDir()}, service: func() *serviceState { return state }}).reportBackups(r)
+	require.Equal(t, 2, r.problems, out.String())
+	require.Contains(t, out.String(), "ComputeContract late reports Overdue: the remedy")
+	require.Contains(t, out.String(), "ComputeContract locked reports WrongPassword: the remedy")
+}
