@@ -1,0 +1,4 @@
+// Package backups tests that a guest's data outlives its host. A requester and its hosts run as
+// separate installations with local guests, and the tests use only kubectl and its plugin. The
+// tests require root, because PostgreSQL runs as another user inside a guest.
+package backups

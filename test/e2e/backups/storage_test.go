@@ -1,0 +1,67 @@
+//go:build e2e
+
+package backups
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// withSecret makes an entry of spec.backups use the Secret "backups".
+const withSecret = `"secretRef": {"name": "backups"},`
+
+// setSecret sets a key of the standalone service's Secret "backups".
+func (r requester) setSecret(key, value string) { r.write("data/secrets/backups/"+key, value) }
+
+// stage ends an Infra's guest after a final backup.
+func (r requester) stage(infra string) {
+	r.t.Helper()
+	r.Run(r.t, "infra", "stage", infra, "front", "--yes")
+	r.await("infra/"+infra, ".status.contracts[0].phase", "Staged")
+}
+
+// requireWaiting waits until the Infra "web" reports why its data cannot be restored. No guest may
+// have claimed the backups or received its user data.
+func (r requester) requireWaiting(reason string) {
+	r.t.Helper()
+	r.await("infra/web", reasonOf(v1alpha1.ConditionRestored), reason)
+	const held = `.items[?(@.status.phase=="Held")]`
+	require.Empty(r.t, r.get("computecontracts", held+".status.data.generation"))
+	require.NotEqual(r.t, "Applied", r.get("computecontracts", held+reasonOf(v1alpha1.ConditionConfigured)))
+}
+
+// A contract has backups. Its storage is then missing, empty, and opened with a wrong password. The
+// new guest must wait in each case, and must get its data when the storage is correct again.
+func TestWrongStorageNeverYieldsAnEmptyGuest(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.startHost(0)
+	w.startStandalone(w.hostDIDs())
+	w.setSecret("password", "correct horse")
+	w.createNotes("web", "", withSecret)
+	g := w.awaitGuest("web", guest{})
+	w.note("web", "one")
+	w.stage("web")
+
+	dir := filepath.Join(w.dataDir(), "backups")
+	require.NoError(t, os.Rename(dir, dir+".unmounted"))
+	w.Run(t, "infra", "request", "web", "front")
+	w.requireWaiting(v1alpha1.ReasonStorageUnavailable)
+
+	require.NoError(t, os.Mkdir(dir, 0o700))
+	w.requireWaiting(v1alpha1.ReasonRepositoryMissing)
+
+	w.setSecret("password", "wrong horse")
+	require.NoError(t, os.RemoveAll(dir))
+	require.NoError(t, os.Rename(dir+".unmounted", dir))
+	w.requireWaiting(v1alpha1.ReasonWrongPassword)
+
+	w.setSecret("password", "correct horse")
+	w.awaitGuest("web", g)
+	require.Equal(t, []string{"started", "one", "started"}, w.notes("web"))
+}
