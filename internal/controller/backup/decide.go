@@ -25,7 +25,7 @@ const (
 	taskNone task = iota
 	// taskForget removes the status of a contract that no longer has data.
 	taskForget
-	// taskCheckStorage chooses the data for a guest that has not been rented yet.
+	// taskCheckStorage finds the data for a guest that has not been rented yet.
 	taskCheckStorage
 	taskRestore
 	// taskInspect reads the repository of an Active guest, and lifts a fence that the guest must not have.
@@ -98,7 +98,7 @@ func nextTask(c *v1alpha1.ComputeContract, m *memory, now time.Time) (task, time
 			return taskFinish, 0
 		}
 	case !hasGuest(c):
-		if !adopted(c) && data.Restoring == "" {
+		if !adopted(c) && reasonOf(c, v1alpha1.ConditionRestored) != v1alpha1.ReasonRestoring {
 			return taskCheckStorage, 0
 		}
 	case !holdsData(c) && !m.configured:

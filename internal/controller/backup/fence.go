@@ -38,9 +38,11 @@ func (p *pass) fence(ctx context.Context) error {
 		return err
 	}
 	// The old guest of a move keeps serving while its backup fails. A guest that has a successor, or
-	// that failed as a successor, must stop in any case.
+	// that failed as a successor, must stop in any case. So must a guest whose deleted directory a
+	// rollback brings back.
 	isPredecessor := func(other *v1alpha1.ComputeContract) bool { return other.Name == p.c.Spec.Backup.Predecessor }
-	if errors.Is(err, repository.ErrSuperseded) && p.data().FenceID != "" || slices.ContainsFunc(p.others(), isPredecessor) {
+	rollsBack := errors.Is(err, transfer.ErrPathMissing) && p.data().PendingFrom != ""
+	if rollsBack || errors.Is(err, repository.ErrSuperseded) && p.data().FenceID != "" || slices.ContainsFunc(p.others(), isPredecessor) {
 		if err := p.stopProcesses(ctx); err != nil {
 			klog.FromContext(ctx).V(1).Info("Failed to fence the guest", "err", err)
 		}

@@ -15,17 +15,15 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// checkStorage chooses the data for a guest that has not been rented yet. The requester waits for the
-// choice, so that a wrong location, password or data.from rents nothing.
+// checkStorage finds the data for a guest that has not been rented yet. The requester waits for the
+// reason Restoring, so that a wrong location, password or data.from rents nothing.
 func (p *pass) checkStorage(ctx context.Context) error {
 	if err := p.open(ctx); err != nil {
 		return err
 	}
-	chosen, err := p.choose(ctx, "")
-	if err != nil {
+	if _, err := p.choose(ctx, ""); err != nil {
 		return err
 	}
-	p.data().Restoring = chosen.id()
 	p.set(v1alpha1.ConditionRestored, metav1.ConditionFalse, v1alpha1.ReasonRestoring, "the backups can be read; waiting for the guest")
 	return nil
 }
@@ -156,29 +154,20 @@ func (p *pass) copy(ctx context.Context, chosen choice) error {
 	return err
 }
 
-// startEmpty prepares a guest that receives no data. If the guest may have received part of another
-// backup, startEmpty removes that part.
+// startEmpty checks that a guest which receives no data is still as its image made it.
 func (p *pass) startEmpty(ctx context.Context, guest Guest) error {
-	if earlier, err := p.snapshots.Find(p.data().Restoring); p.data().Restoring != v1alpha1.FromNone && p.data().Restoring != "" && (err != nil || len(earlier.Paths) > 0) {
-		_, err := guest.Restore(ctx, emptySource{}, transfer.RestoreOptions{Tree: format.Hash(emptyTree), Paths: p.c.Spec.Data.Paths})
+	configured, err := guest.Configured(ctx)
+	if err != nil {
 		return err
 	}
-	configured, err := guest.Configured(ctx)
-	if err == nil && configured {
+	if configured {
 		return transfer.ErrConfigured
 	}
-	return err
-}
-
-// emptyTree is the encoding of a directory without entries.
-var emptyTree = []byte("{\"nodes\":[]}\n")
-
-// emptySource contains only emptyTree.
-type emptySource struct{}
-
-// LoadBlob implements transfer.Source.
-func (emptySource) LoadBlob(context.Context, format.BlobType, format.ID) ([]byte, error) {
-	return emptyTree, nil
+	begun := p.data().Restoring
+	if earlier, err := p.snapshots.Find(begun); v1alpha1.IsBackupID(begun) && (err != nil || len(earlier.Paths) > 0) {
+		return problemf(v1alpha1.ReasonRestoreFailed, "the guest cannot start empty, because it has received files of backup %.8s; stage and request the contract to get another guest", begun)
+	}
+	return nil
 }
 
 // claim adds the snapshot that gives a new guest the next generation.
@@ -186,13 +175,14 @@ func (p *pass) claim(ctx context.Context, claim repository.Snapshot, before pred
 	if err := p.create(ctx); err != nil {
 		return err
 	}
-	w, err := p.repo.Begin(ctx, p.c.Spec.Data.SizeLimit())
+	w, err := p.repo.Begin(ctx, 0) // A full repository must not prevent a claim.
 	if err != nil {
 		return err
 	}
 	defer p.closeWriter(ctx, w)
 	if len(claim.Paths) == 0 {
-		if claim.Tree, err = w.SaveBlob(ctx, format.TreeBlob, emptyTree); err != nil {
+		empty, _ := format.Tree{}.Encode() // Only entries can be invalid.
+		if claim.Tree, err = w.SaveBlob(ctx, format.TreeBlob, empty); err != nil {
 			return err
 		}
 	}

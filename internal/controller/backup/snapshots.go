@@ -9,7 +9,6 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"socialweb.computer/infra-apiserver/internal/backup/format"
 	"socialweb.computer/infra-apiserver/internal/backup/repository"
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
@@ -64,7 +63,7 @@ func (p *pass) list(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	p.snapshots = slices.DeleteFunc(slices.Clone(all), func(s repository.Snapshot) bool { return s.CopyOf != format.ID{} })
+	p.snapshots = slices.DeleteFunc(slices.Clone(all), func(s repository.Snapshot) bool { return !s.CopyOf.IsZero() })
 	p.recordSnapshots()
 	return nil
 }
@@ -85,8 +84,8 @@ func (p *pass) recordSnapshots() {
 	if len(p.snapshots) == 0 {
 		return
 	}
-	data, applied := p.data(), p.snapshots.AppliedFrom()
-	data.Backups, data.AppliedFrom = listed(p.snapshots), applied[max(len(applied)-v1alpha1.MaxAppliedFrom, 0):]
+	data := p.data()
+	data.Backups, data.AppliedFrom = listed(p.snapshots), p.snapshots.AppliedFrom()
 	if p.owns() {
 		data.Generation = p.snapshots.Generation()
 	}
@@ -117,15 +116,11 @@ func listed(snapshots repository.Snapshots) []v1alpha1.Backup {
 	})
 	choose(len(snapshots), func(i int) bool { return day(snapshots[i].Time) != day(snapshots[i-1].Time) })
 	choose(len(snapshots), every)
-	kinds := map[repository.Kind]v1alpha1.BackupKind{
-		repository.Scheduled: v1alpha1.BackupScheduled, repository.Manual: v1alpha1.BackupManual,
-		repository.Final: v1alpha1.BackupFinal, repository.Claim: v1alpha1.BackupClaim,
-	}
 	var backups []v1alpha1.Backup
 	for i, s := range snapshots {
 		if chosen[i] {
 			backups = append(backups, v1alpha1.Backup{
-				ID: s.ID.String(), Time: metav1.NewTime(s.Time).Rfc3339Copy(), Size: s.Size, Kind: kinds[s.Kind], Generation: s.Generation, Inconsistent: s.Inconsistent,
+				ID: s.ID.String(), Time: metav1.NewTime(s.Time).Rfc3339Copy(), Size: s.Size, Kind: v1alpha1.BackupKind(s.Kind), Generation: s.Generation, Inconsistent: s.Inconsistent,
 			})
 		}
 	}

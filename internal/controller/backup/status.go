@@ -154,16 +154,22 @@ func (p *pass) reportFailure(err error) {
 		return // No backup is due, and the requester reports the guest's health.
 	case errors.Is(err, errStopped) && p.task == taskFence:
 		message = "the move waits for a final backup, but " + message
-	case overdue(p.c, p.Clock.Now()) && !slices.Contains(lastingReasons, reason):
+	case overdue(p.c, p.Clock.Now()) && !p.outranksOverdue(reason):
 		reason, message = v1alpha1.ReasonOverdue, p.notBackedUp()+": "+message
 	}
 	p.set(v1alpha1.ConditionBackedUp, metav1.ConditionFalse, reason, message)
 }
 
+// outranksOverdue reports whether a reason of BackedUp stays when the backup becomes overdue. The
+// deployment controller needs the reason PathMissing to start a rollback without a final backup.
+func (p *pass) outranksOverdue(reason string) bool {
+	return slices.Contains(lastingReasons, reason) || reason == v1alpha1.ReasonPathMissing && dataOf(p.c).PendingFrom != ""
+}
+
 // reportAge updates BackedUp for a guest whose backup is due but has not been taken.
 func (p *pass) reportAge() {
 	now := p.Clock.Now()
-	if !hasData(p.c) || !hasGuest(p.c) || releasing(p.c) || slices.Contains(lastingReasons, reasonOf(p.c, v1alpha1.ConditionBackedUp)) {
+	if !hasData(p.c) || !hasGuest(p.c) || releasing(p.c) || p.outranksOverdue(reasonOf(p.c, v1alpha1.ConditionBackedUp)) {
 		return
 	}
 	switch reason := reasonOf(p.c, v1alpha1.ConditionBackedUp); {

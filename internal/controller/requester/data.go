@@ -21,9 +21,10 @@ func dataOf(c *v1alpha1.ComputeContract) v1alpha1.GuestDataStatus {
 	return ptr.Deref(c.Status.Data, v1alpha1.GuestDataStatus{})
 }
 
-// awaitsStorage reports whether the backup controller has yet to choose the data for a new guest.
+// awaitsStorage reports whether the backup controller has yet to find the data for a new guest.
 func awaitsStorage(c *v1alpha1.ComputeContract) bool {
-	return c.Spec.Data != nil && dataOf(c).Restoring == ""
+	restored := condition(c.Status.Conditions, v1alpha1.ConditionRestored)
+	return c.Spec.Data != nil && (restored == nil || restored.Reason != v1alpha1.ReasonRestoring)
 }
 
 // awaitsData reports whether a new guest must not receive its user data yet.

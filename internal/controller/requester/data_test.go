@@ -15,13 +15,17 @@ func (s *scenario) addData(role v1alpha1.DataRole, generation int64) {
 	s.Contract.Status.Data = &v1alpha1.GuestDataStatus{Generation: generation}
 }
 
+func (s *scenario) passStorageCheck() {
+	s.Contract.Status.Conditions = append(s.Contract.Status.Conditions, metav1.Condition{Type: v1alpha1.ConditionRestored, Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonRestoring})
+}
+
 func TestNoGuestIsRequestedBeforeTheStorageIsChecked(t *testing.T) {
 	s := newScenario(t, &v1alpha1.ComputeContractSpec{}, ann)
 	s.addData(v1alpha1.DataActive, 0)
 	if s.decide(); s.Contract.Status.Attempt != nil {
 		t.Fatalf("attempt = %+v, want none before the check", s.Contract.Status.Attempt)
 	}
-	s.Contract.Status.Data.Restoring = v1alpha1.FromNone
+	s.passStorageCheck()
 	if s.decide(); s.Contract.Status.Attempt == nil {
 		t.Fatalf("status = %+v, want an attempt after the check", s.Contract.Status)
 	}
@@ -91,7 +95,7 @@ func TestUnusedGuestIsReleasedAtOnce(t *testing.T) {
 func TestDataGoesOnlyToNamedBidders(t *testing.T) {
 	s := newScenario(t, &v1alpha1.ComputeContractSpec{}, Anybody)
 	s.addData(v1alpha1.DataActive, 0)
-	s.Contract.Status.Data.Restoring = v1alpha1.FromNone
+	s.passStorageCheck()
 	s.decide()
 	if got := condition(s.Contract.Status.Conditions, v1alpha1.ConditionBidderFound); s.Contract.Status.Attempt != nil || got.Reason != v1alpha1.ReasonNobodyAsked {
 		t.Errorf("status = %+v, want no attempt and the reason NobodyAsked", s.Contract.Status)
