@@ -1,6 +1,7 @@
 package freeze_test
 
 import (
+	"strings"
 	"testing"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
@@ -81,4 +82,30 @@ power_state: {mode: poweroff}
 	b.Start(t)
 	b.login()
 	b.session().expect("id", "")
+}
+
+// A sandbox plays a host, and runs a second agent in its own PID namespace. That agent's session must
+// refuse to fence while it shares the host's mounts. In a container, it must stop only the container.
+func TestAFenceSparesTheHost(t *testing.T) {
+	t.Parallel()
+	b := startWriter(t)
+	b.run(`cat >/tmp/inner <<'END'
+rm /run/infra-guest/control.sock
+infra-guest serve --seed /tmp --state /tmp/state --listen 127.0.0.1:0 >/dev/null 2>&1 &
+sleep 1000 >/dev/null 2>&1 &
+echo $! >/tmp/sleeper
+until infra-guest status >/dev/null 2>&1; do sleep 0.01; done
+exec infra-guest data --test
+END
+echo 'instance-id: inner' >/tmp/meta-data`)
+	if got := b.run("echo fence | sh /tmp/inner"); !strings.Contains(got, freeze.ErrNotInGuest.Error()) {
+		t.Errorf("fence returned %q, want ErrNotInGuest", got)
+	}
+	if got := b.run("echo fence | unshare --mount sh /tmp/inner"); strings.HasPrefix(got, "error") {
+		t.Fatal(got)
+	}
+	if b.run(isStopped("/tmp/sleeper")) != "yes" {
+		t.Error("the container's process has not stopped")
+	}
+	b.awaitWrite()
 }
