@@ -42,18 +42,31 @@ dmesg --console-level info
 cat memory.max cpu.max pids.max
 `
 
-// TestDebian boots Debian 13 with GRUB once, and runs all of its checks in that guest. A boot takes
-// minutes without KVM.
+// TestDebian boots Debian 13 with GRUB, and runs all of its checks in that guest, because a boot takes
+// minutes without KVM. The guest restarts once, after a fence has killed its processes.
 func TestDebian(t *testing.T) {
 	image, dir := bin(t, "machine/cloud.qcow2"), t.TempDir()
 	mock, allowed := private(t)
 	r := rent(t, dir, "web", v1alpha1.Workload{
 		Image: "file://" + image + "#sha256=" + digest(t, "sha256", image), Storage: new(resource.MustParse("1Gi")), // half of the image's size
 	})
-	p := start(t, dir, func(c *qemu.Config) { c.Reach = []netip.Prefix{allowed} })
+	reach := func(c *qemu.Config) { c.Reach = []netip.Prefix{allowed} }
+	p := start(t, dir, reach)
 	g := run(t, p, r.Deployment, 1, v1alpha1.GuestRunning)
 	r.expect(&g, "cloud-init status --wait", "status: done")
 	r.expect(&g, "blockdev --getsize64 /dev/disk/by-id/virtio-disk", "2147483648")
+
+	data := r.transfers(&g)
+	data.CheckRoundTrip()
+	checkOwnersOnDebian(t, data)
+	checkFenceOnDebian(t, r, &g, data)
+	must(t, p.Close())
+	if console := r.read("/state/console.log"); !strings.Contains(console, "Power down") {
+		t.Errorf("the fenced machine did not power down: %s", console[max(0, len(console)-5000):])
+	}
+	p = start(t, dir, reach)
+	g = run(t, p, r.Deployment, 2, v1alpha1.GuestRunning)
+	r.expect(&g, "systemctl is-system-running --wait && test -s /root/busy/log", "running")
 
 	connect := "curl --silent --show-error --write-out %{http_code} " + mock
 	r.expect(&g, connect, "200")
