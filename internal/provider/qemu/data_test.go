@@ -33,7 +33,7 @@ const addDatabaseUser = "adduser --quiet --system --group --home /var/lib/db --s
 // user. Debian's tools and cloud-init must accept the recreated accounts.
 func checkOwnersOnDebian(t *testing.T, g *testtransfer.Guest) {
 	t.Helper()
-	g.Run(addDatabaseUser + "; useradd deploy; install -d -o deploy /srv/deploy; install -d -o debian /srv/debian")
+	g.Run(addDatabaseUser + "; grpconv; useradd deploy; install -d -o deploy /srv/deploy; install -d -o debian /srv/debian")
 	backup := g.Backup(transfer.BackupOptions{Paths: []string{"/srv", "/var/lib/db"}})
 	g.Run("userdel db; userdel deploy; rm -r /var/lib/db /srv/*; adduser --quiet --system --group squatter")
 	g.Restore(backup)
