@@ -1,0 +1,162 @@
+package repository
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"socialweb.computer/infra-apiserver/internal/backup/format"
+	"socialweb.computer/infra-apiserver/internal/backup/storage"
+)
+
+// checkForMonth runs Check on 30 days, and returns the last error.
+func (f *fixture) checkForMonth() (err error) {
+	for range checkDays {
+		err = f.open().Check(f.t.Context())
+		f.advance(day)
+	}
+	return err
+}
+
+func TestCheckReadsEachPackOnceInThirtyDays(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	for i := range byte(10) {
+		f.backup(files{"a": noise(i, 100)})
+	}
+	reads := map[string]int{}
+	f.memory.SetFault(func(op storage.Op, name string) error {
+		if op == storage.OpLoad {
+			reads[name]++
+		}
+		return nil
+	})
+	require.NoError(t, f.checkForMonth())
+	for _, name := range f.names(dataDir) {
+		require.Equal(t, 1, reads[name], "reads of %s", name)
+	}
+}
+
+// A pack loses data. Check and Prune must report that, and the next backup must repair the earlier backup too.
+func TestNextBackupRepairsDamage(t *testing.T) {
+	t.Parallel()
+	content := files{"a": noise(1, 1000), "b": noise(2, 1000)}
+	chunk := format.Hash([]byte(content["a"]))
+	for name, damage := range map[string]func(*fixture, Snapshot){
+		"corrupt chunk": func(f *fixture, _ Snapshot) { f.corrupt(f.packOf(format.DataBlob, chunk)) },
+		"corrupt tree":  func(f *fixture, s Snapshot) { f.corrupt(f.packOf(format.TreeBlob, s.Tree)) },
+		"missing pack": func(f *fixture, _ Snapshot) {
+			name, _ := f.packOf(format.DataBlob, chunk)
+			require.NoError(f.t, f.memory.Remove(f.t.Context(), name))
+		},
+		"truncated pack": func(f *fixture, _ Snapshot) {
+			name, _ := f.packOf(format.DataBlob, chunk)
+			require.NoError(f.t, f.memory.Save(f.t.Context(), name, f.memory.Files()[name][:500]))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newFixture(t)
+			s := f.backup(content)
+			damage(f, s)
+			require.ErrorIs(t, f.checkForMonth(), ErrDamaged)
+
+			w, err := f.open().Begin(t.Context(), 0)
+			require.NoError(t, err)
+			complete, err := w.Complete(t.Context(), s.Tree)
+			require.NoError(t, err)
+			require.False(t, complete)
+			_, err = w.Commit(t.Context(), Snapshot{Tree: s.Tree, Generation: 2, Kind: Claim})
+			require.ErrorIs(t, err, ErrDamaged)
+			require.NoError(t, w.Close(t.Context()))
+
+			packs := f.names(dataDir)
+			err = f.open().Prune(t.Context(), Policy{KeepDays: 2})
+			require.ErrorIs(t, err, ErrDamaged)
+			require.ErrorContains(t, err, s.ID.Short())
+			require.Subset(t, f.names(dataDir), packs)
+
+			f.backup(content)
+			requireFiles(t, f.open(), s, content)
+			require.NoError(t, f.open().Prune(t.Context(), Policy{KeepDays: 2}))
+			require.NoError(t, f.checkForMonth())
+			require.Empty(t, f.names(damagedDir))
+			f.restic().Check(t)
+		})
+	}
+}
+
+// A restore finds a corrupt chunk. Other processes must stop deduplicating against it, and a backup that uses only the pack's
+// other chunks must stay usable.
+func TestRestoreMarksDamage(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	intact := files{"b": noise(2, 1000)}
+	damaged := f.backup(files{"a": noise(1, 1000), "b": intact["b"]})
+	s := f.backup(intact)
+	chunk := format.Hash([]byte(noise(1, 1000)))
+	f.corrupt(f.packOf(format.DataBlob, chunk))
+	_, err := readFiles(t.Context(), f.open(), damaged.Tree)
+	require.ErrorIs(t, err, ErrDamaged)
+
+	w, err := f.open().Begin(t.Context(), 0)
+	require.NoError(t, err)
+	require.False(t, w.Has(format.DataBlob, chunk))
+	require.NoError(t, w.Close(t.Context()))
+	requireFiles(t, f.open(), s, intact)
+	_, err = f.open().AddSnapshot(t.Context(), Snapshot{Tree: s.Tree, Generation: 2, Kind: Claim})
+	require.NoError(t, err)
+}
+
+// The only index file is corrupt or missing. A restore must still work, and pruning must rebuild the index.
+func TestLostIndexLosesNoData(t *testing.T) {
+	t.Parallel()
+	for _, missing := range []bool{false, true} {
+		f := newFixture(t)
+		content := files{"a": noise(1, 1000)}
+		s := f.backup(content)
+		if name := f.names(indexDir)[0]; missing {
+			require.NoError(t, f.memory.Remove(t.Context(), name))
+		} else {
+			f.corrupt(name, 0)
+			require.ErrorIs(t, f.open().Check(t.Context()), ErrDamaged)
+		}
+		requireFiles(t, f.open(), s, content)
+		require.NoError(t, f.open().Prune(t.Context(), oneDay))
+		require.NoError(t, f.open().Check(t.Context()))
+		f.restic().Check(t)
+	}
+}
+
+// Two packs contain a chunk, and one of them is corrupt but not marked. Pruning must keep the intact copy.
+func TestPruningKeepsIntactDuplicate(t *testing.T) {
+	t.Parallel()
+	base := newFixture(t)
+	content := files{"a": noise(1, 1000)}
+	chunk := handle{format.Hash([]byte(content["a"])), format.DataBlob}
+	s := base.backup(content)
+	w, err := base.open().Begin(t.Context(), 0)
+	require.NoError(t, err)
+	require.NoError(t, w.add(t.Context(), chunk, []byte(content["a"])))
+	require.NoError(t, w.Close(t.Context()))
+	require.Len(t, w.repo.index.copies(chunk), 2)
+	for _, l := range w.repo.index.copies(chunk) {
+		f := base.with(t, base.memory.Clone())
+		f.corrupt(fileName(dataDir, l.pack.id), 0)
+		require.NoError(t, f.open().Prune(t.Context(), oneDay))
+		requireFiles(t, f.open(), s, content)
+	}
+}
+
+// Pruning finds a corrupt chunk while it rewrites a pack. It must report the damage, and keep the pack's other chunks.
+func TestPruningFindsDamage(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	s, kept := f.history()
+	f.corrupt(f.packOf(format.DataBlob, format.Hash([]byte(kept["shared"]))))
+	require.ErrorIs(t, f.open().Prune(t.Context(), oneDay), ErrDamaged)
+	f.backup(kept)
+	require.NoError(t, f.open().Prune(t.Context(), oneDay))
+	requireFiles(t, f.open(), s, kept)
+	require.Empty(t, f.names(damagedDir))
+}
