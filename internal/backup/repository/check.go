@@ -61,7 +61,7 @@ func (r *Repository) checkPack(ctx context.Context, p *pack) error {
 		hash := sha256.New()
 		for offset, size := int64(0), p.size(); offset < size; offset += 2 * packSize {
 			data, err := r.backend.Load(ctx, fileName(dataDir, p.id), offset, 2*packSize)
-			if err != nil && !errors.Is(err, storage.ErrNotFound) {
+			if err != nil && !errors.Is(err, storage.ErrNotFound) && !errors.Is(err, storage.ErrUnreadable) {
 				return err
 			}
 			hash.Write(data)

@@ -90,6 +90,10 @@ func (w *Writer) commit(ctx context.Context, s Snapshot) (Snapshot, error) {
 	r := w.repo
 	// The source is the repository itself, which can have intact blobs in damaged or unindexed packs.
 	if err := w.completeTree(ctx, s.Tree, 0, r.LoadBlob); err != nil {
+		// If the lock is lost, pruning has removed the missing blob, and the repository is not damaged.
+		if lost := w.lock.verify(ctx); errors.Is(lost, errLockLost) {
+			err = lost
+		}
 		return Snapshot{}, err
 	}
 	r.mu.Lock()

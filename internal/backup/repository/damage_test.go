@@ -160,3 +160,23 @@ func TestPruningFindsDamage(t *testing.T) {
 	requireFiles(t, f.open(), s, kept)
 	require.Empty(t, f.names(damagedDir))
 }
+
+// The disk fails to read one pack. Check must report damage instead of an outage, and the next backup must replace the pack.
+func TestBadSectorCountsAsDamage(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	content := files{"a": noise(1, 1000)}
+	s := f.backup(content)
+	bad, _ := f.packOf(format.DataBlob, format.Hash([]byte(content["a"])))
+	f.memory.SetFault(func(op storage.Op, name string) error {
+		if op == storage.OpLoad && name == bad {
+			return storage.ErrUnreadable
+		}
+		return nil
+	})
+	require.ErrorIs(t, f.checkForMonth(), ErrDamaged)
+	f.backup(content)
+	require.NoError(t, f.open().Prune(t.Context(), oneDay))
+	requireFiles(t, f.open(), s, content)
+	require.NotContains(t, f.names(dataDir), bad)
+}

@@ -86,13 +86,16 @@ type index struct {
 	blobs      map[handle]location
 	duplicates map[handle][]location
 	// complete contains trees below which every blob has a usable copy.
-	complete map[format.ID]bool
+	complete map[format.ID]*batch
 }
+
+// batch represents the blobs that a Writer has buffered. Other Writers can rely on a batch only after it is stored.
+type batch struct{ stored bool }
 
 func newIndex() *index {
 	return &index{
 		files: map[format.ID][]*pack{}, packs: map[format.ID]*pack{},
-		blobs: map[handle]location{}, duplicates: map[handle][]location{}, complete: map[format.ID]bool{},
+		blobs: map[handle]location{}, duplicates: map[handle][]location{}, complete: map[format.ID]*batch{},
 	}
 }
 

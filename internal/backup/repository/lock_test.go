@@ -82,6 +82,7 @@ func TestPruningOvertakesStalledBackup(t *testing.T) {
 		}
 		if err != nil {
 			failed++
+			require.ErrorIs(t, err, ErrLocked, "operation %d", at)
 			require.Len(t, f.snapshots(), 1, "operation %d", at)
 			s, err = backup(t.Context(), r, revived, scheduled)
 			require.NoError(t, err, "operation %d", at)
@@ -169,4 +170,23 @@ func TestRestoreBesidePruning(t *testing.T) {
 	require.NoError(t, f.open().Prune(t.Context(), oneDay))
 	requireFiles(t, reader, s, kept)
 	require.Empty(t, f.names(damagedDir))
+}
+
+// One Writer has only buffered a tree. A second Writer of the same Repository must not commit that tree.
+func TestBufferedBlobsBelongToTheirWriter(t *testing.T) {
+	t.Parallel()
+	r := newFixture(t).open()
+	w, err := r.Begin(t.Context(), 0)
+	require.NoError(t, err)
+	s := scheduled
+	s.Tree, err = saveFiles(t.Context(), w, files{"a": "text"})
+	require.NoError(t, err)
+	complete, err := w.Complete(t.Context(), s.Tree)
+	require.NoError(t, err)
+	require.True(t, complete)
+	_, err = r.AddSnapshot(t.Context(), s)
+	require.ErrorIs(t, err, ErrDamaged)
+	require.NoError(t, w.Close(t.Context()))
+	_, err = r.AddSnapshot(t.Context(), s)
+	require.NoError(t, err)
 }

@@ -104,7 +104,7 @@ func (r *Repository) loadCopy(ctx context.Context, l location) ([]byte, error) {
 			r.index.setUnusable(l.pack, true)
 			return nil, ErrDamaged
 		}
-		if err != nil {
+		if err != nil && !errors.Is(err, storage.ErrUnreadable) {
 			return nil, err
 		}
 		if data, err := r.key.openBlob(l.entry(), sealed); err == nil {
@@ -172,7 +172,7 @@ func (r *Repository) findUnindexed(ctx context.Context) error {
 			continue
 		}
 		entries, err := r.loadHeader(ctx, id, r.packSizes[id])
-		if err != nil && !errors.Is(err, errHeader) && !errors.Is(err, storage.ErrNotFound) {
+		if err != nil && !errors.Is(err, errHeader) && !errors.Is(err, storage.ErrUnreadable) && !errors.Is(err, storage.ErrNotFound) {
 			return err
 		}
 		found.addPack(&pack{id: id, entries: entries, unusable: true})

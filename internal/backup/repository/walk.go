@@ -24,7 +24,8 @@ func (w *Writer) Complete(ctx context.Context, tree format.ID) (bool, error) {
 func (w *Writer) completeTree(ctx context.Context, id format.ID, depth int, source loadFunc) error {
 	r := w.repo
 	r.mu.Lock()
-	known := r.index.complete[id]
+	b := r.index.complete[id]
+	known := b != nil && (b.stored || b == w.batch)
 	r.mu.Unlock()
 	if known {
 		return nil
@@ -49,7 +50,7 @@ func (w *Writer) completeTree(ctx context.Context, id format.ID, depth int, sour
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if w.err == nil {
-		r.index.complete[id] = true
+		r.index.complete[id] = w.batch
 	}
 	return w.err
 }

@@ -20,6 +20,7 @@ type Writer struct {
 	// buffers has one element for each blob type, because a pack must not mix chunks and trees.
 	buffers  [2]packBuffer
 	buffered map[handle]entry
+	batch    *batch
 	// err is the first failure to write a pack, or errClosed. The Writer stores nothing afterwards.
 	err error
 }
@@ -38,7 +39,7 @@ func (r *Repository) begin(ctx context.Context, mode lockMode, maxSize int64) (*
 	if err != nil {
 		return nil, err
 	}
-	w := &Writer{repo: r, lock: l, maxSize: maxSize, buffered: map[handle]entry{}}
+	w := &Writer{repo: r, lock: l, maxSize: maxSize, buffered: map[handle]entry{}, batch: &batch{}}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.reads = readCache{}
@@ -81,10 +82,7 @@ func (w *Writer) Close(ctx context.Context) error {
 
 // fail discards the buffers.
 func (w *Writer) fail(err error) {
-	if len(w.buffered) > 0 {
-		clear(w.repo.index.complete)
-	}
-	w.err, w.buffers, w.buffered = err, [2]packBuffer{}, nil
+	w.err, w.buffers, w.buffered, w.batch = err, [2]packBuffer{}, nil, &batch{}
 }
 
 // Has reports whether a blob is stored or buffered. A blob in a missing or damaged pack counts as absent.
@@ -169,17 +167,19 @@ func (w *Writer) flush(ctx context.Context, types ...format.BlobType) error {
 			*b = packBuffer{data: data[:0]}
 		}
 	}
-	if len(packs) == 0 {
-		return nil
-	}
-	if err := w.saveIndex(ctx, packs); err != nil {
-		w.fail(err)
-		return err
+	if len(packs) > 0 {
+		if err := w.saveIndex(ctx, packs); err != nil {
+			w.fail(err)
+			return err
+		}
 	}
 	for _, p := range packs {
 		for _, e := range p.entries {
 			delete(w.buffered, e.handle)
 		}
+	}
+	if len(w.buffered) == 0 {
+		w.batch.stored, w.batch = true, &batch{}
 	}
 	return nil
 }

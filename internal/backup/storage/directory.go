@@ -10,20 +10,21 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
 const (
-	// temporaryDir contains files until they are complete. Restic does not read it, so a crash leaves nothing that restic sees.
-	temporaryDir = ".tmp"
+	// temporaryPrefix starts the name of a file until the file is complete. Restic ignores such names.
+	temporaryPrefix = ".incomplete-"
 	// temporaryLifetime is the age at which a temporary file counts as the remains of a crash.
 	temporaryLifetime = time.Hour
 )
 
-// NewDirectory returns a Backend that stores files below root, which must be one file system. It never creates root: while
-// root is missing, for example because its volume is not mounted, the Backend is unavailable.
+// NewDirectory returns a Backend that stores files below root. It never creates root: while root is missing, for example
+// because its volume is not mounted, the Backend is unavailable.
 func NewDirectory(root string) Backend { return directory{root} }
 
 type directory struct{ root string }
@@ -76,17 +77,16 @@ func (d directory) write(ctx context.Context, name string, data []byte, publish 
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(d.mkdir(path.Dir(name)), d.mkdir(temporaryDir)); err != nil {
+	if err := d.mkdir(path.Dir(name)); err != nil {
 		return unavailable(err)
 	}
-	d.removeTemporaryFiles()
 	// Only packs are refused, because pruning must write locks and an index before it can free space.
 	if path.Base(path.Dir(path.Dir(name))) == "data" && len(path.Base(path.Dir(name))) == 2 {
-		if err := checkSpace(d.root, len(data)); err != nil {
+		if err := checkSpace(filepath.Dir(target), len(data)); err != nil {
 			return unavailable(err)
 		}
 	}
-	f, err := os.CreateTemp(filepath.Join(d.root, temporaryDir), "")
+	f, err := os.CreateTemp(filepath.Dir(target), temporaryPrefix)
 	if err != nil {
 		return unavailable(err)
 	}
@@ -121,14 +121,10 @@ func (d directory) mkdir(name string) error {
 	return atomicfile.Sync(filepath.Dir(dir))
 }
 
-// removeTemporaryFiles frees the space of interrupted writes. It ignores errors, because the next write tries again.
-func (d directory) removeTemporaryFiles() {
-	dir := filepath.Join(d.root, temporaryDir)
-	entries, _ := os.ReadDir(dir)
-	for _, entry := range entries {
-		if info, err := entry.Info(); err == nil && time.Since(info.ModTime()) > temporaryLifetime {
-			_ = os.Remove(filepath.Join(dir, entry.Name()))
-		}
+// removeIfAbandoned frees the space of an interrupted write. It ignores errors, because the next list tries again.
+func removeIfAbandoned(file string) {
+	if info, err := os.Lstat(file); err == nil && time.Since(info.ModTime()) > temporaryLifetime {
+		_ = os.Remove(file)
 	}
 }
 
@@ -167,6 +163,9 @@ func (d directory) Load(ctx context.Context, name string, offset, length int64) 
 	}
 	data := make([]byte, max(0, min(length, info.Size()-offset)))
 	if _, err := io.ReadFull(io.NewSectionReader(f, offset, int64(len(data))), data); err != nil {
+		if errors.Is(err, syscall.EIO) {
+			err = fmt.Errorf("%w: %w", ErrUnreadable, err)
+		}
 		return nil, unavailable(err)
 	}
 	return data, nil
@@ -182,10 +181,15 @@ func (d directory) List(ctx context.Context, dir string) ([]File, error) {
 	}
 	var files []File
 	err = fs.WalkDir(os.DirFS(top), ".", func(name string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() || strings.HasPrefix(entry.Name(), ".") {
+		if err != nil || entry.IsDir() {
 			return err
 		}
-		info, err := os.Stat(filepath.Join(top, filepath.FromSlash(name)))
+		file := filepath.Join(top, filepath.FromSlash(name))
+		if strings.HasPrefix(entry.Name(), temporaryPrefix) {
+			removeIfAbandoned(file)
+			return nil
+		}
+		info, err := os.Stat(file)
 		switch {
 		case err != nil && entry.Type().IsRegular() && errors.Is(err, fs.ErrNotExist):
 			// Another process removed the file.

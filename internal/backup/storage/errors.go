@@ -12,6 +12,8 @@ var (
 	ErrExists = errors.New("the file already exists")
 	// ErrUnavailable means that the location is missing, unreachable or full, or that it refuses the credentials.
 	ErrUnavailable = errors.New("the backup storage is unavailable")
+	// ErrUnreadable accompanies ErrUnavailable if a file can be opened, but the disk fails to read it.
+	ErrUnreadable = errors.New("the disk cannot read the file")
 	// ErrInvalidLocation means that a url, a key or a file name is malformed.
 	ErrInvalidLocation = errors.New("invalid backup location")
 )

@@ -9,9 +9,9 @@ import (
 )
 
 // checkSpace leaves free space for the store and for guests, which can share the disk with the backups.
-func checkSpace(root string, size int) error {
-	if space, err := freespace.Of(root); err == nil && space.Total > 0 && space.Usable() < int64(size) {
-		return fmt.Errorf("the disk of the backup directory %s is full; free some space, or use another location", root)
+func checkSpace(dir string, size int) error {
+	if space, err := freespace.Of(dir); err == nil && space.Total > 0 && space.Usable() < int64(size) {
+		return fmt.Errorf("the disk of the backup directory is full, with %d MiB left; free some space, or use another location", space.Free>>20)
 	}
 	return nil
 }
