@@ -20,6 +20,8 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"socialweb.computer/infra-apiserver/internal/guest/client"
+	"socialweb.computer/infra-apiserver/internal/provider/local"
+	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
@@ -43,15 +45,16 @@ type twoInstallations struct {
 
 // startTwoInstallations starts both installations and publishes an offer named "bench" for the
 // requester. The hostFlags function receives the tenant's DID. It must return the controller flags
-// that enable the offer's provider.
-func startTwoInstallations(b *testing.B, offer *hosting.ComputeOfferSpec, hostFlags func(tenant string) []string) *twoInstallations {
+// that enable the offer's provider. The requester's controller also gets requesterFlags.
+func startTwoInstallations(b *testing.B, offer *hosting.ComputeOfferSpec, hostFlags func(tenant string) []string, requesterFlags ...string) *twoInstallations {
 	b.Helper()
 	build(b)
 	two := &twoInstallations{}
 	ours := two.link.startPDS(b, "", "alice", "carol")
 	theirs := two.link.startPDS(b, ours.PLCURL, "bob", "dave")
 	tenant := ours.Accounts[0].DID
-	two.requester = startInstallation(b, ours, "--controllers=deployments,requester", "--allow-private-guests", "--bidders", theirs.Accounts[0].DID)
+	two.requester = startInstallation(b, ours,
+		append(requesterFlags, "--controllers=deployments,requester", "--allow-private-guests", "--bidders", theirs.Accounts[0].DID)...)
 	two.host = startInstallation(b, theirs, append(hostFlags(tenant), "--controllers=bidder,hosting", "--guest-agent", program("infra-guest"))...)
 
 	config, err := clientcmd.BuildConfigFromFlags("", two.host.kubeconfig())
@@ -70,6 +73,20 @@ func startTwoInstallations(b *testing.B, offer *hosting.ComputeOfferSpec, hostFl
 		return err
 	})
 	return two
+}
+
+// localGuestsDir returns a directory for the local provider. Its guests are stopped when the benchmark
+// ends, because guests outlive their controller.
+func localGuestsDir(b *testing.B) string {
+	b.Helper()
+	build(b)
+	dir := b.TempDir()
+	b.Cleanup(func() {
+		p, err := local.New(supervisor.Config{Dir: dir, Agent: program("infra-guest"), StopGuestsOnExit: true}, "did:web:a.example")
+		require.NoError(b, err)
+		require.NoError(b, p.Close())
+	})
+	return dir
 }
 
 func startInstallation(b *testing.B, pds *testpds.Server, controllerFlags ...string) installation {
@@ -121,6 +138,11 @@ func (e *env) requestLogin(ctx context.Context, name string) (login client.Confi
 	if err != nil {
 		return login, err
 	}
+	return e.loginTo(ctx, c)
+}
+
+// loginTo returns the address and credentials of a ComputeContract's guest.
+func (e *env) loginTo(ctx context.Context, c *v1alpha1.ComputeContract) (login client.Config, err error) {
 	key, err := newKey()
 	if err != nil {
 		return login, err

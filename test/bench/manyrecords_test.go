@@ -152,12 +152,18 @@ func (e *env) benchMemory(b *testing.B, empty int64) {
 
 func (e *env) rss(b *testing.B) int64 {
 	b.Helper()
-	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", e.cmd.Process.Pid))
+	return memoryOf(b, e.cmd.Process.Pid, "VmRSS")
+}
+
+// memoryOf returns a field of a process's status in bytes.
+func memoryOf(b *testing.B, pid int, field string) int64 {
+	b.Helper()
+	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
 		b.Fatal(err)
 	}
 	for line := range bytes.Lines(data) {
-		if f := strings.Fields(string(line)); len(f) > 1 && f[0] == "VmRSS:" {
+		if f := strings.Fields(string(line)); len(f) > 1 && f[0] == field+":" {
 			kib, err := strconv.ParseInt(f[1], 10, 64)
 			if err != nil {
 				b.Fatal(err)
@@ -165,6 +171,6 @@ func (e *env) rss(b *testing.B) int64 {
 			return kib << 10
 		}
 	}
-	b.Fatal("the process status has no VmRSS line")
+	b.Fatalf("the process status has no %s line", field)
 	return 0
 }

@@ -41,13 +41,7 @@ var marketRows []measure.Row
 // BenchmarkMarket measures guests that one installation rents from another. The guests are local processes.
 func BenchmarkMarket(b *testing.B) {
 	offer := &hosting.ComputeOfferSpec{Provider: local.Name, Images: []hosting.OfferedImage{{Name: "host"}}, GuestsPerRequester: new(int32(2 * manyGuests))}
-	build(b)
-	dir := b.TempDir()
-	b.Cleanup(func() { // After a failure, guests outlive their controller.
-		p, err := local.New(supervisor.Config{Dir: dir, Agent: program("infra-guest"), StopGuestsOnExit: true}, "did:web:a.example")
-		require.NoError(b, err)
-		require.NoError(b, p.Close())
-	})
+	dir := localGuestsDir(b)
 	two := startTwoInstallations(b, offer, func(tenant string) []string { return []string{"--local-guests-dir", dir, "--local-guests-for", tenant} })
 	row := func(r measure.Row) {
 		marketRows = append(marketRows, r)

@@ -20,6 +20,7 @@ const (
 	Relay       = "Relay"
 	Workspaces  = "Workspaces"
 	Store       = "PostgreSQL beside etcd"
+	Backups     = "Backups"
 	AgainstCRD  = "Against a CRD, through the aggregator"
 )
 
