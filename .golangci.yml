@@ -233,6 +233,7 @@ linters:
           allow:
             - socialweb.computer/infra-apiserver/internal/atproto
             - socialweb.computer/infra-apiserver/internal/controller/framework
+            - socialweb.computer/infra-apiserver/internal/controller/guestlogin
             - socialweb.computer/infra-apiserver/internal/guest
             - socialweb.computer/infra-apiserver/internal/market
             - socialweb.computer/infra-apiserver/internal/util
@@ -284,7 +285,16 @@ linters:
           files: ["**/internal/guest/**", "!$test"]
           deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the agent stays small and does not use the API"}]
           allow:
+            - socialweb.computer/infra-apiserver/internal/backup/format
+            - socialweb.computer/infra-apiserver/internal/backup/transfer/wire
             - socialweb.computer/infra-apiserver/internal/guest
+            - socialweb.computer/infra-apiserver/internal/util
+        backup:
+          list-mode: lax
+          files: ["**/internal/backup/**", "!$test"]
+          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "repositories and transfers do not use the API"}]
+          allow:
+            - socialweb.computer/infra-apiserver/internal/backup
             - socialweb.computer/infra-apiserver/internal/util
         everywhere:
           list-mode: lax
