@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -74,10 +75,9 @@ func (c *Client) Backups(ctx context.Context, g DeclaredGuest) (*BackupList, err
 			return nil, err
 		}
 	}
-	if failure := g.remembered().FinalBackupFailure; failure != "" {
-		list.Problem = failure
-	} else if !p.running() {
-		list.Problem = "the contract has no guest, so the list shows only the backups that the deployment's status remembers"
+	list.Problem = g.remembered().FinalBackupFailure
+	if !p.running() {
+		list.Problem = cmp.Or(list.Problem, "the contract has no guest, so the list shows only the backups that the deployment's status remembers")
 	} else if c := dataProblem(p.current.Status.Conditions); c != nil {
 		list.Problem = c.Message
 	}
@@ -201,7 +201,7 @@ func FollowFinalBackups(ctx context.Context, x *Deletion, o *DataOptions) {
 				return true, err
 			}
 			if c := dataFailure(cc.Status.Conditions, v1alpha1.ConditionBackedUp); c != nil && c.Reason == v1alpha1.ReasonFinalBackupFailed {
-				o.Warn("contract " + r.Contract + ": " + printable.Line(c.Message))
+				o.Warn(DeclaredGuest{x.Deployment, r.Contract}.String() + ": " + printable.Line(c.Message))
 				return true, nil
 			}
 			if transfer, ok := transferOf(cc); ok {

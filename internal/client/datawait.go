@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -118,23 +119,31 @@ func (g DeclaredGuest) unavailable(cc *v1alpha1.ComputeContract) error {
 	return nil
 }
 
+// guestExists reports whether a host has started the guest. A guest with data becomes Held only
+// after its restore.
+func guestExists(cc *v1alpha1.ComputeContract) bool {
+	return cc.Status.Phase == v1alpha1.ComputeHeld || cc.Spec.Data != nil && cc.Status.Receipt != nil
+}
+
 // startOf describes a new guest until it has its data and has applied its user data.
 func startOf(cc *v1alpha1.ComputeContract) (Progress, error) {
 	conditions := cc.Status.Conditions
 	configured := meta.FindStatusCondition(conditions, v1alpha1.ConditionConfigured)
-	held := cc.Status.Phase == v1alpha1.ComputeHeld
+	exists := guestExists(cc)
 	transfer, transferring := transferOf(cc)
 	switch failure := dataFailure(conditions, v1alpha1.ConditionRestored); {
 	case configured != nil && configured.Status == metav1.ConditionFalse && cc.Status.HeldAt != nil:
 		return Progress{}, fmt.Errorf("the new guest's user data failed: %s", printable.Line(configured.Message))
 	case cc.Status.Phase.Finished() || cc.Spec.Release:
 		return blocked("the new guest has failed or ended: " + cmp.Or(cc.Status.Message, "it was released")), nil
-	case !held && cc.Status.Winner != "":
+	case !exists && cc.Status.Winner != "":
 		return Progress{Step: "A bidder is starting the new guest"}, nil
-	case !held && failure != nil: // No guest is rented until the storage can be read.
+	case !exists && failure != nil: // No guest is rented until the storage can be read.
 		return blocked(failure.Message), nil
-	case !held:
-		if c := meta.FindStatusCondition(conditions, v1alpha1.ConditionBidderFound); c != nil && c.Reason == v1alpha1.ReasonNobodyAsked {
+	case !exists:
+		// Other causes of a missing bid can pass, such as a host that answers late.
+		if c := meta.FindStatusCondition(conditions, v1alpha1.ConditionBidderFound); c != nil &&
+			(c.Reason == v1alpha1.ReasonNobodyAsked || len(cc.Spec.BidderDIDs) == 1 && strings.HasSuffix(c.Message, "it has no offering")) {
 			return blocked(c.Message), nil
 		}
 		if problems := Problems(conditions); len(problems) > 0 && problems[0].Message != "" {
@@ -147,7 +156,7 @@ func startOf(cc *v1alpha1.ComputeContract) (Progress, error) {
 		return blocked(failure.Message), nil
 	case cc.Spec.Data != nil && dataOf(cc).Generation == 0:
 		return Progress{Step: "Preparing the data"}, nil
-	case configured != nil && configured.Status == metav1.ConditionUnknown:
+	case cc.Status.Phase != v1alpha1.ComputeHeld, configured != nil && configured.Status == metav1.ConditionUnknown:
 		return Progress{Step: "Applying the user data"}, nil
 	}
 	return Progress{ready: true}, nil
@@ -207,7 +216,7 @@ func (g DeclaredGuest) moveProblem() string {
 // handoverOf describes a contract that has an old and a new guest.
 func handoverOf(p *guestPair) (Progress, error) {
 	start, err := startOf(p.next)
-	if err != nil || start.blocked || start.Bytes > 0 || p.next.Status.Phase != v1alpha1.ComputeHeld {
+	if err != nil || start.blocked || start.Bytes > 0 || !guestExists(p.next) {
 		return start, err
 	}
 	if start.ready {
@@ -233,26 +242,25 @@ func handoverOf(p *guestPair) (Progress, error) {
 }
 
 // AwaitData waits until a new guest has received its data. It returns the restored backup's ID, or
-// an empty string if the guest starts empty. The boolean is true if an earlier guest has used the
-// contract's repository.
-func (c *Client) AwaitData(ctx context.Context, g DeclaredGuest, o *DataOptions) (id string, reused bool, err error) {
+// an empty string if the guest starts empty.
+func (c *Client) AwaitData(ctx context.Context, g DeclaredGuest, o *DataOptions) (id string, err error) {
 	p, err := c.follow(ctx, g, o, func(p *guestPair) (Progress, error) {
 		switch request, err := progressOf(p.Deployment); {
 		case dataOf(p.current).Generation > 0:
 			return Progress{ready: true}, nil
 		case err != nil:
 			return request, err
-		case p.current == nil || !p.running() && dataFailure(p.current.Status.Conditions, v1alpha1.ConditionRestored) == nil:
+		case p.current == nil || !guestExists(p.current) && dataFailure(p.current.Status.Conditions, v1alpha1.ConditionRestored) == nil:
 			request.ready = false
 			return request, nil
 		}
 		return startOf(p.current)
 	})
 	if err != nil {
-		return "", false, err
+		return "", err
 	}
 	if id = dataOf(p.current).Restored; id == v1alpha1.FromNone {
 		id = ""
 	}
-	return id, dataOf(p.current).Generation > 1, nil
+	return id, nil
 }

@@ -28,7 +28,8 @@ func movingPair() *guestPair {
 	}
 	p := &guestPair{DeclaredGuest: DeclaredGuest{AsDeployment(infra), "db"}, spec: &infra.Spec.Contracts[0]}
 	p.current, p.next = guest(v1alpha1.DataActive, 1), guest(v1alpha1.DataStandby, 0)
-	p.next.UID = "next"
+	p.next.UID, p.next.Status.Phase, p.next.Status.HeldAt = "next", v1alpha1.ComputeRequesting, nil
+	p.next.Status.Winner, p.next.Status.Receipt = "did:plc:host", &v1alpha1.ContractReceipt{}
 	return p
 }
 
@@ -65,6 +66,10 @@ func TestObstaclesOfAMove(t *testing.T) {
 			p.next, p.Deployment.Status.Conditions = nil, failing(v1alpha1.ConditionMoving, v1alpha1.ReasonMoveAborted)
 			p.Deployment.Status.Conditions[0].Message = "db (the remedy)"
 		}, "the remedy"},
+		"not a host": {func(p *guestPair) {
+			p.next.Spec.BidderDIDs, p.next.Status = []string{"did:plc:host"}, v1alpha1.ComputeContractStatus{Conditions: failing(v1alpha1.ConditionBidderFound, v1alpha1.ReasonNoBid)}
+			p.next.Status.Conditions[0].Message = "did:plc:host: it has no offering"
+		}, "no offering"},
 		"not agreed": {func(p *guestPair) {
 			p.next, p.Deployment.Status.Conditions = nil, failing(v1alpha1.ConditionSecretsAgreed, v1alpha1.ReasonRecordChanged)
 		}, "the remedy"},
@@ -77,6 +82,20 @@ func TestObstaclesOfAMove(t *testing.T) {
 		assert.Equal(t, c.blocked != "", progress.blocked, name)
 		assert.Contains(t, progress.Obstacle, c.blocked, name)
 	}
+}
+
+// A contract's first guest exists, but is not Held until its restore has finished. The list must show
+// the restore, and then its failure.
+func TestStateOfAGuestThatWaitsForItsData(t *testing.T) {
+	p := movingPair()
+	d, contracts := p.Deployment, map[string]*v1alpha1.ComputeContract{"new": p.next}
+	d.Status.Contracts = []v1alpha1.ContractStatus{{Name: "db", Phase: v1alpha1.ContractPhaseRequesting, Winner: "did:plc:host"}}
+	d.Status.Requests = []v1alpha1.ContractRequest{{Contract: "db", ComputeContract: "new", UID: p.next.UID}}
+	assert.Equal(t, StateRestoring, summarize(d, false, contracts)[0].State)
+	p.next.Status.Conditions = failing(v1alpha1.ConditionRestored, v1alpha1.ReasonNoSpace)
+	guest := summarize(d, false, contracts)[0]
+	assert.Equal(t, StateRestoreFailed, guest.State)
+	assert.Equal(t, "the remedy", guest.Message)
 }
 
 // The server fails the first request, and the operation is blocked afterwards. The wait must

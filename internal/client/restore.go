@@ -155,6 +155,10 @@ func (p *guestPair) confirmRestore(ctx context.Context, r *BackupRef, o *DataOpt
 	if err := p.checkHandover(); err != nil {
 		return err
 	}
+	if c := dataProblem(p.current.Status.Conditions); c != nil && c.Reason == v1alpha1.ReasonRepositoryMissing {
+		return fmt.Errorf("the storage has no backups of %s, so nothing was changed: correct the location, "+
+			"or start over with the guest's present data by running kubectl infra backup %s --claim", p, p.args())
+	}
 	data := "has the data of backup " + r.Value()
 	if r.None {
 		data = "starts empty"
@@ -184,6 +188,9 @@ func (p *guestPair) unusedValue(r *BackupRef) (string, error) {
 		}
 	}
 	switch from := p.spec.Data.From; {
+	case len(unused) == 0 && r.None && !known:
+		return "", fmt.Errorf("%s has already applied data.from: none, and each value applies only once: "+
+			"if its storage is empty, remove data.from from the contract, and run the command again", p)
 	case len(unused) == 0 && r.None:
 		return "", fmt.Errorf("%s has already started empty once, and data.from: none applies only once: delete the files in the guest, or use another contract name", p)
 	case len(unused) == 0:
@@ -211,13 +218,19 @@ func restoreOf(p *guestPair, value string) (Progress, error) {
 	}
 	applied := slices.Contains(dataOf(p.current).AppliedFrom, value) && dataOf(p.current).PendingFrom != value
 	progress, err := replacementOf(p, func(*v1alpha1.ComputeContract) bool { return applied })
-	switch {
-	case progress.ready:
+	if progress.ready {
 		return startOf(p.current)
-	case err == nil && p.next == nil && p.running() && progress.Obstacle == "" && dataOf(p.current).Progress == nil && dataOf(p.current).PendingFrom != value:
-		if c := dataProblem(p.current.Status.Conditions); c != nil && (c.Reason == v1alpha1.ReasonStorageUnavailable || c.Reason == v1alpha1.ReasonWrongPassword) {
-			return blocked(c.Message), nil
-		}
 	}
-	return progress, err
+	if err != nil || p.next != nil || !p.running() || progress.Obstacle != "" || dataOf(p.current).Progress != nil || dataOf(p.current).PendingFrom == value {
+		return progress, err
+	}
+	// The controller has not found the backup yet.
+	conditions := p.current.Status.Conditions
+	if c := dataFailure(conditions, v1alpha1.ConditionRestored); c != nil {
+		return blocked(c.Message), nil
+	}
+	if c := dataProblem(conditions); c != nil && (c.Reason == v1alpha1.ReasonStorageUnavailable || c.Reason == v1alpha1.ReasonWrongPassword) {
+		return blocked(c.Message), nil
+	}
+	return progress, nil
 }

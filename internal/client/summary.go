@@ -208,7 +208,11 @@ func (v *guestView) state() (state GuestState, message string) {
 		return StateEnded, v.status.Message
 	case !wanted:
 		return StateStaged, ""
-	case v.status.Winner != "":
+	}
+	if state, message := v.dataState(); state != "" {
+		return state, message
+	}
+	if v.status.Winner != "" {
 		return StateStarting, ""
 	}
 	return StateRequesting, cmp.Or(v.status.Message, conditionMessage(v.d, v1alpha1.ConditionReady))

@@ -33,10 +33,10 @@ func (v *guestView) backup() *BackupSummary {
 		return nil
 	}
 	s := &BackupSummary{}
-	if backups := v.pair().backups(); len(backups) > 0 {
+	if backups := v.pair().backups(); len(backups) > 0 && !onlyClaimed(backups) {
 		s.ID, s.Time = backups[0].ID, &backups[0].Time
 	}
-	if failure := v.pair().remembered().FinalBackupFailure; failure != "" {
+	if failure := v.pair().remembered().FinalBackupFailure; failure != "" && !v.pair().running() {
 		s.Reason, s.Message = v1alpha1.ReasonFinalBackupFailed, failure
 	}
 	if c := v.condition(v1alpha1.ConditionBackedUp, metav1.ConditionFalse); c != nil && dataFailure([]metav1.Condition{*c}, c.Type) != nil {
@@ -45,7 +45,13 @@ func (v *guestView) backup() *BackupSummary {
 	return s
 }
 
-// dataState returns the state of a deployed guest whose data is being moved or restored. The state
+// onlyClaimed reports whether the only snapshot is the empty one with which the first guest has
+// claimed the repository.
+func onlyClaimed(backups []v1alpha1.Backup) bool {
+	return len(backups) == 1 && backups[0].Kind == v1alpha1.BackupClaim && backups[0].Size == 0
+}
+
+// dataState returns the state of a guest whose data is being moved or restored. The state
 // is empty for any other guest.
 func (v *guestView) dataState() (state GuestState, message string) {
 	switch {
@@ -64,11 +70,14 @@ func (v *guestView) dataState() (state GuestState, message string) {
 		return StateMoving, cmp.Or(progress.Obstacle, progress.Step)
 	case v.cc.Spec.DataRole == v1alpha1.DataFenced:
 		return StateMoving, "the guest's processes are stopped for a move"
-	case v.cc.Spec.Data == nil || dataOf(v.cc).Generation > 0 || v.cc.Annotations[v1alpha1.AnnotationCreatedWithData] == "":
+	case v.cc.Status.Phase == v1alpha1.ComputeHeld || dataOf(v.cc).Generation > 0 || v.cc.Status.AuthorityID != "":
 		return "", ""
 	}
 	if c := dataFailure(v.cc.Status.Conditions, v1alpha1.ConditionRestored); c != nil {
 		return StateRestoreFailed, c.Message
+	}
+	if !guestExists(v.cc) {
+		return "", ""
 	}
 	return StateRestoring, "the user data runs after the restore"
 }

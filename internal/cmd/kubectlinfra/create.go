@@ -12,6 +12,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/util/units"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // createOptions contains the flags of `kubectl infra create`.
@@ -139,15 +140,19 @@ func (o *createOptions) awaitData(ctx context.Context, f *factory, c *client.Cli
 	}
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
-	id, reused, err := c.AwaitData(ctx, client.DeclaredGuest{Deployment: d, Contract: client.GuestContract}, data)
+	id, err := c.AwaitData(ctx, client.DeclaredGuest{Deployment: d, Contract: client.GuestContract}, data)
+	from, _ := v1alpha1.ParseFrom(d.Declared(client.GuestContract).Data.From) // The server has validated the value.
 	switch {
-	case err != nil || id == "" || !reused:
+	case err != nil || id == "":
 	case o.from == "":
 		data.Warn(fmt.Sprintf("an earlier guest with this name has left backups, so the guest has the data of backup %s; "+
 			"to start empty, run kubectl infra restore %s --from none", client.ShortID(id), d.Name))
-	case !strings.HasPrefix(id, d.Declared(client.GuestContract).Data.From):
-		data.Warn(fmt.Sprintf("an earlier guest with this name has left backups. If it had the same --from, this guest has that guest's newest data instead; "+
-			"to be sure, run kubectl infra restore %s --from %s", d.Name, o.from))
+	case from.None:
+		return fmt.Errorf("an earlier guest with this name has already used --from none, so this guest has the data of backup %s: "+
+			"choose another name", client.ShortID(id))
+	case !strings.HasPrefix(id, from.ID):
+		return fmt.Errorf("an earlier guest with this name has already used this --from, so this guest has the data of backup %s instead: "+
+			"run kubectl infra restore %s --from %s", client.ShortID(id), d.Name, o.from)
 	}
 	return err
 }

@@ -18,7 +18,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-const otherBidder = "did:web:other.example"
+// otherBidder is the target of moves. The old guests run at the local account, whose handle the plugin finds on loopback.
+const otherBidder = "did:web:other.localhost"
 
 var (
 	newerID = "bbbbbbbb" + strings.Repeat("2", 56)
@@ -64,9 +65,9 @@ func (p plugin) dataGuest(t *testing.T, name string) dataGuest {
 	}}, metav1.CreateOptions{})
 	require.NoError(t, err)
 	g := dataGuest{p, name}
-	old := g.addGuest(t, "old", bidder, v1alpha1.DataActive, 1)
+	old := g.addGuest(t, "old", p.PDS.DID, v1alpha1.DataActive, 1)
 	g.report(t, func(s *v1alpha1.InfraStatus) {
-		s.Contracts = []v1alpha1.ContractStatus{{Name: "db", Phase: v1alpha1.ContractPhaseDeployed, Winner: bidder}}
+		s.Contracts = []v1alpha1.ContractStatus{{Name: "db", Phase: v1alpha1.ContractPhaseDeployed, Winner: p.PDS.DID}}
 		s.Requests, s.Guests = old, []v1alpha1.ContractGuest{{Contract: "db", Award: "key"}}
 	})
 	return g
@@ -85,7 +86,10 @@ func (g dataGuest) addGuest(t *testing.T, which, host string, role v1alpha1.Data
 	}, metav1.CreateOptions{})
 	require.NoError(t, err)
 	g.status(t, which, func(s *v1alpha1.ComputeContractStatus) {
-		s.Phase, s.Winner = v1alpha1.ComputeHeld, host
+		s.Phase, s.Winner, s.Receipt = v1alpha1.ComputeHeld, host, &v1alpha1.ContractReceipt{URI: "at://" + host + "/computer.socialweb.market.receipt/3k"}
+		if generation == 0 {
+			s.Phase = v1alpha1.ComputeRequesting
+		}
 		s.Data = &v1alpha1.GuestDataStatus{Generation: generation, Backups: []v1alpha1.Backup{
 			{ID: newerID, Time: metav1.NewTime(time.Now().Add(-5*time.Hour - time.Second)), Size: 3 << 20, Kind: v1alpha1.BackupManual, Generation: 1},
 			{ID: olderID, Time: metav1.NewTime(time.Now().Add(-9 * time.Hour)), Kind: v1alpha1.BackupScheduled, Generation: 1, Inconsistent: true},
@@ -203,7 +207,7 @@ func testBackups(t *testing.T, p plugin) {
 
 func testMove(t *testing.T, p plugin) {
 	g := p.dataGuest(t, "moving")
-	require.Contains(t, p.run(t, "move", g.name, "--to", bidder), "moved (no change)")
+	require.Contains(t, p.run(t, "move", g.name, "--to", p.PDS.DID), "moved (no change)")
 	require.Contains(t, p.typing(t, "\n", "move", g.name, "--to", otherBidder).err, "Only /srv is moved")
 	for _, mode := range []string{"--dry-run", "--dry-run=server"} {
 		require.Contains(t, p.run(t, "move", g.name, "--to", otherBidder, mode, "-o", "yaml"), "- "+otherBidder)
@@ -220,9 +224,11 @@ func testMove(t *testing.T, p plugin) {
 	g.report(t, func(s *v1alpha1.InfraStatus) { s.Replacements = next })
 	b.shows(t, "Restoring the data: 2Mi of 3Mi\n")
 	require.Regexp(t, `\nmoving +Moving `, p.run(t, "list", g.name))
-	require.Contains(t, p.do(t.Context(), "move", g.name, "--to", bidder).err, "--abort")
+	require.Contains(t, p.do(t.Context(), "move", g.name, "--to", p.PDS.DID).err, "--abort")
 
-	g.status(t, "new", func(s *v1alpha1.ComputeContractStatus) { s.Data.Progress, s.Data.Generation = nil, 2 })
+	g.status(t, "new", func(s *v1alpha1.ComputeContractStatus) {
+		s.Phase, s.Data.Progress, s.Data.Generation = v1alpha1.ComputeHeld, nil, 2
+	})
 	g.report(t, func(s *v1alpha1.InfraStatus) { s.Requests, s.Replacements = next, nil })
 	b.shows(t, "contract/db moved\n")
 }
@@ -274,6 +280,10 @@ func testDataRefusals(t *testing.T, p plugin) {
 	refuses(`has no contract "other"`, "backup", "other")
 
 	g.status(t, "old", func(s *v1alpha1.ComputeContractStatus) {
+		s.Conditions = condition(v1alpha1.ConditionBackedUp, metav1.ConditionFalse, v1alpha1.ReasonRepositoryMissing, "no backups")
+	})
+	refuses("kubectl infra backup refused db --claim", "restore", "--from", "none")
+	g.status(t, "old", func(s *v1alpha1.ComputeContractStatus) {
 		s.Conditions = condition(v1alpha1.ConditionGuestStopped, metav1.ConditionTrue, v1alpha1.ReasonStopped, "the guest is stopped")
 	})
 	for _, args := range [][]string{{"backup"}, {"move", "--to", otherBidder}, {"restore", "--from", "latest"}} {
@@ -302,7 +312,7 @@ func testRestore(t *testing.T, p plugin) {
 	b.shows(t, "(?s)is inconsistent.*Waiting for the controller")
 	require.Equal(t, "aaaaaaaa", g.contract(t).Data.From)
 	require.Contains(t, p.run(t, "restore", g.name, "--from", olderID, "--wait=false"), "restore requested (no change)")
-	next := g.addGuest(t, "new", bidder, v1alpha1.DataActive, 2)
+	next := g.addGuest(t, "new", p.PDS.DID, v1alpha1.DataActive, 2)
 	g.status(t, "new", func(s *v1alpha1.ComputeContractStatus) { s.Data.AppliedFrom = []string{"aaaaaaaa"} })
 	g.report(t, func(s *v1alpha1.InfraStatus) { s.Requests = next })
 	b.shows(t, "contract/db restored\n")
