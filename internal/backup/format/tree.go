@@ -139,7 +139,7 @@ func clamp(t time.Time) time.Time {
 }
 
 func (n *Node) validate(previous string) error {
-	problem := ""
+	var problem string
 	switch {
 	case n.Name == "" || n.Name == "." || n.Name == ".." || strings.ContainsAny(n.Name, "/\x00"):
 		problem = "is not a file name"

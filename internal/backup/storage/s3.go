@@ -50,7 +50,7 @@ type s3 struct {
 }
 
 var (
-	keyPattern    = regexp.MustCompile(`^[!-~]{1,512}$`)
+	keyPattern    = regexp.MustCompile(`^[[:graph:]]{1,512}$`)
 	regionPattern = regexp.MustCompile(`^[\w.-]{0,64}$`)
 	codePattern   = regexp.MustCompile(`^[A-Za-z]{1,64}$`)
 )

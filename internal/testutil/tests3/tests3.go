@@ -98,7 +98,7 @@ func (s *Server) Resume(t testing.TB) {
 	require.NoError(t, err)
 	defer func() { _ = log.Close() }()
 	_, source, _, _ := runtime.Caller(0)
-	cmd := exec.Command(filepath.Join(filepath.Dir(source), "../../../bin/weed"), s.args...)
+	cmd := exec.Command(filepath.Join(filepath.Dir(source), "..", "..", "..", "bin", "weed"), s.args...)
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = s.dir, []string{"HOME=" + s.dir, "TMPDIR=" + s.dir}, log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	require.NoError(t, cmd.Start(), "run make bin/weed")
