@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"socialweb.computer/infra-apiserver/internal/testutil/testrestic"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -171,9 +172,10 @@ func TestDatabaseOutlivesItsHostsAndTheStore(t *testing.T) {
 	w.backUp("web", g)
 
 	t.Log("read the backups with restic")
-	restic := "restic --no-cache --password-file password.txt --repo " + filepath.Join(backups, "default", "web", "front")
-	w.shell("kubectl infra recovery-key backup-password > password.txt")
-	w.shell(restic + " check --read-data")
-	w.shell(restic + " restore " + id + " --target restored")
-	require.Contains(t, w.shell(postgresPrograms(t)+"/pg_controldata restored/var/lib/postgresql/data"), "in production")
+	// The repository keeps the password of the imported key, which follows the new installation's password.
+	passwords := strings.Fields(w.Run(t, "infra", "backups", "web", "front", "--print-password"))
+	require.Len(t, passwords, 2)
+	restic := testrestic.Repository{Location: filepath.Join(backups, "default", "web", "front"), Password: passwords[1]}
+	restic.Check(t)
+	require.Contains(t, w.shell(postgresPrograms(t)+"/pg_controldata "+restic.Restore(t, id)+"/var/lib/postgresql/data"), "in production")
 }

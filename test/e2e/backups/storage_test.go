@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"socialweb.computer/infra-apiserver/internal/testutil/testrestic"
+	"socialweb.computer/infra-apiserver/internal/testutil/tests3"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -32,7 +34,7 @@ func (r requester) requireWaiting(reason string) {
 	r.await("infra/web", reasonOf(v1alpha1.ConditionRestored), reason)
 	const held = `.items[?(@.status.phase=="Held")]`
 	require.Empty(r.t, r.get("computecontracts", held+".status.data.generation"))
-	require.NotEqual(r.t, "Applied", r.get("computecontracts", held+reasonOf(v1alpha1.ConditionConfigured)))
+	require.NotEqual(r.t, v1alpha1.ReasonConfigured, r.get("computecontracts", held+reasonOf(v1alpha1.ConditionConfigured)))
 }
 
 // A contract has backups. Its storage is then missing, empty, and opened with a wrong password. The
@@ -64,4 +66,40 @@ func TestWrongStorageNeverYieldsAnEmptyGuest(t *testing.T) {
 	w.setSecret("password", "correct horse")
 	w.awaitGuest("web", g)
 	require.Equal(t, []string{"started", "one", "started"}, w.notes("web"))
+}
+
+// A guest is backed up to S3, and the S3 server then stops. A backup must fail, and a new guest must
+// wait until the server is back. Restic must accept the bucket's repository.
+func TestBackupsInS3(t *testing.T) {
+	t.Parallel()
+	w, s3 := newWorld(t), tests3.Start(t)
+	w.startHost(0)
+	w.startStandalone(w.hostDIDs())
+	const password = "correct horse"
+	w.setSecret("password", password)
+	w.setSecret("url", s3.URL())
+	w.setSecret("accessKeyID", tests3.AccessKeyID)
+	w.setSecret("secretAccessKey", tests3.SecretAccessKey)
+	w.createNotes("web", "", withSecret)
+	g := w.awaitGuest("web", guest{})
+	w.note("web", "one")
+	w.backUp("web", g)
+
+	s3.Stop()
+	require.Contains(t, w.Fails(t, "", "infra", "backup", "web", "front"), "check the Secret backups")
+	w.Run(t, "infra", "stage", "web", "front", "--yes", "--skip-backup")
+	w.await("infra/web", ".status.contracts[0].phase", "Staged")
+	w.Run(t, "infra", "request", "web", "front")
+	w.requireWaiting(v1alpha1.ReasonStorageUnavailable)
+
+	s3.Resume(t)
+	g = w.awaitGuest("web", g)
+	require.Equal(t, []string{"started", "one", "started"}, w.notes("web"))
+	id := w.backUp("web", g)
+	require.NoDirExists(t, filepath.Join(w.dataDir(), "backups", "default"))
+	restic := testrestic.Repository{Location: "s3:" + s3.URL() + "/web/front", Password: password, Env: s3.Env()}
+	restic.Check(t)
+	restored, err := os.ReadFile(filepath.Join(restic.Restore(t, id), "srv", "notes", "log"))
+	require.NoError(t, err)
+	require.Equal(t, "started\none\nstarted\n", string(restored))
 }

@@ -112,7 +112,7 @@ func (r requester) awaitGuest(infra string, previous guest) (g guest) {
 				guests = append(guests, fields[1:])
 			}
 		}
-		if len(guests) != 1 || len(guests[0]) != 4 || guests[0][0] == previous.uid || guests[0][3] != "Applied" {
+		if len(guests) != 1 || len(guests[0]) != 4 || guests[0][0] == previous.uid || guests[0][3] != v1alpha1.ReasonConfigured {
 			return fmt.Errorf("guests = %q", guests)
 		}
 		g = guest{uid: guests[0][0], name: guests[0][1], host: guests[0][2]}
