@@ -84,7 +84,7 @@ func TestFailoverAfterADeadHost(t *testing.T) {
 		})
 	}
 
-	first.destroy()
+	first.powerOff()
 	w.await("cc/"+g.name, reasonOf(v1alpha1.ConditionGuestReachable), v1alpha1.ReasonGuestUnreachable)
 	testwait.Within(t, 5*time.Minute, "the requester releases the guest", func() error {
 		if w.get("cc/"+g.name, ".status.attempt.closedAt") == "" {
@@ -93,9 +93,9 @@ func TestFailoverAfterADeadHost(t *testing.T) {
 		return nil
 	})
 	// The requester would now wait ten minutes for the host's confirmation. To skip that wait, the
-	// host returns without its disks and with a closed offer.
+	// host returns with a closed offer. The old guest is already released, so it takes no final backup.
 	first.startServer()
-	first.Run(t, "infra", "host", "drain", "--after=1h", "--reason=The disk has failed", "--yes")
+	first.Run(t, "infra", "host", "drain", "--after=1h", "--reason=Unreliable power", "--yes")
 	first.startControllers()
 
 	g = w.awaitGuest("web", g)

@@ -154,7 +154,6 @@ func TestDatabaseOutlivesItsHostsAndTheStore(t *testing.T) {
 	award := filepath.Base(w.get("cc/"+g.name, ".status.attempt.rfp.uri"))
 	w.crash()
 	second.destroy()
-	require.NoError(t, os.RemoveAll(second.dataDir()))
 	require.NoError(t, os.RemoveAll(w.dataDir()))
 	first.Run(t, "infra", "host", "drain", "--cancel")
 

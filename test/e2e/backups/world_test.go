@@ -72,10 +72,16 @@ func (h *host) endGuests() {
 	require.NoError(h.t, provider.Close())
 }
 
-// destroy ends the host's processes and guests, and deletes the guests' disks. The host publishes nothing about the loss.
-func (h *host) destroy() {
+// powerOff ends the host's processes and guests. The host publishes nothing about their end.
+func (h *host) powerOff() {
 	h.crash()
 	h.endGuests()
+}
+
+// destroy powers the host off, and deletes its store and its guests' disks.
+func (h *host) destroy() {
+	h.powerOff()
+	require.NoError(h.t, os.RemoveAll(h.dataDir()))
 	require.NoError(h.t, os.RemoveAll(h.guestsDir()))
 }
 
