@@ -123,7 +123,7 @@ func (r result) waitsFor() string {
 		return c.Message
 	}
 	if c := r.condition(v1alpha1.ConditionRestored, metav1.ConditionFalse); c != nil && awaitsRestore(r.live) && !departing(r.live) &&
-		(r.live.Status.Receipt != nil || dataOf(r.live).Restoring == "") {
+		(r.live.Status.Receipt != nil || c.Reason != v1alpha1.ReasonRestoring) {
 		return c.Message
 	}
 	switch phase := r.live.Status.Phase; {

@@ -128,6 +128,9 @@ func (a controllerAPI) update(ctx context.Context, d *lifecycle.Deployment, do f
 
 func (a controllerAPI) UpdateStatus(ctx context.Context, d *lifecycle.Deployment) (*lifecycle.Deployment, error) {
 	return a.update(ctx, d, func(v *view) error {
+		if d.Name == dataInfra {
+			a.confirmedHold = conditionOf(d.Status.Conditions, v1alpha1.ConditionOnHold).Reason != ""
+		}
 		kind := a.kindOf(d.Name)
 		next := a.withStatus(kind.Kind, v.obj, versioned(d)).(object)
 		kind.mapper.SetRecordStatus(next, kind.mapper.RecordStatus(v.obj))
@@ -174,7 +177,12 @@ func (a controllerAPI) Create(ctx context.Context, d *lifecycle.Deployment, acti
 }
 
 func (a controllerAPI) Release(ctx context.Context, _, name string, uid types.UID) error {
-	return a.contracts.patch(ctx, &metav1.ObjectMeta{Name: name, UID: uid}, func(c *contract) { c.Spec.Release = true })
+	return a.contracts.patch(ctx, &metav1.ObjectMeta{Name: name, UID: uid}, func(c *contract) {
+		if g := a.guestOf(c); g != nil && c.Spec.Data == nil {
+			g.lossReported = true // The condition BackedUp has shown that spec.backups lacks the contract.
+		}
+		c.Spec.Release = true
+	})
 }
 
 func (a controllerAPI) SetPower(ctx context.Context, _, name string, uid types.UID, power v1alpha1.AwardPower) error {
@@ -195,6 +203,8 @@ func (a controllerAPI) SetData(ctx context.Context, seen, edited *contract) erro
 		}
 		if c.Spec.DataRole != edited.Spec.DataRole {
 			a.note("  %s: %s (%.8s) becomes %s", a.name, c.Name, c.UID, edited.Spec.DataRole)
+			a.roleChanges++
+			a.checkRoleChange(seen, edited)
 		}
 		c.Spec, c.Annotations = edited.Spec, edited.Annotations
 		a.must(a.contracts.kind.ValidateUpdate(convert(c, a.contracts.kind.New()), convert(seen, a.contracts.kind.New())).ToAggregate())

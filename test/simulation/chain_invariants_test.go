@@ -34,7 +34,8 @@ import (
 //	C8 An eviction ends a guest only after its time, and only if a receipt has announced that time.
 //	   A guest outlives its eviction only if the offer reports a problem.
 //
-// chain_exceptions_test.go lists the exceptions.
+// chain_exceptions_test.go lists the exceptions, and chain_datainvariants_test.go the invariants
+// for guests with data.
 type oracle struct {
 	disks []*disk
 	// requests maps each request's unique user data to the request.
@@ -137,7 +138,7 @@ func (c *chain) diskDeleted(g *disk) {
 	purposes := c.purposes(g)
 	unused := g.award != "" && len(purposes) == 0 || g.previous != nil && !g.used
 	g.evicted = g.evictionDue()
-	if g.runs() && !g.evicted && !unused && c.revoked[g.award] == 0 && !slices.ContainsFunc(purposes, c.withdrawn) && !c.mayBeDeleted(g) {
+	if g.runs() && !g.evicted && !unused && c.revoked[g.award] == 0 && !slices.ContainsFunc(purposes, c.withdrawn) && !c.mayBeDeleted(g) && !c.mayEndWithData(g) {
 		c.violate("C1: %s is deleted without an instruction", g)
 	}
 	g.deleted = true
@@ -146,6 +147,10 @@ func (c *chain) diskDeleted(g *disk) {
 func (c *chain) delivered(g *disk, userData string) {
 	g.userData = userData
 	c.note("  %s receives its user data", g)
+	if c.hasData(g) {
+		c.dataDelivered(g)
+		return
+	}
 	r := c.requests[userData]
 	for _, earlier := range r.guests {
 		earlier = c.lastOn(earlier)

@@ -36,6 +36,7 @@ type disk struct {
 	broken, deleted, stopped bool
 	diskFacts
 	evictionFacts
+	dataFacts
 }
 
 func (g *disk) String() string {
@@ -103,7 +104,10 @@ func (v *volume) change(ctx context.Context, ref provider.Ref, do func() error) 
 		v.checkKeptDisks()
 		seen, _ := v.Provider.Observe(direct, ref) // the fake cannot fail here
 		for i := range seen.Guests {
-			v.disks[seen.Guests[i].Name].stopped = seen.Guests[i].Phase == hostingv1.GuestStopped
+			g := v.disks[seen.Guests[i].Name]
+			if g.stopped = seen.Guests[i].Phase == hostingv1.GuestStopped; g.stopped {
+				g.reboot()
+			}
 		}
 		return err
 	})
@@ -135,7 +139,7 @@ func (v *volume) Observe(ctx context.Context, ref provider.Ref) (*provider.Obser
 // only one SSH principal, which belongs to the request that created the guest's disk.
 func (c *chain) login(cc *contract) (*disk, error) {
 	for _, g := range c.disks {
-		if g.runs() && !g.stopped && !c.dropGuestReplies && cc.Status.Endpoint == g.address+":22" && g.first().award == authorizedkey.Principal(cc.Status.Attempt.AuthorizedKey) {
+		if g.runs() && !g.stopped && !g.dead && !c.dropGuestReplies && cc.Status.Endpoint == g.address+":22" && g.first().award == authorizedkey.Principal(cc.Status.Attempt.AuthorizedKey) {
 			return g, nil
 		}
 	}
@@ -163,6 +167,9 @@ func (s *site) Sync(ctx context.Context, _ requester.Key, cc *contract) (*guest.
 		default:
 			g.store = s.incarnation
 			s.delivered(g, cc.Spec.UserData)
+		}
+		if g.userDataFails {
+			return &guest.Status{InstanceID: g.award, Phase: guest.Failed}, nil
 		}
 		return &guest.Status{InstanceID: g.award, Phase: guest.Done}, nil
 	})

@@ -12,7 +12,7 @@ const afterRecovery = 45 * day
 
 func (c *chain) endOutages() {
 	c.note("outages end")
-	c.dropGuestReplies = false
+	c.dropGuestReplies, c.data.storageDown, c.data.wrongStorage = false, false, false
 	c.alice.setDown(false)
 	for _, h := range c.centers {
 		h.pds.setDown(false)
@@ -25,15 +25,16 @@ func (c *chain) endOutages() {
 	}
 }
 
-// recoverAndCheck ends all faults, follows docs/recovery.md, and finally deletes everything.
-func (c *chain) recoverAndCheck() {
+// followRecovery ends all faults and follows docs/recovery.md. The operator resolves holds and orphans
+// after one of the given periods.
+func (c *chain) followRecovery(neglect ...time.Duration) {
 	c.endOutages()
 	c.settle(2 * time.Hour)
 	for _, h := range c.centers {
 		h.rebuild()
 	}
 	c.takeOverFromLostSites()
-	c.settle(choose(c, 2*day, 2*day, afterRecovery)) // Orphans and holds must survive neglect.
+	c.settle(choose(c, neglect...)) // Orphans and holds must survive neglect.
 	c.checkOwnedOrReported()
 
 	for _, s := range c.sites {
@@ -45,6 +46,11 @@ func (c *chain) recoverAndCheck() {
 		c.settle(time.Minute)
 	}
 	c.forEachOrphan(func(s *site, orphan recovery.Award) error { return s.rescue(orphan) })
+}
+
+// recoverAndCheck follows the recovery, checks its result, and finally deletes everything.
+func (c *chain) recoverAndCheck() {
+	c.followRecovery(2*day, 2*day, afterRecovery)
 	c.note("45 days pass")
 	c.settle(afterRecovery)
 	c.checkOwnedOrReported()

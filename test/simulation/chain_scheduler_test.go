@@ -8,11 +8,13 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"socialweb.computer/infra-apiserver/internal/backup/storage"
 )
 
-// chain is a simulation that runs four controllers together: the deployment controller,
-// the requester, the bidder and the hosting controller. A single random source determines the whole
-// schedule.
+// chain is a simulation that runs five controllers together: the deployment controller, the requester,
+// the backup controller, the bidder and the hosting controller. A single random source determines the
+// whole schedule.
 type chain struct {
 	*world
 	random *rand.Rand
@@ -22,6 +24,9 @@ type chain struct {
 	centers   []*center
 	processes []*process
 	oracle
+	data dataOracle
+	// roleChanges counts the changes of dataRole.
+	roleChanges int
 }
 
 // violation is the panic value that ends a simulation.
@@ -39,7 +44,7 @@ func (c *chain) must(err error) {
 // invariant, if any, and the history.
 func simulate(script func(*chain)) (failure violation, history []string) {
 	c := &chain{world: newWorld(nil), random: rand.New(rand.NewPCG(0, 0)), oracle: newOracle()}
-	c.fail = c.violate
+	c.fail, c.data.storage = c.violate, storage.NewMemory()
 	defer func() {
 		if p := recover(); p != nil {
 			var ok bool

@@ -9,6 +9,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
@@ -22,7 +23,7 @@ import (
 )
 
 // site simulates an installation that requests guests. It has an API server, the
-// deployment controller and the requester.
+// deployment controller, the requester and the backup controller.
 type site struct {
 	*chain
 	name string
@@ -31,10 +32,15 @@ type site struct {
 	mount                         *mount
 	clock                         *siteClock
 	server, controller, requester *process
+	backups                       *process
 	follows                       map[requester.Key]followed
 	dumps                         []siteDump
 	// incarnation changes whenever the store is restored or lost.
 	incarnation int
+	// backupsKnown maps an Infra to its first ComputeContract whose status has listed a backup.
+	backupsKnown map[types.UID]types.UID
+	// confirmedHold is true if the deployment controller's last status write has shown a hold.
+	confirmedHold bool
 }
 
 // siteStore is the content of a site's store, except for the ComputeContracts.
@@ -57,6 +63,7 @@ var accountKey = requester.Key{Workspace: workspace, Repo: repo}
 func (c *chain) addSite() *site {
 	name := fmt.Sprint("site", len(c.sites))
 	s := &site{chain: c, name: name, server: c.newProcess(name + " server"), controller: c.newProcess(name + " controller"), requester: c.newProcess(name + " requester")}
+	s.backups = c.newProcess(name + " backups")
 	s.clock = &siteClock{world: c.world}
 	s.contracts = table[contract, *contract]{c, computecontract.Kind(skewed{world: c.world}), nil, s.contractChanged}
 	c.sites = append(c.sites, s)
@@ -87,14 +94,14 @@ func (s *site) restore(dump siteDump) {
 func (s *site) load(dump siteDump) {
 	s.siteStore = dump.siteStore
 	s.views, s.contracts.items = maps.Clone(dump.views), maps.Clone(dump.contracts)
-	s.incarnation = s.tick()
+	s.incarnation, s.backupsKnown = s.tick(), map[types.UID]types.UID{}
 	s.noteLostEvidence(s.alice.current())
 	s.restart()
 }
 
 func (s *site) stop() {
 	s.note("%s stops", s.name)
-	s.server.stopped, s.controller.stopped, s.requester.stopped = true, true, true
+	s.server.stopped, s.controller.stopped, s.requester.stopped, s.backups.stopped = true, true, true, true
 }
 
 func (s *site) restart() {
@@ -115,11 +122,13 @@ func (s *site) restartControllers() {
 	launch(s.controller, inWorldTime(s.clock, infra.NewReconciler(controllerAPI{s}, controllerCache{s}, s.clock)))
 	launch(s.requester, inWorldTime(s.clock, requester.NewReconciler(&requester.Environment{
 		API: requesterAPI{s}, Remote: &network{world: s.world, places: map[string]place{}}, Guests: s, Rules: rules, Clock: s.clock,
+		Reachable: s.reachable, Failure: s.failure,
 		AwakeSince: func() time.Time { return s.clock.awakeSince },
 		Follow:     func(k requester.Key, rkey string, dids []string) { s.follows[k] = followed{rkey, dids} },
 		Enqueue:    func(k requester.Key) { s.requester.enqueue(k) },
 		Poller:     &market.Poller[requester.Key]{},
 	}).Reconcile))
+	s.launchBackups()
 	s.enqueueAll()
 }
 
@@ -150,6 +159,7 @@ func (s *site) contractChanged(c *contract) {
 	}
 	s.controller.enqueue(infra.Key{Kind: "ComputeContract", Workspace: workspace, Name: c.Name})
 	s.requester.enqueue(requester.Key{Workspace: workspace, Name: c.Name})
+	s.dataChanged(c)
 }
 
 func (s *site) viewChanged(v *view) {

@@ -54,6 +54,9 @@ func (s *site) create(name string, state v1alpha1.ContractState, replace v1alpha
 	for _, c := range contracts {
 		d.Spec.Contracts = append(d.Spec.Contracts, v1alpha1.Contract{Name: c, State: state, Replace: replace, UserData: s.newRequest(d, c, replace != "")})
 	}
+	if name == dataInfra {
+		s.addData(d)
+	}
 	kind, sent := s.kindOf(name), versioned(d)
 	scheme.Default(sent)
 	obj := convert(sent, kind.mapper.New()).(object)
@@ -93,6 +96,7 @@ func (s *site) setState(name, contractName string, state socialweb.ContractState
 	if c.State = state; requested {
 		c.UserData = s.newRequest(v.Deployment, contractName, s.requests[c.UserData].renews)
 	}
+	agreeTo(next)
 	next.SetGeneration(v.Generation + 1)
 	switch {
 	case len(kind.ValidateUpdate(next, v.obj)) > 0:

@@ -1,0 +1,241 @@
+package simulation
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/atproto/reserve"
+	"socialweb.computer/infra-apiserver/internal/controller/requester"
+	"socialweb.computer/infra-apiserver/internal/lifecycle"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/deployment"
+)
+
+// In this test, a contract with data is moved, rolled back and released under random faults. The
+// invariants in chain_datainvariants_test.go must hold.
+func TestChainWithData(t *testing.T) {
+	t.Parallel()
+	for seed := *chainFirst; seed < *chainFirst+max(1, *chainSeeds/2); seed++ {
+		checkSchedule(t, seed, newDataSchedule(seed))
+	}
+}
+
+func newDataSchedule(seed uint64) schedule {
+	random := rand.New(rand.NewPCG(seed, 3))
+	actions := []func(*chain){dataCommand, dataCommand, startMove, startMove, dataFault, dataFault, followMessages, operatorCommand, disturb, dataTimePasses}
+	for range random.IntN(3) {
+		actions = append(actions, disasters[random.IntN(len(disasters))])
+	}
+	s := schedule{{dataCommand, random.Uint64()}, {dataTimePasses, random.Uint64()}}
+	for range 20 {
+		s = append(s, step{actions[random.IntN(len(actions))], random.Uint64()}, step{moveAdvances, random.Uint64()})
+	}
+	return append(s, step{(*chain).recoverData, random.Uint64()}).withSleep(seed)
+}
+
+// moveAdvances often stops the controllers at a change of a role, so that the next fault or command
+// arrives in the middle of a move.
+func moveAdvances(c *chain) {
+	for _, s := range c.sites {
+		for _, cc := range (backupAPI{s}).Sharing(workspace, dataRepository) {
+			s.requester.enqueue(requester.Key{Workspace: workspace, Name: cc.Name}) // A probe reports each change.
+		}
+	}
+	if c.oneIn(3) {
+		controllersWork(c)
+		return
+	}
+	flaky := c.oneIn(4)
+	for changes, calls := c.roleChanges, 0; c.roleChanges == changes && calls < 400; calls++ {
+		c.interleave(1, flaky)
+	}
+	c.interleave(c.random.IntN(40), flaky)
+}
+
+func dataTimePasses(c *chain) {
+	c.settle(choose(c, time.Minute, 15*time.Minute, 2*time.Hour, 26*time.Hour))
+}
+
+// addData gives a new deployment's contract data, and enables failover.
+func (s *site) addData(d *lifecycle.Deployment) {
+	c := &d.Spec.Contracts[0]
+	c.Data = &v1alpha1.ContractData{Paths: []string{"/srv"}, EverySeconds: new(int32(4 * 3600)), KeepDays: new(int32(1))}
+	for _, h := range s.centers {
+		c.BidderDIDs = append(c.BidderDIDs, h.pds.did)
+	}
+	d.Spec.Backups = []v1alpha1.ContractBackup{{Contract: c.Name, Recipient: c.BackupRecipient()}}
+	d.Spec.ReplaceUnreachableAfterSeconds = new(int32(3600))
+}
+
+// agreeTo does what the server does when an API write changes a contract with data.
+func agreeTo(obj object) {
+	if obj.GetName() == dataInfra {
+		_, spec := deployment.SpecOf(obj)
+		spec.Backups = []socialweb.ContractBackup{{Contract: "a", Recipient: convert(obj, &v1alpha1.Infra{}).Spec.Contracts[0].BackupRecipient()}}
+	}
+}
+
+// editData edits the contract through the API, which also agrees to it.
+func (s *site) editData(what string, edit func(*socialweb.Contract)) error {
+	v, err := s.read(dataInfra)
+	if err != nil || v.stamp.Held {
+		return errRefused
+	}
+	next := v.clone()
+	_, spec := deployment.SpecOf(next)
+	edit(&spec.Contracts[0])
+	agreeTo(next)
+	next.SetGeneration(v.Generation + 1)
+	if len(s.kindOf(dataInfra).ValidateUpdate(next, v.obj)) > 0 {
+		return errRefused
+	}
+	s.note("%s: user %s", s.name, what)
+	return s.push(next, v.stamp, reserve.Edit)
+}
+
+func (s *site) resize(name string) error {
+	return s.editData("sets vmName to "+name, func(c *socialweb.Contract) { c.VMName = name })
+}
+
+// current returns the ComputeContract of the first entry, or nil.
+func (s *site) current(entries []v1alpha1.ContractRequest) *contract {
+	if len(entries) == 0 {
+		return nil
+	}
+	return s.contracts.items[entries[0].ComputeContract]
+}
+
+func (s *site) annotate(cc *contract, key, value string) {
+	s.must(s.contracts.patch(direct, cc, func(cc *contract) { metav1.SetMetaDataAnnotation(&cc.ObjectMeta, key, value) }))
+}
+
+// abortMove models `kubectl infra move --abort`.
+func (s *site) abortMove() {
+	v := s.views[dataInfra]
+	if v == nil || s.server.stopped || len(v.Status.Replacements) == 0 || v.Status.Replacements[0].Superseded || s.guestOf(s.current(v.Status.Requests)) == nil {
+		return
+	}
+	s.note("%s: user aborts the move", s.name)
+	old := s.current(v.Status.Requests)
+	s.guestOf(old).mayDiscard = true
+	if next := s.guestOf(s.current(v.Status.Replacements)); next != nil {
+		next.aborted = true
+	}
+	s.annotate(old, v1alpha1.AnnotationAbortMove, v.Status.Replacements[0].ComputeContract)
+}
+
+func dataCommand(c *chain) {
+	s := choose(c, c.sites...)
+	switch n := c.random.IntN(12); {
+	case s.views[dataInfra] == nil:
+		_ = s.apply(dataInfra, choose(c, v1alpha1.ReplaceOnChange, v1alpha1.ReplaceOnChange, v1alpha1.ReplaceOnChange, v1alpha1.ReplaceOnFailure), "a")
+	case n < 4:
+		userCommand(c, dataInfra)
+	case n < 6:
+		s.abortMove()
+	case n < 8:
+		_ = s.resize("")
+	case n < 9:
+		_ = s.setPower(dataInfra, choose(c, socialweb.PowerStopped, socialweb.PowerRunning), "")
+	case c.data.owner != nil:
+		// Backup IDs are random, so the history shows only the position.
+		all := c.snapshots()
+		i := c.random.IntN(len(all))
+		from := choose(c, all[i].ID.String(), all[i].ID.String(), "0123abcd", v1alpha1.FromNone)
+		_ = s.editData(fmt.Sprintf("restores backup %d (%d digits)", i, len(from)), func(c *socialweb.Contract) { c.Data.From = from })
+	}
+}
+
+// startMove edits the contract, or lets a host announce the end of a guest.
+func startMove(c *chain) {
+	if guests := c.running(); len(guests) > 0 && c.oneIn(3) {
+		choose(c, guests...).evict(choose(c, 10*time.Minute, time.Hour, day))
+		return
+	}
+	_ = choose(c, c.sites...).resize(choose(c, "small", "large", "huge"))
+}
+
+func dataFault(c *chain) {
+	guests := c.running()
+	switch n := c.random.IntN(12); {
+	case n == 0:
+		c.note("the storage is down")
+		c.data.storageDown = true
+	case n == 1 && c.data.owner != nil:
+		c.note("the storage is wrong")
+		c.data.wrongStorage = true
+	case n < 4:
+		c.endOutages()
+	case n == 4:
+		c.note("the next user data fails")
+		c.data.failUserData = true
+	case len(guests) == 0:
+	case n == 5:
+		g := choose(c, guests...)
+		c.note("the host of %s dies", g)
+		g.dead = true
+	case n == 6:
+		guestEnds(c)
+	case n == 7:
+		choose(c, guests...).setEviction(nil)
+	default:
+		g := choose(c, guests...)
+		c.note("%s reboots", g)
+		g.reboot()
+	}
+}
+
+// followMessages applies the remedy that the conditions of the Infra name.
+func followMessages(c *chain) {
+	for _, s := range c.sites {
+		v := s.views[dataInfra]
+		if v == nil || s.server.stopped {
+			continue
+		}
+		reason := func(kind string) string { return conditionOf(v.Status.Conditions, kind).Reason }
+		declared, next := &v.Spec.Contracts[0], s.guestOf(s.current(v.Status.Replacements))
+		switch old := s.current(v.Status.Requests); {
+		case len(v.Spec.Backups) == 0 || v.Spec.Backups[0].Recipient != declared.BackupRecipient():
+			_ = s.editData("agrees", func(*socialweb.Contract) {})
+		case declared.PowerState == v1alpha1.PowerStopped:
+			_ = s.setPower(dataInfra, socialweb.PowerRunning, "")
+		case reason(v1alpha1.ConditionRestored) == v1alpha1.ReasonBackupNotFound && declared.Data.From != "":
+			_ = s.editData("removes data.from", func(c *socialweb.Contract) { c.Data.From = "" })
+		case reason(v1alpha1.ConditionMoving) == v1alpha1.ReasonMoveFailed && old != nil && old.Spec.DataRole == v1alpha1.DataFenced,
+			next != nil && next.dead && s.current(v.Status.Replacements).Spec.DataRole == v1alpha1.DataActive:
+			s.abortMove()
+		case declared.State != v1alpha1.ContractRequested || s.mount.Observer:
+		case reason(v1alpha1.ConditionBackedUp) == v1alpha1.ReasonSuperseded,
+			slices.Contains([]string{"Over", "Failed"}, reason("Stalled")), reason("Stalled") == v1alpha1.ReasonUserDataFailed:
+			if s.setState(dataInfra, "a", socialweb.ContractStaged) == nil {
+				c.settle(time.Minute)
+				_ = s.setState(dataInfra, "a", socialweb.ContractRequested)
+			}
+		}
+	}
+}
+
+// recoverData ends all faults, follows the documented recovery and the messages, and finally deletes
+// everything.
+func (c *chain) recoverData() {
+	c.data.failUserData = false
+	c.followRecovery(2 * day)
+	for range 4 {
+		followMessages(c)
+		moveAdvances(c)
+		c.settle(3 * time.Hour)
+	}
+	for _, s := range c.sites {
+		s.checkDataServed()
+	}
+	c.tearDown()
+	if c.data.owner != nil {
+		c.expect("D3: the newest backup remains", c.snapshots()[0].ID, c.data.newest.ID)
+	}
+}
