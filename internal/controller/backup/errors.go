@@ -71,9 +71,9 @@ func explain(c *v1alpha1.ComputeContract, err error, fallback string) *problem {
 	case errors.Is(err, transfer.ErrNoSpace):
 		return problemf(v1alpha1.ReasonNoSpace, "%v; raise resources.storage", err)
 	case errors.Is(err, transfer.ErrHookFailed):
-		return problemf(v1alpha1.ReasonHookFailed, "correct or remove /etc/infra/before-backup in the guest: %v", err)
+		return problemf(v1alpha1.ReasonHookFailed, "%v; correct or remove /etc/infra/before-backup in the guest", err)
 	case errors.Is(err, transfer.ErrPathMissing):
-		return problemf(v1alpha1.ReasonPathMissing, "%v, although the previous backup contains it; create the path in the guest, or remove it from data.paths", err)
+		return problemf(v1alpha1.ReasonPathMissing, "%v", err)
 	case errors.Is(err, transfer.ErrTooLarge):
 		return problemf(v1alpha1.ReasonRepositoryFull, "%v; raise data.maxSize, or declare fewer files in data.paths", err)
 	case errors.Is(err, client.ErrAgentTooOld), errors.Is(err, transfer.ErrVersion):

@@ -53,10 +53,8 @@ func (p *pass) checkAndPrune(ctx context.Context) (pruned bool, err error) {
 	}
 	policy := repository.Policy{KeepDays: p.c.Spec.Data.Days()}
 	source, _ := v1alpha1.ParseFrom(p.newFrom()) // The server has validated the value.
-	for _, id := range []string{source.ID, p.c.Spec.Backup.Latest} {
-		if s, err := p.snapshots.Find(id); id != "" && err == nil {
-			policy.Keep = append(policy.Keep, s.ID)
-		}
+	if pending, err := p.snapshots.Find(source.ID); err == nil {
+		policy.Keep = append(policy.Keep, pending.ID)
 	}
 	if err = p.repo.Prune(ctx, policy); err == nil {
 		err = p.list(ctx)

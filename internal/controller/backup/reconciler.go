@@ -82,7 +82,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, k Key) (time.Time, error) {
 		p.memory.inspected = false
 		return time.Time{}, framework.IgnoreGone(err)
 	}
-	p.memory.status = dataOf(p.stored)
+	p.memory.inputs, p.memory.status = inputsOf(p.c), dataOf(p.stored) // A claim changes the inputs.
 	return p.requeueAt(err), nil
 }
 

@@ -1,0 +1,238 @@
+package backup
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"socialweb.computer/infra-apiserver/internal/backup/storage"
+	"socialweb.computer/infra-apiserver/internal/backup/transfer"
+	"socialweb.computer/infra-apiserver/internal/controller/backup/backuptest"
+	"socialweb.computer/infra-apiserver/internal/testutil/testrestic"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// beginMove runs a move up to the final backup. The old guest writes "last" before its fence.
+func (w *world) beginMove() (old, next *backuptest.Guest) {
+	w.t.Helper()
+	old, next = w.serve("old", "first"), w.rent("new", role(v1alpha1.DataStandby))
+	old.Files[dataPath] = "second"
+	w.change("old", func(c *v1alpha1.ComputeContract) { c.Spec.Backup.Request = "move" })
+	w.equal("observedRequest", w.data("old").ObservedRequest, "move")
+	w.change("new", latest(w.data("old").Backups[0].ID))
+	w.want("new", restored, v1alpha1.ReasonStandby)
+	w.equal("the Standby's file and generation", []any{next.Files[dataPath], w.data("new").Generation}, []any{"second", 0})
+	old.Files[dataPath] = "last"
+	w.change("old", role(v1alpha1.DataFenced))
+	w.equal("finalBackup", w.data("old").FinalBackup, w.data("old").Backups[0].ID)
+	w.equal("the old guest runs", old.Running(), false)
+	return old, next
+}
+
+// crashEverywhere runs a scenario once for each of its steps, with a crash at that step.
+func crashEverywhere(t *testing.T, scenario func(*world)) {
+	t.Parallel()
+	w := newWorld(t)
+	scenario(w)
+	testrestic.Export(t, filesOf(w.files), password).Check(t)
+	for step := 1; step <= w.steps && !t.Failed(); step++ {
+		t.Run(fmt.Sprint(step), func(t *testing.T) {
+			w := newWorld(t)
+			w.crashAt = step
+			scenario(w)
+		})
+	}
+}
+
+func filesOf(m *storage.Memory) map[string][]byte {
+	files := map[string][]byte{}
+	for name, content := range m.Files() {
+		files[strings.TrimPrefix(name, repositoryName+"/")] = content
+	}
+	return files
+}
+
+func TestMoveSurvivesACrashAtEveryStep(t *testing.T) {
+	crashEverywhere(t, func(w *world) {
+		old, next := w.beginMove()
+		w.change("new", succeed("old"))
+		w.want("new", restored, v1alpha1.ReasonRestored)
+		w.equal("the file", next.Files[dataPath], "last")
+		w.configure("new")
+		w.change("old", release)
+		w.want("old", backedUp, v1alpha1.ReasonFenced)
+		w.equal("finished and killed", []bool{w.data("old").Finished, old.Killed}, []bool{true, true})
+		w.equal("the newest backup", w.newest(), "2:last")
+	})
+}
+
+func TestAbortSurvivesACrashAtEveryStep(t *testing.T) {
+	crashEverywhere(t, func(w *world) {
+		old, next := w.beginMove()
+		w.change("new", succeed("old"))
+		w.configure("new")
+		next.Files[dataPath] = "broken"
+		w.edit("new", release)
+		w.change("old", annotate(v1alpha1.AnnotationAbortMove, "new"), role(v1alpha1.DataActive))
+		w.equal("the old guest runs and the new one is killed", []bool{old.Running(), next.Killed}, []bool{true, true})
+		w.equal("the newest backup", w.newest(), "3:last")
+		w.equal("fenceID and finalBackup", w.data("old").FenceID+w.data("old").FinalBackup, "")
+		w.want("new", backedUp, v1alpha1.ReasonFenced)
+	})
+}
+
+func TestMoveRepeatsTheFinalBackupAfterARestart(t *testing.T) {
+	crashEverywhere(t, func(w *world) {
+		old, next := w.beginMove()
+		old.FenceID, old.Files[dataPath] = "", "after the restart"
+		w.change("new", succeed("old"))
+		w.equal("the file", next.Files[dataPath], "after the restart")
+		w.equal("the old guest runs", old.Running(), false)
+	})
+}
+
+func TestDowntimeNeedsOneLoginToTheNewGuestAndOneToTheOld(t *testing.T) {
+	w := newWorld(t)
+	w.beginMove()
+	w.logins = 0
+	w.change("new", succeed("old"))
+	w.equal("logins and generation", []any{w.logins, w.data("new").Generation}, []any{2, 2})
+}
+
+func TestPredecessorThatCannotBeAsked(t *testing.T) {
+	t.Run("its final backup counts", func(t *testing.T) {
+		w := newWorld(t)
+		_, next := w.beginMove()
+		delete(w.guests, "old")
+		w.change("new", succeed("old"))
+		w.want("new", restored, v1alpha1.ReasonRestored)
+		w.equal("the file", next.Files[dataPath], "last")
+	})
+	t.Run("without a final backup, the new guest waits for its end", func(t *testing.T) {
+		w := newWorld(t)
+		w.serve("old", "first")
+		w.change("old", unreachable, role(v1alpha1.DataFenced))
+		next := w.rent("new", succeed("old"))
+		w.wait(time.Hour)
+		w.want("new", restored, v1alpha1.ReasonStandby)
+		w.change("old", end)
+		w.want("new", restored, v1alpha1.ReasonPredecessorLost, timeText(start))
+		w.equal("the file", next.Files[dataPath], "first")
+	})
+}
+
+// A restored store makes a fenced guest Active although a successor has taken over. Without an abort,
+// the guest must stay fenced and add no backup.
+func TestSupersededGuestStaysFenced(t *testing.T) {
+	w := newWorld(t)
+	old, _ := w.beginMove()
+	w.change("new", succeed("old"))
+	old.FenceID = ""
+	w.wait(fenceCheckInterval)
+	w.equal("the old guest runs after its restart", old.Running(), false)
+	w.change("old", role(v1alpha1.DataActive))
+	w.want("old", backedUp, v1alpha1.ReasonSuperseded)
+	w.equal("the old guest runs", old.Running(), false)
+	w.equal("the newest backup", w.newest(), "2:last")
+}
+
+func TestRevertedMoveContinuesTheGuestWithoutStorage(t *testing.T) {
+	w := newWorld(t)
+	old, _ := w.beginMove()
+	w.files.SetFault(func(storage.Op, string) error { return errCrashed })
+	w.change("old", role(v1alpha1.DataActive))
+	w.want("old", backedUp, v1alpha1.ReasonStorageUnavailable)
+	w.equal("running and finalBackup", []any{old.Running(), w.data("old").FinalBackup}, []any{true, ""})
+}
+
+func TestMoveWaitsForAConsistentFinalBackup(t *testing.T) {
+	w := newWorld(t)
+	old := w.serve("old", "rows")
+	w.fail("old", "Backup", transfer.ErrHookFailed)
+	w.change("old", role(v1alpha1.DataFenced))
+	w.want("old", backedUp, v1alpha1.ReasonHookFailed)
+	w.equal("running", old.Running(), true)
+	w.fail("old", "Backup", nil)
+	old.Inconsistent = "a journal changed"
+	w.wait(time.Minute)
+	w.want("old", backedUp, v1alpha1.ReasonInconsistent)
+	w.equal("finalBackup", w.data("old").FinalBackup, "")
+}
+
+func TestRollbackFencesAGuestThatHasLostItsPath(t *testing.T) {
+	w := newWorld(t)
+	old := w.serve("old", "rows")
+	delete(old.Files, dataPath)
+	w.change("old", from(w.data("old").Backups[0].ID))
+	w.wait(3 * time.Hour)
+	w.change("old", role(v1alpha1.DataFenced))
+	w.want("old", backedUp, v1alpha1.ReasonPathMissing)
+	w.equal("running", old.Running(), false)
+}
+
+// A guest is released while another one is already waiting. The second guest must receive the first
+// guest's final backup.
+func TestReleaseSurvivesACrashAtEveryStep(t *testing.T) {
+	crashEverywhere(t, func(w *world) {
+		old := w.serve("old", "first")
+		old.Files[dataPath] = "last"
+		next := w.rent("new")
+		w.change("old", release)
+		w.equal("finished and killed", []bool{w.data("old").Finished, old.Killed}, []bool{true, true})
+		w.equal("the file", next.Files[dataPath], "last")
+	})
+}
+
+func TestReleaseGivesUp(t *testing.T) {
+	for name, c := range map[string]struct {
+		spoil func(*world)
+		after time.Duration
+	}{
+		"stopped":      {func(w *world) { w.edit("a", stop) }, 0},
+		"unreachable":  {func(w *world) { w.edit("a", unreachable) }, 0},
+		"skipped":      {func(w *world) { w.edit("a", annotate(v1alpha1.AnnotationSkipFinalBackup, "true")) }, 0},
+		"stalled":      {func(w *world) { w.fail("a", "Backup", transfer.ErrStalled) }, 0},
+		"failed login": {func(w *world) { delete(w.guests, "a") }, loginTimeout},
+		"failed hook":  {func(w *world) { w.fail("a", "Backup", transfer.ErrHookFailed) }, releaseTimeout},
+		"no storage":   {func(w *world) { w.useStorage(storage.NewMemory()) }, releaseTimeout},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			w.serve("a", "rows", func(c *v1alpha1.ComputeContract) { c.Status.KeepSeconds = new(int32(3600)) })
+			c.spoil(w)
+			w.change("a", release)
+			if c.after > 0 {
+				w.wait(c.after - time.Second)
+				w.equal("finished before the timeout", w.data("a").Finished, false)
+				w.wait(maxUrgentDelay)
+			}
+			w.equal("finished", w.data("a").Finished, true)
+			w.want("a", backedUp, v1alpha1.ReasonFinalBackupFailed,
+				"changes since "+timeText(start)+" are not backed up; run kubectl infra undelete before "+timeText(w.clock.Now().Add(time.Hour)))
+		})
+	}
+}
+
+// Each attempt of a final backup stores new data and then fails. The release must keep waiting.
+func TestReleaseWaitsWhileItsBackupMakesProgress(t *testing.T) {
+	w := newWorld(t)
+	a := w.serve("a", "rows")
+	w.files.SetFault(func(op storage.Op, name string) error {
+		if op == storage.OpSave && strings.Contains(name, "/snapshots/") {
+			return errCrashed
+		}
+		return nil
+	})
+	w.edit("a", release)
+	random, content := rand.NewChaCha8([32]byte{}), make([]byte, 2*minProgress)
+	for range 3 {
+		_, _ = random.Read(content)
+		a.Files[dataPath] = string(content)
+		w.wait(releaseTimeout)
+		w.equal("finished", w.data("a").Finished, false)
+	}
+	w.wait(releaseTimeout)
+	w.want("a", backedUp, v1alpha1.ReasonFinalBackupFailed)
+}
