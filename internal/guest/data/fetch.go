@@ -64,18 +64,31 @@ func (f *fetcher) ask() error {
 	return f.session.out.Flush()
 }
 
+// salvage handles the blobs that arrived before a failure, so that the next restore can skip them.
+func (f *fetcher) salvage() {
+	for f.asked > 0 && len(f.session.frames) > 0 {
+		if f.handle(<-f.session.frames) != nil {
+			return
+		}
+	}
+}
+
 func (f *fetcher) handleOldest(ctx context.Context) error {
-	next := f.queue[0]
-	f.queue, f.asked, f.queueSize = f.queue[1:], f.asked-1, f.queueSize-next.size
-	frame, err := f.session.receive(ctx, wire.BlobKind(next.ref.Type))
+	frame, err := f.session.receive(ctx, wire.BlobKind(f.queue[0].ref.Type))
+	if err == nil {
+		err = f.handle(frame)
+	}
 	if err != nil {
 		return err
 	}
+	return f.session.advance(ctx, int64(len(frame.Payload)))
+}
+
+func (f *fetcher) handle(frame wire.Frame) error {
+	next := f.queue[0]
+	f.queue, f.asked, f.queueSize = f.queue[1:], f.asked-1, f.queueSize-next.size
 	if format.Hash(frame.Payload) != next.ref.ID || next.size > 0 && len(frame.Payload) != next.size {
 		return fmt.Errorf("%w: the blob %s has other contents than the backup requires", wire.ErrMalformed, next.ref.ID.Short())
 	}
-	if err := next.handle(frame.Payload); err != nil {
-		return err
-	}
-	return f.session.advance(ctx, int64(len(frame.Payload)))
+	return next.handle(frame.Payload)
 }

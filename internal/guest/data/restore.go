@@ -82,6 +82,7 @@ func (s *session) restore(ctx context.Context, request wire.Request) (wire.Resul
 	defer r.close()
 	root, err := r.run(ctx, request.Root, selection)
 	if err != nil {
+		r.fetcher.salvage()
 		return wire.Result{}, err
 	}
 	s.progress.Bytes = s.progress.Total
