@@ -1,0 +1,232 @@
+package data_test
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
+
+	"socialweb.computer/infra-apiserver/internal/backup/format"
+	"socialweb.computer/infra-apiserver/internal/backup/transfer"
+	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/guest/data"
+	"socialweb.computer/infra-apiserver/internal/guest/freeze"
+)
+
+func TestBackupIsCompressedOnTheWire(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	m.write("/srv/log", bytes.Repeat([]byte("the same line again\n"), 100_000))
+	require.Greater(t, m.backup(newRepo(t), "/srv").Added, int64(mib))
+	require.Less(t, m.traffic(), 20<<10)
+}
+
+// without is a store that has lost a chunk until the chunk is saved again.
+type without struct {
+	transfer.Store
+	lost *format.ID
+}
+
+func (s without) BlobSize(t format.BlobType, id format.ID) (int, bool) {
+	size, stored := s.Store.BlobSize(t, id)
+	return size, stored && id != *s.lost
+}
+
+// The cache is lost or damaged, or it claims blobs that the repository lacks. Each backup must be
+// complete, and must send only the blobs that the repository lacks.
+func TestCacheIsOnlyAHint(t *testing.T) {
+	t.Parallel()
+	m, r := newMachine(t), newRepo(t)
+	content := random(4 * chunk)
+	m.write("/srv/file", content)
+	m.writeAt("/srv/sparse", 3*chunk, []byte("end"))
+	m.hook("echo run >>" + m.path("/runs"))
+	first := m.backup(r, "/srv")
+
+	cache := filepath.Join(m.State, "cache")
+	saved, err := os.ReadFile(cache)
+	require.NoError(t, err)
+	saved[len(saved)-40]++
+	for _, damaged := range [][]byte{nil, saved, saved[:len(saved)/2]} {
+		require.NoError(t, os.WriteFile(cache, damaged, 0o600))
+		b := m.backup(r, "/srv")
+		require.Equal(t, first.Tree, b.Tree)
+		require.Zero(t, b.Added)
+	}
+
+	lost := format.Hash(content[:chunk])
+	r.wrap = func(s transfer.Store) transfer.Store {
+		return onSave{without{s, &lost}, func() error { lost = format.ID{}; return nil }}
+	}
+	require.EqualValues(t, chunk, m.backup(r, "/srv").Added)
+
+	other := newRepo(t)
+	newMachine(t).restore(other, m.backup(other, "/srv"), m)
+	runs, err := os.ReadFile(m.path("/runs"))
+	require.NoError(t, err)
+	require.Equal(t, strings.Repeat("run\n", 6), string(runs), "the hook must run once for each backup")
+}
+
+// A program overwrites a file directly before each backup, and keeps its length and modification time.
+// Each backup must contain the change, even if the program writes to a page that it has already mapped.
+func TestBackupSeesEveryWrite(t *testing.T) {
+	t.Parallel()
+	m, r := newMachine(t), newRepo(t)
+	m.write("/srv/mapped", make([]byte, 4096))
+	f, err := os.OpenFile(m.path("/srv/mapped"), os.O_RDWR, 0)
+	require.NoError(t, err)
+	page, err := unix.Mmap(int(f.Fd()), 0, 4096, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
+	require.NoError(t, errors.Join(err, f.Close()))
+	defer func() { require.NoError(t, unix.Munmap(page)) }()
+	next := newMachine(t)
+	for i := range byte(4) {
+		page[0] = i + 1
+		m.write("/srv/written", []byte{i})
+		require.NoError(t, os.Chtimes(m.path("/srv/written"), time.Time{}, time.Unix(1, 0)))
+		next.restore(r, m.backup(r, "/srv"), m)
+	}
+}
+
+// busy returns a machine whose file /srv/db changes during the first scan, and a repository for it.
+func busy(t *testing.T) (*machine, *repo) {
+	t.Helper()
+	m, r := newMachine(t), newRepo(t)
+	m.write("/srv/db", random(4*chunk))
+	r.wrap = func(s transfer.Store) transfer.Store {
+		return onOffer{s, sync.OnceFunc(func() { m.writeAt("/srv/db", 0, random(10)) })}
+	}
+	return m, r
+}
+
+// onOffer is a store that calls a function before it answers an offer.
+type onOffer struct {
+	transfer.Store
+	call func()
+}
+
+func (s onOffer) BlobSize(t format.BlobType, id format.ID) (int, bool) {
+	s.call()
+	return s.Store.BlobSize(t, id)
+}
+
+// A file changes before the pause and directly after it. The backup must contain the file as it was
+// during the pause.
+func TestPauseCopiesChanges(t *testing.T) {
+	t.Parallel()
+	m, r := busy(t)
+	var paused []string
+	m.onPause = func() {
+		m.writeAt("/srv/db", 2*chunk, random(10))
+		paused = describe(t, m.path("/srv"))
+	}
+	m.onResume = func() error { return os.WriteFile(m.path("/srv/db"), []byte("later"), 0o644) }
+	b := m.backup(r, "/srv")
+	require.Empty(t, b.Inconsistent)
+	require.Equal(t, []string{"pause", "resume"}, m.calls)
+	next := newMachine(t)
+	_, err := next.tryRestore(r, b)
+	require.NoError(t, err)
+	require.Equal(t, paused, describe(t, next.path("/srv")))
+}
+
+// A pause exceeds its time or its memory. The processes must continue, and the backup must be complete
+// but marked as inconsistent.
+func TestPauseLimits(t *testing.T) {
+	t.Parallel()
+	for message, prepare := range map[string]func(*machine){
+		"longer than the 60 s pause; raise data.maxPauseSeconds": func(m *machine) {
+			m.onResume = func() error { return freeze.ErrExpired }
+		},
+		"more than 2 MiB changed": func(m *machine) {
+			m.PauseMemory, m.onPause = 2*mib+chunk, func() { m.write("/srv/db", random(3*mib)) }
+		},
+	} {
+		m, r := busy(t)
+		prepare(m)
+		b := m.backup(r, "/srv")
+		require.Contains(t, b.Inconsistent, message)
+		require.Equal(t, []string{"pause", "resume"}, m.calls)
+		newMachine(t).restore(r, b, m)
+	}
+}
+
+// The files outgrow maxSize just before the pause. The backup must fail, and the processes must continue.
+func TestFailureEndsPause(t *testing.T) {
+	t.Parallel()
+	m, r := busy(t)
+	m.onPause = func() { m.writeAt("/srv/db", 3*mib, []byte("end")) }
+	o := options("/srv")
+	o.MaxSize = 2 * mib
+	_, err := m.tryBackup(r, o)
+	require.ErrorIs(t, err, transfer.ErrTooLarge)
+	require.ErrorContains(t, err, "raise data.maxSize")
+	require.Equal(t, []string{"pause", "resume"}, m.calls)
+}
+
+func TestFinalBackupFailsIfFenceIsLost(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	m.write("/srv/file", nil)
+	m.onFence = func() { m.fence = "" }
+	o := options("/srv")
+	o.Fence = true
+	_, err := m.tryBackup(newRepo(t), o)
+	require.ErrorContains(t, err, "a process ran during the final backup")
+}
+
+// A hook fails with a long output that contains a Secret and an escape sequence, hangs, or is not
+// executable. Each backup must fail with a short, printable message.
+func TestHookFailures(t *testing.T) {
+	t.Parallel()
+	m, r := newMachine(t), newRepo(t)
+	m.write("/srv/file", nil)
+	m.write(guest.SecretsDir+"/password", []byte("hunter2-secret"))
+	fails := func(message string) {
+		t.Helper()
+		_, err := m.tryBackup(r, options("/srv"))
+		require.ErrorIs(t, err, transfer.ErrHookFailed)
+		require.ErrorContains(t, err, message)
+		require.Less(t, len(err.Error()), 700)
+	}
+	m.hook(`seq 100000; printf 'login \033[2J hunter2-secret failed' >&2; exit 3`)
+	fails("exit status 3")
+	fails("login  [2J *** failed")
+	m.hook("sleep 1000 & sleep 1000")
+	m.HookTimeout = 50 * time.Millisecond
+	fails("did not finish within 50ms")
+	require.NoError(t, os.Chmod(m.path(data.Hook), 0o644))
+	fails("make the hook executable")
+}
+
+// Declared paths are absent, are symbolic links or pass through one. The backup must report them as
+// missing, and must fail only if the previous backup contained such a path.
+func TestMissingPaths(t *testing.T) {
+	t.Parallel()
+	m, r := newMachine(t), newRepo(t)
+	m.write("/srv/app/file", nil)
+	require.NoError(t, errors.Join(os.Symlink("srv/app", m.path("/link")), os.Symlink("srv", m.path("/through"))))
+	missing := []string{"/absent/dir", "/link", "/through/app", "/srv/other"}
+	o := options(append([]string{"/srv/app"}, missing...)...)
+	o.Required = []string{"/srv/app", "/no/longer/declared"}
+	b, err := m.tryBackup(r, o)
+	require.NoError(t, err)
+	require.Equal(t, []string{"/srv/app"}, b.Paths)
+	require.Equal(t, missing, b.Missing)
+	require.Contains(t, b.Warning, "/link is a symbolic link to srv/app")
+	require.Contains(t, b.Warning, "/through is a symbolic link to srv")
+	require.NoDirExists(t, m.path("/absent"))
+	newMachine(t).restore(r, b, m)
+
+	o.Required = []string{"/link"}
+	_, err = m.tryBackup(r, o)
+	require.ErrorIs(t, err, transfer.ErrPathMissing)
+	_, err = m.tryBackup(r, options("/state"))
+	require.ErrorContains(t, err, "overlaps the agent's state")
+}
