@@ -213,7 +213,7 @@ func (p *pass) finish(ctx context.Context) error {
 // monotonic clock, so a sleep of the requester's machine does not count.
 func (p *pass) givesUp(err error) bool {
 	m, now := p.memory, p.Clock.Now()
-	for _, lasting := range []error{errSkipped, errStopped, errUnreachable, errInconsistent, repository.ErrSuperseded, transfer.ErrStalled, client.ErrAgentTooOld} {
+	for _, lasting := range []error{errSkipped, errStopped, errInconsistent, repository.ErrSuperseded, transfer.ErrStalled, client.ErrAgentTooOld} {
 		if errors.Is(err, lasting) {
 			return true
 		}
@@ -222,7 +222,7 @@ func (p *pass) givesUp(err error) bool {
 		if m.unreachableAt.IsZero() {
 			m.unreachableAt = p.began
 		}
-		if p.data().FinalBackup != "" || now.Sub(m.unreachableAt) >= loginTimeout {
+		if p.data().FinalBackup != "" || offline(p.c) != nil || now.Sub(m.unreachableAt) >= loginTimeout {
 			return true
 		}
 	}

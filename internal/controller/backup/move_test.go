@@ -93,6 +93,19 @@ func TestMoveRepeatsTheFinalBackupAfterARestart(t *testing.T) {
 	})
 }
 
+// The status calls a guest unreachable although the guest answers again. Neither a move nor a release
+// may lose what the guest has written since.
+func TestOutdatedReachabilityLosesNothing(t *testing.T) {
+	w := newWorld(t)
+	old, _ := w.beginMove()
+	w.edit("old", unreachable)
+	old.FenceID, old.Files[dataPath] = "", "after the outage"
+	w.change("new", succeed("old"))
+	w.equal("the new guest's generation", w.data("new").Generation, 0)
+	w.change("old", release)
+	w.equal("the newest backup", w.newest(), "2:after the outage")
+}
+
 func TestDowntimeNeedsOneLoginToTheNewGuestAndOneToTheOld(t *testing.T) {
 	w := newWorld(t)
 	w.beginMove()
@@ -191,7 +204,7 @@ func TestReleaseGivesUp(t *testing.T) {
 		after time.Duration
 	}{
 		"stopped":      {func(w *world) { w.edit("a", stop) }, 0},
-		"unreachable":  {func(w *world) { w.edit("a", unreachable) }, 0},
+		"unreachable":  {func(w *world) { w.edit("a", unreachable); delete(w.guests, "a") }, 0},
 		"skipped":      {func(w *world) { w.edit("a", annotate(v1alpha1.AnnotationSkipFinalBackup, "true")) }, 0},
 		"stalled":      {func(w *world) { w.fail("a", "Backup", transfer.ErrStalled) }, 0},
 		"failed login": {func(w *world) { delete(w.guests, "a") }, loginTimeout},

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"go.uber.org/goleak"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -30,7 +31,7 @@ import (
 
 func TestMain(m *testing.M) {
 	testguest.RunAgent()
-	testleak.Main(m)
+	testleak.Main(m, goleak.IgnoreCurrent()) // A dependency starts a goroutine when it is initialized.
 }
 
 const (
