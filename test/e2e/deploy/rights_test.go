@@ -99,6 +99,8 @@ func TestControllersRights(t *testing.T) {
 		{true, right{Verb: "delete", Group: group, Resource: "ephemeralinfras"}},
 		{true, right{Verb: "create", Group: group, Resource: "computecontracts"}},
 		{true, right{Verb: "patch", Group: group, Resource: "computecontracts", Subresource: "status"}},
+		{true, right{Verb: "create", Group: group, Resource: "computecontracts", Subresource: "ssh"}},
+		{false, right{Verb: "create", Group: group, Resource: "computecontracts", Subresource: "backupkey"}},
 		{true, right{Verb: "list", Group: group, Resource: "infracollections"}},
 		{true, right{Verb: "create", Group: coordination, Resource: "leases", Namespace: own}},
 		{true, right{Verb: "update", Group: coordination, Resource: "leases", Name: harness.ControllerAccount, Namespace: own}},
