@@ -198,10 +198,11 @@ func TestMounts(t *testing.T) {
 func TestOwnersWithOtherIDs(t *testing.T) {
 	t.Parallel()
 	old, r := newMachine(t), newRepo(t)
-	old.write("/home/app/data/program", []byte("#!/bin/sh\n"))
-	require.NoError(t, os.Chmod(old.path("/home/app/data/program"), os.ModeSetuid|0o750))
+	old.write("/opt/app/data/program", []byte("#!/bin/sh\n"))
+	require.NoError(t, os.Chmod(old.path("/opt/app/data/program"), os.ModeSetuid|0o750))
+	require.NoError(t, os.Chmod(old.path("/opt/app"), 0o751))
 	// The machine names every owner "app". If the test runs as root, that user's ID is taken in every guest.
-	b := old.backup(r, "/home/app/data")
+	b := old.backup(r, "/opt/app/data")
 	guests := []*sandbox{startSandbox(t)}
 	if os.Geteuid() == 0 {
 		guests = append(guests, startSandboxAs(t, 65534))
@@ -212,6 +213,6 @@ func TestOwnersWithOtherIDs(t *testing.T) {
 		if strings.HasSuffix(g.run("cat /proc/self/uid_map"), " 1") {
 			owner = "0"
 		}
-		require.Equal(t, owner+" 755\n"+owner+" 4750", g.run("stat -c '%u %a' /home/app /home/app/data/program"))
+		require.Equal(t, owner+" 751\n"+owner+" 4750", g.run("stat -c '%u %a' /opt/app /opt/app/data/program"))
 	}
 }
