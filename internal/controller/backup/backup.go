@@ -85,7 +85,7 @@ func (p *pass) backUpAndContinue(ctx context.Context) (s repository.Snapshot, er
 	if errors.Is(err, repository.ErrSuperseded) || errors.Is(err, errWaiting) {
 		return s, err
 	}
-	if wasFenced && p.owns() {
+	if (wasFenced || !p.memory.inspected) && p.owns() { // The status can lack a fence; see inspect.
 		if err := p.unfence(ctx); err != nil {
 			return s, err
 		}
@@ -120,7 +120,11 @@ func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation in
 		return s, result, err
 	}
 	spec := p.c.Spec.Data
-	w, err := p.repo.Begin(ctx, spec.SizeLimit())
+	limit := spec.SizeLimit()
+	if kind == repository.Final || requested(p.c) {
+		limit *= 2 // A move or release cannot wait for a prune.
+	}
+	w, err := p.repo.Begin(ctx, limit)
 	if err != nil {
 		return s, result, err
 	}
@@ -141,6 +145,9 @@ func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation in
 	}
 	if s.Inconsistent && kind == repository.Final {
 		s.Kind = repository.Scheduled
+		if p.task == taskFence && p.memory.failures > 0 && p.owns() && p.snapshots[0].Inconsistent {
+			return s, result, nil // A move retries without a limit, so it keeps only the first such backup.
+		}
 	}
 	if !p.owns() {
 		if s.Kind == repository.Scheduled {

@@ -89,12 +89,13 @@ func New(c Config) (*Controller, error) {
 	}
 	RegisterMetrics()
 	ctrl := &Controller{api: api, factory: factory, clock: c.Clock, runner: framework.NewRunner[Key]("infra_backup", workers, c.Clock)}
+	places := &locations{
+		directory: c.Directory, secrets: c.Secrets, passwords: api.passwords, dialer: pdsnet.NewDialer(c.AllowPrivateStorage), buckets: lru.New(maxBuckets),
+	}
 	ctrl.reconciler = NewReconciler(&Environment{
 		API: api, Clock: c.Clock, Enqueue: ctrl.runner.Queue.Add, Recorder: c.Recorder,
-		Guests: SSHGuests(guestlogin.Login{Contracts: api.contracts, Dialer: pdsnet.NewDialer(c.AllowPrivateGuests)}.Dial),
-		Storage: &locations{
-			directory: c.Directory, secrets: c.Secrets, passwords: api.passwords, dialer: pdsnet.NewDialer(c.AllowPrivateStorage), buckets: lru.New(maxBuckets),
-		},
+		Guests:  SSHGuests(guestlogin.Login{Contracts: api.contracts, Dialer: pdsnet.NewDialer(c.AllowPrivateGuests)}.Dial),
+		Storage: places, DirectoryLost: places.directoryLost,
 	})
 	return ctrl, nil
 }

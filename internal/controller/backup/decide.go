@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -161,9 +162,9 @@ func untilBackup(c *v1alpha1.ComputeContract, m *memory, now time.Time) time.Dur
 }
 
 // backoff returns the delay after a number of consecutive failures of a task.
-func backoff(t task, failures int, every time.Duration) time.Duration {
+func backoff(t task, err error, failures int, every time.Duration) time.Duration {
 	limit := maxUrgentDelay
-	if t == taskScheduledBackup || t == taskInspect {
+	if t == taskScheduledBackup || t == taskInspect || errors.Is(err, errInconsistent) {
 		limit = min(every, maxRoutineDelay)
 	}
 	return min(time.Second<<min(failures-1, 16), limit)

@@ -116,10 +116,10 @@ func (p *pass) repositoryMissing(evidence string) *problem {
 	if p.c.Spec.Backup.SecretRef != nil {
 		location = "the url"
 	}
-	switch spent := p.c.Spec.Data.From == v1alpha1.FromNone; {
-	case holdsData(p.c) && spent:
+	switch {
+	case holdsData(p.c): // If the storage returned first, the value none would ask for an empty guest.
 		remedy = "run backup --claim"
-	case spent:
+	case p.c.Spec.Data.From == v1alpha1.FromNone:
 		remedy = "remove data.from and then set it to none again, because each value applies once"
 	}
 	return problemf(v1alpha1.ReasonRepositoryMissing, "%s %s, but the storage has none; correct %s, or %s", contractName(p.c), evidence, location, remedy)

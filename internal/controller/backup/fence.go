@@ -106,6 +106,11 @@ func (p *pass) takeFinalBackup(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	// PathMissing beside a fenceID lets a rollback proceed without a final backup. Only a failure of this
+	// backup may have that effect.
+	if p.memory.failures == 0 && reasonOf(p.c, v1alpha1.ConditionBackedUp) == v1alpha1.ReasonPathMissing {
+		p.set(v1alpha1.ConditionBackedUp, metav1.ConditionUnknown, v1alpha1.ReasonFenced, "the final backup is running")
+	}
 	if err := p.announceFence(ctx); err != nil {
 		return err
 	}

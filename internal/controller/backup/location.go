@@ -5,9 +5,12 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"net"
 	"net/url"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -75,6 +78,19 @@ func (l *locations) Locate(ctx context.Context, workspace string, secret *v1alph
 	}
 	// The escaped name is one path element. The backend refuses the elements "." and "..".
 	return storage.Sub(storage.NewDirectory(l.directory), url.PathEscape(workspace)), passwords, nil
+}
+
+// directoryLost implements Environment.DirectoryLost. Each imported key adds a default password.
+func (l *locations) directoryLost(ctx context.Context, workspace string) (bool, error) {
+	passwords, err := l.passwords(ctx, workspace)
+	if err != nil || len(passwords) < 2 {
+		return false, err
+	}
+	entries, err := os.ReadDir(filepath.Join(l.directory, url.PathEscape(workspace)))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return false, err
+	}
+	return len(entries) == 0, nil
 }
 
 // read returns the settings in a Secret. An unknown key is an error, because a misspelled url would

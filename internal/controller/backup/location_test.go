@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/lru"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
@@ -74,4 +75,27 @@ func TestWrongLocationNamesTheRemedy(t *testing.T) {
 			t.Errorf("error = %v, want one that contains %q and no secret", err, want)
 		}
 	}
+}
+
+// An installation has imported a recovery key, and its backup directory is still empty. A private
+// deployment must wait until the directory has any repository.
+func TestRecoveredInstallationWaitsForItsDirectory(t *testing.T) {
+	dir, w := t.TempDir(), newWorld(t)
+	l := newLocations(dir, nil)
+	w.r.DirectoryLost = l.directoryLost
+	private := func(c *v1alpha1.ComputeContract) {
+		c.Labels = map[string]string{v1alpha1.LabelContract: "db"}
+		c.OwnerReferences = []metav1.OwnerReference{{APIVersion: v1alpha1.SchemeGroupVersion.String(), Kind: "Infra", Name: "shop", UID: "shop", Controller: new(true)}}
+	}
+	w.create("before", private)
+	w.settle()
+	w.want("before", restored, v1alpha1.ReasonRestoring)
+
+	l.passwords = func(context.Context, string) ([]string, error) { return []string{"current", "imported"}, nil }
+	w.create("after", private)
+	w.settle()
+	w.want("after", restored, v1alpha1.ReasonRepositoryMissing, "recovery key")
+	w.equal("Mkdir", os.Mkdir(filepath.Join(dir, "other"), 0o700), nil)
+	w.wait(maxUrgentDelay)
+	w.want("after", restored, v1alpha1.ReasonRestoring)
 }

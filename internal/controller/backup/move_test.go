@@ -1,11 +1,14 @@
 package backup
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
+
+	"k8s.io/apimachinery/pkg/api/resource"
 
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
@@ -171,7 +174,9 @@ func TestMoveWaitsForAConsistentFinalBackup(t *testing.T) {
 	old.Inconsistent = "a journal changed"
 	w.wait(time.Minute)
 	w.want("old", backedUp, v1alpha1.ReasonInconsistent)
-	w.equal("finalBackup", w.data("old").FinalBackup, "")
+	count := len(w.data("old").Backups)
+	w.wait(maxRoutineDelay)
+	w.equal("finalBackup and the backups after a retry", []any{w.data("old").FinalBackup, len(w.data("old").Backups)}, []any{"", count})
 }
 
 func TestRollbackFencesAGuestThatHasLostItsPath(t *testing.T) {
@@ -248,4 +253,54 @@ func TestReleaseWaitsWhileItsBackupMakesProgress(t *testing.T) {
 	}
 	w.wait(releaseTimeout)
 	w.want("a", backedUp, v1alpha1.ReasonFinalBackupFailed)
+}
+
+func TestFullRepositoryDoesNotBlockAMove(t *testing.T) {
+	w := newWorld(t)
+	old := w.serve("old", "first")
+	var size int64
+	for name, content := range w.files.Files() {
+		if strings.Contains(name, "/data/") {
+			size += int64(len(content))
+		}
+	}
+	old.Files[dataPath] = "last"
+	w.edit("old", func(c *v1alpha1.ComputeContract) {
+		c.Spec.Data.MaxSize = resource.NewQuantity(size+200, resource.BinarySI)
+	})
+	w.wait(time.Hour)
+	w.want("old", backedUp, v1alpha1.ReasonRepositoryFull)
+	w.change("old", role(v1alpha1.DataFenced))
+	w.want("old", backedUp, v1alpha1.ReasonFenced)
+	w.equal("the newest backup", w.newest(), "1:last")
+}
+
+// The last backup succeeded without one declared path. While the final backup runs, the status must not
+// show PathMissing beside a fence, because the deployment controller would then waive that backup.
+func TestPathThatNeverExistedWaivesNoFinalBackup(t *testing.T) {
+	w := newWorld(t)
+	old := w.serve("old", "rows")
+	w.edit("old", func(c *v1alpha1.ComputeContract) { c.Spec.Data.Paths = append(c.Spec.Data.Paths, "/typo") })
+	w.wait(time.Hour)
+	w.want("old", backedUp, v1alpha1.ReasonPathMissing)
+	var during string
+	old.Before = func(_ context.Context, method string) error {
+		if method == "Backup" {
+			during = reasonOf(w.get("old"), backedUp)
+		}
+		return nil
+	}
+	w.change("old", role(v1alpha1.DataFenced))
+	w.equal("the reason during the final backup", during, v1alpha1.ReasonFenced)
+}
+
+// A guest has a fence that its status does not show, and its backups fail. The guest must continue.
+func TestUnknownFenceIsLiftedAlthoughBackupsFail(t *testing.T) {
+	w := newWorld(t)
+	a := w.serve("a", "rows")
+	a.FenceID = "unknown"
+	w.fail("a", "Backup", transfer.ErrPathMissing)
+	w.restart()
+	w.wait(time.Hour)
+	w.equal("running", a.Running(), true)
 }

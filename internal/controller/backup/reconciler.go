@@ -175,7 +175,7 @@ func (p *pass) conclude(ctx context.Context, err error) {
 	klog.FromContext(ctx).V(1).Info("Backup task failed", "err", clip(err.Error()))
 	if p.task != taskMaintain {
 		p.memory.failures++
-		p.memory.failedAt, p.memory.delay = p.Clock.Now(), backoff(p.task, p.memory.failures, p.c.Spec.Data.Every())
+		p.memory.failedAt, p.memory.delay = p.Clock.Now(), backoff(p.task, err, p.memory.failures, p.c.Spec.Data.Every())
 	}
 	p.reportFailure(err)
 }

@@ -184,7 +184,7 @@ func TestRunningGuestClaimsAnEmptyRepository(t *testing.T) {
 
 	w.useStorage(storage.NewMemory())
 	w.wait(3 * time.Hour)
-	w.want("a", backedUp, v1alpha1.ReasonRepositoryMissing)
+	w.want("a", backedUp, v1alpha1.ReasonRepositoryMissing, "run backup --claim")
 	w.equal("the remembered backups", len(w.data("a").Backups), 1)
 	w.change("a", from("none"))
 	w.equal("the newest backup", w.newest(), "1:rows")

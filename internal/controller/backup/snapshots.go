@@ -145,7 +145,18 @@ func (p *pass) checkEmpty(ctx context.Context) error {
 		return nil
 	case p.c.Spec.Backup.Latest != "" || len(dataOf(p.c).Backups) > 0:
 		return p.repositoryMissing("had backups")
-	case a == nil || a.Subject == nil:
+	}
+	// The awards of a private deployment do not name a deployment that was created again.
+	if subject := recovery.SubjectOf(p.c); subject != nil && subject.Record == "" && p.c.Spec.Backup.SecretRef == nil && p.DirectoryLost != nil {
+		lost, err := p.DirectoryLost(ctx, p.key.Workspace)
+		if err != nil {
+			return fmt.Errorf("%w: %w", storage.ErrUnavailable, err)
+		}
+		if lost {
+			return p.repositoryMissing("may have had backups in the installation whose recovery key you imported")
+		}
+	}
+	if a == nil || a.Subject == nil {
 		return nil // Without an attempt, the account is unknown. The check is repeated before the claim.
 	}
 	holder, err := p.API.Holder(ctx, p.key.Workspace, a.Repo)

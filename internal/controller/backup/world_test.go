@@ -31,7 +31,7 @@ import (
 
 func TestMain(m *testing.M) {
 	testguest.RunAgent()
-	testleak.Main(m, goleak.IgnoreCurrent()) // A dependency starts a goroutine when it is initialized.
+	testleak.Main(m, goleak.IgnoreTopFunction("github.com/ipfs/go-log/writer.(*MirrorWriter).logRoutine"))
 }
 
 const (
