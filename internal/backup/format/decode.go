@@ -11,6 +11,9 @@ import (
 // maxAttributes limits the extended attributes of one entry. Linux limits the list of their names to 64 KiB.
 const maxAttributes = 1 << 15
 
+// maxNodes limits the memory of a decoded tree. Encode writes more than 128 bytes for each node.
+const maxNodes = MaxTreeSize / 128
+
 // DecodeTree parses untrusted data, and returns ErrInvalid unless the entries are sorted, distinct and safe to use as
 // file names. It ignores unknown fields, which later versions of restic write. Its memory is proportional to len(data).
 func DecodeTree(data []byte) (Tree, error) {
@@ -34,8 +37,15 @@ type nodeList []Node
 
 func (l *nodeList) UnmarshalJSON(data []byte) error {
 	*l = nil
+	return l.appendAll(data)
+}
+
+func (l *nodeList) appendAll(data []byte) error {
 	previous := ""
 	return eachElement(data, func(d *json.Decoder) error {
+		if len(*l) == maxNodes {
+			return errTreeSize
+		}
 		var n struct {
 			storedNode
 			Attributes attributeList `json:"extended_attributes"`

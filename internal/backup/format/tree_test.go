@@ -111,3 +111,13 @@ func FuzzDecodeTree(f *testing.F) {
 		require.Equal(t, string(canonical), string(again))
 	})
 }
+
+// A tree consists of nodes that are shorter than Encode would write them. Their number must be limited.
+func TestDecodeTreeBoundsNodes(t *testing.T) {
+	shortest, err := Tree{Nodes: []Node{{Name: "a", Type: "a"}}}.Encode()
+	require.NoError(t, err)
+	require.Greater(t, len(shortest)-len("{\"nodes\":[]}\n"), MaxTreeSize/maxNodes)
+
+	full := make(nodeList, maxNodes)
+	require.ErrorIs(t, full.appendAll([]byte(`[{"name":"a","type":"a"}]`)), errTreeSize)
+}

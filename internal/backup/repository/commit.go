@@ -64,16 +64,6 @@ func brokenSnapshot(id format.ID) error {
 	return fmt.Errorf("%w: the file %s is unreadable; restore it, or delete it to give up that backup", ErrDamaged, fileName(snapshotsDir, id))
 }
 
-// AddSnapshot commits a snapshot of a tree that the repository already contains, such as the claim of a restored backup.
-func (r *Repository) AddSnapshot(ctx context.Context, s Snapshot) (Snapshot, error) {
-	w, err := r.Begin(ctx, 0)
-	if err != nil {
-		return Snapshot{}, err
-	}
-	defer func() { _ = w.Close(ctx) }()
-	return w.Commit(ctx, s)
-}
-
 // Commit stores the buffered blobs and then the snapshot. It sets ID, Time and Sequence, and adds the values of AppliedFrom
 // to those that the repository remembers. Generation and Kind are required.
 //
@@ -98,7 +88,7 @@ func (w *Writer) commit(ctx context.Context, s Snapshot) (Snapshot, error) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if err := w.flush(ctx, format.DataBlob, format.TreeBlob); err != nil {
+	if err := w.flush(ctx); err != nil {
 		return Snapshot{}, err
 	}
 	list, err := r.loadSnapshots(ctx)
@@ -122,6 +112,7 @@ func (w *Writer) commit(ctx context.Context, s Snapshot) (Snapshot, error) {
 	if err := w.confirm(ctx, s); err != nil {
 		return Snapshot{}, err
 	}
+	w.compacts = s.Generation > 0 && (s.Kind == Scheduled || s.Kind == Manual)
 	return s, nil
 }
 

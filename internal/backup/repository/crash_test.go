@@ -98,7 +98,7 @@ func TestCrashAtEveryWriteOfCompaction(t *testing.T) {
 		w, err := f.open().Begin(t.Context(), 0)
 		require.NoError(t, err)
 		for _, s := range f.snapshots() {
-			complete, err := w.Complete(t.Context(), s.Tree)
+			complete, err := isComplete(t.Context(), w, s.Tree)
 			require.NoError(t, err)
 			require.True(t, complete, "backup %d is incomplete", s.Sequence)
 		}

@@ -63,7 +63,7 @@ func TestNextBackupRepairsDamage(t *testing.T) {
 
 			w, err := f.open().Begin(t.Context(), 0)
 			require.NoError(t, err)
-			complete, err := w.Complete(t.Context(), s.Tree)
+			complete, err := isComplete(t.Context(), w, s.Tree)
 			require.NoError(t, err)
 			require.False(t, complete)
 			_, err = w.Commit(t.Context(), Snapshot{Tree: s.Tree, Generation: 2, Kind: Claim})
@@ -104,7 +104,7 @@ func TestRestoreMarksDamage(t *testing.T) {
 	require.False(t, w.Has(format.DataBlob, chunk))
 	require.NoError(t, w.Close(t.Context()))
 	requireFiles(t, f.open(), s, intact)
-	_, err = f.open().AddSnapshot(t.Context(), Snapshot{Tree: s.Tree, Generation: 2, Kind: Claim})
+	_, err = addSnapshot(t.Context(), f.open(), Snapshot{Tree: s.Tree, Generation: 2, Kind: Claim})
 	require.NoError(t, err)
 }
 

@@ -175,6 +175,25 @@ func backup(ctx context.Context, r *Repository, content files, s Snapshot) (Snap
 	return w.Commit(ctx, s)
 }
 
+// addSnapshot commits a tree that the repository already contains.
+func addSnapshot(ctx context.Context, r *Repository, s Snapshot) (Snapshot, error) {
+	w, err := r.Begin(ctx, 0)
+	if err != nil {
+		return Snapshot{}, err
+	}
+	defer func() { _ = w.Close(ctx) }()
+	return w.Commit(ctx, s)
+}
+
+// isComplete reports whether w has a tree and every blob below it.
+func isComplete(ctx context.Context, w *Writer, tree format.ID) (bool, error) {
+	err := w.completeTree(ctx, tree, 0, func(context.Context, format.BlobType, format.ID) ([]byte, error) { return nil, ErrDamaged })
+	if errors.Is(err, ErrDamaged) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
 // readFiles returns the files of a tree and its descendants, by their base names.
 func readFiles(ctx context.Context, r *Repository, id format.ID) (files, error) {
 	tree, err := r.LoadTree(ctx, id)

@@ -14,7 +14,7 @@ const (
 	// indexFileBlobs keeps an index file below restic's limit of 8 MiB.
 	indexFileBlobs = 20000
 	// compactionThreshold is the number of small index files at which a backup merges them.
-	compactionThreshold = 32
+	compactionThreshold = 16
 )
 
 type storedIndex struct {
@@ -217,51 +217,49 @@ func (r *Repository) survey(ctx context.Context) error {
 	return nil
 }
 
-// replaceIndex writes index files for packs, and then removes the old files.
-func (w *Writer) replaceIndex(ctx context.Context, old []format.ID, packs []*pack) error {
+// saveIndex writes index files for packs.
+func (w *Writer) saveIndex(ctx context.Context, packs []*pack) error {
 	for len(packs) > 0 {
 		n := 0
 		for blobs := 0; n < len(packs) && blobs < indexFileBlobs; n++ {
 			blobs += len(packs[n].entries)
 		}
-		if err := w.saveIndex(ctx, packs[:n]); err != nil {
+		if err := w.lock.verify(ctx); err != nil {
 			return err
 		}
+		id, err := w.repo.saveJSON(ctx, indexDir, encodeIndex(packs[:n]))
+		if err != nil {
+			return err
+		}
+		w.repo.index.addFile(id, packs[:n])
 		packs = packs[n:]
 	}
-	return w.remove(ctx, indexDir, old)
+	return nil
 }
 
-func (w *Writer) saveIndex(ctx context.Context, packs []*pack) error {
-	if err := w.lock.verify(ctx); err != nil {
-		return err
-	}
-	id, err := w.repo.saveJSON(ctx, indexDir, encodeIndex(packs))
-	if err == nil {
-		w.repo.index.addFile(id, packs)
-	}
-	return err
-}
-
-// mergeIndex replaces index files with new files that have the same content.
-func (w *Writer) mergeIndex(ctx context.Context, files []format.ID) error {
-	x := w.repo.index
+// packsOf returns each pack that the files list once, except for the omitted packs.
+func (x *index) packsOf(files []format.ID, omitted map[format.ID]bool) []*pack {
 	var packs []*pack
 	seen := map[*pack]bool{}
 	for _, id := range files {
 		for _, p := range x.files[id] {
-			if !seen[p] {
+			if !seen[p] && !omitted[p.id] {
 				packs, seen[p] = append(packs, p), true
 			}
 		}
 	}
-	if err := w.replaceIndex(ctx, files, packs); err != nil {
+	return packs
+}
+
+// mergeIndex writes the content of index files to new files, without the omitted packs. It then removes the old files.
+func (w *Writer) mergeIndex(ctx context.Context, files []format.ID, omitted map[format.ID]bool) error {
+	if err := w.saveIndex(ctx, w.repo.index.packsOf(files, omitted)); err != nil {
 		return err
 	}
-	for _, id := range files {
-		delete(x.files, id)
+	if err := w.remove(ctx, indexDir, files); err != nil {
+		return err
 	}
-	return nil
+	return w.repo.refreshIndex(ctx)
 }
 
 // compactIndex merges the small index files if there are many. A running restic does not expect an index file to disappear,
@@ -280,5 +278,5 @@ func (w *Writer) compactIndex(ctx context.Context) error {
 	if len(small) < compactionThreshold || !w.lock.alone {
 		return nil
 	}
-	return w.mergeIndex(ctx, small)
+	return w.mergeIndex(ctx, small, nil)
 }

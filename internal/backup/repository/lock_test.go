@@ -40,11 +40,11 @@ func TestBackupInterruptsPruningAtEveryOperation(t *testing.T) {
 		if calls <= at {
 			break
 		}
-		// LoadBlob would also find a blob that the index has lost, but Complete uses only the index.
+		// LoadBlob would also find a blob that the index has lost, but isComplete uses only the index.
 		w, err := f.open().Begin(t.Context(), 0)
 		require.NoError(t, err)
 		for _, snapshot := range []Snapshot{s, added} {
-			complete, err := w.Complete(t.Context(), snapshot.Tree)
+			complete, err := isComplete(t.Context(), w, snapshot.Tree)
 			require.NoError(t, err)
 			require.True(t, complete, "operation %d", at)
 		}
@@ -181,12 +181,12 @@ func TestBufferedBlobsBelongToTheirWriter(t *testing.T) {
 	s := scheduled
 	s.Tree, err = saveFiles(t.Context(), w, files{"a": "text"})
 	require.NoError(t, err)
-	complete, err := w.Complete(t.Context(), s.Tree)
+	complete, err := isComplete(t.Context(), w, s.Tree)
 	require.NoError(t, err)
 	require.True(t, complete)
-	_, err = r.AddSnapshot(t.Context(), s)
+	_, err = addSnapshot(t.Context(), r, s)
 	require.ErrorIs(t, err, ErrDamaged)
 	require.NoError(t, w.Close(t.Context()))
-	_, err = r.AddSnapshot(t.Context(), s)
+	_, err = addSnapshot(t.Context(), r, s)
 	require.NoError(t, err)
 }

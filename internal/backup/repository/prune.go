@@ -15,6 +15,8 @@ const (
 	// Pruning merges the packs below smallPackSize once there are minSmallPacks of them.
 	smallPackSize = packSize / 4
 	minSmallPacks = 16
+	// maxRoundSize limits the bytes that pruning copies before it removes the originals.
+	maxRoundSize = 256 << 20
 )
 
 // Prune removes the expired snapshots and the data that no snapshot uses, and repairs what it can. It returns ErrLocked if
@@ -65,7 +67,7 @@ func (p *pruner) run(ctx context.Context, policy Policy) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if err := p.flush(ctx, format.DataBlob, format.TreeBlob); err != nil {
+	if err := p.flush(ctx); err != nil {
 		return err
 	}
 	if len(r.brokenSnapshots) > 0 {
@@ -88,7 +90,15 @@ func (p *pruner) markUsed(ctx context.Context, id format.ID, depth int) error {
 		return nil
 	}
 	p.used[handle{id, format.TreeBlob}] = true
-	tree, err := p.requireTree(ctx, id, depth, p.repo.LoadBlob)
+	subtrees, err := p.visitTree(ctx, id, depth, p.repo.LoadBlob, func(chunk handle) error {
+		p.used[chunk] = true
+		err := p.require(ctx, chunk, p.repo.LoadBlob)
+		if errors.Is(err, ErrDamaged) {
+			p.damagedTrees[id] = true
+			return nil
+		}
+		return err
+	})
 	if errors.Is(err, ErrDamaged) {
 		p.damagedTrees[id], p.blind = true, true
 		return nil
@@ -96,30 +106,19 @@ func (p *pruner) markUsed(ctx context.Context, id format.ID, depth int) error {
 	if err != nil {
 		return err
 	}
-	for i := range tree.Nodes {
-		n := &tree.Nodes[i]
-		for _, chunk := range n.Content {
-			h := handle{chunk, format.DataBlob}
-			p.used[h] = true
-			if err := p.require(ctx, h, p.repo.LoadBlob); errors.Is(err, ErrDamaged) {
-				p.damagedTrees[id] = true
-			} else if err != nil {
-				return err
-			}
+	for _, subtree := range subtrees {
+		if err := p.markUsed(ctx, subtree, depth+1); err != nil {
+			return err
 		}
-		if n.Subtree != nil {
-			if err := p.markUsed(ctx, *n.Subtree, depth+1); err != nil {
-				return err
-			}
-			if p.damagedTrees[*n.Subtree] {
-				p.damagedTrees[id] = true
-			}
+		if p.damagedTrees[subtree] {
+			p.damagedTrees[id] = true
 		}
 	}
 	return nil
 }
 
-// sweep first removes the packs that are entirely unused, which frees space on a full disk. It then rewrites packs.
+// sweep first removes the packs that are entirely unused, which frees space on a full disk. It then rewrites packs, and
+// merges the index.
 func (p *pruner) sweep(ctx context.Context) error {
 	obsolete, sparse, err := p.plan(ctx)
 	if err != nil {
@@ -128,26 +127,45 @@ func (p *pruner) sweep(ctx context.Context) error {
 	if err := p.removePacks(ctx, obsolete); err != nil {
 		return err
 	}
-	if len(sparse) == 0 {
-		return nil
-	}
-	obsolete = map[format.ID]bool{}
-	for _, s := range sparse {
-		for _, h := range s.used {
-			data, err := p.repo.loadBlob(ctx, h)
-			if err != nil {
-				return err
-			}
-			if err := p.add(ctx, h, data); err != nil {
-				return err
-			}
-		}
-		obsolete[s.id] = true
-	}
-	if err := p.flush(ctx, format.DataBlob, format.TreeBlob); err != nil {
+	if err := p.rewrite(ctx, sparse); err != nil {
 		return err
 	}
-	return p.removePacks(ctx, obsolete)
+	if x := p.repo.index; len(x.files) > 1+len(x.blobs)/indexFileBlobs {
+		return p.mergeIndex(ctx, sortedIDs(x.files), nil)
+	}
+	return nil
+}
+
+// rewrite copies the used blobs of packs in rounds, and removes the packs after each round. A round uses the space that the
+// earlier rounds have freed, so the disk needs free space for only about two packs.
+func (p *pruner) rewrite(ctx context.Context, sparse []sparsePack) error {
+	var freed int64
+	for len(sparse) > 0 {
+		obsolete := map[format.ID]bool{}
+		before, budget := p.size, min(packSize+freed, maxRoundSize)
+		for len(sparse) > 0 && (len(obsolete) == 0 || p.size-before < budget) {
+			s := sparse[0]
+			for _, h := range s.used {
+				data, err := p.repo.loadBlob(ctx, h)
+				if err != nil {
+					return err
+				}
+				if err := p.add(ctx, h, data); err != nil {
+					return err
+				}
+			}
+			obsolete[s.id], sparse = true, sparse[1:]
+			freed += p.repo.packSizes[s.id]
+		}
+		if err := p.flush(ctx); err != nil {
+			return err
+		}
+		if err := p.removePacks(ctx, obsolete); err != nil {
+			return err
+		}
+		freed -= p.size - before
+	}
+	return nil
 }
 
 // sparsePack is a pack to rewrite, with the blobs to keep.
@@ -166,8 +184,9 @@ func (p *pruner) plan(ctx context.Context) (obsolete map[format.ID]bool, sparse 
 		}
 	}
 	var small []sparsePack
-	for _, id := range sortedIDs(r.index.packs) {
-		candidate := r.index.packs[id]
+	// In this order, a round of rewriting changes few index files.
+	for _, candidate := range r.index.packsOf(sortedIDs(r.index.files), nil) {
+		id := candidate.id
 		used, unusedBytes, err := p.usage(ctx, candidate)
 		switch size := candidate.size(); {
 		case err != nil:
@@ -209,25 +228,19 @@ func (p *pruner) usage(ctx context.Context, candidate *pack) (used []handle, unu
 	return used, unusedBytes, nil
 }
 
-// removePacks writes an index without the obsolete packs, removes the old index, and then removes the packs.
+// removePacks replaces the index files that list obsolete packs, and then removes the packs.
 func (p *pruner) removePacks(ctx context.Context, obsolete map[format.ID]bool) error {
 	r := p.repo
-	var kept []*pack
-	for _, id := range sortedIDs(r.index.packs) {
-		if !obsolete[id] {
-			kept = append(kept, r.index.packs[id])
+	old := slices.Clone(r.index.broken)
+	for _, id := range sortedIDs(r.index.files) {
+		if slices.ContainsFunc(r.index.files[id], func(listed *pack) bool { return obsolete[listed.id] }) {
+			old = append(old, id)
 		}
 	}
-	old := slices.Concat(sortedIDs(r.index.files), r.index.broken)
-	if len(obsolete) > 0 || len(r.index.broken) > 0 || len(old) > 1+len(r.index.blobs)/indexFileBlobs {
-		if err := p.replaceIndex(ctx, old, kept); err != nil {
-			return err
-		}
-	}
-	r.reads = readCache{}
-	if err := r.refreshIndex(ctx); err != nil {
+	if err := p.mergeIndex(ctx, old, obsolete); err != nil {
 		return err
 	}
+	r.reads = readCache{}
 	// A backup that has lost its lock can still have written one index file.
 	for id := range obsolete {
 		if r.index.packs[id] != nil {

@@ -73,7 +73,7 @@ func TestSnapshotKeepsItsFields(t *testing.T) {
 	f := newFixture(t)
 	want := Snapshot{
 		Generation: 3, AuthorizedKey: "ssh-ed25519 AAAA== a,b", Kind: Final, Inconsistent: true, Size: 4, Paths: []string{"/data"},
-		AppliedFrom: []string{"web/db@0123abcd"}, Labels: map[string]string{"fence": "a=b"},
+		AppliedFrom: []string{"web/db@0123abcd"},
 	}
 	s, err := backup(t.Context(), f.open(), files{"a": "text"}, want)
 	require.NoError(t, err)
@@ -108,7 +108,7 @@ func TestOrderAndAppliedValuesSurviveWrongClock(t *testing.T) {
 	f.backup(files{"a": "newer"})
 	require.NoError(t, f.open().Prune(t.Context(), oneDay))
 	require.Len(t, f.snapshots(), 1)
-	require.True(t, f.snapshots().Applied("none"))
+	require.Equal(t, []string{"none"}, f.snapshots().AppliedFrom())
 }
 
 func TestOnlyHighestGenerationAddsBackups(t *testing.T) {
@@ -116,7 +116,7 @@ func TestOnlyHighestGenerationAddsBackups(t *testing.T) {
 	f := newFixture(t)
 	tree := f.backup(files{"a": "text"}).Tree
 	add := func(generation int64, key string) error {
-		_, err := f.open().AddSnapshot(t.Context(), Snapshot{Tree: tree, Generation: generation, AuthorizedKey: key, Kind: Claim})
+		_, err := addSnapshot(t.Context(), f.open(), Snapshot{Tree: tree, Generation: generation, AuthorizedKey: key, Kind: Claim})
 		return err
 	}
 	require.NoError(t, add(2, "second"))

@@ -15,6 +15,8 @@ type Policy struct {
 	KeepDays int
 	// Keep lists snapshots that are in use, such as one that is being restored.
 	Keep []format.ID
+	// Full means that backups fail with ErrFull. The last 24 hours then end now, because the latest backup no longer advances.
+	Full bool
 }
 
 // Expired returns the snapshots that the policy does not keep. The list must be sorted as Repository.Snapshots sorts it.
@@ -33,11 +35,15 @@ func Expired(list Snapshots, policy Policy, now time.Time) Snapshots {
 		return nil
 	}
 	latest, days := recentDays(list, policy.KeepDays, now)
+	recent := latest.Add(-day)
+	if policy.Full {
+		recent = now.Add(-day)
+	}
 	var expired Snapshots
 	// The list has the newest snapshot first, so the first snapshot of a day is the day's last backup.
 	seen, seenConsistent := map[time.Time]bool{}, map[time.Time]bool{}
 	for i, s := range list {
-		keep := i == 0 || s.Kind == "" || slices.Contains(policy.Keep, s.ID) || s.Time.After(latest.Add(-day))
+		keep := i == 0 || s.Kind == "" || slices.Contains(policy.Keep, s.ID) || s.Time.After(recent)
 		if s.Generation == 0 {
 			keep = keep || latest.Sub(s.Time)/day < time.Duration(policy.KeepDays)
 		} else {

@@ -38,6 +38,8 @@ func TestExpired(t *testing.T) {
 		{name: "a clock far ahead expires nothing more", list: hourly(0, 24, 47, 48), policy: Policy{KeepDays: 3}, now: 900000},
 		{name: "a clock far behind expires nothing", list: hourly(0, 1, 24, 48, 72), policy: oneDay, now: -400000},
 		{name: "backups from the future do not count as days", list: hourly(0, 9000, 9024, 24, 48), policy: Policy{KeepDays: 3}, now: 48},
+		{name: "a full repository gives up its hourly backups", list: hourly(10, 11, 12, 13, 14), policy: Policy{KeepDays: 30, Full: true}, now: 36, wantHours: []int{10, 12}},
+		{name: "a full repository keeps its days if the clock is far ahead", list: hourly(0, 24, 48), policy: Policy{KeepDays: 3, Full: true}, now: 900000},
 		{name: "a policy without days expires nothing", list: hourly(0, 1, 100), now: 100},
 		{name: "a backup in use stays", list: hourly(0, 1, 100), policy: Policy{KeepDays: 1, Keep: []format.ID{{1}}}, now: 100, wantHours: []int{0}},
 		{

@@ -3,7 +3,6 @@ package repository
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -44,8 +43,6 @@ type Snapshot struct {
 	Inconsistent bool
 	// AppliedFrom lists the last 32 values of data.from that have been applied, with the oldest first.
 	AppliedFrom []string
-	// Labels are for the caller. A key must not contain "=".
-	Labels map[string]string
 	// CopyOf is the ID that the snapshot has in the repository from which it was copied.
 	CopyOf format.ID
 	// Sequence orders the snapshots of a generation, independently of any clock.
@@ -53,7 +50,7 @@ type Snapshot struct {
 }
 
 // Snapshots is a list with the newest snapshot first. A higher generation is always newer. The elements share their slices
-// and maps with the repository's cache, so the caller must not modify those.
+// with the repository's cache, so the caller must not modify those.
 type Snapshots []Snapshot
 
 // compareOwners orders generations. If two guests claim one generation at the same time, their keys decide which owns it.
@@ -90,9 +87,6 @@ func (l Snapshots) AppliedFrom() []string {
 	}
 	return slices.Clone(l[0].AppliedFrom)
 }
-
-// Applied reports whether the repository remembers a value of data.from.
-func (l Snapshots) Applied(from string) bool { return slices.Contains(l.AppliedFrom(), from) }
 
 // Find returns the snapshot whose ID starts with prefix, or ErrSnapshotNotFound or ErrAmbiguousID.
 func (l Snapshots) Find(prefix string) (Snapshot, error) {
@@ -134,7 +128,6 @@ const (
 	tagInconsistent = "infra.inconsistent"
 	tagFrom         = "infra.from"
 	tagCopyOf       = "infra.copyOf"
-	tagLabelPrefix  = "infra.label."
 )
 
 func (s Snapshot) encode() storedSnapshot {
@@ -155,9 +148,6 @@ func (s Snapshot) encode() storedSnapshot {
 	}
 	for _, from := range s.AppliedFrom {
 		tag(tagFrom, from)
-	}
-	for _, name := range slices.Sorted(maps.Keys(s.Labels)) {
-		tag(tagLabelPrefix+name, s.Labels[name])
 	}
 	return stored
 }
@@ -188,13 +178,6 @@ func (stored storedSnapshot) decode(id format.ID) Snapshot {
 			s.CopyOf, _ = format.ParseID(value)
 		case tagFrom:
 			s.AppliedFrom = append(s.AppliedFrom, value)
-		default:
-			if label, ok := strings.CutPrefix(name, tagLabelPrefix); ok {
-				if s.Labels == nil {
-					s.Labels = map[string]string{}
-				}
-				s.Labels[label] = value
-			}
 		}
 	}
 	return s

@@ -2,7 +2,6 @@ package repository
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"socialweb.computer/infra-apiserver/internal/backup/format"
@@ -10,15 +9,6 @@ import (
 
 // maxDepth limits the nesting of directories. A path of 4096 bytes has at most 2048 components.
 const maxDepth = 4096
-
-// Complete reports whether Has is true for a tree and for every blob below it. It caches positive results.
-func (w *Writer) Complete(ctx context.Context, tree format.ID) (bool, error) {
-	err := w.completeTree(ctx, tree, 0, func(context.Context, format.BlobType, format.ID) ([]byte, error) { return nil, ErrDamaged })
-	if errors.Is(err, ErrDamaged) {
-		return false, nil
-	}
-	return err == nil, err
-}
 
 // completeTree saves the absent blobs of a tree and its descendants. It reads them from source.
 func (w *Writer) completeTree(ctx context.Context, id format.ID, depth int, source loadFunc) error {
@@ -30,21 +20,13 @@ func (w *Writer) completeTree(ctx context.Context, id format.ID, depth int, sour
 	if known {
 		return nil
 	}
-	tree, err := w.requireTree(ctx, id, depth, source)
+	subtrees, err := w.visitTree(ctx, id, depth, source, func(chunk handle) error { return w.require(ctx, chunk, source) })
 	if err != nil {
 		return err
 	}
-	for i := range tree.Nodes {
-		n := &tree.Nodes[i]
-		for _, chunk := range n.Content {
-			if err := w.require(ctx, handle{chunk, format.DataBlob}, source); err != nil {
-				return err
-			}
-		}
-		if n.Subtree != nil {
-			if err := w.completeTree(ctx, *n.Subtree, depth+1, source); err != nil {
-				return err
-			}
+	for _, subtree := range subtrees {
+		if err := w.completeTree(ctx, subtree, depth+1, source); err != nil {
+			return err
 		}
 	}
 	r.mu.Lock()
@@ -67,17 +49,35 @@ func (w *Writer) require(ctx context.Context, h handle, source loadFunc) error {
 	return err
 }
 
-func (w *Writer) requireTree(ctx context.Context, id format.ID, depth int, source loadFunc) (format.Tree, error) {
+// visitTree saves a tree from source if the tree is absent, and calls visit for the chunks of its files. It returns only the
+// IDs of the subtrees, so that a walk holds one decoded tree at a time.
+func (w *Writer) visitTree(ctx context.Context, id format.ID, depth int, source loadFunc, visit func(handle) error) ([]format.ID, error) {
 	if depth > maxDepth {
-		return format.Tree{}, fmt.Errorf("%w: a backup has more than %d levels of directories", ErrDamaged, maxDepth)
+		return nil, fmt.Errorf("%w: a backup has more than %d levels of directories", ErrDamaged, maxDepth)
 	}
 	if err := ctx.Err(); err != nil {
-		return format.Tree{}, err
+		return nil, err
 	}
 	if err := w.require(ctx, handle{id, format.TreeBlob}, source); err != nil {
-		return format.Tree{}, err
+		return nil, err
 	}
-	return w.LoadTree(ctx, id)
+	tree, err := w.LoadTree(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	var subtrees []format.ID
+	for i := range tree.Nodes {
+		n := &tree.Nodes[i]
+		for _, chunk := range n.Content {
+			if err := visit(handle{chunk, format.DataBlob}); err != nil {
+				return nil, err
+			}
+		}
+		if n.Subtree != nil {
+			subtrees = append(subtrees, *n.Subtree)
+		}
+	}
+	return subtrees, nil
 }
 
 // Copy adds a snapshot of src to r, and returns the new snapshot. The copy has generation 0, so it does not become the

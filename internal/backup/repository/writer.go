@@ -8,8 +8,12 @@ import (
 	"socialweb.computer/infra-apiserver/internal/backup/format"
 )
 
-// maxBlobs limits the memory of the index, which requires about 130 bytes for each blob.
-const maxBlobs = 5_000_000
+const (
+	// maxBlobs limits the memory of the index, which requires about 130 bytes for each blob.
+	maxBlobs = 5_000_000
+	// maxUnindexedPacks limits the packs that a crash loses. Each index file costs a later operation one round trip.
+	maxUnindexedPacks = 64
+)
 
 // Writer adds blobs and snapshots to a repository, under a lock. It is safe for concurrent use.
 type Writer struct {
@@ -20,8 +24,13 @@ type Writer struct {
 	// buffers has one element for each blob type, because a pack must not mix chunks and trees.
 	buffers  [2]packBuffer
 	buffered map[handle]entry
-	batch    *batch
-	// err is the first failure to write a pack, or errClosed. The Writer stores nothing afterwards.
+	// unindexed contains the written packs that no index file lists yet, and indexed counts the other written packs.
+	unindexed *index
+	indexed   int
+	batch     *batch
+	// compacts means that a snapshot was committed for which no guest waits, so Close can take time to compact the index.
+	compacts bool
+	// err is the first failure to write, or errClosed. The Writer accepts no blob afterwards.
 	err error
 }
 
@@ -39,7 +48,7 @@ func (r *Repository) begin(ctx context.Context, mode lockMode, maxSize int64) (*
 	if err != nil {
 		return nil, err
 	}
-	w := &Writer{repo: r, lock: l, maxSize: maxSize, buffered: map[handle]entry{}, batch: &batch{}}
+	w := &Writer{repo: r, lock: l, maxSize: maxSize, buffered: map[handle]entry{}, unindexed: newIndex(), batch: &batch{}}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.reads = readCache{}
@@ -48,7 +57,7 @@ func (r *Repository) begin(ctx context.Context, mode lockMode, maxSize int64) (*
 		r.index, r.snapshots = newIndex(), nil
 	}
 	if err = r.survey(ctx); err == nil && l.overrode {
-		err = w.mergeIndex(ctx, sortedIDs(r.index.files))
+		err = w.mergeIndex(ctx, sortedIDs(r.index.files), nil)
 	}
 	if err != nil {
 		return nil, errors.Join(err, l.release(ctx))
@@ -67,14 +76,16 @@ func (w *Writer) Close(ctx context.Context) error {
 	if errors.Is(w.err, errClosed) {
 		return nil
 	}
-	var err error
-	if w.err == nil {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
-		defer cancel()
-		if err = w.flush(ctx, format.DataBlob, format.TreeBlob); err == nil && w.lock.mode == backupLock {
+	cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
+	defer cancel()
+	// The written packs are indexed first, because writing the buffers can fail or take too long.
+	err := w.indexPacks(cleanup)
+	if err == nil && w.err == nil {
+		if err = w.flush(cleanup); err == nil && w.compacts {
 			err = w.compactIndex(ctx)
 		}
 	}
+	w.unindexed = newIndex()
 	w.fail(errClosed)
 	w.repo.reads = readCache{}
 	return errors.Join(err, w.lock.release(ctx))
@@ -102,8 +113,10 @@ func (w *Writer) blobSize(h handle) (int, bool) {
 	if e, ok := w.buffered[h]; ok {
 		return e.plaintextSize(), true
 	}
-	if l, ok := w.repo.index.usable(h); ok {
-		return l.entry().plaintextSize(), true
+	for _, x := range []*index{w.repo.index, w.unindexed} {
+		if l, ok := x.usable(h); ok {
+			return l.entry().plaintextSize(), true
+		}
 	}
 	return 0, false
 }
@@ -144,43 +157,63 @@ func (w *Writer) add(ctx context.Context, h handle, data []byte) error {
 	}
 	w.size += size
 	b.data, b.entries, w.buffered[h] = w.repo.key.seal(b.data, data), append(b.entries, e), e
-	if b.full() {
-		return w.flush(ctx, h.typ)
+	if !b.full() {
+		return nil
+	}
+	if err := w.writePack(ctx, b); err != nil {
+		return err
+	}
+	// The interval doubles up to its limit, so a crash loses at most half of the written packs.
+	if len(w.unindexed.packs) >= min(w.indexed, maxUnindexedPacks) {
+		return w.indexPacks(ctx)
 	}
 	return nil
 }
 
-// flush writes buffers as packs, and then an index file. A crash therefore loses only the packs of one flush.
-func (w *Writer) flush(ctx context.Context, types ...format.BlobType) error {
+func (w *Writer) writePack(ctx context.Context, b *packBuffer) error {
+	if len(b.entries) == 0 {
+		return nil
+	}
+	p, data := b.finish(w.repo.key)
+	if err := w.repo.backend.Save(ctx, fileName(dataDir, p.id), data); err != nil {
+		w.fail(err)
+		return err
+	}
+	w.unindexed.addPack(p)
+	for _, e := range p.entries {
+		delete(w.buffered, e.handle)
+	}
+	*b = packBuffer{data: data[:0]}
+	return nil
+}
+
+func (w *Writer) indexPacks(ctx context.Context) error {
+	var packs []*pack
+	for _, id := range sortedIDs(w.unindexed.packs) {
+		packs = append(packs, w.unindexed.packs[id])
+	}
+	if err := w.saveIndex(ctx, packs); err != nil {
+		w.fail(err)
+		return err
+	}
+	w.unindexed, w.indexed = newIndex(), w.indexed+len(packs)
+	return nil
+}
+
+// flush writes the buffers and the index.
+func (w *Writer) flush(ctx context.Context) error {
 	if w.err != nil {
 		return w.err
 	}
-	var packs []*pack
-	for _, typ := range types {
-		if b := &w.buffers[typ]; len(b.entries) > 0 {
-			p, data := b.finish(w.repo.key)
-			if err := w.repo.backend.Save(ctx, fileName(dataDir, p.id), data); err != nil {
-				w.fail(err)
-				return err
-			}
-			packs = append(packs, p)
-			*b = packBuffer{data: data[:0]}
-		}
-	}
-	if len(packs) > 0 {
-		if err := w.saveIndex(ctx, packs); err != nil {
-			w.fail(err)
+	for i := range w.buffers {
+		if err := w.writePack(ctx, &w.buffers[i]); err != nil {
 			return err
 		}
 	}
-	for _, p := range packs {
-		for _, e := range p.entries {
-			delete(w.buffered, e.handle)
-		}
+	if err := w.indexPacks(ctx); err != nil {
+		return err
 	}
-	if len(w.buffered) == 0 {
-		w.batch.stored, w.batch = true, &batch{}
-	}
+	w.batch.stored, w.batch = true, &batch{}
 	return nil
 }
 
@@ -190,6 +223,9 @@ func (w *Writer) LoadBlob(ctx context.Context, typ format.BlobType, id format.ID
 	defer w.repo.mu.Unlock()
 	if e, ok := w.buffered[handle{id, typ}]; ok {
 		return w.repo.key.openBlob(e, w.buffers[typ].data[e.offset:e.end()])
+	}
+	if l, ok := w.unindexed.usable(handle{id, typ}); ok {
+		return w.repo.loadCopy(ctx, l)
 	}
 	return w.repo.loadBlob(ctx, handle{id, typ})
 }
