@@ -11,7 +11,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/backup/transfer/wire"
 )
 
-// Source provides the blobs of a repository. It must be safe for concurrent use.
+// Source provides the blobs of a repository.
 type Source interface {
 	LoadBlob(ctx context.Context, t format.BlobType, id format.ID) ([]byte, error)
 }
@@ -48,14 +48,14 @@ type BackupResult struct {
 	Tree format.ID
 	// Paths are the declared paths that the tree contains, and Missing are the others. Paths can be empty.
 	Paths, Missing []string
-	// Size is the total length of the files, and Added is the length of the new blobs. Both are in bytes.
-	Size, Added int64
+	// Size is the total length of the files in bytes.
+	Size int64
 	// Inconsistent explains why the tree does not show the files at one instant. It is empty if the
 	// backup is consistent.
 	Inconsistent string
 	// Pause is how long the guest stopped its processes, not counting a fence.
 	Pause time.Duration
-	// FenceID identifies the fence that held during the whole last scan. It is empty without a fence.
+	// FenceID identifies the fence of a final backup. If that fence was lost, the backup is Inconsistent.
 	FenceID string
 	// Warning describes what the guest left out, such as a declared path that is a symbolic link.
 	Warning string
@@ -85,7 +85,7 @@ func (s *Session) Backup(ctx context.Context, store Store, o BackupOptions) (Bac
 	}
 	var pause time.Duration
 	for {
-		result, err := s.run(ctx, request, handler{frame: r.handle, progress: o.Progress, maxWork: limits.work()})
+		result, err := s.run(ctx, request, handler{frame: r.handle, progress: o.Progress, size: limits.size})
 		if err != nil {
 			return BackupResult{}, err
 		}
@@ -106,7 +106,7 @@ func (s *Session) Backup(ctx context.Context, store Store, o BackupOptions) (Bac
 			return BackupResult{}, err
 		}
 		return BackupResult{
-			Tree: result.Root, Paths: v.paths, Missing: missing, Size: v.size, Added: r.added,
+			Tree: result.Root, Paths: v.paths, Missing: missing, Size: v.size,
 			Inconsistent: result.Inconsistent, Pause: pause, FenceID: result.FenceID, Warning: result.Warning,
 		}, nil
 	}
@@ -130,23 +130,20 @@ type receiver struct {
 	store   Store
 	// These fields count down what the guest can still send.
 	bytes, blobs, offers int64
-	added                int64
 }
 
 func (r *receiver) handle(ctx context.Context, f wire.Frame) error {
-	var err error
 	switch f.Kind {
 	case wire.KindOffer:
-		err = r.answer(f)
+		r.session.credit(int64(len(f.Payload)))
+		return r.answer(f)
 	case wire.KindChunk:
-		err = r.save(ctx, format.DataBlob, f.Payload)
+		return r.save(ctx, format.DataBlob, f.Payload)
 	case wire.KindTree:
-		err = r.save(ctx, format.TreeBlob, f.Payload)
+		return r.save(ctx, format.TreeBlob, f.Payload)
 	default:
-		err = unexpected(f)
+		return unexpected(f)
 	}
-	r.session.credit(int64(len(f.Payload)))
-	return err
 }
 
 func (r *receiver) answer(f wire.Frame) error {
@@ -177,11 +174,11 @@ func (r *receiver) save(ctx context.Context, t format.BlobType, data []byte) err
 	}
 	r.bytes, r.blobs = r.bytes-int64(len(data)), r.blobs-1
 	if r.bytes < 0 || r.blobs < 0 {
-		return fmt.Errorf("%w: the guest sent several times as much as data.maxSize allows", ErrTooLarge)
+		return fmt.Errorf("%w: the guest sent several times as much as data.maxSize allows; raise data.maxSize", ErrTooLarge)
 	}
 	if _, err := r.store.SaveBlob(ctx, t, data); err != nil {
 		return fmt.Errorf("failed to store a blob: %w", err)
 	}
-	r.added += int64(len(data))
+	r.session.creditBlob(len(data))
 	return nil
 }

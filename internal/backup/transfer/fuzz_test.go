@@ -84,10 +84,14 @@ func FuzzGuestStream(f *testing.F) {
 		}
 		require.EqualValues(t, len("content"), readAll(t, r, earlier, ""))
 
-		session, _ := replay(output)
-		restored, err := session.Restore(t.Context(), r, transfer.RestoreOptions{Tree: earlier, Paths: options.Paths})
+		session, served := replay(output)
+		_, err = session.Restore(t.Context(), r, transfer.RestoreOptions{Tree: earlier, Paths: options.Paths})
 		requirePrintable(t, err)
-		require.Less(t, restored.Sent, int64(4<<10))
+		sent := 0
+		for _, frame := range readFrames(served) {
+			sent += len(frame.Payload)
+		}
+		require.Less(t, sent, 4<<10)
 		require.True(t, maps.EqualFunc(after, backend.Files(), bytes.Equal), "a restore has changed the repository")
 	})
 }

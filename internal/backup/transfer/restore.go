@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"golang.org/x/sync/errgroup"
-
 	"socialweb.computer/infra-apiserver/internal/backup/format"
 	"socialweb.computer/infra-apiserver/internal/backup/transfer/wire"
 )
@@ -23,9 +21,8 @@ type RestoreOptions struct {
 
 // RestoreResult describes a restore after which the guest reported the backup's root hash.
 type RestoreResult struct {
-	// Size is the total length of the files, and Sent is the length of the blobs that the guest
-	// fetched. Both are in bytes.
-	Size, Sent int64
+	// Size is the total length of the files in bytes.
+	Size int64
 	// Warning describes the owners and extended attributes that the guest cannot represent.
 	Warning string
 }
@@ -46,7 +43,7 @@ func (s *Session) Restore(ctx context.Context, source Source, o RestoreOptions) 
 	out.allowed.compact()
 	out.limit = 2 * (v.size + v.metadata)
 	result, err := s.run(ctx, wire.Request{Operation: wire.Restore, Paths: o.Paths, Root: o.Tree},
-		handler{frame: out.handle, progress: o.Progress, maxWork: limitsFor(v.size).work()})
+		handler{frame: out.handle, progress: o.Progress, size: v.size})
 	if err != nil {
 		return RestoreResult{}, err
 	}
@@ -54,11 +51,8 @@ func (s *Session) Restore(ctx context.Context, source Source, o RestoreOptions) 
 		_ = s.Close() // the mismatch is the cause
 		return RestoreResult{}, fmt.Errorf("%w: the guest has the tree %s instead of %s", ErrMismatch, result.Root.Short(), o.Tree.Short())
 	}
-	return RestoreResult{Size: v.size, Sent: out.sent, Warning: result.Warning}, nil
+	return RestoreResult{Size: v.size, Warning: result.Warning}, nil
 }
-
-// parallelLoads hides the latency of the storage.
-const parallelLoads = 8
 
 // sender serves the blobs of one backup.
 type sender struct {
@@ -76,45 +70,23 @@ func (s *sender) handle(ctx context.Context, f wire.Frame) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrProtocol, err)
 	}
-	group := parallelLoads
 	for _, ref := range refs {
 		if !s.allowed.contains(ref.ID) {
 			return fmt.Errorf("%w: it asked for a blob that is not part of the backup", ErrProtocol)
 		}
-		if ref.Type == format.TreeBlob { // a tree can be much larger than a chunk
-			group = 1
+		blob, err := s.source.LoadBlob(ctx, ref.Type, ref.ID)
+		if err != nil {
+			return fmt.Errorf("failed to read a blob of the backup: %w", err)
 		}
-	}
-	for part := range slices.Chunk(refs, group) {
-		if err := s.send(ctx, part); err != nil {
-			return err
-		}
-	}
-	return s.session.wait(s.session.out.Flush)
-}
-
-func (s *sender) send(ctx context.Context, refs []wire.Ref) error {
-	blobs := make([][]byte, len(refs))
-	var loads errgroup.Group
-	for i, ref := range refs {
-		loads.Go(func() (err error) {
-			blobs[i], err = s.source.LoadBlob(ctx, ref.Type, ref.ID)
-			return err
-		})
-	}
-	if err := loads.Wait(); err != nil {
-		return fmt.Errorf("failed to read a blob of the backup: %w", err)
-	}
-	for i, blob := range blobs {
 		if s.sent += int64(len(blob)); s.sent > s.limit {
 			return fmt.Errorf("%w: it asked for more data than the backup contains", ErrProtocol)
 		}
-		if err := s.session.wait(func() error { return s.session.out.Write(wire.BlobKind(refs[i].Type), blob) }); err != nil {
+		if err := s.session.wait(func() error { return s.session.out.Write(wire.BlobKind(ref.Type), blob) }); err != nil {
 			return err
 		}
-		s.session.credit(int64(len(blob)))
+		s.session.creditBlob(len(blob))
 	}
-	return nil
+	return s.session.wait(s.session.out.Flush)
 }
 
 // idSet is a set of IDs that needs 16 bytes for each. A guest cannot find a second blob whose hash

@@ -26,6 +26,10 @@ const (
 	// timePerByte is the waiting time that each byte of progress earns. A guest that is slower than
 	// this rate eventually stalls.
 	timePerByte = time.Millisecond
+	// A guest can work without sending blobs for scanTime, plus the time that its data takes at
+	// slowestDisk bytes per second.
+	scanTime    = time.Hour
+	slowestDisk = 10 << 20
 	maxMessage  = 1 << 10
 	maxFenceID  = 128
 )
@@ -42,7 +46,10 @@ type Session struct {
 	// These fields describe the current operation.
 	abort     context.CancelCauseFunc
 	remaining time.Duration // the time that the operation can still wait
-	work      int64         // the guest's last Progress.Work
+	// reserve is like remaining, but only blobs extend it, up to maxReserve. The guest's own reports
+	// of progress therefore cannot keep an operation open for longer than maxReserve.
+	reserve, maxReserve time.Duration
+	work                int64 // the guest's last Progress.Work
 }
 
 // New returns a Session on the standard input and output of infra-guest data. Closing the stream
@@ -99,8 +106,8 @@ type Progress func(bytes, total int64)
 type handler struct {
 	frame    func(context.Context, wire.Frame) error
 	progress Progress
-	// maxWork limits the Progress.Work that earns waiting time.
-	maxWork int64
+	// size is the most data that the guest may have to read, in bytes.
+	size int64
 }
 
 // run sends a request, and handles the guest's frames until the operation ends.
@@ -108,7 +115,8 @@ func (s *Session) run(ctx context.Context, request wire.Request, h handler) (wir
 	ctx, s.abort = context.WithCancelCause(ctx)
 	defer s.abort(nil)
 	defer context.AfterFunc(ctx, func() { _ = s.Close() })()
-	s.remaining, s.work = s.StallTimeout, 0
+	s.maxReserve = scanTime + time.Duration(h.size/slowestDisk)*time.Second
+	s.remaining, s.reserve, s.work = s.StallTimeout, s.maxReserve, 0
 	result, err := s.exchange(ctx, request, h)
 	if err != nil {
 		_ = s.Close() // the first error is the cause
@@ -153,14 +161,16 @@ func (s *Session) exchange(ctx context.Context, request wire.Request, h handler)
 // wait runs a read or a write of the stream, and deducts its duration from the remaining time. The
 // time that the requester spends on its storage therefore never counts against the guest.
 func (s *Session) wait(call func() error) error {
-	if s.remaining <= 0 {
+	limit := min(s.remaining, s.reserve)
+	if limit <= 0 {
 		return ErrStalled
 	}
 	abort, start := s.abort, time.Now()
-	timer := time.AfterFunc(s.remaining, func() { abort(ErrStalled) })
+	timer := time.AfterFunc(limit, func() { abort(ErrStalled) })
 	err := call()
 	timer.Stop()
-	s.remaining -= time.Since(start)
+	waited := time.Since(start)
+	s.remaining, s.reserve = s.remaining-waited, s.reserve-waited
 	switch {
 	case err == nil:
 		return nil
@@ -177,19 +187,24 @@ func (s *Session) credit(bytes int64) {
 	s.remaining = min(s.StallTimeout, s.remaining+time.Duration(min(bytes, 1<<30))*timePerByte)
 }
 
+// creditBlob extends both the remaining time and the reserve after a blob of the given length.
+func (s *Session) creditBlob(bytes int) {
+	s.credit(int64(bytes))
+	s.reserve = min(s.maxReserve, s.reserve+time.Duration(bytes)*timePerByte)
+}
+
 func (s *Session) progress(f wire.Frame, h handler) error {
 	var p wire.Progress
 	if err := f.Decode(&p); err != nil {
 		return fmt.Errorf("%w: %w", ErrProtocol, err)
 	}
-	work := min(p.Work, h.maxWork)
-	if work <= s.work {
+	if p.Work <= s.work {
 		return nil
 	}
-	s.credit(work - s.work)
-	s.work = work
+	s.credit(p.Work - s.work)
+	s.work = p.Work
 	if h.progress != nil {
-		total := min(max(p.Total, 0), h.maxWork)
+		total := min(max(p.Total, 0), maxScans*h.size)
 		h.progress(min(max(p.Bytes, 0), total), total)
 	}
 	return nil

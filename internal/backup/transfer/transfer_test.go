@@ -3,7 +3,6 @@ package transfer_test
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"io"
 	"io/fs"
 	"slices"
@@ -164,11 +163,11 @@ func readFrames(input io.Reader) (frames []wire.Frame) {
 	}
 }
 
-// A guest reports a fixed amount of work each minute, for one simulated hour. The backup must wait only
-// for a guest that makes real progress, and only until the context ends.
+// A guest reports a fixed amount of work each minute, and sends no blob. The backup must wait ten minutes
+// for a guest that does almost nothing, and only one hour for a guest that claims to be busy.
 func TestStalledGuest(t *testing.T) {
 	t.Parallel()
-	for work, want := range map[int64]error{0: transfer.ErrStalled, 1: transfer.ErrStalled, 1 << 20: context.DeadlineExceeded} {
+	for work, want := range map[int64]time.Duration{0: 10 * time.Minute, 1: 10 * time.Minute, 1 << 20: time.Hour} {
 		synctest.Test(t, func(t *testing.T) {
 			in, out := io.Pipe()
 			ended := make(chan struct{})
@@ -179,13 +178,33 @@ func TestStalledGuest(t *testing.T) {
 					time.Sleep(time.Minute)
 				}
 			}()
-			ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
-			defer cancel()
-			_, err := transfer.New(stream{in, io.Discard}).Backup(ctx, store{}, options)
-			require.ErrorIs(t, err, want, fmt.Sprint(work, " bytes each minute"))
+			start := time.Now() // the clock is simulated
+			_, err := transfer.New(stream{in, io.Discard}).Backup(t.Context(), store{}, options)
+			require.ErrorIs(t, err, transfer.ErrStalled)
+			require.Equal(t, want, time.Since(start).Round(time.Minute), "%d bytes each minute", work)
 			<-ended
 		})
 	}
+}
+
+// A guest on a slow link sends one chunk each minute. The backup must continue until its context ends.
+func TestSlowGuest(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		in, out := io.Pipe()
+		ended := make(chan struct{})
+		go func() {
+			defer close(ended)
+			for w := wire.NewWriter(out); w.Write(wire.KindChunk, make([]byte, 64<<10)) == nil && w.Flush() == nil; {
+				time.Sleep(time.Minute)
+			}
+		}()
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Hour)
+		defer cancel()
+		_, err := transfer.New(stream{in, io.Discard}).Backup(ctx, store{}, options)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		<-ended
+	})
 }
 
 func TestInvalidPaths(t *testing.T) {

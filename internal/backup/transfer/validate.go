@@ -28,9 +28,6 @@ func limitsFor(maxSize int64) limits {
 	return limits{size: size, metadata: min(size+1<<20, 4<<30)}
 }
 
-// work returns more than the Progress.Work of any honest guest.
-func (l limits) work() int64 { return maxScans * (l.size + wire.MaxEntries<<10) }
-
 // validator walks a tree. It counts a subtree each time that the subtree occurs, so the limits apply
 // to what a restore would write.
 type validator struct {
@@ -67,10 +64,10 @@ func (v *validator) directory(ctx context.Context, id format.ID, selection wire.
 		return nil, err
 	}
 	if v.entries += int64(len(tree.Nodes)); v.entries > wire.MaxEntries {
-		return nil, fmt.Errorf("%w: it has more than %d entries", ErrTooLarge, wire.MaxEntries)
+		return nil, fmt.Errorf("%w: it has more than %d entries; declare fewer paths", ErrTooLarge, wire.MaxEntries)
 	}
 	if depth > wire.MaxDepth && len(tree.Nodes) > 0 {
-		return nil, fmt.Errorf("%w: it has more than %d levels of directories", ErrTooLarge, wire.MaxDepth)
+		return nil, fmt.Errorf("%w: it has more than %d levels of directories; declare fewer paths", ErrTooLarge, wire.MaxDepth)
 	}
 	var subtrees []subtree
 	for i := range tree.Nodes {
@@ -116,7 +113,7 @@ func (v *validator) load(ctx context.Context, id format.ID) (format.Tree, error)
 		return format.Tree{}, fmt.Errorf("failed to read a directory of the backup: %w", err)
 	}
 	if v.metadata += int64(len(data)); v.metadata > v.limits.metadata {
-		return format.Tree{}, fmt.Errorf("%w: it has more than %d bytes of metadata", ErrTooLarge, v.limits.metadata)
+		return format.Tree{}, fmt.Errorf("%w: it has more than %d bytes of metadata; declare fewer paths", ErrTooLarge, v.limits.metadata)
 	}
 	tree, err := format.DecodeTree(data)
 	if err != nil {
@@ -143,7 +140,7 @@ func (v *validator) stored(t format.BlobType, id format.ID) (int, error) {
 // content checks that a file's chunks have the fixed size, and that they add up to the file's length.
 func (v *validator) content(n *format.Node) error {
 	if n.Size > uint64(v.limits.size-v.size) {
-		return fmt.Errorf("%w: the files exceed data.maxSize, which is %d bytes", ErrTooLarge, v.limits.size)
+		return fmt.Errorf("%w: the files have more than %d bytes, including holes and every hard link; raise data.maxSize", ErrTooLarge, v.limits.size)
 	}
 	v.size += int64(n.Size)
 	rest, valid := int64(n.Size), true

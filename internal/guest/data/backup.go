@@ -26,6 +26,7 @@ type backup struct {
 	names        Names
 	uploader     uploader
 	zerosEmitted map[format.ID]bool
+	encoded      map[string]encodedTree // by path
 	warnings     warnings
 }
 
@@ -47,7 +48,7 @@ func (s *session) backUp(ctx context.Context, request wire.Request) (wire.Result
 	}
 	b := &backup{
 		reader: reader{hasher: newHasher(s), cache: newCache()}, request: request, selection: selection,
-		uploader: uploader{session: s, pending: map[wire.Ref]bool{}}, zerosEmitted: map[format.ID]bool{},
+		uploader: uploader{session: s, pending: map[wire.Ref]bool{}}, zerosEmitted: map[format.ID]bool{}, encoded: map[string]encodedTree{},
 	}
 	if !request.Repeat {
 		b.cache = loadCache(s.State)
@@ -78,6 +79,9 @@ func (b *backup) survey(ctx context.Context) (*scan, error) {
 	s, err := b.scan(ctx, nil)
 	if err != nil {
 		return nil, err
+	}
+	if b.request.Fence && s.unreachable != "" { // a move would discard that path's data
+		return nil, wire.Failf(wire.PathMissing, "%s", s.unreachable)
 	}
 	for _, p := range b.request.Required {
 		if !slices.Contains(s.found, p) {
@@ -216,9 +220,10 @@ func (b *backup) final(ctx context.Context, fenced bool) (wire.Result, error) {
 	if err != nil {
 		return wire.Result{}, err
 	}
+	result := wire.Result{Root: s.root, FenceID: id}
 	now, err := b.session.System.FenceID(ctx)
-	if err == nil && now != id {
-		err = errors.New("a process ran during the final backup; log out of the guest")
+	if now != id {
+		result.Inconsistent = "a process ran or files changed during the final backup; log out of the guest, and remove from data.paths what systemd writes, such as its journal"
 	}
-	return wire.Result{Root: s.root, FenceID: id}, err
+	return result, err
 }

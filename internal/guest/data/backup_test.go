@@ -24,7 +24,7 @@ func TestBackupIsCompressedOnTheWire(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	m.write("/srv/log", bytes.Repeat([]byte("the same line again\n"), 100_000))
-	require.Greater(t, m.backup(newRepo(t), "/srv").Added, int64(mib))
+	require.Greater(t, m.backup(newRepo(t), "/srv").Size, int64(mib))
 	require.Less(t, m.traffic(), 20<<10)
 }
 
@@ -58,14 +58,15 @@ func TestCacheIsOnlyAHint(t *testing.T) {
 		require.NoError(t, os.WriteFile(cache, damaged, 0o600))
 		b := m.backup(r, "/srv")
 		require.Equal(t, first.Tree, b.Tree)
-		require.Zero(t, b.Added)
+		require.Less(t, m.traffic(), 2<<10)
 	}
 
 	lost := format.Hash(content[:chunk])
 	r.wrap = func(s transfer.Store) transfer.Store {
 		return onSave{without{s, &lost}, func() error { lost = format.ID{}; return nil }}
 	}
-	require.EqualValues(t, chunk, m.backup(r, "/srv").Added)
+	m.backup(r, "/srv")
+	require.InDelta(t, chunk, m.traffic(), 2<<10)
 
 	other := newRepo(t)
 	newMachine(t).restore(other, m.backup(other, "/srv"), m)
@@ -166,19 +167,20 @@ func TestFailureEndsPause(t *testing.T) {
 	o.MaxSize = 2 * mib
 	_, err := m.tryBackup(r, o)
 	require.ErrorIs(t, err, transfer.ErrTooLarge)
-	require.ErrorContains(t, err, "raise data.maxSize")
+	require.ErrorContains(t, err, "including holes and every hard link; raise data.maxSize")
 	require.Equal(t, []string{"pause", "resume"}, m.calls)
 }
 
-func TestFinalBackupFailsIfFenceIsLost(t *testing.T) {
+func TestFinalBackupIsInconsistentIfFenceIsLost(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	m.write("/srv/file", nil)
 	m.onFence = func() { m.fence = "" }
 	o := options("/srv")
 	o.Fence = true
-	_, err := m.tryBackup(newRepo(t), o)
-	require.ErrorContains(t, err, "a process ran during the final backup")
+	b, err := m.tryBackup(newRepo(t), o)
+	require.NoError(t, err)
+	require.Contains(t, b.Inconsistent, "log out of the guest, and remove from data.paths what systemd writes")
 }
 
 // A hook fails with a long output that contains a Secret and an escape sequence, hangs, or is not
@@ -203,6 +205,53 @@ func TestHookFailures(t *testing.T) {
 	fails("did not finish within 50ms")
 	require.NoError(t, os.Chmod(m.path(data.Hook), 0o644))
 	fails("make the hook executable")
+}
+
+// A declared path has always been a symbolic link. A final backup would lack its data, so it must fail
+// before the fence.
+func TestFinalBackupRefusesLinkedPath(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	m.write("/mnt/db/file", nil)
+	require.NoError(t, os.Symlink("mnt", m.path("/srv")))
+	for _, path := range []string{"/srv", "/srv/db"} {
+		o := options(path)
+		o.Fence = true
+		_, err := m.tryBackup(newRepo(t), o)
+		require.ErrorIs(t, err, transfer.ErrPathMissing)
+		require.ErrorContains(t, err, "declare the real path")
+	}
+	require.Empty(t, m.calls)
+}
+
+// Between two scans, each directory has one entry that changes in one property. The second scan must
+// not reuse the first scan's tree for any of them.
+func TestLaterScanSeesEachKindOfChange(t *testing.T) {
+	t.Parallel()
+	m, r := newMachine(t), newRepo(t)
+	then := time.Unix(1, 0)
+	changes := map[string]func(path string) error{
+		"mode":      func(p string) error { return os.Chmod(p, 0o600) },
+		"time":      func(p string) error { return os.Chtimes(p, then, then.Add(1)) },
+		"name":      func(p string) error { return os.Rename(p, p+"2") },
+		"attribute": func(p string) error { return unix.Setxattr(p, "user.a", []byte("b"), 0) },
+		"content":   func(p string) error { return errors.Join(os.WriteFile(p, []byte("new"), 0), os.Chtimes(p, then, then)) },
+		"link":      func(p string) error { return os.Link(p, m.path("/srv/link")) },
+	}
+	for name := range changes {
+		m.write("/srv/dirs/"+name+"/file", []byte("old"))
+		require.NoError(t, os.Chtimes(m.path("/srv/dirs/"+name+"/file"), then, then))
+	}
+	m.onFence = func() {
+		for name, change := range changes {
+			require.NoError(t, change(m.path("/srv/dirs/"+name+"/file")))
+		}
+	}
+	o := options("/srv")
+	o.Fence = true
+	b, err := m.tryBackup(r, o)
+	require.NoError(t, err)
+	newMachine(t).restore(r, b, m)
 }
 
 // Declared paths are absent, are symbolic links or pass through one. The backup must report them as

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"socialweb.computer/infra-apiserver/internal/backup/transfer/wire"
+	"socialweb.computer/infra-apiserver/internal/guest/mounts"
 )
 
 // These are the limits of a real guest.
@@ -45,6 +46,8 @@ type session struct {
 	out *wire.Writer
 	// frames has room for the answers to all open questions, so the requester can always write.
 	frames chan wire.Frame
+
+	excluded mounts.Excluded
 
 	progress wire.Progress
 	reported time.Time
@@ -145,6 +148,21 @@ func (s *session) selectPaths(paths []string) (wire.Selection, error) {
 		}
 	}
 	return wire.Select(paths)
+}
+
+// readMounts finds the mounts that the operation must not enter.
+func (s *session) readMounts(paths []string) (err error) {
+	full := make([]string, len(paths))
+	for i, p := range paths {
+		full[i] = filepath.Join(s.Root, p)
+	}
+	s.excluded, err = mounts.Read(full)
+	return err
+}
+
+// excludedMount returns the kind of the excluded mount at an entry, or "". Call it before any access to the entry.
+func (s *session) excludedMount(d dir, name string) mounts.Kind {
+	return s.excluded[strings.TrimSuffix(s.Root, "/")+d.join(name)]
 }
 
 const (

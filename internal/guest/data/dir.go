@@ -9,8 +9,6 @@ import (
 	"strconv"
 
 	"golang.org/x/sys/unix"
-
-	"socialweb.computer/infra-apiserver/internal/backup/format"
 )
 
 // dir is an open directory.
@@ -147,28 +145,4 @@ func fileSystem(fd int) uint32 {
 	var st unix.Statfs_t
 	_ = unix.Fstatfs(fd, &st)
 	return uint32(st.Type)
-}
-
-// virtual reports whether a directory shows the kernel's state instead of stored files.
-func (d dir) virtual() bool {
-	const mqueueMagic = 0x19800202
-	switch fileSystem(d.fd) {
-	case unix.PROC_SUPER_MAGIC, unix.SYSFS_MAGIC, unix.DEVPTS_SUPER_MAGIC, unix.CGROUP_SUPER_MAGIC, unix.CGROUP2_SUPER_MAGIC,
-		unix.DEBUGFS_MAGIC, unix.TRACEFS_MAGIC, unix.SECURITYFS_MAGIC, unix.BPF_FS_MAGIC, mqueueMagic:
-		return true
-	}
-	return false
-}
-
-// excluded reports whether backups leave out an entry: a device, a socket or a virtual file system.
-func (d dir) excluded(name string, st *unix.Stat_t) bool {
-	if typeOf(st) != format.Dir {
-		return typeOf(st) == ""
-	}
-	sub, err := d.openDir(name)
-	if err != nil {
-		return false
-	}
-	defer sub.close()
-	return sub.virtual()
 }

@@ -68,14 +68,10 @@ func (r *restore) removeOthers(ctx context.Context, d dir, tree format.Tree) err
 		return err
 	}
 	for _, name := range names {
-		if tree.Find(name) != nil {
+		if tree.Find(name) != nil || r.session.excludedMount(d, name) != "" {
 			continue
 		}
-		st, err := d.stat(name)
-		if err == nil && st != nil && (typeOf(st) != format.Dir || !d.excluded(name, st)) {
-			err = d.remove(name)
-		}
-		if err := errors.Join(err, r.session.advance(ctx, entryWork)); err != nil {
+		if err := errors.Join(d.remove(name), r.session.advance(ctx, entryWork)); err != nil {
 			return err
 		}
 	}

@@ -63,6 +63,9 @@ func (s *session) restore(ctx context.Context, request wire.Request) (wire.Resul
 	if err := s.refuseIfConfigured(); err != nil {
 		return wire.Result{}, err
 	}
+	if err := s.readMounts(request.Paths); err != nil {
+		return wire.Result{}, err
+	}
 	lock, err := s.lock(ctx)
 	if err != nil {
 		return wire.Result{}, err
@@ -135,8 +138,7 @@ func ownerOf(n *format.Node) owners.Owner {
 	return owners.Owner{User: n.User, Group: n.Group, UID: n.UID, GID: n.GID}
 }
 
-// fetchTrees fetches all trees with one round trip for each level. It returns each owner's topmost
-// directory, or a file if the owner has no directory.
+// fetchTrees fetches all trees with one round trip for each level. It returns one entry of each owner.
 func (r *restore) fetchTrees(ctx context.Context, root format.ID, selection wire.Selection) ([]owners.File, error) {
 	type directory struct {
 		id        format.ID
@@ -165,8 +167,8 @@ func (r *restore) fetchTrees(ctx context.Context, root format.ID, selection wire
 				if d.selection != nil && (!selected || below != nil && n.Type != format.Dir) {
 					return nil, fmt.Errorf("the backup contains %.300q, which is outside the declared paths", path)
 				}
-				if f, known := files[ownerOf(n)]; !known || !f.IsDir && n.Type == format.Dir {
-					files[ownerOf(n)] = owners.File{Owner: ownerOf(n), Path: path, IsDir: n.Type == format.Dir}
+				if _, known := files[ownerOf(n)]; !known {
+					files[ownerOf(n)] = owners.File{Owner: ownerOf(n), Path: path}
 				}
 				if n.Type == format.Dir {
 					next = append(next, directory{*n.Subtree, path, below})

@@ -158,10 +158,11 @@ func TestMoveTouchesOnlyTheDifference(t *testing.T) {
 	final, err := old.tryBackup(r, o)
 	require.NoError(t, err)
 	require.Equal(t, "fence-1", final.FenceID)
-	require.Less(t, final.Added, int64(3*chunk))
+	require.Less(t, old.traffic(), 2*chunk)
 	require.Less(t, old.work(), int64(18*mib), "the final backup must not read the idle file")
 
-	require.Less(t, next.restore(r, final, old).Sent, int64(3*chunk))
+	next.restore(r, final, old)
+	require.Less(t, next.traffic(), 2*chunk)
 	require.Less(t, next.work(), int64(6*mib), "the second restore must not read the large files")
 
 	old.onFence = nil
@@ -178,7 +179,8 @@ func TestRestoreRepairsChangedFile(t *testing.T) {
 	b := old.backup(r, "/srv")
 	next.restore(r, b, old)
 	next.writeAt("/srv/file", chunk, []byte("damage"))
-	require.EqualValues(t, chunk, next.restore(r, b, old).Sent)
+	next.restore(r, b, old)
+	require.InDelta(t, chunk, next.traffic(), 2<<10)
 }
 
 var errOutage = errors.New("outage")
@@ -223,7 +225,8 @@ func TestRetriesResume(t *testing.T) {
 
 	_, err = next.tryRestore(onLoad{r, failAfter(90)}, b)
 	require.ErrorIs(t, err, errOutage)
-	require.Less(t, next.restore(r, b, old).Sent, int64(20*chunk))
+	next.restore(r, b, old)
+	require.Less(t, next.traffic(), 20*chunk)
 }
 
 // Another process adds a file during a restore. The guest must not report the backup's root hash.

@@ -12,6 +12,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
 	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
@@ -191,6 +192,35 @@ func TestMounts(t *testing.T) {
 	require.NoError(t, err)
 	_, err = next.tryRestore(r, b)
 	require.ErrorIs(t, err, transfer.ErrConfigured)
+}
+
+// The declared path contains proc, an overlay mount and a device, as Docker's directory does. A final
+// backup must leave them out with a warning, and its fence must still hold in the next session.
+func TestExcludedMounts(t *testing.T) {
+	t.Parallel()
+	g, r := startSandbox(t), newRepo(t)
+	g.run(`mkdir -p /srv/proc /srv/merged /srv/lower /srv/empty; echo layer >/srv/lower/file; mknod /srv/whiteout c 0 0
+		mount --rbind /proc /srv/proc; mount -t overlay -o lowerdir=/srv/lower:/srv/empty none /srv/merged`)
+	o := options("/srv")
+	o.Fence = true
+	b := g.backup(r, o)
+	require.EqualValues(t, len("layer\n"), b.Size)
+	require.Equal(t, "the backup leaves out the overlay mount /srv/merged; the backup leaves out the device /srv/whiteout", b.Warning)
+	id, err := g.session().FenceState(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, b.FenceID, id)
+}
+
+// A directory in a backup belongs to an unknown system user and contains an SSH key. The restore must
+// recreate the user, and the key must not log in.
+func TestRestoredKeyGivesNoLogin(t *testing.T) {
+	t.Parallel()
+	old, next, r, key := startSandbox(t), startSandbox(t), newRepo(t), testguest.NewKey(t)
+	old.run(`sed -i '1i service:x:0:0::/:/bin/sh' /etc/passwd; mkdir -p /srv/.ssh; echo '` + string(testguest.Line(key)) + `' >/srv/.ssh/authorized_keys`)
+	next.restore(r, old.backup(r, options("/srv")))
+	next.run("id service")
+	_, err := client.Dial(t.Context(), client.Config{Endpoint: next.Address, User: "service", HostKeys: []string{next.HostKey(t)}, Signer: key})
+	require.ErrorIs(t, err, client.ErrLogin)
 }
 
 // A backup has a setuid file whose owner's ID belongs to another user in the new guest. The restore must

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"hash/maphash"
 	"maps"
 	"slices"
@@ -12,6 +13,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/backup/format"
 	"socialweb.computer/infra-apiserver/internal/backup/transfer/wire"
+	"socialweb.computer/infra-apiserver/internal/guest/mounts"
 )
 
 // scan is one walk through the declared paths.
@@ -30,11 +32,16 @@ type scan struct {
 	// changed is the total length of the files that a survey did not find in the cache.
 	changed int64
 	found   []string // the declared paths that exist
+	// unreachable explains why a declared path is left out although it may contain data.
+	unreachable string
 }
 
 var stampSeed = maphash.MakeSeed()
 
 func (b *backup) scan(ctx context.Context, emit func(wire.Ref, []byte) error) (*scan, error) {
+	if err := b.session.readMounts(b.request.Paths); err != nil {
+		return nil, err
+	}
 	root, err := openRoot(b.session.Root)
 	if err != nil {
 		return nil, err
@@ -64,7 +71,7 @@ func (s *scan) directory(ctx context.Context, d dir, selection wire.Selection, d
 	}
 	var tree format.Tree
 	for _, name := range names {
-		node, err := s.entry(ctx, d, name, selection[name], depth)
+		node, err := s.entry(ctx, d, name, selection, depth)
 		if err != nil && !vanished(err) {
 			return format.ID{}, err
 		}
@@ -81,30 +88,96 @@ func (s *scan) directory(ctx context.Context, d dir, selection wire.Selection, d
 	if s.emit == nil {
 		return format.ID{}, nil
 	}
+	return s.store(d, tree)
+}
+
+// encodedTree is the result of an earlier scan for one directory.
+type encodedTree struct {
+	digest uint64
+	id     format.ID
+}
+
+// store emits a directory's tree and returns its ID. Encoding is the slowest part of a scan, so store
+// skips it if an earlier scan of this backup found the same nodes. That shortens the pause.
+func (s *scan) store(d dir, tree format.Tree) (format.ID, error) {
+	digest := digestOf(tree)
+	if last, found := s.encoded[d.path]; found && last.digest == digest {
+		if _, known := s.cache.trees[last.id]; known {
+			s.cache.putTree(last.id)
+			return last.id, nil
+		}
+	}
 	data, err := tree.Encode()
 	if errors.Is(err, format.ErrInvalid) {
-		return format.ID{}, wire.Failf(wire.TooLarge, "%.400s/: %v; spread its files over subdirectories", d.path, err)
+		return format.ID{}, wire.Failf(wire.TooLarge, "%.400s/ has %d entries: %v; spread its files over subdirectories", d.path, len(tree.Nodes), err)
 	}
 	id := format.Hash(data)
+	s.encoded[d.path] = encodedTree{digest, id}
 	if err == nil && s.cache.putTree(id) {
 		err = s.emit(wire.Ref{Type: format.TreeBlob, ID: id}, data)
 	}
 	return id, err
 }
 
-// entry returns nil if the backup leaves the entry out. If below is not nil, the entry is an ancestor
-// of a declared path.
-func (s *scan) entry(ctx context.Context, d dir, name string, below wire.Selection, depth int) (*format.Node, error) {
-	st, err := d.stat(name)
-	if err != nil || st == nil || d.excluded(name, st) {
-		return nil, err
+// digestOf hashes every field that can differ between two scans of one backup.
+func digestOf(tree format.Tree) uint64 {
+	var h maphash.Hash
+	h.SetSeed(stampSeed)
+	for i := range tree.Nodes {
+		n := &tree.Nodes[i]
+		maphash.WriteComparable(&h, [...]string{n.Name, n.LinkTarget})
+		maphash.WriteComparable(&h, [...]uint64{
+			uint64(n.Mode), uint64(n.UID), uint64(n.GID), uint64(n.ModTime.Unix()), uint64(n.ModTime.Nanosecond()), n.Size, n.Inode,
+		})
+		for _, id := range n.Content {
+			maphash.WriteComparable(&h, id)
+		}
+		for _, a := range n.ExtendedAttributes {
+			maphash.WriteComparable(&h, [...]string{a.Name, string(a.Value)})
+		}
+		if n.Subtree != nil {
+			maphash.WriteComparable(&h, *n.Subtree)
+		}
 	}
-	if typeOf(st) == format.Symlink && (below != nil || slices.Contains(s.request.Paths, d.join(name))) {
+	return h.Sum64()
+}
+
+// include returns the status of an entry, or nil if the backup leaves the entry out. The argument
+// declared is true for a declared path and for its ancestors.
+func (s *scan) include(d dir, name string, declared bool) (*unix.Stat_t, error) {
+	if kind := s.session.excludedMount(d, name); kind != "" {
+		if declared {
+			s.unreachable = fmt.Sprintf("%s is a %s mount, which backups leave out; declare another path", d.join(name), kind)
+			s.warnings.addf("%s", s.unreachable)
+		} else if kind != mounts.Virtual {
+			s.warnings.addf("the backup leaves out the %s mount %.200s", kind, d.join(name))
+		}
+		return nil, nil
+	}
+	st, err := d.stat(name)
+	switch {
+	case err != nil || st == nil || st.Mode&unix.S_IFMT == unix.S_IFSOCK:
+		return nil, err
+	case typeOf(st) == "":
+		s.warnings.addf("the backup leaves out the device %.200s", d.join(name))
+		return nil, nil
+	case typeOf(st) == format.Symlink && declared:
 		// A backup of only the link would contain none of the data that the user meant.
 		target, err := d.readLink(name)
-		s.warnings.addf("%s is a symbolic link to %.200s, and backups do not follow links; declare the real path", d.join(name), target)
+		s.unreachable = fmt.Sprintf("%s is a symbolic link to %.200s, and backups do not follow links; declare the real path", d.join(name), target)
+		s.warnings.addf("%s", s.unreachable)
 		return nil, err
 	}
+	return st, nil
+}
+
+// entry returns nil if the backup leaves the entry out. The argument selection belongs to the directory d.
+func (s *scan) entry(ctx context.Context, d dir, name string, selection wire.Selection, depth int) (*format.Node, error) {
+	st, err := s.include(d, name, selection != nil)
+	if err != nil || st == nil {
+		return nil, err
+	}
+	below := selection[name] // not nil for an ancestor of a declared path
 	if below != nil {
 		if typeOf(st) != format.Dir {
 			return nil, nil
@@ -156,7 +229,7 @@ func (s *scan) count(ctx context.Context, name string, st *unix.Stat_t, depth in
 	case depth > wire.MaxDepth:
 		return wire.Failf(wire.TooLarge, "the paths contain more than %d levels of directories; declare fewer paths", wire.MaxDepth)
 	case s.size > s.request.MaxSize:
-		return wire.Failf(wire.TooLarge, "the files have more than %d bytes; raise data.maxSize", s.request.MaxSize)
+		return wire.Failf(wire.TooLarge, "the files have more than %d bytes, including holes and every hard link; raise data.maxSize", s.request.MaxSize)
 	}
 	return s.session.advance(ctx, entryWork)
 }

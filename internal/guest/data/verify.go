@@ -18,7 +18,7 @@ import (
 func (r *restore) verify(ctx context.Context, d dir, id format.ID, selection wire.Selection) (format.ID, error) {
 	want, err := r.trees.load(id)
 	if err == nil && selection == nil {
-		err = verifyNames(d, want)
+		err = r.verifyNames(d, want)
 	}
 	if err != nil {
 		return format.ID{}, err
@@ -57,13 +57,13 @@ func mismatch(d dir, name string) error {
 }
 
 // verifyNames checks that a directory has no other entries than the tree.
-func verifyNames(d dir, tree format.Tree) error {
+func (r *restore) verifyNames(d dir, tree format.Tree) error {
 	names, err := d.names()
 	for _, name := range names {
-		if tree.Find(name) != nil {
+		if tree.Find(name) != nil || r.session.excludedMount(d, name) != "" {
 			continue
 		}
-		if st, err := d.stat(name); err != nil || st != nil && !d.excluded(name, st) {
+		if st, err := d.stat(name); err != nil || st != nil && typeOf(st) != "" {
 			return mismatch(d, name)
 		}
 	}

@@ -13,6 +13,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"socialweb.computer/infra-apiserver/internal/guest/mounts"
 )
 
 // fenceTimeout limits the wait for a process in uninterruptible sleep.
@@ -108,14 +110,22 @@ func (s *scope) anyRunning() (bool, error) {
 	}), err
 }
 
-// fingerprint returns a hash that changes whenever a file in paths changes.
+// fingerprint returns a hash that changes whenever a file in paths changes. It skips the same mounts
+// as a backup.
 func fingerprint(paths []string) string {
 	hash := sha256.New()
+	excluded, _ := mounts.Read(paths) // findScope has already checked /proc
 	for _, root := range paths {
+		if excluded.Covers(root) {
+			continue
+		}
 		if target, err := filepath.EvalSymlinks(root); err == nil {
 			root = target
 		}
-		_ = filepath.WalkDir(root, func(path string, _ fs.DirEntry, _ error) error { // the function returns no error
+		_ = filepath.WalkDir(root, func(path string, entry fs.DirEntry, _ error) error { // the function returns no error
+			if excluded[path] != "" && entry != nil && entry.IsDir() {
+				return fs.SkipDir
+			}
 			var s syscall.Stat_t
 			err := syscall.Lstat(path, &s)
 			fmt.Fprintln(hash, len(path), path, err, s.Ino, s.Size, s.Ctim.Nano())

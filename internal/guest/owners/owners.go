@@ -51,6 +51,5 @@ type IDs struct{ UID, GID uint32 }
 // File is a file in a backup.
 type File struct {
 	Owner
-	Path  string // the absolute path in the guest
-	IsDir bool
+	Path string // the absolute path in the guest
 }

@@ -54,7 +54,7 @@ func run(t *testing.T, g *testguest.Guest, script string, input any) string {
 }
 
 func dir(path, user string, id uint32) owners.File {
-	return owners.File{Owner: owners.Owner{User: user, Group: user, UID: id, GID: id}, Path: path, IsDir: true}
+	return owners.File{Owner: owners.Owner{User: user, Group: user, UID: id, GID: id}, Path: path}
 }
 
 // A guest has the accounts root and web. A backup names web, new accounts and invalid names. Recreate
@@ -84,7 +84,7 @@ func TestRecreate(t *testing.T) {
 			t.Errorf("IDs = %q, want %q", got, want)
 		}
 	}
-	want = "root:/root\nweb:/\napp:/home/app\ncache:/nonexistent\ndb:/srv/db\ntoor:/srv/second-root\n"
+	want = "root:/root\nweb:/\napp:/home/app\ncache:/nonexistent\ndb:/nonexistent\ntoor:/nonexistent\n"
 	if got := run(t, g, "cut -d: -f1,6 /etc/passwd | head -2; cut -d: -f1,6 /etc/passwd | tail -n +3 | sort", nil); got != want {
 		t.Errorf("users = %q, want %q", got, want)
 	}

@@ -3,7 +3,6 @@ package owners
 import (
 	"cmp"
 	"fmt"
-	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -18,12 +17,8 @@ const maxAccounts = 1000
 // validName matches the names that are safe in the account files and as a command's argument.
 var validName = regexp.MustCompile(`^[a-zA-Z_][a-zA-Z0-9_.@-]{0,30}[a-zA-Z0-9_.$-]?$`)
 
-// validHome matches the paths that are safe in /etc/passwd.
-var validHome = regexp.MustCompile(`^(/[a-zA-Z0-9_.@+-]+){1,16}$`)
-
 // Recreate creates the users and groups that own files but do not exist in this guest. It returns the
-// IDs for every owner. The argument files must contain each owner at least once. It should contain
-// the owner's topmost directory, which can become the home directory. Recreate is idempotent.
+// IDs for every owner. The argument files must contain each owner at least once. Recreate is idempotent.
 //
 // An account keeps its ID if that ID is free. An owner without a valid name keeps its number. If the
 // guest has only one ID, root owns every file.
@@ -62,7 +57,7 @@ func Recreate(files []File) (map[Owner]IDs, error) {
 		}
 	}
 	for _, u := range users.missing {
-		if err := addUser(u.Name, users.ids[u.Name], files); err != nil {
+		if err := addUser(u.Name, users.ids[u.Name]); err != nil {
 			return nil, fmt.Errorf("failed to create the user %s: %w", u.Name, err)
 		}
 	}
@@ -84,15 +79,12 @@ func Recreate(files []File) (map[Owner]IDs, error) {
 // addUser creates a user with a locked password.
 //
 // The backup does not record the home directory or the shell. A regular user gets the usual ones. A
-// system user's home is the topmost directory that the user owns. A system user also gets a shell,
-// because packages do not correct an existing account, and `su - postgres` must work.
-func addUser(name string, uid uint32, files []File) error {
+// system user gets no home, because the host that made the backup could have put SSH keys there. A
+// system user gets a shell, because packages do not correct an existing account, and `su - postgres` must work.
+func addUser(name string, uid uint32) error {
 	u := &account.New{Name: name, FullName: account.Recreated, UID: &uid, System: isSystem(uid)}
 	if u.System {
 		u.Home = "/nonexistent"
-		if i := slices.IndexFunc(files, func(f File) bool { return f.User == name && f.IsDir }); i >= 0 && validHome.MatchString(files[i].Path) {
-			u.Home = path.Clean(files[i].Path)
-		}
 	}
 	_, err := account.Make(u)
 	return err
