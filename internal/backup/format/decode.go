@@ -20,6 +20,13 @@ func DecodeTree(data []byte) (Tree, error) {
 	if len(data) > MaxTreeSize {
 		return Tree{}, errTreeSize
 	}
+	if tree, ok := decodePlain(data); ok {
+		return tree, nil
+	}
+	return decodeJSON(data)
+}
+
+func decodeJSON(data []byte) (Tree, error) {
 	var stored struct {
 		Nodes nodeList `json:"nodes"`
 	}
