@@ -26,7 +26,7 @@ func (p *pass) inspect(ctx context.Context) error {
 		_, err := p.generation(ctx)
 		return err
 	}
-	if p.c.Spec.DataRole != v1alpha1.DataActive || offline(p.c) != nil {
+	if online := offline(p.c) == nil; p.c.Spec.DataRole != v1alpha1.DataActive || !online {
 		return nil
 	}
 	if err := p.lock(); err != nil {
@@ -120,11 +120,7 @@ func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation in
 		return s, result, err
 	}
 	spec := p.c.Spec.Data
-	limit := spec.SizeLimit()
-	if kind == repository.Final || requested(p.c) {
-		limit *= 2 // A move or release cannot wait for a prune.
-	}
-	w, err := p.repo.Begin(ctx, limit)
+	w, err := p.repo.Begin(ctx, p.sizeLimit(ctx, kind))
 	if err != nil {
 		return s, result, err
 	}
@@ -136,7 +132,9 @@ func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation in
 		options.Required = p.snapshots[0].Paths
 	}
 	if result, err = guest.Backup(ctx, w, options); err != nil {
-		p.memory.maintenanceOwed = p.memory.maintenanceOwed || errors.Is(err, repository.ErrFull)
+		if errors.Is(err, repository.ErrFull) {
+			p.memory.maintenanceOwed, p.memory.full = true, true
+		}
 		return s, result, err
 	}
 	s = repository.Snapshot{
@@ -175,6 +173,19 @@ func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation in
 	return s, result, nil
 }
 
+// sizeLimit returns how large a backup may make the repository. A move or release cannot wait for a
+// prune, so its backup may add up to maxSize to a repository of any size. Its retries share that amount.
+func (p *pass) sizeLimit(ctx context.Context, kind repository.Kind) int64 {
+	limit := p.c.Spec.Data.SizeLimit()
+	if kind != repository.Final && !requested(p.c) {
+		return limit
+	}
+	if p.memory.sizeBefore <= 0 {
+		p.memory.sizeBefore = p.size(ctx)
+	}
+	return limit + max(p.memory.sizeBefore, 0)
+}
+
 // closeWriter keeps the chunks of a failed or canceled backup for the next attempt, and unlocks the
 // repository.
 func (p *pass) closeWriter(ctx context.Context, w *repository.Writer) {
@@ -185,11 +196,11 @@ func (p *pass) closeWriter(ctx context.Context, w *repository.Writer) {
 
 // reportBackup sets BackedUp after a backup.
 func (p *pass) reportBackup(s repository.Snapshot, result transfer.BackupResult) {
-	status, reason, message := metav1.ConditionFalse, "", ""
+	var reason, message string
+	status := metav1.ConditionFalse
 	switch {
 	case result.Inconsistent != "":
-		reason = v1alpha1.ReasonInconsistent
-		message = fmt.Sprintf("files changed for longer than the %.0f s pause; raise data.maxPauseSeconds: %s", p.c.Spec.Data.MaxPause().Seconds(), result.Inconsistent)
+		reason, message = v1alpha1.ReasonInconsistent, result.Inconsistent
 	case len(result.Missing) > 0:
 		reason = v1alpha1.ReasonPathMissing
 		message = "the backup lacks " + strings.Join(result.Missing, ", ") + ", which the guest does not have; create the path in the guest, or correct data.paths"

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	rand "math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -74,7 +75,7 @@ func TestFirstBackupFollowsTheUserData(t *testing.T) {
 	w.want("a", backedUp, v1alpha1.ReasonPathMissing, "/typo")
 	a.Inconsistent = "a file grew"
 	w.wait(time.Hour)
-	w.want("a", backedUp, v1alpha1.ReasonInconsistent, "files changed for longer than the 10 s pause; raise data.maxPauseSeconds")
+	w.want("a", backedUp, v1alpha1.ReasonInconsistent, a.Inconsistent)
 }
 
 func TestFailuresBackOffAndBecomeOverdue(t *testing.T) {
@@ -278,4 +279,25 @@ func receive(t *testing.T, c <-chan struct{}) {
 	case <-time.After(time.Minute):
 		t.Fatal("the channel is still open, want it closed")
 	}
+}
+
+// Hourly backups fill the repository, and then fail. Once they are a day old, a prune must remove them,
+// so that backups continue.
+func TestFullRepositoryIsPruned(t *testing.T) {
+	w := newWorld(t)
+	a := w.serve("a", "rows", func(c *v1alpha1.ComputeContract) { c.Spec.Data.MaxSize = new(resource.MustParse("64Ki")) })
+	for i := range 12 {
+		a.Files[dataPath] = noise(byte(i), 8<<10)
+		w.wait(time.Hour)
+	}
+	w.want("a", backedUp, v1alpha1.ReasonOverdue, "raise data.maxSize")
+	w.wait(24 * time.Hour)
+	w.want("a", backedUp, v1alpha1.ReasonBackedUp)
+}
+
+// noise returns content that cannot be compressed.
+func noise(seed byte, size int) string {
+	content := make([]byte, size)
+	_, _ = rand.NewChaCha8([32]byte{seed}).Read(content)
+	return string(content)
 }

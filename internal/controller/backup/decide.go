@@ -58,6 +58,10 @@ type memory struct {
 	backedUpAt, fenceCheckedAt, maintainedAt time.Time
 	// maintenanceOwed is true from the first backup of a day until a check and a prune have succeeded.
 	maintenanceOwed bool
+	// full is true from a backup that did not fit until the next snapshot.
+	full bool
+	// sizeBefore is the size of the repository before the first attempt of a move's or release's backup.
+	sizeBefore int64
 	// damage describes the damage that the last maintenance left in the repository.
 	damage string
 	// repairOwed is true from the discovery of damage until the next backup, which sends the lost data again.

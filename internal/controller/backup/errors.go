@@ -75,7 +75,7 @@ func explain(c *v1alpha1.ComputeContract, err error, fallback string) *problem {
 	case errors.Is(err, transfer.ErrPathMissing):
 		return problemf(v1alpha1.ReasonPathMissing, "%v", err)
 	case errors.Is(err, transfer.ErrTooLarge):
-		return problemf(v1alpha1.ReasonRepositoryFull, "%v; raise data.maxSize, or declare fewer files in data.paths", err)
+		return problemf(v1alpha1.ReasonRepositoryFull, "%v", err)
 	case errors.Is(err, client.ErrAgentTooOld), errors.Is(err, transfer.ErrVersion):
 		return problemf(v1alpha1.ReasonAgentTooOld, "%v", err)
 	case isUnreachable(err):

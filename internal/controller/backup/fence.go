@@ -126,8 +126,7 @@ func (p *pass) takeFinalBackup(ctx context.Context) (err error) {
 		}
 		return err
 	case s.Inconsistent:
-		return fmt.Errorf("%w: %w", errInconsistent, problemf(v1alpha1.ReasonInconsistent,
-			"files changed although the guest's processes are stopped; remove from data.paths what systemd writes: %s", result.Inconsistent))
+		return fmt.Errorf("%w: %w", errInconsistent, &problem{v1alpha1.ReasonInconsistent, result.Inconsistent})
 	}
 	p.data().FinalBackup, p.data().FenceID, p.memory.fenceCheckedAt = s.ID.String(), result.FenceID, p.Clock.Now()
 	p.set(v1alpha1.ConditionBackedUp, metav1.ConditionTrue, v1alpha1.ReasonFenced, fmt.Sprintf("the guest's processes are stopped, and backup %.8s has its last state", s.ID.String()))
@@ -218,7 +217,7 @@ func (p *pass) finish(ctx context.Context) error {
 // monotonic clock, so a sleep of the requester's machine does not count.
 func (p *pass) givesUp(err error) bool {
 	m, now := p.memory, p.Clock.Now()
-	for _, lasting := range []error{errSkipped, errStopped, errInconsistent, repository.ErrSuperseded, transfer.ErrStalled, client.ErrAgentTooOld} {
+	for _, lasting := range []error{errSkipped, errInconsistent, repository.ErrSuperseded, transfer.ErrStalled, client.ErrAgentTooOld} {
 		if errors.Is(err, lasting) {
 			return true
 		}
@@ -246,6 +245,9 @@ func (p *pass) reportLoss(cause error) {
 		remedy = "the host does not keep the disk"
 	default:
 		remedy = "run kubectl infra undelete before " + timeText(p.Clock.Now().Add(time.Duration(*keep)*time.Second)) + " to get the disk back"
+	}
+	if isUnreachable(cause) && stopped(p.c) {
+		cause = errStopped
 	}
 	// The remedy of the cause no longer applies, because the guest is about to end.
 	why, _, _ := strings.Cut(explain(p.c, cause, v1alpha1.ReasonBackupFailed).message, "; ")

@@ -51,7 +51,7 @@ func (p *pass) checkAndPrune(ctx context.Context) (pruned bool, err error) {
 	if err := p.confirm(ctx); err != nil {
 		return false, err
 	}
-	policy := repository.Policy{KeepDays: p.c.Spec.Data.Days()}
+	policy := repository.Policy{KeepDays: p.c.Spec.Data.Days(), Full: p.memory.full}
 	source, _ := v1alpha1.ParseFrom(p.newFrom()) // The server has validated the value.
 	if pending, err := p.snapshots.Find(source.ID); err == nil {
 		policy.Keep = append(policy.Keep, pending.ID)

@@ -3,7 +3,6 @@ package backup
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
@@ -96,12 +95,13 @@ func TestMoveRepeatsTheFinalBackupAfterARestart(t *testing.T) {
 	})
 }
 
-// The status calls a guest unreachable although the guest answers again. Neither a move nor a release
+// The status calls a guest unreachable and stopped although the guest answers again. Neither a move nor a release
 // may lose what the guest has written since.
 func TestOutdatedReachabilityLosesNothing(t *testing.T) {
 	w := newWorld(t)
 	old, _ := w.beginMove()
 	w.edit("old", unreachable)
+	w.edit("old", stop)
 	old.FenceID, old.Files[dataPath] = "", "after the outage"
 	w.change("new", succeed("old"))
 	w.equal("the new guest's generation", w.data("new").Generation, 0)
@@ -208,7 +208,7 @@ func TestReleaseGivesUp(t *testing.T) {
 		spoil func(*world)
 		after time.Duration
 	}{
-		"stopped":      {func(w *world) { w.edit("a", stop) }, 0},
+		"stopped":      {func(w *world) { w.edit("a", stop); delete(w.guests, "a") }, 0},
 		"unreachable":  {func(w *world) { w.edit("a", unreachable); delete(w.guests, "a") }, 0},
 		"skipped":      {func(w *world) { w.edit("a", annotate(v1alpha1.AnnotationSkipFinalBackup, "true")) }, 0},
 		"stalled":      {func(w *world) { w.fail("a", "Backup", transfer.ErrStalled) }, 0},
@@ -244,10 +244,8 @@ func TestReleaseWaitsWhileItsBackupMakesProgress(t *testing.T) {
 		return nil
 	})
 	w.edit("a", release)
-	random, content := rand.NewChaCha8([32]byte{}), make([]byte, 2*minProgress)
-	for range 3 {
-		_, _ = random.Read(content)
-		a.Files[dataPath] = string(content)
+	for i := range 3 {
+		a.Files[dataPath] = noise(byte(i), 2*minProgress)
 		w.wait(releaseTimeout)
 		w.equal("finished", w.data("a").Finished, false)
 	}
@@ -258,15 +256,14 @@ func TestReleaseWaitsWhileItsBackupMakesProgress(t *testing.T) {
 func TestFullRepositoryDoesNotBlockAMove(t *testing.T) {
 	w := newWorld(t)
 	old := w.serve("old", "first")
-	var size int64
-	for name, content := range w.files.Files() {
-		if strings.Contains(name, "/data/") {
-			size += int64(len(content))
-		}
+	for i := range 4 {
+		old.Files[dataPath] = noise(byte(i), 2<<10)
+		w.wait(time.Hour)
 	}
+	w.edit("old", func(c *v1alpha1.ComputeContract) { c.Spec.Backup.Paused = true })
 	old.Files[dataPath] = "last"
 	w.edit("old", func(c *v1alpha1.ComputeContract) {
-		c.Spec.Data.MaxSize = resource.NewQuantity(size+200, resource.BinarySI)
+		c.Spec.Data.MaxSize = resource.NewQuantity(2<<10, resource.BinarySI)
 	})
 	w.wait(time.Hour)
 	w.want("old", backedUp, v1alpha1.ReasonRepositoryFull)

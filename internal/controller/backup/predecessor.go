@@ -71,7 +71,7 @@ func (p *pass) waitForFinalBackup() error {
 // predecessor does not answer, its final backup counts.
 func (p *pass) checkFence(ctx context.Context, before predecessor) error {
 	c := before.contract
-	if c == nil || before.ended || stopped(c) { // The condition GuestReachable can be outdated.
+	if c == nil || before.ended { // The conditions GuestReachable and GuestStopped can be outdated.
 		return nil
 	}
 	var fence string

@@ -213,8 +213,8 @@ func (p *pass) lock() error { return p.running.lock(p.key, p.c.Spec.Backup.Repos
 
 // login returns the session with the guest. A pass logs in only once, unless it logs out.
 func (p *pass) login(ctx context.Context) (Guest, error) {
-	// The condition GuestReachable can be outdated, and a release has no later opportunity to try.
-	if err := offline(p.c); err != nil && (p.task != taskFinish || stopped(p.c)) {
+	// The conditions can be outdated, and a release has no later opportunity to try.
+	if err := offline(p.c); err != nil && p.task != taskFinish {
 		return nil, err
 	}
 	if p.guest == nil {

@@ -74,7 +74,7 @@ func (p *pass) added(s repository.Snapshot) {
 		p.memory.maintenanceOwed = true
 	}
 	p.snapshots = slices.Insert(p.snapshots, 0, s)
-	p.memory.backedUpAt, p.memory.repairOwed = p.began, false
+	p.memory.backedUpAt, p.memory.repairOwed, p.memory.full, p.memory.sizeBefore = p.began, false, false, 0
 	p.recordSnapshots()
 }
 
