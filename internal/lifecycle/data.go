@@ -192,7 +192,7 @@ func (s step) activate(r *result) {
 	})
 	switch {
 	case s.paused:
-		r.move = blockedMove(s.Gate.Message + "; the guest continues afterwards")
+		r.move = blockedMove(s.pausedMessage() + "; the guest continues afterwards")
 	case len(rivals) > 0:
 		for _, other := range rivals {
 			if roleOf(other) == v1alpha1.DataActive {

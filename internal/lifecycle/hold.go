@@ -68,7 +68,13 @@ func (decision *Decision) starts(d *Deployment) bool {
 		}
 	}
 	return slices.ContainsFunc(decision.Status.Replacements, func(r v1alpha1.ContractRequest) bool { return d.replacement(r.Contract) == nil }) ||
-		slices.ContainsFunc(decision.Actions, func(a Action) bool { return a.Do == Create })
+		slices.ContainsFunc(decision.Actions, func(a Action) bool { return a.Do == Create || a.endsStandby() })
+}
+
+// endsStandby reports whether an action releases the new guest of a move. If the store was restored
+// from a backup, that guest may have taken over long ago.
+func (a *Action) endsStandby() bool {
+	return a.Do == SetData && a.Edited.Spec.Release && roleOf(a.Seen) == v1alpha1.DataStandby && a.Seen.Status.Receipt != nil
 }
 
 func holdReason(conditions []metav1.Condition) string {
@@ -243,13 +249,20 @@ func (o *Observed) hasUnknownGuest(contract string) bool {
 	return unknown != nil || o.Deployment.request(contract) == nil && active(o.Deployment.lastPhase(contract)) && o.unaccounted(contract)
 }
 
-// replacementReleased reports whether the repository shows a replacement guest as released, while
-// the store shows it as running. The requester will soon detect this mismatch too.
+// replacementReleased reports whether the repository shows a replacement guest or the old guest of a
+// move as released, while the store shows it as running. The requester will soon detect this mismatch
+// too.
 func (o *Observed) replacementReleased() bool {
 	if o.Evidence == nil {
 		return false
 	}
-	for _, cc := range o.Replacements {
+	var guests []*v1alpha1.ComputeContract
+	for contract, next := range o.Replacements {
+		if guests = append(guests, next); roleOf(next) == v1alpha1.DataStandby {
+			guests = append(guests, o.Found[contract])
+		}
+	}
+	for _, cc := range guests {
 		if cc != nil && cc.Status.Phase == v1alpha1.ComputeHeld && cc.Status.Attempt != nil &&
 			slices.ContainsFunc(o.Evidence.Awards, func(a recovery.Award) bool { return a.Released && a.Key == recovery.KeyOf(cc.Status.Attempt) }) {
 			return true

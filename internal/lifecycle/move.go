@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -106,9 +107,11 @@ func (s step) move(r *result) {
 		r.edit(next).Spec.Release = true
 		r.move = abortingMove()
 	case s.paused:
-		r.move = blockedMove(s.Gate.Message + "; the move continues afterwards, unless you run `kubectl infra move --abort`")
+		r.move = blockedMove(s.pausedMessage() + "; the move continues afterwards, unless you run `kubectl infra move --abort`")
 	case departing(r.live):
 		r.move = moveAt(v1alpha1.ReasonFinalBackup, "waiting for the release of the old guest")
+	case dataOf(next).Generation > dataOf(r.live).Generation:
+		s.catchUp(r)
 	case !s.wantsMove(r) || s.standbyFailure(r) != "":
 		r.edit(next).Spec.Release = true
 		r.move = abortingMove()
@@ -124,7 +127,7 @@ func (s step) moveWithoutGuest(r *result) {
 	case r.other.UID != "" && roleOf(r.live) == v1alpha1.DataFenced:
 		r.move = failedMove("its ComputeContract was deleted")
 	case s.paused:
-		r.move = blockedMove(s.Gate.Message)
+		r.move = blockedMove(s.pausedMessage())
 	case r.other.UID != "" || s.aborting() || !s.wantsMove(r) || s.Deployment.withheld(s.name):
 		r.other = nil
 	case s.replacement != nil:
@@ -155,21 +158,13 @@ func (s step) standbyFailure(r *result) string {
 // prepareMove advances a move whose new guest is Standby.
 func (s step) prepareMove(r *result) {
 	old, next := r.live, r.replacement
-	from, to := dataOf(old), dataOf(next)
-	// A store that was restored from a backup can be behind the guests. The repository then shows
-	// that the new guest has already taken over.
-	overtaken := to.Generation > from.Generation
+	from := dataOf(old)
 	// A rollback must work after a declared directory was deleted, although no backup succeeds then.
 	problem := result{live: old}.condition(v1alpha1.ConditionBackedUp, metav1.ConditionFalse)
 	waived := s.needsRollback(old) && problem != nil && problem.Reason == v1alpha1.ReasonPathMissing
 	switch {
 	case next.Status.Receipt == nil:
 		r.move = moveAt(v1alpha1.ReasonWaitingForHost, "waiting for the new guest"+progressOf(next))
-	case overtaken && roleOf(old) == v1alpha1.DataActive:
-		s.fence(r)
-	case overtaken:
-		r.edit(next).Spec.DataRole = v1alpha1.DataActive
-		r.move = moveAt(v1alpha1.ReasonStarting, "the new guest has the data")
 	case stopped(old) || stopped(next) || s.Deployment.contract(s.name).PowerState == v1alpha1.PowerStopped:
 		r.move = blockedMove(messageStartFirst)
 	case roleOf(old) == v1alpha1.DataFenced && (from.FinalBackup != "" || waived && from.FenceID != ""):
@@ -188,6 +183,22 @@ func (s step) prepareMove(r *result) {
 	default:
 		s.fence(r)
 	}
+}
+
+// catchUp corrects the roles in a store that was restored from a backup. The Standby guest has
+// already claimed the repository.
+func (s step) catchUp(r *result) {
+	if roleOf(r.live) == v1alpha1.DataActive {
+		s.fence(r)
+		return
+	}
+	r.edit(r.replacement).Spec.DataRole = v1alpha1.DataActive
+	r.move = moveAt(v1alpha1.ReasonStarting, "the new guest has the data")
+}
+
+// pausedMessage explains why no role may change at present.
+func (s step) pausedMessage() string {
+	return cmp.Or(s.Gate.Message, "the store and the repository disagree")
 }
 
 // fence starts the downtime of a move.
@@ -212,7 +223,7 @@ func (s step) abandonMove(r *result) {
 	switch {
 	case !departing(r.live) && s.resume(r):
 	case s.paused:
-		r.move = blockedMove(s.Gate.Message)
+		r.move = blockedMove(s.pausedMessage())
 	case s.aborting() || roleOf(next) != v1alpha1.DataStandby || !s.wantsMove(r) || Finished(next) && s.due(next):
 		r.other.Superseded = true
 		r.acts = append(r.acts, s.retire(next)...)
@@ -249,7 +260,7 @@ func (s step) finishMove(r *result) {
 	case dataOf(next).Generation == 0:
 		r.move = moveAt(v1alpha1.ReasonRestoring, "the new guest restores the last changes"+dataProblem(next, v1alpha1.ConditionRestored))
 	case s.paused:
-		r.move = blockedMove(s.Gate.Message + "; the old guest is released afterwards")
+		r.move = blockedMove(s.pausedMessage() + "; the old guest is released afterwards")
 	default:
 		r.move = moveAt(v1alpha1.ReasonStarting, "waiting for the user data of the new guest"+dataProblem(next, v1alpha1.ConditionConfigured))
 	}

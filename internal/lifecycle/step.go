@@ -199,7 +199,11 @@ func (s step) uncreated() result {
 		return s.show(v1alpha1.ContractPhaseRequesting, "")
 	}
 	r := s.show(v1alpha1.ContractPhaseRequesting, "")
-	r.acts = []Action{s.create(s.entry.ComputeContract, v1alpha1.DataActive)}
+	role := v1alpha1.DataActive
+	if s.other != nil {
+		role = v1alpha1.DataStandby // The previous guest is still being released.
+	}
+	r.acts = []Action{s.create(s.entry.ComputeContract, role)}
 	return r
 }
 

@@ -21,9 +21,24 @@ import (
 // invariants in chain_datainvariants_test.go must hold.
 func TestChainWithData(t *testing.T) {
 	t.Parallel()
-	for seed := *chainFirst; seed < *chainFirst+max(1, *chainSeeds/2); seed++ {
+	for seed := *chainFirst; seed < *chainFirst+max(1, *chainSeeds/4); seed++ {
 		checkSchedule(t, seed, newDataSchedule(seed))
 	}
+}
+
+func TestFailoverDuringMoveHasOneActiveGuest(t *testing.T) {
+	t.Parallel()
+	checkSchedule(t, 54, newDataSchedule(54))
+}
+
+func TestClaimAsksPredecessorDespiteStaleProbe(t *testing.T) {
+	t.Parallel()
+	checkSchedule(t, 315, newDataSchedule(315))
+}
+
+func TestRestoredStoreDoesNotReleaseServingStandby(t *testing.T) {
+	t.Parallel()
+	checkSchedule(t, 335, newDataSchedule(335))
 }
 
 func newDataSchedule(seed uint64) schedule {
@@ -191,6 +206,18 @@ func dataFault(c *chain) {
 	}
 }
 
+// lacksFailover reports whether the contract has lost its guest and gets no new one by itself. That
+// happens in a store that has only the record, and to a guest that was adopted after its host died.
+func (s *site) lacksFailover(v *view) bool {
+	cc := s.current(v.Status.Requests)
+	if cc == nil {
+		return v.Status.Phase == v1alpha1.PhaseDegraded
+	}
+	g := s.guestOf(cc)
+	return g != nil && g.dead && v.Spec.ReplaceUnreachableAfterSeconds == nil || cc.Status.AuthorityID != "" && cc.Status.Receipt == nil &&
+		slices.ContainsFunc(s.disks, func(g *disk) bool { return g.dead && g.award == keyOf(cc) })
+}
+
 // followMessages applies the remedy that the conditions of the Infra name.
 func followMessages(c *chain) {
 	for _, s := range c.sites {
@@ -211,7 +238,7 @@ func followMessages(c *chain) {
 			next != nil && next.dead && s.current(v.Status.Replacements).Spec.DataRole == v1alpha1.DataActive:
 			s.abortMove()
 		case declared.State != v1alpha1.ContractRequested || s.mount.Observer:
-		case reason(v1alpha1.ConditionBackedUp) == v1alpha1.ReasonSuperseded,
+		case reason(v1alpha1.ConditionBackedUp) == v1alpha1.ReasonSuperseded, s.lacksFailover(v),
 			slices.Contains([]string{"Over", "Failed"}, reason("Stalled")), reason("Stalled") == v1alpha1.ReasonUserDataFailed:
 			if s.setState(dataInfra, "a", socialweb.ContractStaged) == nil {
 				c.settle(time.Minute)

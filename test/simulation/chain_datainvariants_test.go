@@ -149,8 +149,7 @@ func (s *site) mayLoseRows(old, next *disk) bool {
 	}
 	// A reboot ends the fence. The new guest cannot learn of a reboot during its claim, or of one that
 	// is followed by an outage.
-	return old.rebootedAt > next.restoredAt || old.missedAt > old.rebootedAt || old.stopped || manager == nil ||
-		conditionOf(manager.Status.Conditions, v1alpha1.ConditionGuestReachable).Status == metav1.ConditionFalse
+	return old.rebootedAt > next.restoredAt || old.missedAt > old.rebootedAt || old.stopped || manager == nil
 }
 
 // noteDataStatus reports a status write of the backup controller to the oracle.
