@@ -81,16 +81,21 @@ func (s step) needsRollback(cc *v1alpha1.ComputeContract) bool {
 	return data != nil && data.From != "" && dataOf(cc).PendingFrom == data.From && !awaitsRestore(cc)
 }
 
-// replacesEmpty reports whether to release an outdated guest that still waits for its data. Such a
+// outdatedEmpty reports whether a guest that still waits for its data is due for replacement. Such a
 // guest has nothing to move.
-func (s step) replacesEmpty() bool {
-	if s.want != wantRequested || !s.matches(s.entry, s.found) || !awaitsRestore(s.found) || departing(s.found) {
+func (s step) outdatedEmpty() bool {
+	if s.want != wantRequested || s.entry == nil || !s.matches(s.entry, s.found) || !awaitsRestore(s.found) || departing(s.found) {
 		return false
 	}
 	d := s.Deployment
 	c := d.contract(s.name)
-	return c.Replace == v1alpha1.ReplaceOnChange && !current(d, c, s.found) &&
-		s.other == nil && !s.paused && s.Gate.Allowed && !d.withheld(s.name) && d.unrunnable(s.name) == ""
+	return c.Replace == v1alpha1.ReplaceOnChange && !current(d, c, s.found) && s.other == nil && !d.withheld(s.name) && d.unrunnable(s.name) == ""
+}
+
+// replacesEmpty reports whether to release such a guest now. The guest is fenced first, which fails
+// with a Conflict if the guest has claimed its data in the meantime.
+func (s step) replacesEmpty() bool {
+	return s.outdatedEmpty() && roleOf(s.found) == v1alpha1.DataFenced && !s.paused && s.Gate.Allowed
 }
 
 // addData adds the agreed data to a spec that has none.
@@ -126,7 +131,10 @@ func (r *result) edit(cc *v1alpha1.ComputeContract) *v1alpha1.ComputeContract {
 func (s step) syncData(r *result) {
 	if s.want == wantRequested && r.live != nil && !r.entry.Superseded && !departing(r.live) {
 		s.syncSettings(r, r.live)
-		if roleOf(r.live) != "" && !s.moves() {
+		switch {
+		case s.outdatedEmpty() && roleOf(r.edit(r.live)) != "":
+			r.edit(r.live).Spec.DataRole = v1alpha1.DataFenced
+		case roleOf(r.live) != "" && !s.moves():
 			s.activate(r)
 		}
 		s.backUpOnNotice(r)

@@ -73,7 +73,7 @@ func TestEditReplacesGuestThatWaitsForItsData(t *testing.T) {
 	w.expectCondition("Stalled", metav1.ConditionTrue, v1alpha1.ReasonNoSpace, "about NoSpace")
 	w.expectCondition(v1alpha1.ConditionReady, metav1.ConditionFalse, "InProgress", "about NoSpace")
 	w.edit("larger")
-	w.expect("Active!")
+	w.expect("Fenced!")
 	w.guests[0].Status.Phase = v1alpha1.ComputeReleased
 	w.expect("- Active")
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -33,12 +34,58 @@ func TestFailoverDuringMoveHasOneActiveGuest(t *testing.T) {
 
 func TestClaimAsksPredecessorDespiteStaleProbe(t *testing.T) {
 	t.Parallel()
-	checkSchedule(t, 315, newDataSchedule(315))
+	checkSchedule(t, 315, newDataSchedule(315)) // The status shows an unreachable guest.
+	checkSchedule(t, 56, newDataSchedule(56))   // The status shows a stopped guest.
 }
 
 func TestRestoredStoreDoesNotReleaseServingStandby(t *testing.T) {
 	t.Parallel()
 	checkSchedule(t, 335, newDataSchedule(335))
+}
+
+func TestEditDuringClaimKeepsGuest(t *testing.T) {
+	t.Parallel()
+	checkSchedule(t, 85, newDataSchedule(85))
+}
+
+// A PDS rollback puts the deployment on hold for three days. Backups continue, and none is pruned.
+func TestChainHoldKeepsBackups(t *testing.T) {
+	t.Parallel()
+	dataScenario(t, func(c *chain, s *site) {
+		dump := c.alice.backUp()
+		s.deploy(dataInfra, v1alpha1.ReplaceOnChange)
+		c.alice.rollBack(dump, false)
+		s.expectState(dataInfra, v1alpha1.ContractPhaseDeployed, v1alpha1.ReasonRepositoryRolledBack)
+		c.settle(3 * day)
+		c.expect("the newest backup is recent", c.now.Sub(c.data.newest.Time) < day, true)
+	})
+}
+
+// A contract with backups is staged and requested while its storage is wrong. It gets no guest until
+// the storage is corrected.
+func TestChainWrongStorageYieldsNoEmptyGuest(t *testing.T) {
+	t.Parallel()
+	dataScenario(t, func(c *chain, s *site) {
+		s.deploy(dataInfra, "")
+		c.must(s.setState(dataInfra, "a", socialweb.ContractStaged))
+		s.expectState(dataInfra, v1alpha1.ContractPhaseStaged, "")
+		c.data.wrongStorage = true
+		c.must(s.setState(dataInfra, "a", socialweb.ContractRequested))
+		s.expectState(dataInfra, v1alpha1.ContractPhaseRequesting, "")
+		c.expect("Restored", conditionOf(s.views[dataInfra].Status.Conditions, v1alpha1.ConditionRestored).Reason, v1alpha1.ReasonRepositoryMissing)
+		c.expect("guests created", len(c.disks), 1)
+	})
+}
+
+// dataScenario runs a script, and then finishes in the same way as a random schedule with data.
+func dataScenario(t *testing.T, script func(c *chain, s *site)) {
+	t.Helper()
+	if failure, history := simulate(func(c *chain) {
+		script(c, c.sites[0])
+		c.recoverData()
+	}); failure != "" {
+		t.Errorf("%s\n%s", failure, strings.Join(history, "\n"))
+	}
 }
 
 func newDataSchedule(seed uint64) schedule {

@@ -149,7 +149,7 @@ func (s *site) mayLoseRows(old, next *disk) bool {
 	}
 	// A reboot ends the fence. The new guest cannot learn of a reboot during its claim, or of one that
 	// is followed by an outage.
-	return old.rebootedAt > next.restoredAt || old.missedAt > old.rebootedAt || old.stopped || manager == nil
+	return old.rebootedAt > next.restoredAt || old.missedAt > old.rebootedAt || manager == nil
 }
 
 // noteDataStatus reports a status write of the backup controller to the oracle.
@@ -218,21 +218,12 @@ func (s *site) checkPruning(cc *contract, file string) {
 	if strings.HasSuffix(file, s.data.newest.ID.String()) {
 		s.violate("D3: the newest backup is deleted")
 	}
-	if v := s.views[dataInfra]; v == nil || cc == nil || cc.Spec.Release {
+	if s.views[dataInfra] == nil || cc == nil || cc.Spec.Release {
 		s.violate("D3: a backup is deleted after its guest was released")
-	} else if held := conditionOf(v.Status.Conditions, v1alpha1.ConditionOnHold); held.Reason != "" && s.now.Sub(held.LastTransitionTime.Time) > day/24 && s.controller.idle() {
+	}
+	if s.confirmedHold && len(s.controller.running)+len(s.controller.queue.failures) == 0 {
 		s.violate("D3: a backup is deleted during a hold")
 	}
-}
-
-// idle reports whether a process has no work that is due or that has failed.
-func (p *process) idle() bool {
-	for _, at := range p.queue.due {
-		if !at.After(p.world.now) {
-			return false
-		}
-	}
-	return len(p.running)+len(p.queue.failures) == 0
 }
 
 // mayEndWithData reports whether D7 permits deleting a guest.

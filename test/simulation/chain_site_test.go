@@ -113,7 +113,7 @@ func (s *site) restart() {
 }
 
 func (s *site) restartControllers() {
-	s.follows = map[requester.Key]followed{}
+	s.follows, s.confirmedHold = map[requester.Key]followed{}, false
 	rules := &requester.Rules{MaxPrice: market.Free}
 	for _, h := range s.centers {
 		rules.Bidders = append(rules.Bidders, h.pds.did)
