@@ -121,7 +121,7 @@ func TestChainTwoInstallationsRentOneGuest(t *testing.T) {
 	scenario(t, 3, func(c *chain, cluster *site) {
 		laptop := c.addSite()
 		cluster.deploy("web", "")
-		laptop.deploy("db", "")
+		laptop.deploy("shop", "")
 		c.expect("sites without ComputeContracts", min(len(cluster.contracts.items), len(laptop.contracts.items)), 0)
 		laptop.deploy("private", "")
 	})
