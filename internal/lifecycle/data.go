@@ -148,24 +148,35 @@ func (s step) syncData(r *result) {
 	r.edits, r.acts = nil, slices.Concat(changed, r.acts)
 }
 
+// unapproved reports whether a guest could still receive a backup, but is not the recipient that a user
+// has approved. Whoever can write the record may have requested that guest before the approval.
+func (s step) unapproved(cc *v1alpha1.ComputeContract) bool {
+	if cc.Status.Phase == v1alpha1.ComputeHeld || cc.Status.AuthorityID != "" || dataOf(cc).Generation > 0 {
+		return false
+	}
+	approved := contractSpec(s.Deployment, s.Deployment.contract(s.name))
+	return cc.Annotations[v1alpha1.AnnotationRequested] != fingerprint(approved) && cc.Spec.Recipient() != approved.Recipient()
+}
+
 // syncSettings copies the agreed data and the location of the backups to a ComputeContract. Without
 // approval, the ComputeContract keeps the last agreed values.
 func (s step) syncSettings(r *result, cc *v1alpha1.ComputeContract) {
 	d := s.Deployment
 	data := d.agreedData(s.name)
+	unapproved := data != nil && s.unapproved(cc)
 	if roleOf(cc) == "" {
-		if data != nil {
+		if data != nil && !unapproved {
 			s.addData(&r.edit(cc).Spec, v1alpha1.DataActive)
 		}
 		return
 	}
 	next := r.edit(cc)
 	switch {
+	case unapproved:
 	case data != nil && (!s.moves() || s.sameData(cc)): // Both guests of a move must transfer the same data.
 		next.Spec.Data, next.Spec.Backup.SecretRef = data.DeepCopy(), d.Spec.BackupOf(s.name).SecretRef.DeepCopy()
 		next.Spec.Backup.FromApplied = data.From != "" && data.From == s.data.AppliedFrom
-	case d.backupsWithheld(s.name), s.moves():
-	case d.lacksBackups(s.name) && awaitsRestore(cc): // Without data, the guest would start empty.
+	case d.backupsWithheld(s.name), d.lacksBackups(s.name), s.moves(): // Only the removal of data stops backups.
 	case roleOf(cc) == v1alpha1.DataActive && dataOf(cc).FenceID == "":
 		next.Spec.Data, next.Spec.Backup, next.Spec.DataRole = nil, nil, ""
 		delete(next.Annotations, v1alpha1.AnnotationCreatedWithData)

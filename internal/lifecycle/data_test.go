@@ -58,11 +58,52 @@ func TestRunningGuestGainsDataBeforeItMoves(t *testing.T) {
 	w.expect("Active - Standby WaitingForHost")
 }
 
-func TestWaitingGuestNeverLosesItsData(t *testing.T) {
+func TestMissingEntryDoesNotStopBackups(t *testing.T) {
+	for _, w := range []*dataWorld{newDataWorld(t), servingWorld(t)} {
+		w.settle()
+		w.d.Spec.Backups = nil
+		w.expect("Active")
+		w.expectCondition(v1alpha1.ConditionBackedUp, metav1.ConditionFalse, v1alpha1.ReasonBackupsMissing, "")
+	}
+}
+
+// A record without data rents a guest, which never confirms its configuration. A user then approves
+// backups for other bidders. The guest gets no data.
+func TestUnapprovedGuestGetsNoData(t *testing.T) {
 	w := newDataWorld(t)
+	approved := *w.contract()
+	w.contract().Data, w.contract().BidderDIDs, w.d.Spec.Backups = nil, []string{"did:web:other.test"}, nil
 	w.settle()
-	w.d.Spec.Backups = nil
-	w.expect("Active")
+	w.place(w.guests[0], "did:web:other.test")
+	*w.contract() = approved
+	w.agree()
+	w.expectCondition(v1alpha1.ConditionMoving, metav1.ConditionFalse, v1alpha1.ReasonMoveBlocked, "stage and request")
+	if spec := w.guests[0].Spec; spec.Data != nil || spec.Backup != nil {
+		t.Errorf("spec = %+v, want no data", spec)
+	}
+}
+
+func TestWaitingGuestGetsNoBackupThatWasApprovedForOtherKeys(t *testing.T) {
+	w := newDataWorld(t)
+	w.contract().Replace = ""
+	w.settle()
+	w.contract().SSHAuthorizedKeys, w.contract().Data.From = []string{"ssh-ed25519 AAAA"}, "other/db@0123abcd"
+	w.agree()
+	if w.settle(); w.guests[0].Spec.Data.From != "" {
+		t.Errorf("data = %+v, want no value of from", w.guests[0].Spec.Data)
+	}
+}
+
+func TestNoticeDoesNotApplyForgottenFrom(t *testing.T) {
+	w := servingWorld(t)
+	w.contract().Replace, w.contract().Data.From = v1alpha1.ReplaceOnFailure, v1alpha1.FromNone
+	w.agree()
+	w.guests[0].Status.Data.PendingFrom = v1alpha1.FromNone
+	w.set(w.guests[0], v1alpha1.ConditionEnding, metav1.ConditionTrue, v1alpha1.ReasonNotice)
+	w.expect("Active MoveBlocked")
+	w.contract().Data.From = ""
+	w.agree()
+	w.expect("Active Standby WaitingForHost")
 }
 
 func TestEditReplacesGuestThatWaitsForItsData(t *testing.T) {

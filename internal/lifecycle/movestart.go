@@ -70,7 +70,7 @@ func (s step) sameData(cc *v1alpha1.ComputeContract) bool {
 // wantsMove reports whether the contract still requires the move that is in progress.
 func (s step) wantsMove(r *result) bool {
 	old, next := r.live, r.replacement
-	evacuates := s.evacuates(old) && s.canLeave(old)
+	evacuates := s.evacuates(old) && s.canLeave(old) && (r.replaced || !s.needsRollback(old))
 	switch {
 	case !r.replaced && !evacuates || s.aborted(old) || !s.sameData(old):
 		return false
@@ -95,6 +95,10 @@ func (s step) readyToMove(r *result) bool {
 		r.move = &moveState{reason: v1alpha1.ReasonMoveAborted, message: "the move was aborted; revert or change the contract, or remove the annotation " + v1alpha1.AnnotationAbortedMove + " from " + old.Name + " to try again"}
 	case !r.replaced && !s.canLeave(old):
 		r.move = blockedMove("the host will end the guest, and the contract permits no other host; add one to bidderDids")
+	case !r.replaced && s.needsRollback(old):
+		r.move = blockedMove("the host will end the guest, and a new guest would start from data.from instead of the current data; remove data.from, or set replace to OnChange to apply it")
+	case roleOf(old) == "" && s.Deployment.agreedData(s.name) != nil && s.unapproved(old):
+		r.move = blockedMove("the guest was requested for another recipient, so it receives no backup; stage and request the contract")
 	case !s.Gate.Allowed:
 		r.blocked, r.move = true, blockedMove(s.Gate.Message)
 	case s.Deployment.withheld(s.name):

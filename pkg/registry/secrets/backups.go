@@ -63,7 +63,7 @@ func admitGuestData(ctx context.Context, r Reader, c, old *socialweb.ComputeCont
 	var secret *socialweb.SecretReference
 	if b := c.Spec.Backup; b != nil && b.SecretRef != nil {
 		unchanged := sameData && was.Backup != nil && b.Repository == was.Backup.Repository && same(b.SecretRef, was.Backup.SecretRef)
-		if !unchanged && !backupsApprovedByOwner(ctx, c, old == nil, owners) {
+		if !unchanged && !backupsApprovedByOwner(ctx, c, owners) {
 			secret = b.SecretRef
 		}
 	}
@@ -74,9 +74,9 @@ func admitGuestData(ctx context.Context, r Reader, c, old *socialweb.ComputeCont
 }
 
 // backupsApprovedByOwner reports whether the Infra that owns a ComputeContract has approved its
-// data, repository and Secret. A new ComputeContract must also describe the approved guest. An
-// existing guest may be older than the approval.
-func backupsApprovedByOwner(ctx context.Context, c *socialweb.ComputeContract, isNew bool, owners map[string]Owner) bool {
+// data, repository and Secret. A ComputeContract must also describe the approved guest, unless that
+// guest already has data of its own.
+func backupsApprovedByOwner(ctx context.Context, c *socialweb.ComputeContract, owners map[string]Owner) bool {
 	infra, spec := ownerOf(ctx, c, owners)
 	if spec == nil {
 		return false
@@ -87,8 +87,9 @@ func backupsApprovedByOwner(ctx context.Context, c *socialweb.ComputeContract, i
 		!equality.Semantic.DeepEqual(entry.SecretRef, c.Spec.Backup.SecretRef) {
 		return false
 	}
-	// An adopted guest has no known keys or user data, and it never receives a backup.
-	if isNew && c.Status.AuthorityID == "" && !describes(c, contract) {
+	// An adopted or configured guest can be older than the approval, but it never receives a backup.
+	hasOwnData := c.Status.AuthorityID != "" || c.Status.Phase == socialweb.ComputeHeld || c.Status.Data != nil && c.Status.Data.Generation > 0
+	if !hasOwnData && !describes(c, contract) {
 		return false
 	}
 	contract.Data = (*v1alpha1.ContractData)(c.Spec.Data)

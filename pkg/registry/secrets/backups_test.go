@@ -127,4 +127,13 @@ func TestDataOfAComputeContract(t *testing.T) {
 			t.Errorf("%s: update returned %v, want allowed = %t", name, err, c.update)
 		}
 	}
+
+	// A guest of another bidder may gain the data only after it has been configured.
+	now := approved.DeepCopy()
+	now.Spec.BidderDIDs = []string{evil}
+	old := now.DeepCopy()
+	old.Spec.Data, old.Spec.Backup, old.Spec.DataRole = nil, nil, ""
+	require.True(t, apierrors.IsForbidden(admit(as("ssh"), now, old)), "a guest that waits for its configuration gains the data")
+	old.Status.Phase, now.Status.Phase = socialweb.ComputeHeld, socialweb.ComputeHeld
+	require.NoError(t, admit(as("ssh"), now, old))
 }

@@ -168,7 +168,7 @@ func dataWarnings(spec *socialweb.InfraSpec) []string {
 		entry := slices.IndexFunc(spec.Backups, func(b socialweb.ContractBackup) bool { return b.Contract == c.Name })
 		switch {
 		case c.Data != nil && entry < 0:
-			warnings = append(warnings, fmt.Sprintf("spec.contracts[%d].data: spec.backups has no entry for contract %q, so nothing is backed up and no new guest is requested: add {contract: %[2]s} to spec.backups", i, c.Name))
+			warnings = append(warnings, fmt.Sprintf("spec.contracts[%d].data: spec.backups has no entry for contract %q, so no new guest is requested and no new backups are set up: add {contract: %[2]s} to spec.backups", i, c.Name))
 		case c.Data == nil && entry >= 0:
 			warnings = append(warnings, fmt.Sprintf("spec.backups[%d]: contract %q declares no data, so nothing is backed up: list its directories in spec.contracts[%d].data.paths", entry, c.Name, i))
 		}
@@ -182,7 +182,7 @@ func InfraUpdateWarnings(infra, old *socialweb.Infra) []string {
 	warnings := InfraWarnings(&infra.Spec)
 	for i := range infra.Spec.Contracts {
 		c := &infra.Spec.Contracts[i]
-		if c.Data == nil || c.Data.From == "" || c.Data.From == v1alpha1.FromNone || c.State != socialweb.ContractRequested || c.Replace == socialweb.ReplaceOnChange {
+		if c.Data == nil || c.Data.From == "" || c.State != socialweb.ContractRequested || c.Replace == socialweb.ReplaceOnChange {
 			continue
 		}
 		if was := contractNamed(&old.Spec, c.Name); was != nil && was.Data != nil && was.Data.From == c.Data.From {
@@ -191,7 +191,11 @@ func InfraUpdateWarnings(infra, old *socialweb.Infra) []string {
 		if slices.ContainsFunc(old.Status.Contracts, func(s socialweb.ContractStatus) bool {
 			return s.Name == c.Name && s.Phase == socialweb.ContractPhaseDeployed
 		}) {
-			warnings = append(warnings, fmt.Sprintf("spec.contracts[%d].data.from: a backup is restored only into a new guest, and the current guest is kept: set replace to OnChange to restore it now", i))
+			warning := "a backup is restored only into a new guest, and the current guest is kept: set replace to OnChange to restore it now"
+			if c.Data.From == v1alpha1.FromNone {
+				warning = "the current guest is kept, but the next guest starts without data unless the storage is empty now: remove the value if you do not want that"
+			}
+			warnings = append(warnings, fmt.Sprintf("spec.contracts[%d].data.from: %s", i, warning))
 		}
 	}
 	return warnings

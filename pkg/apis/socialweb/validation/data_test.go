@@ -99,6 +99,10 @@ func TestDataWarnings(t *testing.T) {
 	got = InfraUpdateWarnings(infra, old)
 	require.Len(t, got, 1)
 	require.Contains(t, got[0], "set replace to OnChange")
+	infra.Spec.Contracts[0].Data.From = "none"
+	got = InfraUpdateWarnings(infra, old)
+	require.Len(t, got, 1)
+	require.Contains(t, got[0], "the next guest starts without data")
 	infra.Spec.Contracts[0].Replace = socialweb.ReplaceOnChange
 	require.Empty(t, InfraUpdateWarnings(infra, old))
 }
