@@ -7,6 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -155,7 +156,15 @@ func (s step) unapproved(cc *v1alpha1.ComputeContract) bool {
 		return false
 	}
 	approved := contractSpec(s.Deployment, s.Deployment.contract(s.name))
-	return cc.Annotations[v1alpha1.AnnotationRequested] != fingerprint(approved) && cc.Spec.Recipient() != approved.Recipient()
+	if cc.Annotations[v1alpha1.AnnotationRequested] == fingerprint(approved) {
+		return false
+	}
+	// The request may exclude more hosts than the contract does, as it does after a notice.
+	guest := cc.Spec
+	narrower := (len(guest.BidderDIDs) == 0) == (len(approved.BidderDIDs) == 0) &&
+		sets.New(approved.BidderDIDs...).HasAll(guest.BidderDIDs...) && sets.New(guest.DenyBidderDIDs...).HasAll(approved.DenyBidderDIDs...)
+	guest.BidderDIDs, guest.DenyBidderDIDs = approved.BidderDIDs, approved.DenyBidderDIDs
+	return !narrower || guest.Recipient() != approved.Recipient()
 }
 
 // syncSettings copies the agreed data and the location of the backups to a ComputeContract. Without

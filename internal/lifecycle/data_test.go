@@ -94,6 +94,21 @@ func TestWaitingGuestGetsNoBackupThatWasApprovedForOtherKeys(t *testing.T) {
 	}
 }
 
+func TestWaitingGuestThatExcludesAHostFollowsItsData(t *testing.T) {
+	w := servingWorld(t)
+	w.contract().Replace = v1alpha1.ReplaceOnFailure
+	w.set(w.guests[0], v1alpha1.ConditionEnding, metav1.ConditionTrue, v1alpha1.ReasonNotice)
+	old, next := w.advance(0)
+	old.Status.Phase = v1alpha1.ComputeFailed
+	w.expect("- Active")
+	w.edit("larger")
+	w.contract().Data.From = "0123abcd"
+	w.agree()
+	if w.settle(); next.Spec.Data.From != "0123abcd" {
+		t.Errorf("data = %+v, want the agreed value of from", next.Spec.Data)
+	}
+}
+
 func TestNoticeDoesNotApplyForgottenFrom(t *testing.T) {
 	w := servingWorld(t)
 	w.contract().Replace, w.contract().Data.From = v1alpha1.ReplaceOnFailure, v1alpha1.FromNone

@@ -112,12 +112,18 @@ func (r result) restored() *metav1.Condition {
 	return c
 }
 
+// dataOwner returns the ComputeContract whose guest is backed up, or nil. During a move, the new guest
+// owns the data after its claim.
+func (r result) dataOwner() *v1alpha1.ComputeContract {
+	if next := r.replacement; roleOf(next) == v1alpha1.DataActive && dataOf(next).Generation > dataOf(r.live).Generation && !Finished(next) {
+		return next
+	}
+	return r.live
+}
+
 // backedUp returns the contract's part of the condition BackedUp, or nil.
 func (o *Observed) backedUp(r result) *metav1.Condition {
-	d, cc := o.Deployment, r.live
-	if roleOf(r.replacement) == v1alpha1.DataActive && dataOf(r.replacement).Generation > dataOf(cc).Generation && !Finished(r.replacement) {
-		cc = r.replacement
-	}
+	d, cc := o.Deployment, r.dataOwner()
 	var reported *metav1.Condition
 	if roleOf(cc) != "" {
 		reported = dataCondition(cc, v1alpha1.ConditionBackedUp, v1alpha1.ReasonBackupFailed)

@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 	"slices"
 
@@ -50,7 +51,7 @@ func moveKey(requested string, data *v1alpha1.ContractData, evacuation bool) str
 		data = &v1alpha1.ContractData{}
 	}
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s %q %q %t", requested, data.Paths, data.From, evacuation))
-	return fmt.Sprintf("%x", sum[:16])
+	return hex.EncodeToString(sum[:16])
 }
 
 // aborted reports whether a user has aborted the move that the contract requires now. A later notice

@@ -27,7 +27,7 @@ func (s step) syncPower(r *result) {
 			r.acts = append(r.acts, Action{Do: SetPower, Contract: s.name, Name: cc.Name, UID: cc.UID, Power: c.Power(), Confirm: true})
 		}
 	}
-	if r.live != nil && !r.live.Spec.Release && !s.committed() {
+	if r.live != nil && !r.live.Spec.Release && !s.committed() && !awaitsRestore(r.live) {
 		r.power = powerCondition(c, r.live)
 	}
 }

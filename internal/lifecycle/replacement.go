@@ -62,14 +62,19 @@ func (s step) matches(r *v1alpha1.ContractRequest, cc *v1alpha1.ComputeContract)
 func (s step) replace(r *result) {
 	c := s.Deployment.contract(s.name)
 	r.replaced = r.stale && s.want == wantRequested && c.Replace == v1alpha1.ReplaceOnChange && s.Deployment.unrunnable(s.name) == ""
-	if s.other == nil {
+	switch {
+	case s.other == nil:
 		s.next(r)
-		return
-	}
-	if s.moves() && s.want == wantRequested && r.live != nil && !r.entry.Superseded {
+	case s.moves() && s.want == wantRequested && r.live != nil && !r.entry.Superseded:
 		s.move(r)
-		return
+	default:
+		s.followReplacement(r)
 	}
+}
+
+// followReplacement creates, keeps or retires a replacement that is not part of a move.
+func (s step) followReplacement(r *result) {
+	c := s.Deployment.contract(s.name)
 	cc, other := s.replacement, *s.other
 	if s.paused && s.want == wantRequested && !other.Superseded {
 		r.other = &other

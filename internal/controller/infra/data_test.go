@@ -1,6 +1,7 @@
 package infra
 
 import (
+	"strings"
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -30,11 +31,11 @@ func TestDataEventsReportEachChangeOnce(t *testing.T) {
 		{Type: v1alpha1.ConditionRestored, Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonNoSpace},
 		{Type: v1alpha1.ConditionMoving, Status: metav1.ConditionTrue, Reason: v1alpha1.ReasonCopyingData},
 	}
-	got := ""
+	var events []string
 	for _, e := range append(dataEvents(was, is), dataEvents(is, is)...) {
-		got += e.kind + " " + e.reason + ";"
+		events = append(events, e.kind+" "+e.reason)
 	}
-	if want := "Warning FinalBackupFailed;Warning NoSpace;Normal CopyingData;"; got != want {
+	if got, want := strings.Join(events, ";"), "Warning FinalBackupFailed;Warning NoSpace;Normal CopyingData"; got != want {
 		t.Errorf("events = %s, want %s", got, want)
 	}
 }
