@@ -34,8 +34,8 @@ func TestDataIsPublicAndBackupsArePrivate(t *testing.T) {
 		spec := e.infra(t, "shop").Spec
 		return spec.Backups[0].Recipient == spec.Contracts[0].BackupRecipient()
 	}
-	require.Contains(t, string(e.do(t, apply(`"maxSize":"2GB"`, "")).body), "data.maxSize")
-	require.Contains(t, string(e.do(t, apply(`"maxSize":"1e999999999"`, "")).body), "data.maxSize")
+	require.Contains(t, e.do(t, apply(`"maxSize":"2GB"`, "")).body, "data.maxSize")
+	require.Contains(t, e.do(t, apply(`"maxSize":"1e999999999"`, "")).body, "data.maxSize")
 	require.Contains(t, e.must(t, apply(`"maxSize":"1Gi"`, "")).header.Get("Warning"), "add {contract: db} to spec.backups")
 	const entry = `{"contract":"db","secretRef":{"name":"bucket-keys"}}`
 	require.Empty(t, e.must(t, apply(`"maxSize":"2048Mi"`, entry)).header.Get("Warning"))

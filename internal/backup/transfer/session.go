@@ -232,7 +232,7 @@ var reasons = map[wire.Reason]error{
 }
 
 func parseFailure(f wire.Frame) error {
-	var failure wire.Failure
+	var failure wire.Error
 	if err := f.Decode(&failure); err != nil {
 		return fmt.Errorf("%w: %w", ErrProtocol, err)
 	}

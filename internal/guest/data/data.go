@@ -132,8 +132,8 @@ func (s *session) run(ctx context.Context, request wire.Request) (result wire.Re
 	return result, err
 }
 
-func failureOf(err error) *wire.Failure {
-	failure := &wire.Failure{Message: err.Error()}
+func failureOf(err error) *wire.Error {
+	failure := &wire.Error{Message: err.Error()}
 	if !errors.As(err, &failure) && (errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT)) {
 		failure.Reason = wire.NoSpace
 	}

@@ -297,11 +297,13 @@ func describe(t *testing.T, root string) []string {
 		}
 		buffer := make([]byte, 4096)
 		n, _ := unix.Llistxattr(path, buffer)
+		var attributes strings.Builder
 		for _, key := range slices.Sorted(strings.SplitSeq(string(buffer[:max(n, 0)]), "\x00")) {
 			if n, err := unix.Lgetxattr(path, key, buffer); err == nil && key != "security.selinux" {
-				line += fmt.Sprintf(" %s=%q", key, buffer[:n])
+				fmt.Fprintf(&attributes, " %s=%q", key, buffer[:n])
 			}
 		}
+		line += attributes.String()
 		lines = append(lines, line)
 		return nil
 	}))

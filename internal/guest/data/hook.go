@@ -31,7 +31,7 @@ func (s *session) runHook(ctx context.Context) error {
 	defer cancel()
 	var output tail
 	redacted := redact.NewWriter(&output, s.secrets())
-	cmd := exec.CommandContext(ctx, program)
+	cmd := exec.CommandContext(ctx, program) //nolint:gosec // the guest's owner provides the hook
 	cmd.Dir, cmd.Stdout, cmd.Stderr = s.Root, redacted, redacted
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }

@@ -163,7 +163,7 @@ func (r *restore) checkSpace() error {
 		}
 		// A file system without a size reports no blocks.
 		if have := int64(st.Bavail)*st.Bsize + disk.present; st.Blocks > 0 && have < disk.need {
-			return &wire.Failure{Reason: wire.NoSpace, Message: "the backup does not fit", Need: disk.need, Have: have}
+			return &wire.Error{Reason: wire.NoSpace, Message: "the backup does not fit", Need: disk.need, Have: have}
 		}
 	}
 	return nil

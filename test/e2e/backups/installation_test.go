@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -77,8 +78,12 @@ func (i *installation) startStandalone(bidders []string) {
 	_, port, _ := net.SplitHostPort(address)
 	i.write("data/credentials/default/default/identifier", i.account.DID)
 	i.write("data/credentials/default/default/password", i.account.Password)
-	config := fmt.Sprintf(`{account: %q, dataDir: %q, port: %s, plcURL: %q, allowPrivateAddresses: true, disablePublicJetstream: true, request: {bidders: ["%s"]}}`,
-		i.account.DID, i.dataDir(), port, i.pds.PLCURL, strings.Join(bidders, `", "`))
+	quoted := make([]string, len(bidders))
+	for n, did := range bidders {
+		quoted[n] = strconv.Quote(did)
+	}
+	config := fmt.Sprintf(`{account: %q, dataDir: %q, port: %s, plcURL: %q, allowPrivateAddresses: true, disablePublicJetstream: true, request: {bidders: [%s]}}`,
+		i.account.DID, i.dataDir(), port, i.pds.PLCURL, strings.Join(quoted, ", "))
 	i.awaitReady(i.spawn("infra-apiserver", "standalone", "--config="+i.write("standalone.yaml", config)))
 }
 

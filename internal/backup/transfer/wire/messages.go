@@ -54,7 +54,7 @@ type Result struct {
 	Warning string `json:"warning,omitempty"`
 }
 
-// Reason classifies a Failure.
+// Reason classifies an Error.
 type Reason string
 
 // These are the reasons. Other failures have no reason.
@@ -67,8 +67,8 @@ const (
 	Mismatch    Reason = "Mismatch"
 )
 
-// Failure ends an operation that failed, and also ends the stream.
-type Failure struct {
+// Error ends an operation that failed, and also ends the stream.
+type Error struct {
 	Reason  Reason `json:"reason,omitempty"`
 	Message string `json:"message"`
 	// Need and Have are sizes in bytes for the reason NoSpace, if the guest knows them.
@@ -76,11 +76,11 @@ type Failure struct {
 	Have int64 `json:"have,omitempty"`
 }
 
-func (f *Failure) Error() string { return f.Message }
+func (e *Error) Error() string { return e.Message }
 
-// Failf returns a Failure with a formatted message.
+// Failf returns an Error with a formatted message.
 func Failf(reason Reason, message string, args ...any) error {
-	return &Failure{Reason: reason, Message: fmt.Sprintf(message, args...)}
+	return &Error{Reason: reason, Message: fmt.Sprintf(message, args...)}
 }
 
 // Progress shows that the guest is working.

@@ -4,7 +4,7 @@
 // Zstandard stream of frames. A frame has a kind (one byte), a length (four bytes, big-endian) and a
 // payload.
 //
-// The requester sends a Request, and the guest ends the operation with a Result or a Failure. A
+// The requester sends a Request, and the guest ends the operation with a Result or an Error. A
 // stream can carry several operations, one after another. During an operation, the guest sends
 // Progress, and these frames:
 //
