@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -128,12 +129,16 @@ func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation in
 	options := transfer.BackupOptions{
 		Paths: spec.Paths, MaxSize: spec.SizeLimit(), MaxPause: spec.MaxPause(), Fence: kind == repository.Final, Progress: p.progress(ctx, v1alpha1.OperationBackup),
 	}
-	if len(p.snapshots) > 0 {
-		options.Required = p.snapshots[0].Paths
-	}
+	var dropped []string
+	options.Required, dropped = p.requiredPaths()
 	if result, err = guest.Backup(ctx, w, options); err != nil {
 		if errors.Is(err, repository.ErrFull) {
 			p.memory.maintenanceOwed, p.memory.full = true, true
+		}
+		if errors.Is(err, transfer.ErrPathMissing) && len(dropped) > 0 {
+			// The guest's message assumes that the missing path was in the last backup.
+			err = fmt.Errorf("%w: the guest does not have all of %.200s, and a backup would drop %.200q, which the newest one contains; create the path in the guest, or correct data.paths",
+				transfer.ErrPathMissing, strings.Join(spec.Paths, ", "), strings.Join(dropped, ", "))
 		}
 		return s, result, err
 	}
@@ -171,6 +176,21 @@ func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation in
 	}
 	p.reportBackup(s, result)
 	return s, result, nil
+}
+
+// requiredPaths returns the paths without which a backup fails, and the paths of the newest backup that
+// are no longer declared. A backup that drops a path requires all declared paths, because a mistyped
+// path would otherwise leave the next guest without data.
+func (p *pass) requiredPaths() (required, dropped []string) {
+	if len(p.snapshots) == 0 {
+		return nil, nil
+	}
+	previous, declared := p.snapshots[0].Paths, p.c.Spec.Data.Paths
+	dropped = slices.DeleteFunc(slices.Clone(previous), func(path string) bool { return slices.Contains(declared, path) })
+	if len(dropped) > 0 {
+		return declared, dropped
+	}
+	return previous, nil
 }
 
 // sizeLimit returns how large a backup may make the repository. A move or release cannot wait for a

@@ -96,6 +96,9 @@ func New(c Config) (*Controller, error) {
 		API: api, Clock: c.Clock, Enqueue: ctrl.runner.Queue.Add, Recorder: c.Recorder,
 		Guests:  SSHGuests(guestlogin.Login{Contracts: api.contracts, Dialer: pdsnet.NewDialer(c.AllowPrivateGuests)}.Dial),
 		Storage: places, DirectoryLost: places.directoryLost,
+		DirectoryEmptied: func(workspace string) (bool, error) {
+			return places.directoryEmptied(workspace, api.informer.GetStore().List())
+		},
 	})
 	return ctrl, nil
 }

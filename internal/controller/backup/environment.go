@@ -75,6 +75,9 @@ type Environment struct {
 	// DirectoryLost reports whether a workspace has the recovery key of another installation, but no
 	// backups in its default location.
 	DirectoryLost func(ctx context.Context, workspace string) (bool, error)
+	// DirectoryEmptied reports whether a workspace's default location is empty although a guest has
+	// backups there.
+	DirectoryEmptied func(workspace string) (bool, error)
 	// Enqueue schedules a reconcile. Without it, a contract that waits for another one polls.
 	Enqueue func(Key)
 	// Recorder records Events. If it is nil, changes are only logged.

@@ -246,12 +246,27 @@ func (p *pass) reportLoss(cause error) {
 	default:
 		remedy = "run kubectl infra undelete before " + timeText(p.Clock.Now().Add(time.Duration(*keep)*time.Second)) + " to get the disk back"
 	}
+	if errors.Is(cause, repository.ErrSuperseded) && p.rolledBack() {
+		p.set(v1alpha1.ConditionBackedUp, metav1.ConditionFalse, v1alpha1.ReasonFinalBackupFailed,
+			"the rollback has replaced the old guest without a final backup, which matters only if you need that guest's last changes; "+remedy)
+		return
+	}
 	if isUnreachable(cause) && stopped(p.c) {
 		cause = errStopped
 	}
 	// The remedy of the cause no longer applies, because the guest is about to end.
 	why, _, _ := strings.Cut(explain(p.c, cause, v1alpha1.ReasonBackupFailed).message, "; ")
 	p.set(v1alpha1.ConditionBackedUp, metav1.ConditionFalse, v1alpha1.ReasonFinalBackupFailed, p.notBackedUp()+"; "+remedy+" ("+why+")")
+}
+
+// rolledBack reports whether a later guest was the first to apply data.from.
+func (p *pass) rolledBack() bool {
+	for _, s := range slices.Backward(p.snapshots) {
+		if slices.Contains(s.AppliedFrom, p.c.Spec.Data.From) {
+			return s.Generation > p.data().Generation
+		}
+	}
+	return false
 }
 
 // kill kills the processes of a fenced guest, so that they cannot continue while the guest shuts down.

@@ -18,6 +18,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
+	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -86,6 +87,22 @@ func (l *locations) directoryLost(ctx context.Context, workspace string) (bool, 
 	if err != nil || len(passwords) < 2 {
 		return false, err
 	}
+	return l.isEmpty(workspace)
+}
+
+// directoryEmptied implements Environment.DirectoryEmptied, given the ComputeContracts of all workspaces.
+func (l *locations) directoryEmptied(workspace string, contracts []any) (bool, error) {
+	if !slices.ContainsFunc(contracts, func(o any) bool {
+		c := o.(*v1alpha1.ComputeContract)
+		return framework.WorkspaceOf(c) == workspace && hasData(c) && c.Spec.Backup.SecretRef == nil && !ended(c) && len(dataOf(c).Backups) > 0
+	}) {
+		return false, nil
+	}
+	return l.isEmpty(workspace)
+}
+
+// isEmpty reports whether a workspace's default location is missing or has no entries.
+func (l *locations) isEmpty(workspace string) (bool, error) {
 	entries, err := os.ReadDir(filepath.Join(l.directory, url.PathEscape(workspace)))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return false, err

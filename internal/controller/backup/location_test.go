@@ -15,6 +15,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
+	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -98,4 +99,23 @@ func TestRecoveredInstallationWaitsForItsDirectory(t *testing.T) {
 	w.equal("Mkdir", os.Mkdir(filepath.Join(dir, "other"), 0o700), nil)
 	w.wait(maxUrgentDelay)
 	w.want("after", restored, v1alpha1.ReasonRestoring)
+}
+
+// The backup directory is empty although another guest has backups. A contract that remembers no
+// backups must wait until the directory returns, unless it asks for an empty guest.
+func TestEmptiedDirectoryGivesNoEmptyGuest(t *testing.T) {
+	w := newWorld(t)
+	w.serve("other", "rows", func(c *v1alpha1.ComputeContract) { c.Spec.Backup.Repository = "other/db" })
+	l := &locations{directory: t.TempDir()}
+	w.r.DirectoryEmptied = func(string) (bool, error) {
+		return l.directoryEmptied(framework.DefaultWorkspace, []any{w.get("other")})
+	}
+	w.create("again")
+	w.create("empty", from(v1alpha1.FromNone))
+	w.settle()
+	w.want("again", restored, v1alpha1.ReasonRepositoryMissing, "other guests", "the backup directory")
+	w.want("empty", restored, v1alpha1.ReasonRestoring)
+	w.equal("Mkdir", os.MkdirAll(filepath.Join(l.directory, framework.DefaultWorkspace, "other"), 0o700), nil)
+	w.wait(maxUrgentDelay)
+	w.want("again", restored, v1alpha1.ReasonRestoring)
 }

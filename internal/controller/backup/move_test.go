@@ -188,6 +188,28 @@ func TestRollbackFencesAGuestThatHasLostItsPath(t *testing.T) {
 	w.change("old", role(v1alpha1.DataFenced))
 	w.want("old", backedUp, v1alpha1.ReasonPathMissing)
 	w.equal("running", old.Running(), false)
+
+	next := w.rent("new", from(w.get("old").Spec.Data.From))
+	w.settle()
+	w.equal("the file", next.Files[dataPath], "rows")
+	w.change("old", release)
+	w.want("old", backedUp, v1alpha1.ReasonFinalBackupFailed, "the rollback has replaced the old guest")
+}
+
+// The user mistypes the only path of a guest with data. Backups and the move must wait, and the guest
+// must keep running. A backup may drop the old path once the new path exists.
+func TestMistypedPathSupersedesNoData(t *testing.T) {
+	w := newWorld(t)
+	old := w.serve("old", "rows")
+	w.edit("old", func(c *v1alpha1.ComputeContract) { c.Spec.Data.Paths = []string{"/srv/bd"} })
+	w.wait(time.Hour)
+	w.want("old", backedUp, v1alpha1.ReasonPathMissing, "/srv/bd", dataPath, "correct data.paths")
+	w.change("old", role(v1alpha1.DataFenced))
+	w.equal("finalBackup, running and the newest backup", []any{w.data("old").FinalBackup, old.Running(), w.newest()}, []any{"", true, "1:rows"})
+	old.Files["/srv/bd"] = "other"
+	w.wait(maxUrgentDelay)
+	w.want("old", backedUp, v1alpha1.ReasonFenced)
+	w.equal("the newest backup", w.newest(), "1:")
 }
 
 // A guest is released while another one is already waiting. The second guest must receive the first

@@ -146,6 +146,16 @@ func (p *pass) checkEmpty(ctx context.Context) error {
 	case p.c.Spec.Backup.Latest != "" || len(dataOf(p.c).Backups) > 0:
 		return p.repositoryMissing("had backups")
 	}
+	// A deployment that was created again remembers no backups, but the other guests do.
+	if p.c.Spec.Backup.SecretRef == nil && p.DirectoryEmptied != nil {
+		emptied, err := p.DirectoryEmptied(p.key.Workspace)
+		if err != nil {
+			return fmt.Errorf("%w: %w", storage.ErrUnavailable, err)
+		}
+		if emptied {
+			return p.repositoryMissing("may have had backups, and other guests had some")
+		}
+	}
 	// The awards of a private deployment do not name a deployment that was created again.
 	if subject := recovery.SubjectOf(p.c); subject != nil && subject.Record == "" && p.c.Spec.Backup.SecretRef == nil && p.DirectoryLost != nil {
 		lost, err := p.DirectoryLost(ctx, p.key.Workspace)
