@@ -43,6 +43,14 @@ func (g DeclaredGuest) requireData() error {
 	return nil
 }
 
+// backupsMissing returns an error if a requested contract gets no guest because spec.backups lacks its entry.
+func (d *Deployment) backupsMissing(contract string) error {
+	if !d.HasData(contract) || d.Declared(contract).State != v1alpha1.ContractRequested {
+		return nil
+	}
+	return DeclaredGuest{d, contract}.requireData()
+}
+
 // backups returns the backups that the status of the contract's objects lists, newest first.
 func (p *guestPair) backups() []v1alpha1.Backup {
 	for _, cc := range []*v1alpha1.ComputeContract{p.next, p.current} {

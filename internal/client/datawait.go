@@ -58,6 +58,9 @@ func (c *Client) follow(ctx context.Context, g DeclaredGuest, o *DataOptions, ch
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		err = fmt.Errorf("timed out: %s", cmp.Or(last.Obstacle, last.Step, "the API server has not answered"))
 	}
+	if errors.Is(err, context.Canceled) {
+		err = errors.New("the command was interrupted, but the operation continues")
+	}
 	return p, err
 }
 
@@ -110,7 +113,8 @@ func dataFailure(conditions []metav1.Condition, kind string) *metav1.Condition {
 // unavailable returns an error if the requester cannot reach a guest to back it up.
 func (g DeclaredGuest) unavailable(cc *v1alpha1.ComputeContract) error {
 	if err := StoppedError(cc); err != nil {
-		return fmt.Errorf("only a running guest can be backed up, so run `kubectl infra start %s` first: %w", g.args(), err)
+		cause, _, _ := strings.Cut(err.Error(), "; start it with") // The condition's remedy lacks the guest's name.
+		return fmt.Errorf("only a running guest can be backed up, so run `kubectl infra start %s` first: %s", g.args(), cause)
 	}
 	if meta.IsStatusConditionFalse(cc.Status.Conditions, v1alpha1.ConditionGuestReachable) {
 		return fmt.Errorf("the guest does not answer SSH, so it cannot be backed up: run `kubectl infra restart %s`; to give up the changes "+
@@ -141,15 +145,7 @@ func startOf(cc *v1alpha1.ComputeContract) (Progress, error) {
 	case !exists && failure != nil: // No guest is rented until the storage can be read.
 		return blocked(failure.Message), nil
 	case !exists:
-		// Other causes of a missing bid can pass, such as a host that answers late.
-		if c := meta.FindStatusCondition(conditions, v1alpha1.ConditionBidderFound); c != nil &&
-			(c.Reason == v1alpha1.ReasonNobodyAsked || len(cc.Spec.BidderDIDs) == 1 && strings.HasSuffix(c.Message, "it has no offering")) {
-			return blocked(c.Message), nil
-		}
-		if problems := Problems(conditions); len(problems) > 0 && problems[0].Message != "" {
-			return Progress{Obstacle: printable.Line(problems[0].Message)}, nil
-		}
-		return Progress{Step: "Waiting for bids"}, nil
+		return biddingOf(cc), nil
 	case cc.Spec.Data != nil && dataOf(cc).Generation == 0 && transferring:
 		return transfer, nil
 	case cc.Spec.Data != nil && dataOf(cc).Generation == 0 && failure != nil:
@@ -160,6 +156,20 @@ func startOf(cc *v1alpha1.ComputeContract) (Progress, error) {
 		return Progress{Step: "Applying the user data"}, nil
 	}
 	return Progress{ready: true}, nil
+}
+
+// biddingOf describes a request that no bidder has won.
+func biddingOf(cc *v1alpha1.ComputeContract) Progress {
+	conditions := cc.Status.Conditions
+	// Other causes of a missing bid can pass, such as a host that answers late.
+	if c := meta.FindStatusCondition(conditions, v1alpha1.ConditionBidderFound); c != nil &&
+		(c.Reason == v1alpha1.ReasonNobodyAsked || len(cc.Spec.BidderDIDs) == 1 && strings.HasSuffix(c.Message, "it has no offering")) {
+		return blocked(c.Message)
+	}
+	if problems := Problems(conditions); len(problems) > 0 && problems[0].Message != "" {
+		return Progress{Obstacle: printable.Line(problems[0].Message)}
+	}
+	return Progress{Step: "Waiting for bids"}
 }
 
 // replacementOf describes the replacement of a contract's guest. The function "wanted" reports
@@ -181,8 +191,8 @@ func replacementOf(p *guestPair, wanted func(*v1alpha1.ComputeContract) bool) (P
 		return Progress{ready: true}, nil
 	case p.current != nil && !p.current.Spec.Release && (p.current.Status.HeldAt == nil || p.current.Spec.Data != nil && dataOf(p.current).Generation == 0):
 		return startOf(p.current) // The contract has no old guest.
-	case d.EndedError(p.Contract) != nil:
-		return blocked(d.EndedError(p.Contract).Error()), nil
+	case d.endedMessage(p.Contract) != "":
+		return blocked(d.endedMessage(p.Contract)), nil
 	}
 	for _, kind := range []string{v1alpha1.ConditionSecretsAgreed, v1alpha1.ConditionExecuting, v1alpha1.ConditionContractsAdmitted} {
 		if meta.IsStatusConditionFalse(d.Status.Conditions, kind) {
@@ -198,6 +208,14 @@ func replacementOf(p *guestPair, wanted func(*v1alpha1.ComputeContract) bool) (P
 		return Progress{Step: "Waiting for an earlier guest to end"}, nil
 	}
 	return Progress{Step: "Requesting the new guest"}, nil
+}
+
+// endedMessage returns the text of EndedError, or an empty string if the contract has not ended.
+func (d *Deployment) endedMessage(contract string) string {
+	if err := d.EndedError(contract); err != nil {
+		return err.Error()
+	}
+	return ""
 }
 
 // moveProblem returns the reason why the contract's move requires the user's attention, or an empty

@@ -79,7 +79,7 @@ func (d *Deployment) computeContract(contract string) (string, error) {
 	}
 	for _, name := range d.ContractNames() {
 		if name == contract {
-			return "", cmp.Or(d.managedElsewhere(), d.EndedError(contract),
+			return "", cmp.Or(d.managedElsewhere(), d.EndedError(contract), d.backupsMissing(contract),
 				fmt.Errorf("contract %s of %s is not requested: kubectl infra request %s %s", contract, d.Describe(), d.Arg(), contract))
 		}
 	}

@@ -89,16 +89,36 @@ func (o *LastingOptions) addData(spec *v1alpha1.InfraSpec) error {
 	case len(data.Paths) == 0:
 		return nil
 	}
-	script := "#!/bin/sh\nmkdir -p"
+	words := []string{"mkdir", "-p"}
 	for i, dir := range data.Paths {
 		if err := v1alpha1.CheckDataPath(dir, data.Paths[:i]...); err != nil {
 			return fmt.Errorf("invalid --data %q: %w", dir, err)
 		}
-		script += " '" + strings.ReplaceAll(dir, "'", `'\''`) + "'"
+		words = append(words, "'"+strings.ReplaceAll(dir, "'", `'\''`)+"'")
 	}
-	c.Data, c.Replace, c.UserData = data, v1alpha1.ReplaceOnChange, cmp.Or(c.UserData, script+"\n")
+	c.Data, c.Replace, c.UserData = data, v1alpha1.ReplaceOnChange, cmp.Or(c.UserData, "#!/bin/sh\n"+strings.Join(words, " ")+"\n")
 	spec.Backups = []v1alpha1.ContractBackup{binding}
 	return nil
+}
+
+// DataWarnings describes the likely mistakes in DataPaths.
+func (o *LastingOptions) DataWarnings() (warnings []string) {
+	for _, dir := range o.DataPaths {
+		if strings.Contains(dir, ",/") {
+			warnings = append(warnings, fmt.Sprintf("--data %q is one directory whose name contains a comma; to back up several directories, repeat --data", dir))
+		}
+	}
+	if len(o.DataPaths) == 0 || o.From == nil || o.From.Source.Deployment == nil || !o.From.Source.Deployment.HasData(o.From.Source.Contract) {
+		return warnings
+	}
+	source := o.From.Source
+	for _, dir := range source.Deployment.Declared(source.Contract).Data.Paths {
+		if !slices.ContainsFunc(o.DataPaths, func(own string) bool { return strings.HasPrefix(dir+"/", path.Clean(own)+"/") }) {
+			warnings = append(warnings, fmt.Sprintf("%s declares %q, which --data does not cover, so the new guest does not back up all of it; "+
+				"to use the same directories, omit --data", source, dir))
+		}
+	}
+	return warnings
 }
 
 // ParsePorts parses ports of the form NUMBER or NAME=NUMBER. A port without a name gets a name such

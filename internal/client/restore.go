@@ -79,7 +79,7 @@ func (c *Client) FindBackup(ctx context.Context, own DeclaredGuest, text string,
 	matches := slices.DeleteFunc(slices.Clone(listed), func(b v1alpha1.Backup) bool { return !strings.HasPrefix(b.ID, r.ID) })
 	switch {
 	case IsLatest(text) && len(listed) == 0:
-		return nil, fmt.Errorf("no backup is known for %q: take one with kubectl infra backup, or specify an ID", text)
+		return nil, r.unknownLatest(text)
 	case IsLatest(text):
 		r.Backup, r.ID = listed[0], ShortID(listed[0].ID)
 	case len(matches) == 1:
@@ -95,6 +95,19 @@ func (c *Client) FindBackup(ctx context.Context, own DeclaredGuest, text string,
 		o.Warn("the backup " + ShortID(r.ID) + " is inconsistent, because files changed while it was taken")
 	}
 	return r, nil
+}
+
+// unknownLatest returns the error for the ID "latest" if no status lists a backup of the source.
+func (r *BackupRef) unknownLatest(text string) error {
+	name, _, _ := strings.Cut(r.Repository, "/")
+	switch {
+	case r.Source.Deployment != nil:
+		return fmt.Errorf("no backup is known for %q: take one with kubectl infra backup %s, or specify an ID", text, r.Source.args())
+	case name == "":
+		return fmt.Errorf("%q names no guest: use NAME[/CONTRACT]@latest", text)
+	}
+	return fmt.Errorf("cannot resolve %q, because infra %s does not exist: check the name with kubectl infra list; if the guest was deleted, "+
+		"its backups are kept, so create it again with the same names and paths to restore the newest one, or specify an ID from restic snapshots", text, name)
 }
 
 // backupSource returns the contract whose repository a reference names. If the user has omitted the

@@ -91,7 +91,7 @@ func (m *contractCommand) command(f *factory) *cobra.Command {
 }
 
 func (m *contractCommand) run(ctx context.Context, f *factory, c *client.Client, t client.Target, contracts []string) error {
-	confirmed := sets.New[string]()
+	confirmed, released := sets.New[string](), sets.New[string]()
 	skipper, err := f.backupSkipper(c, m.skipBackup && m.dryRun == dryRunNone)
 	if err != nil {
 		return err
@@ -99,6 +99,11 @@ func (m *contractCommand) run(ctx context.Context, f *factory, c *client.Client,
 	result, err := c.ChangeContracts(ctx, t, &client.ContractChange{
 		Edit: m.fields, Contracts: contracts, All: m.all, DryRun: string(m.dryRun), FieldManager: m.fieldManager,
 		Confirm: func(ctx context.Context, d *client.Deployment, changed []string) error {
+			for _, name := range changed {
+				if declared := d.Declared(name); declared != nil && declared.State == v1alpha1.ContractReleased {
+					released.Insert(name)
+				}
+			}
 			if err := m.confirm(ctx, d, changed, confirmed); err != nil {
 				return err
 			}
@@ -115,12 +120,12 @@ func (m *contractCommand) run(ctx context.Context, f *factory, c *client.Client,
 	if err != nil {
 		return err
 	}
+	m.warn(result.Deployment, result.Selected, released)
 	return m.printResult(result.Deployment, result.Selected, result.Changed)
 }
 
 // printResult prints the result in the format of `kubectl patch`.
 func (m *contractCommand) printResult(d *client.Deployment, contracts, changed []string) error {
-	m.warn(d, contracts)
 	switch m.output {
 	case "name":
 		_, err := fmt.Fprintln(m.Out, d)
@@ -144,8 +149,9 @@ func (m *contractCommand) printResult(d *client.Deployment, contracts, changed [
 	return nil
 }
 
-// warn prints a warning if the change will have no effect.
-func (m *contractCommand) warn(d *client.Deployment, contracts []string) {
+// warn prints a warning if the change will have no effect. The set contains the contracts whose
+// state was Released before the change.
+func (m *contractCommand) warn(d *client.Deployment, contracts []string, released sets.Set[string]) {
 	if client.HasEnded(d) && m.name != "release" {
 		fmt.Fprintf(m.Err, "Warning: %s has ended, so this change has no effect; to run it again, %s\n", d.Describe(), client.RerunAdvice)
 		return
@@ -157,6 +163,11 @@ func (m *contractCommand) warn(d *client.Deployment, contracts []string) {
 		switch phase := d.PhaseOf(name); phase {
 		case v1alpha1.ContractPhaseReleased, v1alpha1.ContractPhaseFailed:
 			fmt.Fprintf(m.Err, "Warning: contract %s is %s, which is final: stage it first to request it again\n", name, phase)
+		case v1alpha1.ContractPhaseDeployed, v1alpha1.ContractPhaseReleasing:
+			if phase == v1alpha1.ContractPhaseReleasing || released.Has(name) {
+				fmt.Fprintf(m.Err, "Warning: contract %s was released, and a request does not cancel a release that has begun: "+
+					"if the guest ends, stage the contract, then request it again\n", name)
+			}
 		}
 	}
 }

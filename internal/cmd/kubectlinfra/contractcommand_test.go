@@ -185,7 +185,7 @@ func TestChangingAnEndedJobWarns(t *testing.T) {
 	d := client.AsDeployment(job)
 	for _, name := range []string{"stage", "request"} {
 		var warnings strings.Builder
-		(&contractCommand{verb: verb{name: name}, Streams: Streams{Err: &warnings}}).warn(d, []string{"job"})
+		(&contractCommand{verb: verb{name: name}, Streams: Streams{Err: &warnings}}).warn(d, []string{"job"}, nil)
 		require.Contains(t, warnings.String(), "has ended, so this change has no effect", name)
 	}
 }

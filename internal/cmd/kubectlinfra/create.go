@@ -107,9 +107,13 @@ func (o *createOptions) deployment(cmd *cobra.Command, f *factory, args []string
 	if err != nil {
 		return nil, fmt.Errorf("--from: %w", err)
 	}
-	return client.LastingDeployment(&client.LastingOptions{
+	lasting := &client.LastingOptions{
 		GuestOptions: guest, Name: args[0], Ports: ports, Public: o.public, TTL: o.ttl, DataPaths: o.data, From: from,
-	})
+	}
+	for _, warning := range lasting.DataWarnings() {
+		fmt.Fprintln(o.Err, "Warning: "+warning)
+	}
+	return client.LastingDeployment(lasting)
 }
 
 // source returns the backup that --from names, or nil without that flag. A client dry run reads the
