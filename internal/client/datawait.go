@@ -37,6 +37,8 @@ func (c *Client) follow(ctx context.Context, g DeclaredGuest, o *DataOptions, ch
 		switch {
 		case ctx.Err() != nil:
 			return false, ctx.Err()
+		case isLate(err):
+			return false, nil
 		case IsOutage(err):
 			now, err = Progress{Obstacle: "the API server is unavailable"}, nil
 		case err == nil && read.Deployment.Meta.Generation >= g.Deployment.Meta.Generation:

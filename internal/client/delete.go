@@ -100,7 +100,10 @@ func (c *Client) Delete(ctx context.Context, x *Deletion, serverDryRun bool) err
 			return c.removeContracts(ctx, d, x.Contracts, dryRun)
 		}
 		o := &metav1.DeleteOptions{DryRun: dryRun, Preconditions: &metav1.Preconditions{UID: &d.Meta.UID, ResourceVersion: &d.Meta.ResourceVersion}}
-		return c.API.RESTClient().Delete().Resource(d.Kind.resource).Name(d.Name).Body(o).Do(ctx).Error()
+		if err := c.API.RESTClient().Delete().Resource(d.Kind.resource).Name(d.Name).Body(o).Do(ctx).Error(); !IsAbsent(err) {
+			return err
+		}
+		return nil // The deployment has disappeared since it was read.
 	})
 }
 
