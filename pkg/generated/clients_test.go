@@ -70,6 +70,14 @@ func TestListsHaveMergeRules(t *testing.T) {
 		"Contract.denyBidderDids":                 "atomic",
 		"Contract.sshAuthorizedKeys":              "atomic",
 		"Contract.policyArgs":                     "atomic",
+		"InfraSpec.backups":                       "map",
+		"EphemeralInfraSpec.backups":              "map",
+		"InfraStatus.data":                        "map",
+		"EphemeralInfraStatus.data":               "map",
+		"ContractData.paths":                      "atomic",
+		"ContractDataStatus.backups":              "atomic",
+		"GuestDataStatus.backups":                 "atomic",
+		"GuestDataStatus.appliedFrom":             "atomic",
 	}
 	for name, def := range definitions() {
 		if strings.HasSuffix(name, "List") {
