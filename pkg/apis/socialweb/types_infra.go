@@ -80,6 +80,10 @@ type InfraSpec struct {
 	// backups has an entry for each contract with data. Without its entry, such a contract gets no
 	// guest. Only an Infra supports this field. It is never published.
 	Backups []ContractBackup
+	// routes gives DNS names to HTTP services in the guests, at most 32. To change a route, you need
+	// the verb create on computecontracts/ssh. This field is never published, and a change does not
+	// affect the guests.
+	Routes []Route
 }
 
 // InfraStatus is the observed state of a deployment.
@@ -111,4 +115,8 @@ type InfraStatus struct {
 	// data lists the recent backups of each contract, at most 1024 in total. An entry outlives the
 	// contract's guests. Not published.
 	Data []ContractDataStatus
+	// gatewayURL is the URL pattern of the routes, in which * stands for a name. It is "https://*"
+	// behind a proxy, and "http://*.localhost:PORT" on a development server. It is empty if the
+	// installation runs no gateway. Not published.
+	GatewayURL string
 }

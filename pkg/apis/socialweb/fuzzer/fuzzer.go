@@ -19,6 +19,12 @@ var Funcs = func(runtimeserializer.CodecFactory) []any {
 				s.State = socialweb.ContractStaged
 			}
 		},
+		func(s *socialweb.Route, c randfill.Continue) {
+			c.FillNoCustom(s)
+			if s.Access == "" {
+				s.Access = socialweb.RoutePrivate
+			}
+		},
 		func(s *socialweb.RecordBinding, c randfill.Continue) {
 			c.FillNoCustom(s)
 			if s.DeletionPolicy == "" {

@@ -106,6 +106,15 @@ type InfraSpec struct {
 	// +listType=map
 	// +listMapKey=contract
 	Backups []ContractBackup `json:"backups,omitempty" patchStrategy:"merge" patchMergeKey:"contract"`
+	// routes gives DNS names to HTTP services in the guests, at most 32. To change a route, you need
+	// the verb create on computecontracts/ssh. This field is never published, and a change does not
+	// affect the guests.
+	// +optional
+	// +patchMergeKey=host
+	// +patchStrategy=merge
+	// +listType=map
+	// +listMapKey=host
+	Routes []Route `json:"routes,omitempty" patchStrategy:"merge" patchMergeKey:"host"`
 }
 
 // InfraStatus is the observed state of a deployment.
@@ -168,4 +177,9 @@ type InfraStatus struct {
 	// +listType=map
 	// +listMapKey=contract
 	Data []ContractDataStatus `json:"data,omitempty" patchStrategy:"merge" patchMergeKey:"contract"`
+	// gatewayURL is the URL pattern of the routes, in which * stands for a name. It is "https://*"
+	// behind a proxy, and "http://*.localhost:PORT" on a development server. It is empty if the
+	// installation runs no gateway. Not published.
+	// +optional
+	GatewayURL string `json:"gatewayURL,omitempty"`
 }
