@@ -2,6 +2,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,7 +33,14 @@ type Config struct {
 	// Agent is the path of the infra-guest that [Client.Data] uploads to a guest of an earlier release.
 	// If it is empty, the client searches next to this program and then on the PATH.
 	Agent string
+	// Version is the client's SSH identification string. The default selects the agent's own SSH
+	// server. An interactive login must use TerminalVersion.
+	Version string
 }
+
+// TerminalVersion is the [Config.Version] for interactive logins. It lacks
+// [guest.ClientVersionPrefix], so the guest's OpenSSH and PAM handle the login if the guest has them.
+const TerminalVersion = "SSH-2.0-kubectl_infra"
 
 // keepAlive is both the interval between keepalive requests and the timeout for each reply. A call
 // that waits for user data can otherwise leave the connection idle for hours.
@@ -70,7 +78,7 @@ func Dial(ctx context.Context, config Config) (*Client, error) {
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	sshConn, channels, requests, err := ssh.NewClientConn(conn, config.Endpoint, &ssh.ClientConfig{
 		User: config.User, Auth: []ssh.AuthMethod{ssh.PublicKeys(config.Signer)}, HostKeyAlgorithms: algorithms,
-		ClientVersion: guest.ClientVersionPrefix + "client",
+		ClientVersion: cmp.Or(config.Version, guest.ClientVersionPrefix+"client"),
 		BannerCallback: func(banner string) error {
 			wrongClock = parseClockBanner(banner)
 			return nil
@@ -156,6 +164,19 @@ func unreachable(ctx context.Context, err error) error {
 	}
 	return fmt.Errorf("%w: %w", ErrUnreachable, err)
 }
+
+// NewSession opens a session, for example for a terminal. The caller must limit the session's output.
+// Closing the client interrupts the call. An error wraps ErrUnreachable.
+func (c *Client) NewSession() (*ssh.Session, error) {
+	session, err := c.ssh.NewSession()
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrUnreachable, err)
+	}
+	return session, nil
+}
+
+// Done returns a channel that is closed when the connection has ended.
+func (c *Client) Done() <-chan struct{} { return c.ended }
 
 // Close closes the connection and aborts the calls in progress.
 func (c *Client) Close() error {

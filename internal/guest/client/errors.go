@@ -24,6 +24,8 @@ var (
 	// ErrRefused means that the agent rejected the request. The wrapping error contains the guest's
 	// message.
 	ErrRefused = errors.New("guest's agent refused")
+	// ErrPortClosed means that the guest is reachable, but did not accept a connection to a port.
+	ErrPortClosed = errors.New("guest's port is closed")
 )
 
 var errTooMuchOutput = errors.New("guest sent too much output")

@@ -1,0 +1,40 @@
+package proxy
+
+import (
+	"io"
+	"net/http"
+	"strconv"
+)
+
+// Error is an error page. Anyone can read its message, so the message names no host or account.
+type Error struct {
+	Status  int
+	Message string
+}
+
+var (
+	// ErrBadGateway means that the guest or its port did not give a valid response.
+	ErrBadGateway = &Error{http.StatusBadGateway, "The service did not answer. If it is yours, check that it listens on the guest's loopback interface at the configured port."}
+	// ErrBusy means that a limit on concurrent requests was reached.
+	ErrBusy = &Error{http.StatusServiceUnavailable, "The service has too many open requests. Try again later."}
+
+	errMethod = &Error{http.StatusMethodNotAllowed, "The CONNECT method is not supported."}
+)
+
+func (e *Error) Error() string { return e.Message }
+
+// ServeHTTP sends the page as plain text.
+func (e *Error) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
+	text := strconv.Itoa(e.Status) + " " + http.StatusText(e.Status) + "\n\n" + e.Message + "\n"
+	h := w.Header()
+	h.Set("Content-Type", "text/plain; charset=utf-8")
+	h.Set("Content-Length", strconv.Itoa(len(text)))
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Cache-Control", "no-store")
+	h.Set("Referrer-Policy", "no-referrer")
+	if e.Status == http.StatusServiceUnavailable {
+		h.Set("Retry-After", "5")
+	}
+	w.WriteHeader(e.Status)
+	_, _ = io.WriteString(w, text) // the visitor may have left
+}
