@@ -36,6 +36,11 @@ NODE_RUNTIME := bin/containerd bin/containerd-shim-runc-v2 bin/ctr bin/runc bin/
 # npm writes this file at the end of a successful installation.
 REFERENCE_PDS := test/pds/node_modules/.package-lock.json
 
+# The console's page, the copy of xterm.js that the plugin embeds, and the page's linters and axe-core.
+WEB := internal/console/web
+XTERM := $(WEB)/static/terminal/xterm/LICENSE.xterm
+WEB_TOOLS := $(WEB)/node_modules/.package-lock.json
+
 ##@ Develop
 
 .PHONY: help
@@ -50,11 +55,18 @@ run: build ## Start the dev server: etcd, PDS, API server, controllers and guest
 	@hack/check-user-namespaces.sh || true
 	@exec bin/infra-apiserver dev --guests=local $(ARGS)
 
+# The build requires only Go, so it continues if npm is missing or offline.
 .PHONY: build
 build: ## Build bin/infra-apiserver, bin/infra-controller, bin/infra-guest, bin/infra-vm and bin/kubectl-infra
 	@test -e bin/infra-apiserver || echo "The first build downloads and compiles the Kubernetes libraries, which takes several minutes."
+	@$(MAKE) --silent $(XTERM) NPM_FLAGS='--fetch-retries=0 --fetch-timeout=15000' 2>/dev/null || \
+	  echo "npm is missing or has failed, so the console may have no terminal. To see the reason, run make xterm."
 	$(GO) build -ldflags '$(OWN_LDFLAGS)' -o bin/ ./cmd/infra-apiserver ./cmd/infra-controller ./cmd/kubectl-infra
 	GOOS=linux $(GO) build -ldflags '-s -w' -o bin/ ./cmd/infra-guest ./cmd/infra-vm
+
+.PHONY: xterm
+xterm: ## Install xterm.js, which the next build embeds as the console's terminal (requires npm)
+	hack/update-xterm.sh
 
 # The image is reproducible: every checkout of a commit builds the same bytes.
 ARCH ?= amd64,arm64
@@ -74,7 +86,7 @@ PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
 RELEASE_URL ?= https://releases.invalid/$(VERSION)
 
 .PHONY: release
-release: bin/nfpm ## Build archives, Debian packages, the krew manifest and the chart: dist/VERSION (PLATFORMS=linux/amd64 for one platform)
+release: bin/nfpm xterm ## Build archives, Debian packages, the krew manifest and the chart: dist/VERSION (PLATFORMS=linux/amd64 for one platform)
 	rm -f 'dist/$(VERSION)'/*.{tar.gz,tgz,deb}
 	VERSION='$(VERSION)' PLATFORMS='$(PLATFORMS)' RELEASE_URL='$(RELEASE_URL)' LDFLAGS='$(KUBE_LDFLAGS) $(VERSION_FLAG)=$(VERSION)' hack/release.sh 'dist/$(VERSION)'
 
@@ -91,7 +103,7 @@ reference: build ## Regenerate only the field and flag references in docs/refere
 
 .PHONY: clean
 clean: ## Remove the build output and the dev server's data, but not Go's caches
-	rm -rf bin dist hack/bin .cache .infra test/pds/node_modules
+	rm -rf bin dist hack/bin .cache .infra test/pds/node_modules $(WEB)/node_modules $(dir $(XTERM))
 
 ##@ Test
 
@@ -113,17 +125,17 @@ STORE_PKGS := ./internal/storage/repostore ./internal/storage/quota ./internal/s
 STORE_TESTS := ^Test(StorageSuite|Crash|Order|Resum|Count|Compacted|Bound|Fault)
 
 # Compilers, linkers and most tests are short processes, so trade memory for less garbage collection.
-verify cross test test-integration test-postgres race fuzz e2e e2e-guests e2e-control-planes e2e-oldest-kubernetes e2e-backups e2e-tools e2e-qemu e2e-debian e2e-standalone node release: export GOGC := 400
+verify cross test test-integration test-postgres test-console race fuzz e2e e2e-console e2e-guests e2e-control-planes e2e-oldest-kubernetes e2e-backups e2e-tools e2e-qemu e2e-debian e2e-standalone node release: export GOGC := 400
 
 # Results are never cached, because Go cannot see the programs and scripts that a test starts.
 # `make lint` runs go vet, so the tests do not run it again.
 GO_TEST = $(GO) test -count=1 -vet=off
 
-GATE := verify test test-postgres e2e-guests
-SLOW := test-integration verify-monitoring simulation cross race fuzz e2e-control-planes e2e-oldest-kubernetes e2e-helm e2e-backups e2e-tools e2e-qemu e2e-debian e2e-standalone node
+GATE := verify test test-postgres test-console e2e-guests
+SLOW := test-integration verify-monitoring simulation cross race fuzz e2e-console e2e-control-planes e2e-oldest-kubernetes e2e-helm e2e-backups e2e-tools e2e-qemu e2e-debian e2e-standalone node
 
 .PHONY: gate
-gate: needs-gate user-namespaces ## Run what every change must pass: verify, test, test-postgres and e2e-guests
+gate: needs-gate user-namespaces ## Run what every change must pass: verify, test, test-postgres, test-console and e2e-guests
 	@hack/run-targets.sh $(GATE)
 
 .PHONY: test-all
@@ -149,7 +161,7 @@ GATE_PKGS = $$($(GO) list ./... | grep -vxFf <($(GO) list $(INTEGRATION_PKGS)))
 test: $(if $(filter ./...,$(PKGS)),needs-test user-namespaces) $(if $(ON_POSTGRES),needs-postgres)
 test: ## Run the unit and integration tests, with fuzz seeds (PKGS=…, ARGS="-run …", STORE=postgres)
 	@test -e bin/kubectl || echo "The first run installs the reference PDS and builds kubectl, which takes several minutes."
-	@$(MAKE) --no-print-directory --silent $(REFERENCE_PDS) bin/kubectl
+	@$(MAKE) --no-print-directory --silent $(REFERENCE_PDS) $(XTERM) bin/kubectl
 	$(GO_TEST) $(if $(ON_POSTGRES),-tags postgres) -p $(PACKAGES) -timeout 25m $(ARGS) $(if $(filter ./...,$(PKGS)),$(GATE_PKGS),$(PKGS))
 
 .PHONY: test-integration
@@ -168,13 +180,23 @@ ON_NODE = $(if $(filter ./...,$(PKGS)),$(NODE_PKGS),$(filter $(NODE_PKGS),$(PKGS
 # Each package starts its own control plane, so two packages at a time are enough.
 E2E_TEST = $(GO_TEST) -tags e2e -p 2 -timeout 15m $(ARGS)
 CONTROL_PLANE := needs-e2e build $(KUBE_PROGRAMS) $(REFERENCE_PDS)
+BROWSER := needs-console user-namespaces $(XTERM) $(WEB_TOOLS) build
+
+.PHONY: test-console
+test-console: $(BROWSER) ## Create a guest in the console, serve a page from its terminal and open it, in Chromium
+	$(E2E_TEST) -run '^TestServePage$$' ./test/console
+
+.PHONY: screenshot
+screenshot: $(BROWSER) ## Regenerate the README's screenshot, docs/console.png
+	TEST_README_SCREENSHOT=$(CURDIR)/docs/console.png $(E2E_TEST) -run '^TestOverview$$' ./test/console
 
 .PHONY: e2e
 e2e: ## Run all end-to-end suites below, or some packages of them (PKGS=…)
 ifeq ($(PKGS),./...)
-e2e: needs-node e2e-guests e2e-control-planes e2e-oldest-kubernetes e2e-helm e2e-backups e2e-tools e2e-qemu e2e-debian e2e-standalone node
+e2e: needs-node e2e-guests e2e-console e2e-control-planes e2e-oldest-kubernetes e2e-helm e2e-backups e2e-tools e2e-qemu e2e-debian e2e-standalone node
 else
 E2E_PKGS := $(filter-out $(NODE_PKGS),$(PKGS))
+e2e: $(if $(filter ./test/console ./internal/testutil/testbrowser,$(E2E_PKGS)),$(BROWSER))
 e2e: $(if $(filter ./internal/backup/% ./test/e2e/backups,$(E2E_PKGS)),needs-test bin/weed)
 e2e: $(if $(filter ./internal/% ./test/qemu ./test/debian ./test/standalone,$(filter-out ./internal/backup/%,$(E2E_PKGS))),needs-qemu bin/machine/initrd bin/machine/cloud.qcow2) $(CONTROL_PLANE) $(if $(ON_NODE),node)
 	$(if $(E2E_PKGS),$(E2E_TEST) $(E2E_PKGS))
@@ -183,6 +205,10 @@ endif
 .PHONY: e2e-guests
 e2e-guests: $(CONTROL_PLANE) ## Request, use and release real guests through a real control plane
 	$(E2E_TEST) ./test/e2e/guests ./test/e2e/recovery
+
+.PHONY: e2e-console
+e2e-console: needs-test $(BROWSER) ## Check every screen of the console in Chromium (TEST_SCREENSHOTS=/some/directory saves them)
+	$(E2E_TEST) -p 1 ./internal/testutil/testbrowser ./test/console
 
 # The longest package comes first, so that it does not run alone at the end.
 .PHONY: e2e-control-planes
@@ -214,7 +240,7 @@ e2e-debian: needs-qemu build bin/kubectl bin/machine/cloud.qcow2 ## Compare the 
 	$(E2E_TEST) -timeout 45m ./test/debian
 
 .PHONY: e2e-standalone
-e2e-standalone: needs-qemu needs-standalone build bin/kubectl bin/nfpm bin/machine/initrd bin/machine/cloud.qcow2 $(REFERENCE_PDS) ## Run the tutorial behind NAT, log in with OAuth, and install the package (requires root)
+e2e-standalone: needs-qemu needs-standalone $(XTERM) $(WEB_TOOLS) build bin/kubectl bin/nfpm bin/machine/initrd bin/machine/cloud.qcow2 $(REFERENCE_PDS) ## Run the tutorial behind NAT, log in with OAuth, and install the package (requires root)
 	$(E2E_TEST) -timeout 60m ./test/standalone
 
 # The node has no external network, so `go list` downloads the tests' modules first.
@@ -254,7 +280,7 @@ BENCH_PKGS = $(if $(filter ./...,$(PKGS)),./test/bench ./test/bench/controlplane
 
 # Packages run one at a time, so that they do not disturb each other's measurements.
 .PHONY: bench
-bench: needs-test needs-postgres needs-relay needs-qemu build bin/machine/initrd bin/machine/cloud.qcow2 $(KUBE_PROGRAMS) $(REFERENCE_PDS) ## Compare performance with a PDS and a CRD, and write docs/benchmarks.md (PKGS=…, ARGS=…)
+bench: needs-test needs-postgres needs-relay needs-qemu $(BROWSER) bin/machine/initrd bin/machine/cloud.qcow2 $(KUBE_PROGRAMS) $(REFERENCE_PDS) ## Compare performance with a PDS and a CRD, and write docs/benchmarks.md (PKGS=…, ARGS=…)
 	$(GO) test -tags e2e -run '^$$' -bench . -benchtime 1x -p 1 -timeout 90m $(BENCH_PKGS) -report $(CURDIR)/docs/benchmarks.md $(ARGS)
 
 ##@ Check
@@ -268,7 +294,11 @@ verify: ## Check formatting, file sizes, modules and generated files, and run th
 	hack/verify-lexicons.sh
 	hack/verify-codegen.sh
 	cd hack/deploy && $(GO) mod tidy -diff && $(GO_TEST) ./...
-	@$(MAKE) --no-print-directory verify-reference verify-example lint
+	@$(MAKE) --no-print-directory lint-web verify-reference verify-example lint
+
+.PHONY: lint-web
+lint-web: $(WEB_TOOLS) ## Run ESLint on the console's page, and check its JSDoc types with TypeScript
+	cd $(WEB) && npm run --silent lint
 
 .PHONY: verify-example
 verify-example: build user-namespaces
@@ -361,6 +391,9 @@ bin/machine/cloud.qcow2: hack/test-cloud-image.sh
 bin/machine/disk.qcow2: test/node/disk.sh bin/machine/initrd
 	test/node/disk.sh $(@D)
 
-$(REFERENCE_PDS): test/pds/package.json test/pds/package-lock.json
-	cd test/pds && npm ci --ignore-scripts --no-audit --no-fund --loglevel=error
+$(XTERM): $(WEB)/package-lock.json hack/update-xterm.sh
+	hack/update-xterm.sh $(NPM_FLAGS)
+
+$(REFERENCE_PDS) $(WEB_TOOLS): %/node_modules/.package-lock.json: %/package.json %/package-lock.json
+	cd $* && npm ci --include=dev --ignore-scripts --no-audit --no-fund --loglevel=error
 	touch $@

@@ -19,6 +19,8 @@ fail() {
 for platform in $PLATFORMS; do
   [[ $platform =~ ^(linux|darwin|windows)/(amd64|arm64)$ ]] || fail "PLATFORMS $platform: use linux, darwin or windows with amd64 or arm64, such as linux/amd64"
 done
+licenses=(LICENSE internal/console/web/static/terminal/xterm/LICENSE.xterm)
+[ -e "${licenses[1]}" ] || fail "a release contains xterm.js, which is missing: run make xterm"
 export CGO_ENABLED=0 LC_ALL=C VERSION SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
 umask 022
 work=$(mktemp -d)
@@ -58,7 +60,7 @@ for platform in $PLATFORMS; do
   else
     GOOS=$os GOARCH=$arch go build -trimpath -buildvcs=false -ldflags "$LDFLAGS" -o "$work/$server/" "${programs[@]/#/./cmd/}"
   fi
-  install -m 644 LICENSE artifacts/k9s/k9s-plugin.yaml "$work/$plugin"
+  install -m 644 "${licenses[@]}" artifacts/k9s/k9s-plugin.yaml "$work/$plugin"
   install "$work/$server/kubectl-infra$suffix" "$work/$plugin"
   archive "$plugin" "$plugin.tar.gz"
   cat >>"$work/out/infra.yaml" <<END
@@ -69,7 +71,7 @@ for platform in $PLATFORMS; do
     bin: kubectl-infra$suffix
 END
   [ "$os" = linux ] || continue
-  install -m 644 -t "$work/$server" LICENSE artifacts/package/infra-apiserver.service
+  install -m 644 -t "$work/$server" "${licenses[@]}" artifacts/package/infra-apiserver.service
   install -t "$work/$server" artifacts/package/kubectl_complete-infra
   cp -r "$work/completions" "$work/$server"
   archive "$server" "$server.tar.gz"
