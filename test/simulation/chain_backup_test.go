@@ -16,6 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/controller/requester"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/lifecycle"
+	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -106,7 +107,7 @@ func (a backupAPI) Holder(context.Context, string, string) (string, error) {
 
 func (a backupAPI) Locate(context.Context, string, *v1alpha1.SecretReference) (storage.Backend, []string, error) {
 	if a.data.wrongStorage {
-		return &backupStorage{storage.NewMemory(), a.site}, backupPasswords, nil
+		return &backupStorage{teststorage.NewMemory(), a.site}, backupPasswords, nil
 	}
 	return &backupStorage{a.data.storage, a.site}, backupPasswords, nil
 }
@@ -122,7 +123,7 @@ func (a backupAPI) Open(ctx context.Context, cc *contract) (backup.Guest, error)
 // backupStorage injects outages and crashes, and shows each snapshot to the oracle. Only the write of
 // a snapshot is a point at which the scheduler can switch tasks, because file names are random.
 type backupStorage struct {
-	*storage.Memory
+	*teststorage.Memory
 	site *site
 }
 

@@ -9,6 +9,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/backup/repository"
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/internal/lifecycle"
+	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
 	"socialweb.computer/infra-apiserver/internal/util/authorizedkey"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -27,7 +28,7 @@ import (
 //	   current backup, and no move is in progress.
 //	D7 Without an instruction, a reachable guest ends only after its successor has been configured.
 type dataOracle struct {
-	storage *storage.Memory
+	storage *teststorage.Memory
 	// storageDown makes every operation fail, and wrongStorage shows the controllers an empty location.
 	storageDown, wrongStorage bool
 	// failUserData makes the user data of the next guest fail.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"socialweb.computer/infra-apiserver/internal/backup/storage"
+	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
 )
 
 // chain is a simulation that runs five controllers together: the deployment controller, the requester,
@@ -44,7 +44,7 @@ func (c *chain) must(err error) {
 // invariant, if any, and the history.
 func simulate(script func(*chain)) (failure violation, history []string) {
 	c := &chain{world: newWorld(nil), random: rand.New(rand.NewPCG(0, 0)), oracle: newOracle()}
-	c.fail, c.data.storage = c.violate, storage.NewMemory()
+	c.fail, c.data.storage = c.violate, teststorage.NewMemory()
 	defer func() {
 		if p := recover(); p != nil {
 			var ok bool

@@ -9,14 +9,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
+	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
 )
 
 // crashes runs an operation, and then calls check in parallel with each state that a crash can leave.
 func (f *fixture) crashes(operation func(), check func(*testing.T, *fixture)) {
 	var names []string
-	var states []*storage.Memory
-	f.memory.SetFault(func(op storage.Op, name string) error {
-		if op == storage.OpSave || op == storage.OpRemove {
+	var states []*teststorage.Memory
+	f.memory.SetFault(func(op teststorage.Op, name string) error {
+		if op == teststorage.OpSave || op == teststorage.OpRemove {
 			dir, _, _ := strings.Cut(name, "/")
 			names, states = append(names, fmt.Sprintf("%d before %s %s", len(names), op, dir)), append(states, f.memory.Clone())
 		}
@@ -129,7 +130,7 @@ func TestOutageAtEveryOperation(t *testing.T) {
 				return r.Prune(t.Context(), oneDay)
 			}
 			calls = 0
-			f.memory.SetFault(func(storage.Op, string) error {
+			f.memory.SetFault(func(teststorage.Op, string) error {
 				if calls++; calls-1 == failAt || lasting && calls > failAt {
 					return errOutage
 				}

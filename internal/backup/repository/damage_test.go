@@ -7,6 +7,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/backup/format"
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
+	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
 )
 
 // checkForMonth runs Check on 30 days, and returns the last error.
@@ -25,8 +26,8 @@ func TestCheckReadsEachPackOnceInThirtyDays(t *testing.T) {
 		f.backup(files{"a": noise(i, 100)})
 	}
 	reads := map[string]int{}
-	f.memory.SetFault(func(op storage.Op, name string) error {
-		if op == storage.OpLoad {
+	f.memory.SetFault(func(op teststorage.Op, name string) error {
+		if op == teststorage.OpLoad {
 			reads[name]++
 		}
 		return nil
@@ -168,8 +169,8 @@ func TestBadSectorCountsAsDamage(t *testing.T) {
 	content := files{"a": noise(1, 1000)}
 	s := f.backup(content)
 	bad, _ := f.packOf(format.DataBlob, format.Hash([]byte(content["a"])))
-	f.memory.SetFault(func(op storage.Op, name string) error {
-		if op == storage.OpLoad && name == bad {
+	f.memory.SetFault(func(op teststorage.Op, name string) error {
+		if op == teststorage.OpLoad && name == bad {
 			return storage.ErrUnreadable
 		}
 		return nil

@@ -17,8 +17,8 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 
 	"socialweb.computer/infra-apiserver/internal/backup/format"
-	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/internal/testutil/testrestic"
+	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
 )
 
 const password = "correct horse"
@@ -43,17 +43,17 @@ func noise(seed byte, size int) string {
 // fixture is a repository in memory.
 type fixture struct {
 	t      *testing.T
-	memory *storage.Memory
+	memory *teststorage.Memory
 	clock  *clocktesting.FakePassiveClock
 }
 
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	return &fixture{t: t, memory: storage.NewMemory(), clock: clocktesting.NewFakePassiveClock(start)}
+	return &fixture{t: t, memory: teststorage.NewMemory(), clock: clocktesting.NewFakePassiveClock(start)}
 }
 
 // with returns a fixture that has the same time and other storage.
-func (f *fixture) with(t *testing.T, memory *storage.Memory) *fixture {
+func (f *fixture) with(t *testing.T, memory *teststorage.Memory) *fixture {
 	return &fixture{t: t, memory: memory, clock: clocktesting.NewFakePassiveClock(f.clock.Now())}
 }
 
@@ -118,8 +118,8 @@ func (f *fixture) restic() testrestic.Repository {
 }
 
 // before runs action once, before the first operation that matches.
-func (f *fixture) before(op storage.Op, dir string, action func()) {
-	f.memory.SetFault(func(o storage.Op, name string) error {
+func (f *fixture) before(op teststorage.Op, dir string, action func()) {
+	f.memory.SetFault(func(o teststorage.Op, name string) error {
 		if o == op && strings.HasPrefix(name, dir) {
 			f.memory.SetFault(nil)
 			action()

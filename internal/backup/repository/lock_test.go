@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
+	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
 )
 
 // A second controller starts a backup before each storage operation of pruning in turn. The backup reuses the chunks that
@@ -26,7 +27,7 @@ func TestBackupInterruptsPruningAtEveryOperation(t *testing.T) {
 		r := f.open()
 		var added Snapshot
 		calls := 0
-		f.memory.SetFault(func(storage.Op, string) error {
+		f.memory.SetFault(func(teststorage.Op, string) error {
 			if calls++; calls > at {
 				f.memory.SetFault(nil)
 				added = f.backup(revived)
@@ -68,7 +69,7 @@ func TestPruningOvertakesStalledBackup(t *testing.T) {
 		f := base.with(t, base.memory.Clone())
 		r := f.open()
 		calls := 0
-		f.memory.SetFault(func(storage.Op, string) error {
+		f.memory.SetFault(func(teststorage.Op, string) error {
 			if calls++; calls > at {
 				f.memory.SetFault(nil)
 				f.advance(LockExpiry + time.Second)

@@ -11,6 +11,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/backup/format"
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
+	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
 )
 
 func TestOpenDistinguishesFailures(t *testing.T) {
@@ -37,7 +38,7 @@ func TestOpenDistinguishesFailures(t *testing.T) {
 			require.ErrorIs(t, err, ErrDamaged, name)
 		}
 	}
-	f.memory.SetFault(func(storage.Op, string) error { return errOutage })
+	f.memory.SetFault(func(teststorage.Op, string) error { return errOutage })
 	require.ErrorIs(t, open(f, password), storage.ErrUnavailable)
 }
 
@@ -47,7 +48,7 @@ func TestConcurrentInit(t *testing.T) {
 	for _, dir := range []string{keysDir, configFile} {
 		f := newFixture(t)
 		var s Snapshot
-		f.before(storage.OpSave, dir, func() { s = f.backup(files{"a": "text"}) })
+		f.before(teststorage.OpSave, dir, func() { s = f.backup(files{"a": "text"}) })
 		requireFiles(t, f.open(), s, files{"a": "text"})
 		require.Len(t, f.names(keysDir), 1)
 	}
@@ -127,12 +128,12 @@ func TestOnlyHighestGenerationAddsBackups(t *testing.T) {
 	require.NoError(t, add(2, "second"))
 
 	// Another guest claims the repository between the check and the write.
-	f.before(storage.OpSave, snapshotsDir, func() { require.NoError(t, add(3, "third")) })
+	f.before(teststorage.OpSave, snapshotsDir, func() { require.NoError(t, add(3, "third")) })
 	require.ErrorIs(t, add(2, "second"), ErrSuperseded)
 	require.Len(t, f.snapshots(), 4)
 
 	// Two guests claim the same generation at once. Only one of them can add backups afterwards.
-	f.before(storage.OpSave, snapshotsDir, func() { require.NoError(t, add(4, "a")) })
+	f.before(teststorage.OpSave, snapshotsDir, func() { require.NoError(t, add(4, "a")) })
 	require.NoError(t, add(4, "b"))
 	require.ErrorIs(t, add(4, "a"), ErrSuperseded)
 	require.NoError(t, add(4, "b"))
@@ -214,8 +215,8 @@ func TestRestoreReadsAhead(t *testing.T) {
 	content := files{"a": noise(1, packSize)}
 	s := f.backup(content)
 	reads := 0
-	f.memory.SetFault(func(op storage.Op, name string) error {
-		if op == storage.OpLoad && filepath.Dir(filepath.Dir(name)) == dataDir {
+	f.memory.SetFault(func(op teststorage.Op, name string) error {
+		if op == teststorage.OpLoad && filepath.Dir(filepath.Dir(name)) == dataDir {
 			reads++
 		}
 		return nil

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"socialweb.computer/infra-apiserver/internal/backup/format"
-	"socialweb.computer/infra-apiserver/internal/backup/storage"
+	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
 )
 
 func liveHeap() int64 {
@@ -48,7 +48,7 @@ func TestWalksHoldOneTree(t *testing.T) {
 		func() error { return r.Prune(t.Context(), oneDay) },
 	} {
 		before, during := liveHeap(), int64(0)
-		f.before(storage.OpLoad, deepest, func() { during = liveHeap() })
+		f.before(teststorage.OpLoad, deepest, func() { during = liveHeap() })
 		require.NoError(t, walk())
 		require.Positive(t, during)
 		require.Less(t, during-before, int64(12<<20))
@@ -63,7 +63,7 @@ func fillPack(ctx context.Context, w *Writer, n int) (format.ID, error) {
 }
 
 // discardPacks is storage that does not keep packs.
-type discardPacks struct{ *storage.Memory }
+type discardPacks struct{ *teststorage.Memory }
 
 func (d discardPacks) Save(ctx context.Context, name string, data []byte) error {
 	if strings.HasPrefix(name, dataDir) {
@@ -126,12 +126,12 @@ func TestPruningNeedsLittleFreeSpace(t *testing.T) {
 	f.advance(2 * day)
 	s := f.backup(kept)
 	disk := f.size() + 2*packSize
-	f.memory.SetFault(func(op storage.Op, _ string) error {
+	f.memory.SetFault(func(op teststorage.Op, _ string) error {
 		var used int64
 		for _, data := range f.memory.Files() {
 			used += int64(len(data))
 		}
-		if op == storage.OpSave && used > disk {
+		if op == teststorage.OpSave && used > disk {
 			return errOutage
 		}
 		return nil

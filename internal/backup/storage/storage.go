@@ -1,4 +1,4 @@
-// Package storage stores the files of backup repositories in a directory, in an S3 bucket or in memory.
+// Package storage stores the files of backup repositories in a directory or in an S3 bucket.
 package storage
 
 import (

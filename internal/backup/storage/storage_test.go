@@ -71,7 +71,8 @@ func requireAllFail(ctx context.Context, t *testing.T, b Backend, want error) []
 	return errs
 }
 
-func TestMemory(t *testing.T) { testBackend(t, NewMemory()) }
+// CheckBackend exports testBackend to the external tests.
+var CheckBackend = testBackend
 
 func TestDirectory(t *testing.T) { testBackend(t, NewDirectory(t.TempDir())) }
 

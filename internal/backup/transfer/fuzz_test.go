@@ -16,6 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
 	"socialweb.computer/infra-apiserver/internal/backup/transfer/wire"
+	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
 )
 
 // These forms say how FuzzGuestStream turns its input into a guest's output. A mutation of compressed
@@ -64,7 +65,7 @@ func FuzzGuestStream(f *testing.F) {
 	first := &script{t: f}
 	earlier := first.app(first.file("a", "content"), first.dir("b"))
 	f.Add(byte(asTree), first.frames[2].Payload)
-	base := storage.NewMemory()
+	base := teststorage.NewMemory()
 	_, err := backUp(f, base, first.bytes())
 	require.NoError(f, err)
 

@@ -17,8 +17,8 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/backup/format"
 	"socialweb.computer/infra-apiserver/internal/backup/repository"
-	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
+	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -238,7 +238,7 @@ func TestProgress(t *testing.T) {
 		return nil
 	}
 	var seen *v1alpha1.DataProgress
-	w.files.SetFault(func(storage.Op, string) error {
+	w.files.SetFault(func(teststorage.Op, string) error {
 		seen = cmp.Or(w.data("a").Progress, seen)
 		return nil
 	})

@@ -9,10 +9,10 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/resource"
 
-	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
 	"socialweb.computer/infra-apiserver/internal/controller/backup/backuptest"
 	"socialweb.computer/infra-apiserver/internal/testutil/testrestic"
+	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -48,7 +48,7 @@ func crashEverywhere(t *testing.T, scenario func(*world)) {
 	}
 }
 
-func filesOf(m *storage.Memory) map[string][]byte {
+func filesOf(m *teststorage.Memory) map[string][]byte {
 	files := map[string][]byte{}
 	for name, content := range m.Files() {
 		files[strings.TrimPrefix(name, repositoryName+"/")] = content
@@ -157,7 +157,7 @@ func TestSupersededGuestStaysFenced(t *testing.T) {
 func TestRevertedMoveContinuesTheGuestWithoutStorage(t *testing.T) {
 	w := newWorld(t)
 	old, _ := w.beginMove()
-	w.files.SetFault(func(storage.Op, string) error { return errCrashed })
+	w.files.SetFault(func(teststorage.Op, string) error { return errCrashed })
 	w.change("old", role(v1alpha1.DataActive))
 	w.want("old", backedUp, v1alpha1.ReasonStorageUnavailable)
 	w.equal("running and finalBackup", []any{old.Running(), w.data("old").FinalBackup}, []any{true, ""})
@@ -236,7 +236,7 @@ func TestReleaseGivesUp(t *testing.T) {
 		"stalled":      {func(w *world) { w.fail("a", "Backup", transfer.ErrStalled) }, 0},
 		"failed login": {func(w *world) { delete(w.guests, "a") }, loginTimeout},
 		"failed hook":  {func(w *world) { w.fail("a", "Backup", transfer.ErrHookFailed) }, releaseTimeout},
-		"no storage":   {func(w *world) { w.useStorage(storage.NewMemory()) }, releaseTimeout},
+		"no storage":   {func(w *world) { w.useStorage(teststorage.NewMemory()) }, releaseTimeout},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
@@ -259,8 +259,8 @@ func TestReleaseGivesUp(t *testing.T) {
 func TestReleaseWaitsWhileItsBackupMakesProgress(t *testing.T) {
 	w := newWorld(t)
 	a := w.serve("a", "rows")
-	w.files.SetFault(func(op storage.Op, name string) error {
-		if op == storage.OpSave && strings.Contains(name, "/snapshots/") {
+	w.files.SetFault(func(op teststorage.Op, name string) error {
+		if op == teststorage.OpSave && strings.Contains(name, "/snapshots/") {
 			return errCrashed
 		}
 		return nil

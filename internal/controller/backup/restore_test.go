@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -26,18 +26,18 @@ func TestNewGuestReceivesTheNewestBackup(t *testing.T) {
 // A contract had backups, and its storage then goes wrong. Neither a Pending contract nor a rented guest
 // may proceed until the storage is correct again.
 func TestWrongStorageYieldsNoEmptyGuest(t *testing.T) {
-	empty := func(w *world, _ *storage.Memory) { w.useStorage(storage.NewMemory()) }
+	empty := func(w *world, _ *teststorage.Memory) { w.useStorage(teststorage.NewMemory()) }
 	for name, c := range map[string]struct {
-		spoil  func(w *world, older *storage.Memory)
+		spoil  func(w *world, older *teststorage.Memory)
 		spec   func(*v1alpha1.ComputeContract)
 		reason string
 	}{
 		"empty":               {empty, from(""), v1alpha1.ReasonRepositoryMissing},
 		"empty, after a none": {empty, func(c *v1alpha1.ComputeContract) { c.Spec.Data.From, c.Spec.Backup.FromApplied = "none", true }, v1alpha1.ReasonRepositoryMissing},
-		"outdated":            {func(w *world, older *storage.Memory) { w.useStorage(older) }, from(""), v1alpha1.ReasonBackupNotFound},
-		"another password":    {func(w *world, _ *storage.Memory) { w.storage.Password = "other" }, from(""), v1alpha1.ReasonWrongPassword},
-		"unreachable": {func(w *world, _ *storage.Memory) {
-			w.files.SetFault(func(storage.Op, string) error { return errors.New("no route") })
+		"outdated":            {func(w *world, older *teststorage.Memory) { w.useStorage(older) }, from(""), v1alpha1.ReasonBackupNotFound},
+		"another password":    {func(w *world, _ *teststorage.Memory) { w.storage.Password = "other" }, from(""), v1alpha1.ReasonWrongPassword},
+		"unreachable": {func(w *world, _ *teststorage.Memory) {
+			w.files.SetFault(func(teststorage.Op, string) error { return errors.New("no route") })
 		}, from(""), v1alpha1.ReasonStorageUnavailable},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -182,7 +182,7 @@ func TestRunningGuestClaimsAnEmptyRepository(t *testing.T) {
 	w.settle()
 	w.equal("the newest backup", w.newest(), "1:rows")
 
-	w.useStorage(storage.NewMemory())
+	w.useStorage(teststorage.NewMemory())
 	w.wait(3 * time.Hour)
 	w.want("a", backedUp, v1alpha1.ReasonRepositoryMissing, "run backup --claim")
 	w.equal("the remembered backups", len(w.data("a").Backups), 1)
@@ -190,7 +190,7 @@ func TestRunningGuestClaimsAnEmptyRepository(t *testing.T) {
 	w.equal("the newest backup", w.newest(), "1:rows")
 	w.equal("pendingFrom", w.data("a").PendingFrom, "")
 
-	w.useStorage(storage.NewMemory())
+	w.useStorage(teststorage.NewMemory())
 	w.wait(time.Hour)
 	w.want("a", backedUp, v1alpha1.ReasonRepositoryMissing, "run backup --claim")
 	w.change("a", annotate(v1alpha1.AnnotationClaimBackups, "claim"))

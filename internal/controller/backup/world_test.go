@@ -26,6 +26,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 	"socialweb.computer/infra-apiserver/internal/testutil/testleak"
+	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -48,7 +49,7 @@ var (
 type world struct {
 	t       *testing.T
 	clock   *clocktesting.FakeClock
-	files   *storage.Memory
+	files   *teststorage.Memory
 	storage *backuptest.Storage
 	r       *Reconciler
 	awards  []recovery.Award
@@ -69,15 +70,15 @@ func newWorld(t *testing.T) *world {
 		t: t, clock: clocktesting.NewFakeClock(start), storage: &backuptest.Storage{Password: password},
 		contracts: map[string]*v1alpha1.ComputeContract{}, guests: map[string]*backuptest.Guest{},
 	}
-	w.useStorage(storage.NewMemory())
+	w.useStorage(teststorage.NewMemory())
 	w.restart()
 	return w
 }
 
-func (w *world) useStorage(files *storage.Memory) {
+func (w *world) useStorage(files *teststorage.Memory) {
 	w.files, w.storage.Backend = files, files
-	files.SetFault(func(op storage.Op, _ string) error {
-		if op == storage.OpLoad {
+	files.SetFault(func(op teststorage.Op, _ string) error {
+		if op == teststorage.OpLoad {
 			return nil // A crash at a read equals a crash at the next step.
 		}
 		return w.step()

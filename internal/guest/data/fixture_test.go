@@ -23,13 +23,13 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/backup/format"
 	"socialweb.computer/infra-apiserver/internal/backup/repository"
-	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
 	"socialweb.computer/infra-apiserver/internal/backup/transfer/wire"
 	"socialweb.computer/infra-apiserver/internal/guest/data"
 	"socialweb.computer/infra-apiserver/internal/guest/owners"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 	"socialweb.computer/infra-apiserver/internal/testutil/testrestic"
+	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
 )
 
 func TestMain(m *testing.M) {
@@ -199,14 +199,14 @@ func options(paths ...string) transfer.BackupOptions {
 type repo struct {
 	*repository.Repository
 	t       *testing.T
-	backend *storage.Memory
+	backend *teststorage.Memory
 	// wrap is optional. It replaces the store of each backup.
 	wrap func(transfer.Store) transfer.Store
 }
 
 func newRepo(t *testing.T) *repo {
 	t.Helper()
-	backend := storage.NewMemory()
+	backend := teststorage.NewMemory()
 	r, err := repository.Init(t.Context(), backend, []string{"password"}, repository.Options{KeyCost: repository.CheapKeyCost})
 	require.NoError(t, err)
 	return &repo{Repository: r, t: t, backend: backend}

@@ -22,7 +22,7 @@ type Repository struct {
 	Env []string
 }
 
-// Export writes files, such as those of a storage.Memory, to a temporary directory.
+// Export writes files, such as those of a teststorage.Memory, to a temporary directory.
 func Export(t testing.TB, files map[string][]byte, password string) Repository {
 	t.Helper()
 	dir := t.TempDir()

@@ -1,15 +1,20 @@
-package storage
+// Package teststorage keeps the files of backup repositories in memory, and injects faults.
+package teststorage
 
 import (
 	"bytes"
 	"context"
+	"fmt"
+	"io/fs"
 	"maps"
 	"slices"
 	"strings"
 	"sync"
+
+	"socialweb.computer/infra-apiserver/internal/backup/storage"
 )
 
-// Op is an operation of a Backend.
+// Op is an operation of a storage.Backend.
 type Op string
 
 // Create counts as OpSave.
@@ -20,7 +25,7 @@ const (
 	OpRemove Op = "remove"
 )
 
-// Memory is a Backend for tests and simulations. Its zero value is empty and ready to use. It has no clock.
+// Memory is a storage.Backend for tests and simulations. Its zero value is empty and ready to use. It has no clock.
 type Memory struct {
 	mu    sync.Mutex
 	files map[string][]byte
@@ -31,7 +36,7 @@ type Memory struct {
 func NewMemory() *Memory { return &Memory{} }
 
 // SetFault sets a function that runs before each operation. If it returns an error, the operation has no effect and
-// returns that error, wrapped in ErrUnavailable. The function can use m. A nil function removes the fault.
+// returns that error, wrapped in storage.ErrUnavailable. The function can use m. A nil function removes the fault.
 func (m *Memory) SetFault(fault func(op Op, name string) error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -49,8 +54,8 @@ func (m *Memory) Files() map[string][]byte {
 }
 
 func (m *Memory) do(ctx context.Context, op Op, name string, f func() error) error {
-	if err := checkName(name); err != nil {
-		return err
+	if !fs.ValidPath(name) || name == "." || strings.ContainsAny(name, "\\\x00") {
+		return fmt.Errorf("%w: %q", storage.ErrInvalidLocation, name)
 	}
 	m.mu.Lock()
 	fault := m.fault
@@ -60,7 +65,7 @@ func (m *Memory) do(ctx context.Context, op Op, name string, f func() error) err
 		err = fault(op, name)
 	}
 	if err != nil {
-		return unavailable(err)
+		return fmt.Errorf("%w: %w", storage.ErrUnavailable, err)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -70,7 +75,7 @@ func (m *Memory) do(ctx context.Context, op Op, name string, f func() error) err
 	return f()
 }
 
-// Save implements Backend.
+// Save implements storage.Backend.
 func (m *Memory) Save(ctx context.Context, name string, data []byte) error {
 	return m.do(ctx, OpSave, name, func() error {
 		m.files[name] = bytes.Clone(data)
@@ -78,23 +83,23 @@ func (m *Memory) Save(ctx context.Context, name string, data []byte) error {
 	})
 }
 
-// Create implements Backend.
+// Create implements storage.Backend.
 func (m *Memory) Create(ctx context.Context, name string, data []byte) error {
 	return m.do(ctx, OpSave, name, func() error {
 		if _, ok := m.files[name]; ok {
-			return ErrExists
+			return storage.ErrExists
 		}
 		m.files[name] = bytes.Clone(data)
 		return nil
 	})
 }
 
-// Load implements Backend.
+// Load implements storage.Backend.
 func (m *Memory) Load(ctx context.Context, name string, offset, length int64) (data []byte, err error) {
 	err = m.do(ctx, OpLoad, name, func() error {
 		file, ok := m.files[name]
 		if !ok {
-			return notFound(name)
+			return fmt.Errorf("%s: %w", name, storage.ErrNotFound)
 		}
 		file = file[min(offset, int64(len(file))):]
 		data = bytes.Clone(file[:min(length, int64(len(file)))])
@@ -103,21 +108,21 @@ func (m *Memory) Load(ctx context.Context, name string, offset, length int64) (d
 	return data, err
 }
 
-// List implements Backend.
-func (m *Memory) List(ctx context.Context, dir string) (files []File, err error) {
+// List implements storage.Backend.
+func (m *Memory) List(ctx context.Context, dir string) (files []storage.File, err error) {
 	err = m.do(ctx, OpList, dir, func() error {
 		for name, data := range m.files {
 			if rest, ok := strings.CutPrefix(name, dir+"/"); ok {
-				files = append(files, File{Name: rest, Size: int64(len(data))})
+				files = append(files, storage.File{Name: rest, Size: int64(len(data))})
 			}
 		}
 		return nil
 	})
-	slices.SortFunc(files, func(a, b File) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(files, func(a, b storage.File) int { return strings.Compare(a.Name, b.Name) })
 	return files, err
 }
 
-// Remove implements Backend.
+// Remove implements storage.Backend.
 func (m *Memory) Remove(ctx context.Context, name string) error {
 	return m.do(ctx, OpRemove, name, func() error {
 		delete(m.files, name)
