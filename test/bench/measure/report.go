@@ -21,6 +21,7 @@ const (
 	Workspaces  = "Workspaces"
 	Store       = "PostgreSQL beside etcd"
 	Backups     = "Backups"
+	Names       = "HTTPS names"
 	AgainstCRD  = "Against a CRD, through the aggregator"
 )
 
