@@ -31,6 +31,8 @@ type Config struct {
 	// guests. If a workspace is being deleted and is waiting for this controller, the controller
 	// releases the workspace's guests.
 	KCP *export.Client
+	// GatewayURL is the value of status.gatewayURL. It is empty if the installation runs no gateway.
+	GatewayURL string
 	// Workers is the number of workers. It defaults to framework.DefaultWorkers.
 	Workers int
 	// Recorder records Events. If it is nil, changes are only logged.
@@ -76,7 +78,7 @@ func New(c Config) (*Controller, error) {
 		runner:    framework.NewRunner[Key]("infra_controller", c.Workers, c.Clock),
 		activity:  &framework.Activity{Clock: c.Clock},
 		reconciler: &reconciler{
-			api: &apiClient{deployments, contracts}, cache: seen, clock: c.Clock, report: newChangeReporter(c.Recorder),
+			api: &apiClient{deployments, contracts}, cache: seen, clock: c.Clock, report: newChangeReporter(c.Recorder), gatewayURL: c.GatewayURL,
 		},
 	}
 	ctrl.reconciler.awakeSince = ctrl.runner.Awake.Since

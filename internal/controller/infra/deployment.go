@@ -32,6 +32,9 @@ func (r *reconciler) reconcileDeployment(ctx context.Context, k Key) (time.Time,
 		o.Evidence, o.EvidenceErr = r.api.Evidence(ctx, k.Workspace, d.Spec.Record.RepoRef.Name, *query)
 		decision = lifecycle.Decide(o)
 	}
+	if d.Status.GatewayURL != r.gatewayURL {
+		decision.Status.GatewayURL, decision.Changed = r.gatewayURL, true
+	}
 	d, err = r.confirm(ctx, k, d, &decision)
 	if err != nil {
 		return time.Time{}, err

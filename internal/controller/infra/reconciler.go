@@ -15,6 +15,8 @@ type reconciler struct {
 	cache  Cache
 	clock  clock.PassiveClock
 	report changeReporter
+	// gatewayURL has the same meaning as Config.GatewayURL.
+	gatewayURL string
 	// awakeSince returns when the controller started or its machine last woke up. It may be nil.
 	awakeSince func() time.Time
 	// workspaces returns the state of a kcp workspace. It is nil without kcp.
