@@ -36,5 +36,7 @@ func (e *Error) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 		h.Set("Retry-After", "5")
 	}
 	w.WriteHeader(e.Status)
-	_, _ = io.WriteString(w, text) // the visitor may have left
+	if _, err := io.WriteString(w, text); err == nil {
+		_ = http.NewResponseController(w).Flush() // Serve may close the connection next
+	}
 }

@@ -98,7 +98,6 @@ func (p *Proxy) Serve(w http.ResponseWriter, r *http.Request, port int) {
 	defer func() {
 		if !stop() {
 			<-interrupted
-			_ = controller.Flush()
 			panic(http.ErrAbortHandler) // the connection cannot be reused
 		}
 	}()

@@ -1,0 +1,53 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+
+	"socialweb.computer/infra-apiserver/internal/gateway/proxy"
+)
+
+const (
+	// DefaultPort is the default port of the gateway in dev and standalone, and on a relay.
+	DefaultPort = 7480
+	// DefaultAddress is DefaultPort on the loopback interface.
+	DefaultAddress = "127.0.0.1:7480"
+	// PublicURL is the value of status.gatewayURL if a proxy serves the routes over HTTPS.
+	PublicURL = "https://*"
+)
+
+// Loopback returns the default list of trusted proxies.
+func Loopback() []string { return []string{"127.0.0.0/8", "::1/128"} }
+
+// Options contains the settings that all commands share.
+type Options struct {
+	// Listen is the address of the HTTP server.
+	Listen string
+	// TrustedProxies lists IP addresses and CIDR ranges.
+	TrustedProxies []string
+}
+
+// Validate returns all errors in the options. The arguments name the two settings.
+func (o Options) Validate(listen, trusted string) error {
+	var errs []error
+	_, port, _ := net.SplitHostPort(o.Listen) // the port is empty after an error
+	if _, err := strconv.ParseUint(port, 10, 16); err != nil && o.Listen != "" {
+		errs = append(errs, fmt.Errorf("%s %q: must be an address with a port, such as %s", listen, o.Listen, DefaultAddress))
+	}
+	if _, err := proxy.ParseTrusted(o.TrustedProxies); err != nil {
+		errs = append(errs, fmt.Errorf("%s %w", trusted, err))
+	}
+	return errors.Join(errs...)
+}
+
+// Listen opens the gateway's port. An error names the given setting.
+func Listen(ctx context.Context, address, setting string) (net.Listener, error) {
+	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", address)
+	if err != nil {
+		return nil, fmt.Errorf("%s %q: %w: choose a free port at an address of this machine", setting, address, err)
+	}
+	return listener, nil
+}

@@ -1,0 +1,150 @@
+package gateway
+
+import (
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/cache"
+
+	"socialweb.computer/infra-apiserver/internal/gateway/proxy"
+	"socialweb.computer/infra-apiserver/internal/lifecycle"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// indexName finds a deployment by the host of a route, and a ComputeContract by its name.
+const indexName = "name"
+
+// routes looks up routes and guests in the informers' caches.
+type routes struct {
+	infras, ephemeral, contracts cache.SharedIndexInformer
+}
+
+func (r routes) informers() []cache.SharedIndexInformer {
+	return []cache.SharedIndexInformer{r.infras, r.ephemeral, r.contracts}
+}
+
+// trim drops the large fields that the gateway does not read.
+func trim(o any) (any, error) {
+	o.(metav1.Object).SetManagedFields(nil)
+	switch o := o.(type) {
+	case *v1alpha1.Infra:
+		trimDeployment(&o.ObjectMeta, &o.Spec, &o.Status)
+	case *v1alpha1.EphemeralInfra:
+		trimDeployment(&o.ObjectMeta, &o.Spec.InfraSpec, &o.Status.InfraStatus)
+	case *v1alpha1.ComputeContract:
+		o.Spec = v1alpha1.ComputeContractSpec{Release: o.Spec.Release, PowerState: o.Spec.PowerState, DataRole: o.Spec.DataRole}
+		o.Status = v1alpha1.ComputeContractStatus{Phase: o.Status.Phase, Endpoint: o.Status.Endpoint, SSHHostKeys: o.Status.SSHHostKeys, Conditions: o.Status.Conditions}
+	}
+	return o, nil
+}
+
+func trimDeployment(m *metav1.ObjectMeta, spec *v1alpha1.InfraSpec, status *v1alpha1.InfraStatus) {
+	m.Annotations, m.Labels = nil, nil
+	*spec, *status = v1alpha1.InfraSpec{Routes: spec.Routes}, v1alpha1.InfraStatus{Requests: status.Requests, Replacements: status.Replacements}
+}
+
+func deploymentOf(o any) *lifecycle.Deployment {
+	if infra, ok := o.(*v1alpha1.Infra); ok {
+		return lifecycle.FromInfra(infra)
+	}
+	return lifecycle.FromEphemeralInfra(o.(*v1alpha1.EphemeralInfra))
+}
+
+func namesOf(o any) (names []string, _ error) {
+	if contract, ok := o.(*v1alpha1.ComputeContract); ok {
+		return []string{contract.Name}, nil
+	}
+	for _, route := range deploymentOf(o).Spec.Routes {
+		names = append(names, route.Host)
+	}
+	return names, nil
+}
+
+func lookup(informer cache.SharedIndexInformer, name string) []any {
+	found, _ := informer.GetIndexer().ByIndex(indexName, name) // the index exists
+	return found
+}
+
+// find returns the only route for a host.
+func (r routes) find(host string) (*lifecycle.Deployment, *v1alpha1.Route, *proxy.Error) {
+	switch found := append(lookup(r.infras, host), lookup(r.ephemeral, host)...); len(found) {
+	case 0:
+		return nil, nil, errNotFound
+	case 1:
+		d := deploymentOf(found[0])
+		return d, &d.Spec.Routes[slices.IndexFunc(d.Spec.Routes, func(r v1alpha1.Route) bool { return r.Host == host })], nil
+	}
+	return nil, nil, errConflict
+}
+
+// resolve returns the guest and the port that may answer a visit. It checks the token first, so that a
+// stranger learns nothing about the guest.
+func (r routes) resolve(v visit, now time.Time) (*v1alpha1.ComputeContract, int32, *proxy.Error) {
+	d, route, refusal := r.find(v.host)
+	switch {
+	case refusal != nil:
+		return nil, 0, refusal
+	case route.Access == v1alpha1.RoutePublic:
+	case validLink(route, v.hashes, now) == nil:
+		return nil, 0, errUnauthorized
+	case v.crossOrigin:
+		return nil, 0, errCrossOrigin
+	}
+	if contract := r.serving(d, route.Contract); contract != nil {
+		return contract, route.Port, nil
+	}
+	return nil, 0, errNoGuest
+}
+
+// validLink returns an unexpired link that has one of the hashes, or nil. The comparison need not take
+// constant time, because a hash does not reveal its token.
+func validLink(route *v1alpha1.Route, hashes []string, now time.Time) *v1alpha1.RouteLink {
+	for i, link := range route.Links {
+		if slices.Contains(hashes, link.SHA256) && !link.Expired(now) {
+			return &route.Links[i]
+		}
+	}
+	return nil
+}
+
+// guestFor returns the guest that serves a host, or nil.
+func (r routes) guestFor(host string) *v1alpha1.ComputeContract {
+	if d, route, refusal := r.find(host); refusal == nil {
+		return r.serving(d, route.Contract)
+	}
+	return nil
+}
+
+// serving returns the running guest of a contract, or nil. The new guest of a move serves as soon as it
+// is Active, because status.requests names it only after its user data has run.
+func (r routes) serving(d *lifecycle.Deployment, contract string) *v1alpha1.ComputeContract {
+	c := r.tracked(d, d.Status.Requests, contract)
+	if c != nil && c.Spec.DataRole == v1alpha1.DataFenced {
+		if c = r.tracked(d, d.Status.Replacements, contract); c != nil && c.Spec.DataRole != v1alpha1.DataActive {
+			return nil
+		}
+	}
+	if c == nil || c.Spec.DataRole == v1alpha1.DataStandby || c.Spec.Release || c.Spec.PowerState == v1alpha1.PowerStopped ||
+		c.Status.Phase != v1alpha1.ComputeHeld || c.Status.Endpoint == "" || len(c.Status.SSHHostKeys) == 0 ||
+		meta.IsStatusConditionTrue(c.Status.Conditions, v1alpha1.ConditionGuestStopped) {
+		return nil
+	}
+	return c
+}
+
+// tracked returns the ComputeContract of a contract's entry, or nil. A matching name is not enough,
+// because another deployment's ComputeContract can have that name.
+func (r routes) tracked(d *lifecycle.Deployment, entries []v1alpha1.ContractRequest, contract string) *v1alpha1.ComputeContract {
+	i := slices.IndexFunc(entries, func(e v1alpha1.ContractRequest) bool { return e.Contract == contract && !e.Superseded })
+	if i < 0 {
+		return nil
+	}
+	for _, o := range lookup(r.contracts, entries[i].ComputeContract) {
+		if c := o.(*v1alpha1.ComputeContract); entries[i].UID == c.UID || entries[i].UID == "" && d.Owns(c) {
+			return c
+		}
+	}
+	return nil
+}
