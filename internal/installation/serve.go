@@ -30,6 +30,8 @@ type Components struct {
 	// Controllers configures the controllers. The API server also uses Controllers.Network. Serve
 	// fills in the fields Server, Workspaces, Secrets and Backups.Dir.
 	Controllers manager.Config
+	// Gateway, if set, serves the routes of deployments.
+	Gateway *Gateway
 	// Tasks run as long as the controllers do.
 	Tasks []func(context.Context, Running)
 	// Offer, if set, names a ComputeOffer. Startup waits for that offer to become ready.
@@ -57,6 +59,8 @@ type Info struct {
 	// Etcd is the store's endpoint in the format of --etcd-servers. It is empty if the store is a
 	// PostgreSQL database.
 	Etcd string
+	// Gateway is the gateway's address as HOST:PORT, or empty.
+	Gateway string
 }
 
 // Serve runs the API server and the controllers until ctx is canceled. It then stops them in
@@ -99,6 +103,12 @@ func (in *Installation) Serve(ctx context.Context, c Components) (err error) {
 	}
 	if err := in.startControllers(ctx, running, server, &c); err != nil {
 		return err
+	}
+	if c.Gateway != nil {
+		info.Gateway = c.Gateway.Listener.Addr().String()
+		if err := steps.Do(ctx, "gateway", func(ctx context.Context) (string, error) { return startGateway(ctx, running, server, &c) }); err != nil {
+			return err
+		}
 	}
 	steps.Done("kubectl --kubeconfig " + info.Kubeconfig + " get infras")
 	if c.Ready != nil {

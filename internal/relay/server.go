@@ -77,6 +77,9 @@ type Config struct {
 	HostKey ssh.PublicKey
 	// FirstPort and LastPort limit the ports that are used to test the relay.
 	FirstPort, LastPort int
+	// Gateway makes the relay listen only on its loopback interface, for a proxy on the relay. The
+	// tunnel then refuses connections from other addresses, which arrive if sshd has GatewayPorts yes.
+	Gateway bool
 	// Target returns the local address for a forwarded port. The default is the same port at 127.0.0.1.
 	Target func(port int) string
 	// Dial connects to a target on behalf of a client. If the client's address is unknown, it is
@@ -105,6 +108,14 @@ func (c *Config) setDefaults() {
 		c.Owner = strconv.Itoa
 	}
 	c.lookup = net.DefaultResolver.LookupIP
+}
+
+// section names the part of the configuration file that describes the relay.
+func (c *Config) section() string {
+	if c.Gateway {
+		return "gateway"
+	}
+	return "offer"
 }
 
 // watchedConn is a connection whose reads fail once the peer has been silent for the timeout.
@@ -151,8 +162,8 @@ func (c *Config) connect(ctx context.Context) (*ssh.Client, ssh.PublicKey, error
 	case err == nil:
 		return ssh.NewClient(sshConn, channels, requests), presented, nil
 	case presented != nil && c.HostKey != nil && !bytes.Equal(presented.Marshal(), c.HostKey.Marshal()):
-		return nil, nil, fmt.Errorf("the relay %s has the host key %s instead of the pinned one: if you have reinstalled it, set offer.relay.hostKey to its new key",
-			address, ssh.FingerprintSHA256(presented))
+		return nil, nil, fmt.Errorf("the relay %s has the host key %s instead of the pinned one: if you have reinstalled it, set %s.relay.hostKey to its new key",
+			address, ssh.FingerprintSHA256(presented), c.section())
 	case strings.Contains(err.Error(), "unable to authenticate"):
 		return nil, nil, c.unprepared(fmt.Sprintf("the relay %s refused the key for user %q: check the log of its sshd, and that the user's authorized_keys "+
 			"contains: restrict,port-forwarding,command=\"/usr/sbin/nologin\" %s", address, c.Server.User, bytes.TrimSpace(ssh.MarshalAuthorizedKey(c.Key.PublicKey()))))

@@ -19,6 +19,8 @@ import (
 // connection is lost while several forwarded connections are waiting.
 type session struct {
 	client *ssh.Client
+	// address is the address at which the relay listens.
+	address string
 	// ctx is canceled when the connection closes.
 	ctx     context.Context
 	running sync.WaitGroup
@@ -46,7 +48,7 @@ type handler func(ctx, closed context.Context, conn ssh.Channel, client netip.Ad
 func newSession(ctx context.Context, client *ssh.Client) *session {
 	ctx, cancel := context.WithCancel(ctx)
 	context.AfterFunc(ctx, func() { _ = client.Close() })
-	s := &session{client: client, ctx: ctx, forwards: map[int]*forward{}}
+	s := &session{client: client, address: "0.0.0.0", ctx: ctx, forwards: map[int]*forward{}}
 	opened := client.HandleChannelOpen("forwarded-tcpip")
 	s.running.Go(func() {
 		defer cancel()
@@ -71,13 +73,12 @@ func (s *session) request(name string, payload []byte) (granted bool, err error)
 	return granted, err
 }
 
-// forwardRequest returns the payload of an SSH forwarding request (RFC 4254, section 7.1). The
-// request makes the relay listen on the given port on all its IPv4 addresses.
-func forwardRequest(port int) []byte {
+// forwardRequest returns the payload of an SSH forwarding request (RFC 4254, section 7.1).
+func (s *session) forwardRequest(port int) []byte {
 	return ssh.Marshal(struct {
 		Address string
 		Port    uint32
-	}{"0.0.0.0", uint32(port)})
+	}{s.address, uint32(port)})
 }
 
 // listen forwards a port unless it is already forwarded. It returns ErrPortTaken if the relay refuses.
@@ -93,7 +94,7 @@ func (s *session) listen(port int, owner string, handle handler) error {
 	if exists {
 		return nil
 	}
-	granted, err := s.request("tcpip-forward", forwardRequest(port))
+	granted, err := s.request("tcpip-forward", s.forwardRequest(port))
 	if !granted {
 		s.forget(port)
 		return cmp.Or(err, ErrPortTaken)
@@ -104,7 +105,7 @@ func (s *session) listen(port int, owner string, handle handler) error {
 // unlisten stops forwarding a port, and ends its connections.
 func (s *session) unlisten(port int) {
 	s.forget(port)
-	_, _ = s.request("cancel-tcpip-forward", forwardRequest(port)) // a lost connection is noticed elsewhere
+	_, _ = s.request("cancel-tcpip-forward", s.forwardRequest(port)) // a lost connection is noticed elsewhere
 }
 
 func (s *session) forget(port int) {
@@ -172,6 +173,9 @@ func parseOrigin(data []byte) netip.Addr {
 // spliceTo returns a handler that connects to a port of this host, and copies until both directions have ended.
 func (c *Config) spliceTo(port int) handler {
 	return func(ctx, closed context.Context, remote ssh.Channel, client netip.Addr) {
+		if c.Gateway && !client.IsLoopback() {
+			return
+		}
 		dialing, cancel := context.WithTimeout(ctx, timeout)
 		local, err := c.Dial(dialing, c.Target(port), client)
 		cancel()

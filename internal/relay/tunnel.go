@@ -93,6 +93,10 @@ func (t *Tunnel) Run(ctx context.Context, changed func()) {
 		switch log := klog.FromContext(ctx).WithValues("relay", t.config.Server.Host); {
 		case same || ctx.Err() != nil:
 			return
+		case t.config.Gateway && err == nil:
+			log.Info("The relay forwards its loopback port to the gateway")
+		case t.config.Gateway:
+			log.Error(err, "The gateway is unreachable through the relay")
 		case err == nil:
 			log.Info("The relay publishes the guests' ports")
 		default:
@@ -127,6 +131,9 @@ func (t *Tunnel) runOnce(ctx context.Context, report func(error)) error {
 	}
 	s := newSession(ctx, client)
 	defer s.close()
+	if t.config.Gateway {
+		s.address = "127.0.0.1"
+	}
 	s.running.Go(func() {
 		wait.Until(func() { _, _ = s.request("keepalive@openssh.com", nil) }, keepaliveInterval, s.ctx.Done())
 	})
@@ -163,6 +170,9 @@ func (t *Tunnel) runOnce(ctx context.Context, report func(error)) error {
 
 // check tests the relay, and records this host's public address.
 func (t *Tunnel) check(s *session) error {
+	if t.config.Gateway {
+		return nil // This host cannot connect to the relay's loopback interface.
+	}
 	t.forwarding.Lock()
 	defer t.forwarding.Unlock()
 	ports, _ := t.ports() // forwardAll reports the error
@@ -217,6 +227,10 @@ func (h *heldPorts) explain(ctx context.Context, taken []int) error {
 	if len(taken) == 0 {
 		h.addressChanged = false
 		return nil
+	}
+	if h.config.Gateway {
+		return fmt.Errorf("gateway.relay.port %d: %w: wait until the relay ends the previous connection, choose another port, or "+
+			"allow forwarding with AllowTcpForwarding in sshd_config", taken[0], ErrPortTaken)
 	}
 	address := h.config.Server.address(taken[0])
 	if !h.nudged && (!h.addressChanged || time.Since(h.since) > nudgeDelay) {

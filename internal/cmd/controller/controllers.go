@@ -91,7 +91,7 @@ func (m *Market) addFlags(fs *pflag.FlagSet) {
 		"allowed only in these two ways receive no Secrets. If empty, no bids are considered for such contracts.")
 	fs.StringVar(&m.MaxPrice, "max-price", m.MaxPrice, `requester: maximum price of a guest, such as "0.05 EUR/hour".`)
 	fs.BoolVar(&m.AllowPrivateGuests, "allow-private-guests", m.AllowPrivateGuests,
-		"requester: also accept guests at loopback, link-local and private addresses.")
+		"requester, gateway: also accept guests at loopback, link-local and private addresses.")
 	fs.BoolVar(&m.AllowPrivatePDS, "allow-private-pds", m.AllowPrivatePDS,
 		"requester, bidder: also read accounts from PDSes at loopback, link-local and private addresses.")
 	fs.StringVar(&m.Events, "market-events", m.Events, "requester, bidder: URL of a Jetstream that reports the writes of all "+

@@ -26,6 +26,8 @@ type health struct {
 	watchdog *leaderelection.HealthzAdaptor
 	leading  atomic.Bool
 	ready    <-chan struct{}
+	// gateway is closed when the gateway's caches have synced. It is nil without a gateway.
+	gateway <-chan struct{}
 }
 
 // newHealth returns the health checks. The caller must close the channel "ready" when the caches
@@ -38,14 +40,22 @@ func newHealth(ready <-chan struct{}, grace time.Duration) *health {
 // Live returns an error if the process should be restarted.
 func (h *health) Live(r *http.Request) error { return h.watchdog.Check(r) }
 
-// Ready returns an error while the leader's caches have not synced. A standby replica is always
-// ready.
+// Ready returns an error while the gateway's caches have not synced. Without a gateway, it checks
+// the leader's caches, and a standby replica is always ready.
 func (h *health) Ready(*http.Request) error {
+	if h.gateway != nil {
+		// A new leader must stay in the gateway's Service while its controllers start.
+		return synced(h.gateway)
+	}
 	if !h.leading.Load() {
 		return nil
 	}
+	return synced(h.ready)
+}
+
+func synced(ready <-chan struct{}) error {
 	select {
-	case <-h.ready:
+	case <-ready:
 		return nil
 	default:
 		return errors.New("caches have not synced yet")

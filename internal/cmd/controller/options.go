@@ -14,6 +14,7 @@ import (
 	"k8s.io/component-base/config/options"
 
 	"socialweb.computer/infra-apiserver/internal/controller/infra"
+	"socialweb.computer/infra-apiserver/internal/gateway"
 	"socialweb.computer/infra-apiserver/internal/kcp/export"
 	kubernetesguests "socialweb.computer/infra-apiserver/internal/provider/kubernetes"
 )
@@ -59,6 +60,8 @@ type Options struct {
 	// HealthAddress is the address on which to serve /livez, /readyz, /healthz and /metrics. If it
 	// is empty, they are not served.
 	HealthAddress string
+	// Gateway configures the gateway, which is disabled if its address is empty.
+	Gateway gateway.Options
 	// Election configures leader election, which uses a Lease in the host cluster.
 	Election config.LeaderElectionConfiguration
 }
@@ -76,6 +79,7 @@ func NewOptions() *Options {
 		QPS:     100,
 		Burst:   200,
 		Events:  true,
+		Gateway: gateway.Options{TrustedProxies: gateway.Loopback()},
 		Election: config.LeaderElectionConfiguration{
 			LeaderElect:       true,
 			LeaseDuration:     metav1.Duration{Duration: 15 * time.Second},
@@ -115,12 +119,16 @@ func (o *Options) AddFlags(fs *pflag.FlagSet) {
 		"recorded for kcp workspaces, whose users cannot read them.")
 	fs.StringVar(&o.HealthAddress, "health-address", o.HealthAddress,
 		"Address, such as :8080, on which to serve /livez, /readyz, /healthz and /metrics over HTTP. If empty, they are not served.")
+	fs.StringVar(&o.Gateway.Listen, "gateway-listen", o.Gateway.Listen, "Address, such as :7480, on which every replica serves the routes of "+
+		"deployments over HTTP. A proxy in front must terminate TLS. If empty, routes are not served.")
+	fs.StringSliceVar(&o.Gateway.TrustedProxies, "gateway-trusted-proxies", o.Gateway.TrustedProxies,
+		"IP addresses and networks (CIDR) of the proxies whose X-Forwarded-* headers the gateway accepts.")
 	options.BindLeaderElectionFlags(&o.Election, fs)
 }
 
 // Validate returns all errors in the options.
 func (o *Options) Validate() error {
-	errs := o.validateControllers()
+	errs := append(o.validateControllers(), o.Gateway.Validate("--gateway-listen", "--gateway-trusted-proxies"))
 	if o.Workers < 1 {
 		errs = append(errs, fmt.Errorf("--concurrent-syncs %d: must be 1 or more", o.Workers))
 	}

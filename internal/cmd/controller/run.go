@@ -5,25 +5,28 @@ import (
 	"errors"
 	"fmt"
 
+	"golang.org/x/sync/errgroup"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/events"
 	_ "k8s.io/component-base/metrics/prometheus/clientgo" // metrics of calls, queues and elections
 	_ "k8s.io/component-base/metrics/prometheus/version"  // which version it is
+	klog "k8s.io/klog/v2"
 
 	"socialweb.computer/infra-apiserver/internal/controller/backup"
 	"socialweb.computer/infra-apiserver/internal/controller/hosting"
 	"socialweb.computer/infra-apiserver/internal/controller/manager"
 	"socialweb.computer/infra-apiserver/internal/controller/requester"
+	"socialweb.computer/infra-apiserver/internal/gateway"
 	"socialweb.computer/infra-apiserver/internal/kcp/export"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/scheme"
 )
 
-// Run waits until this replica is elected, and then runs the controllers. It returns nil after ctx
-// is canceled. It returns an error if the replica loses the lease, because the process must not
-// continue with possibly stale state.
+// Run waits until this replica is elected, and then runs the controllers. The gateway runs without an
+// election. Run returns nil after ctx is canceled. It returns an error if the replica loses the lease,
+// because the process must not continue with possibly stale state.
 func Run(ctx context.Context, o *Options) (err error) {
 	if err := o.Validate(); err != nil {
 		return err
@@ -63,6 +66,29 @@ func Run(ctx context.Context, o *Options) (err error) {
 		return err
 	}
 	health := newHealth(controllers.Ready(), o.Election.LeaseDuration.Duration)
+	if o.Gateway.Listen == "" {
+		return o.runControllers(ctx, cluster, health, controllers)
+	}
+	g, err := gateway.New(gateway.Config{
+		Server: c.Server, Contracts: c.Contracts, TrustedProxies: o.Gateway.TrustedProxies, AllowPrivate: o.Market.AllowPrivateGuests,
+	})
+	if err != nil {
+		return err
+	}
+	listener, err := gateway.Listen(ctx, o.Gateway.Listen, "--gateway-listen")
+	if err != nil {
+		return err
+	}
+	klog.FromContext(ctx).Info("Serving routes", "address", listener.Addr().String())
+	health.gateway = g.Ready()
+	running, ctx := errgroup.WithContext(ctx)
+	running.Go(func() error { return g.Run(ctx, listener) })
+	running.Go(func() error { return o.runControllers(ctx, cluster, health, controllers) })
+	return running.Wait()
+}
+
+// runControllers serves the health endpoint, and runs the controllers while this replica is the leader.
+func (o *Options) runControllers(ctx context.Context, cluster kubernetes.Interface, health *health, controllers *manager.Manager) error {
 	endServing, err := health.serve(ctx, o.HealthAddress)
 	if err != nil {
 		return err
@@ -101,6 +127,9 @@ func (o *Options) managerConfig(host *rest.Config, cluster kubernetes.Interface)
 		Server: host, Workspaces: o.Workspaces, Workers: o.Workers, Deployments: o.runs(Deployments), Bidder: o.runs(Bidder),
 		Network:   manager.Network{AllowPrivate: m.AllowPrivatePDS, PLCURL: m.PLCURL, Jetstream: m.Events, DisablePublicJetstream: m.DisablePublicJetstream},
 		Providers: manager.Providers{},
+	}
+	if o.Gateway.Listen != "" {
+		c.GatewayURL = gateway.PublicURL
 	}
 	var errs []error
 	for _, f := range []struct {

@@ -8,6 +8,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/events"
+	"socialweb.computer/infra-apiserver/internal/gateway"
 	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
@@ -59,6 +60,10 @@ type Options struct {
 	// QEMUReach lists the networks (CIDR) that virtual machines may connect to in addition to the internet.
 	QEMUReach []string
 
+	// Gateway configures the gateway. If its address is empty, the gateway runs only with Guests, and
+	// prefers its default address.
+	Gateway gateway.Options
+
 	// PDS is the base URL of a PDS to use in place of the embedded PDS.
 	PDS string
 	// Identifier is the handle or DID of the account on the external PDS.
@@ -102,6 +107,7 @@ func NewOptions() *Options {
 		KCP:              apiserver.NewKCPOptions(),
 		ComputeContracts: true,
 		Controller:       true,
+		Gateway:          gateway.Options{TrustedProxies: gateway.Loopback()},
 		Out:              os.Stdout,
 		Clock:            clock.RealClock{},
 	}
@@ -128,6 +134,10 @@ func (o *Options) AddFlags(fs *pflag.FlagSet) {
 		"URL that ends in #sha256=… or #sha512=…, or a directory with vmlinuz and initrd. Defaults to Debian 13, which is downloaded for the first guest.")
 	fs.StringSliceVar(&o.QEMUReach, "qemu-guests-reach", o.QEMUReach,
 		"Networks (CIDR) that the guests of --guests=qemu may connect to in addition to the internet.")
+	fs.StringVar(&o.Gateway.Listen, "gateway-listen", o.Gateway.Listen, "Address on which to serve routes, such as NAME.localhost, over HTTP. "+
+		"With --guests, defaults to "+gateway.DefaultAddress+", or to a free port if that port is in use.")
+	fs.StringSliceVar(&o.Gateway.TrustedProxies, "gateway-trusted-proxies", o.Gateway.TrustedProxies,
+		"IP addresses and networks (CIDR) of the proxies whose X-Forwarded-* headers the gateway accepts.")
 	fs.StringVar(&o.PDS, "pds", o.PDS, "Base URL of a PDS to use instead of the embedded one. Requires --identifier and "+
 		"--password-file.")
 	fs.StringVar(&o.Identifier, "identifier", o.Identifier, "Handle or DID of the account at --pds.")

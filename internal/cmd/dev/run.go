@@ -1,10 +1,14 @@
 package dev
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"net"
 
 	"socialweb.computer/infra-apiserver/internal/controller/manager"
+	"socialweb.computer/infra-apiserver/internal/gateway"
 	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
@@ -48,7 +52,25 @@ func Run(ctx context.Context, o *Options) (err error) {
 			return err
 		}
 	}
+	if o.Guests != "" || o.Gateway.Listen != "" {
+		listener, err := o.listenForGateway(ctx)
+		if err != nil {
+			return err
+		}
+		defer listener.Close() //nolint:errcheck // the gateway has usually closed it
+		c.Gateway = &installation.Gateway{Listener: listener, TrustedProxies: o.Gateway.TrustedProxies}
+		c.Controllers.GatewayURL = fmt.Sprintf("http://*.localhost:%d", listener.Addr().(*net.TCPAddr).Port)
+	}
 	return in.Serve(ctx, c)
+}
+
+// listenForGateway opens the gateway's port. A conflict is an error only if the user chose the address.
+func (o *Options) listenForGateway(ctx context.Context) (net.Listener, error) {
+	listener, err := gateway.Listen(ctx, cmp.Or(o.Gateway.Listen, gateway.DefaultAddress), "--gateway-listen")
+	if err != nil && o.Gateway.Listen == "" {
+		return installation.Listen(ctx, 0, "--gateway-listen")
+	}
+	return listener, err
 }
 
 // checkPDSPort returns an error if the embedded PDS's port is already in use. This early check

@@ -26,7 +26,13 @@ func (o *Options) Validate() error {
 	}
 	errs = append(errs, o.KCP.Validate()...)
 	errs = append(errs, o.checkMachines()...)
+	if err := o.Gateway.Validate("--gateway-listen", "--gateway-trusted-proxies"); err != nil {
+		errs = append(errs, err)
+	}
 	switch {
+	case o.Gateway.Listen != "" && !(o.Controller && o.ComputeContracts):
+		errs = append(errs, fmt.Errorf("--gateway-listen %q: requires the controller and the ComputeContract kind: remove "+
+			"--controller=false and --serve-computecontracts=false", o.Gateway.Listen))
 	case o.Guests != "" && o.Guests != GuestsLocal && o.Guests != GuestsQEMU:
 		errs = append(errs, fmt.Errorf("--guests %q: must be local, qemu or empty", o.Guests))
 	case o.Guests != "" && !(o.Controller && o.ComputeContracts):

@@ -28,6 +28,7 @@ type Config struct {
 	AllowPrivateAddresses  bool     `json:"allowPrivateAddresses,omitempty"`
 	Request                *Request `json:"request,omitempty"`
 	Offer                  *Offer   `json:"offer,omitempty"`
+	Gateway                *Gateway `json:"gateway,omitempty"`
 }
 
 // Request enables requesting guests.

@@ -22,6 +22,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/controller/manager"
 	"socialweb.computer/infra-apiserver/internal/controller/requester"
+	"socialweb.computer/infra-apiserver/internal/gateway"
 	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/provider/local"
@@ -82,6 +83,13 @@ func serve(ctx context.Context, cli *cli, c *Config, out io.Writer) (err error) 
 		return err
 	}
 	defer func() { err = errors.Join(err, components.Controllers.Providers.Close()) }()
+	if c.Gateway != nil {
+		if components.Gateway, err = c.openGateway(ctx); err != nil {
+			return err
+		}
+		defer components.Gateway.Listener.Close() //nolint:errcheck // the gateway has usually closed it
+		components.Controllers.GatewayURL = gateway.PublicURL
+	}
 	components.Controllers.Unavailable = space.problem.Load
 	components.Tasks = append(components.Tasks, space.run, (&reloader{path: cli.configPath(), applied: c}).run)
 	components.Ready = func(info installation.Info) {

@@ -73,6 +73,9 @@ func (c *Config) validate() error {
 		c.validateAccounts(&p, "offer.requesters", "offer-to", c.Offer.Requesters)
 		c.validateOffer(&p)
 	}
+	if c.Gateway != nil {
+		c.validateGateway(&p)
+	}
 	return errors.Join(p...)
 }
 
@@ -131,11 +134,15 @@ func (c *Config) validateOffer(p *problems) {
 		p.add("offer: set either address, at which requesters reach this machine, or relay")
 	}
 	if o.Relay != nil {
-		_, err := relay.ParseServer(o.Relay.Server)
-		p.check("offer.relay.server", err)
-		if _, _, _, _, err := ssh.ParseAuthorizedKey([]byte(o.Relay.HostKey)); err != nil {
-			p.add("offer.relay.hostKey %.40q: not a public key: copy the line in /etc/ssh/ssh_host_ed25519_key.pub on the relay", o.Relay.HostKey)
-		}
+		o.Relay.validate(p, "offer.relay")
+	}
+}
+
+func (r *Relay) validate(p *problems, key string) {
+	_, err := relay.ParseServer(r.Server)
+	p.check(key+".server", err)
+	if _, _, _, _, err := ssh.ParseAuthorizedKey([]byte(r.HostKey)); err != nil {
+		p.add("%s.hostKey %.40q: not a public key: copy the line in /etc/ssh/ssh_host_ed25519_key.pub on the relay", key, r.HostKey)
 	}
 }
 

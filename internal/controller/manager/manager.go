@@ -40,6 +40,8 @@ type Config struct {
 
 	// Deployments enables the controller that requests and releases contracts.
 	Deployments bool
+	// GatewayURL is the value of status.gatewayURL in deployments. It is empty if no gateway runs.
+	GatewayURL string
 	// KCP, if set, reports which workspaces have been removed.
 	KCP *export.Client
 	// Clock measures the deadlines of deployments. It defaults to the real clock.
@@ -103,6 +105,7 @@ func New(ctx context.Context, c Config) (*Manager, error) {
 	if c.Deployments {
 		add(infra.New(infra.Config{
 			Server: c.Server, Contracts: c.Contracts, Workspaces: c.Workspaces, Workers: c.Workers, Recorder: c.Recorder, KCP: c.KCP, Clock: c.Clock,
+			GatewayURL: c.GatewayURL,
 		}))
 	}
 	if c.Requester != nil || c.Bidder {

@@ -102,6 +102,7 @@ func Start(t testing.TB, o Options) *Dev {
 	do.Controller, do.Deadlines = o.Controller, o.Deadlines
 	if o.Guests != "" {
 		do.Guests, do.GuestAgent = dev.GuestsLocal, o.Guests
+		do.Gateway.Listen = "127.0.0.1:0"
 	}
 	if o.QEMUImage != "" {
 		do.Guests, do.QEMUImage, do.QEMUReach = dev.GuestsQEMU, o.QEMUImage, o.QEMUReach

@@ -1,0 +1,46 @@
+package installation
+
+import (
+	"context"
+	"net"
+
+	"k8s.io/client-go/rest"
+
+	"socialweb.computer/infra-apiserver/internal/gateway"
+	"socialweb.computer/infra-apiserver/internal/relay"
+)
+
+// Gateway configures the gateway. The caller also sets Controllers.GatewayURL.
+type Gateway struct {
+	// Listener accepts the visitors' connections. The caller must close it.
+	Listener net.Listener
+	// TrustedProxies lists the IP addresses and CIDR ranges whose X-Forwarded-* headers are accepted.
+	TrustedProxies []string
+	// Relay, if set, forwards a relay's loopback port to Listener.
+	Relay *relay.Tunnel
+}
+
+// startGateway starts the gateway, waits until it is ready, and returns its description. The gateway
+// accepts the same guest addresses as the requester.
+func startGateway(ctx context.Context, running *runGroup, server *rest.Config, c *Components) (string, error) {
+	rules := c.Controllers.Requester
+	g, err := gateway.New(gateway.Config{
+		Server: server, TrustedProxies: c.Gateway.TrustedProxies, AllowPrivate: c.Controllers.Network.AllowPrivate || rules != nil && rules.AllowPrivate,
+	})
+	if err != nil {
+		return "", err
+	}
+	if c.Gateway.Relay != nil { // The relay stops after the gateway, so that open requests can finish.
+		running.start(ctx, "gateway's relay", func(ctx context.Context) error {
+			c.Gateway.Relay.Run(ctx, func() {})
+			return nil
+		})
+	}
+	running.start(ctx, "gateway", func(ctx context.Context) error { return g.Run(ctx, c.Gateway.Listener) })
+	select {
+	case <-g.Ready():
+		return c.Gateway.Listener.Addr().String() + ", for " + c.Controllers.GatewayURL, nil
+	case <-ctx.Done():
+		return "", ctx.Err()
+	}
+}
