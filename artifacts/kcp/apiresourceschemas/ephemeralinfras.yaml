@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-adbe6fe3.ephemeralinfras.socialweb.computer
+  name: v1alpha1-f385bca1.ephemeralinfras.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -410,6 +410,78 @@ spec:
                 kept. Not published.
               format: int32
               type: integer
+            routes:
+              description: routes gives DNS names to HTTP services in the guests,
+                at most 32. To change a route, you need the verb create on computecontracts/ssh.
+                This field is never published, and a change does not affect the guests.
+              items:
+                description: Route gives a DNS name to an HTTP service in a guest.
+                  The gateway forwards the requests for that name over SSH.
+                properties:
+                  access:
+                    default: Private
+                    description: |-
+                      access is Private (the default) or Public. A private route requires the token of a link.
+
+                      Possible enum values:
+                       - `"Private"` admits only requests that have the token of one of the route's links.
+                       - `"Public"` admits every request.
+                    enum:
+                    - Private
+                    - Public
+                    type: string
+                  contract:
+                    description: contract names the contract whose guest receives
+                      the requests.
+                    type: string
+                  host:
+                    description: host is a lower-case DNS name, without a wildcard,
+                      scheme or port. It cannot be an IP address. If two deployments
+                      use the same host, the gateway serves neither.
+                    type: string
+                  links:
+                    description: links lists up to 16 tokens that open a private route.
+                      Remove a link to revoke it.
+                    items:
+                      description: RouteLink describes a token that opens a private
+                        route. The token itself is not stored.
+                      properties:
+                        expiresAt:
+                          description: expiresAt is when the link stops working. If
+                            omitted, the link works until you remove it.
+                          format: date-time
+                          type: string
+                        name:
+                          description: name identifies the link within its route.
+                            It is a DNS label.
+                          type: string
+                        sha256:
+                          description: sha256 is the SHA-256 hash of the token's text,
+                            as 64 lower-case hexadecimal digits.
+                          type: string
+                      required:
+                      - name
+                      - sha256
+                      type: object
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
+                  port:
+                    description: port is a TCP port on the guest's loopback interface,
+                      1 to 65535. Do not declare it in the contract's ports, because
+                      a declared port is reachable without the gateway.
+                    format: int32
+                    type: integer
+                required:
+                - contract
+                - host
+                - port
+                type: object
+              type: array
+              x-kubernetes-list-map-keys:
+              - host
+              x-kubernetes-list-type: map
             secrets:
               description: secrets names a Secret for each contract that needs one.
                 This field is never published.
@@ -662,6 +734,12 @@ spec:
               description: 'expiresAt is the deadline: the creation time plus ttlSeconds.
                 It is fixed when the object is first observed. Published in the record.'
               format: date-time
+              type: string
+            gatewayURL:
+              description: gatewayURL is the URL pattern of the routes, in which *
+                stands for a name. It is "https://*" behind a proxy, and "http://*.localhost:PORT"
+                on a development server. It is empty if the installation runs no gateway.
+                Not published.
               type: string
             guests:
               description: guests lists the endpoints of each contract that has a

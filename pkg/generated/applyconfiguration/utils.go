@@ -106,6 +106,10 @@ func ForKind(kind schema.GroupVersionKind) interface{} {
 		return &socialwebv1alpha1.RecordStatusApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("RepoReference"):
 		return &socialwebv1alpha1.RepoReferenceApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("Route"):
+		return &socialwebv1alpha1.RouteApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("RouteLink"):
+		return &socialwebv1alpha1.RouteLinkApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("SecretReference"):
 		return &socialwebv1alpha1.SecretReferenceApplyConfiguration{}
 

@@ -159,6 +159,8 @@ func GetOpenAPIDefinitions(ref common.ReferenceCallback) map[string]common.OpenA
 		socialwebv1alpha1.RecordReference{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_RecordReference(ref),
 		socialwebv1alpha1.RecordStatus{}.OpenAPIModelName():                 schema_pkg_apis_socialweb_v1alpha1_RecordStatus(ref),
 		socialwebv1alpha1.RepoReference{}.OpenAPIModelName():                schema_pkg_apis_socialweb_v1alpha1_RepoReference(ref),
+		socialwebv1alpha1.Route{}.OpenAPIModelName():                        schema_pkg_apis_socialweb_v1alpha1_Route(ref),
+		socialwebv1alpha1.RouteLink{}.OpenAPIModelName():                    schema_pkg_apis_socialweb_v1alpha1_RouteLink(ref),
 		socialwebv1alpha1.SSHCertificateRequest{}.OpenAPIModelName():        schema_pkg_apis_socialweb_v1alpha1_SSHCertificateRequest(ref),
 		socialwebv1alpha1.SSHCertificateRequestSpec{}.OpenAPIModelName():    schema_pkg_apis_socialweb_v1alpha1_SSHCertificateRequestSpec(ref),
 		socialwebv1alpha1.SSHCertificateRequestStatus{}.OpenAPIModelName():  schema_pkg_apis_socialweb_v1alpha1_SSHCertificateRequestStatus(ref),
@@ -7074,6 +7076,29 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraSpec(ref common.ReferenceC
 							},
 						},
 					},
+					"routes": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-map-keys": []interface{}{
+									"host",
+								},
+								"x-kubernetes-list-type":       "map",
+								"x-kubernetes-patch-merge-key": "host",
+								"x-kubernetes-patch-strategy":  "merge",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "routes gives DNS names to HTTP services in the guests, at most 32. To change a route, you need the verb create on computecontracts/ssh. This field is never published, and a change does not affect the guests.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(socialwebv1alpha1.Route{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
 					"ttlSeconds": {
 						SchemaProps: spec.SchemaProps{
 							Description: "ttlSeconds is the maximum lifetime of the deployment, measured from its creation: 60 to 315360000 seconds, 3600 by default. Published in the record.",
@@ -7102,7 +7127,7 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraSpec(ref common.ReferenceC
 			},
 		},
 		Dependencies: []string{
-			socialwebv1alpha1.Contract{}.OpenAPIModelName(), socialwebv1alpha1.ContractBackup{}.OpenAPIModelName(), socialwebv1alpha1.ContractSecret{}.OpenAPIModelName(), socialwebv1alpha1.RecordBinding{}.OpenAPIModelName()},
+			socialwebv1alpha1.Contract{}.OpenAPIModelName(), socialwebv1alpha1.ContractBackup{}.OpenAPIModelName(), socialwebv1alpha1.ContractSecret{}.OpenAPIModelName(), socialwebv1alpha1.RecordBinding{}.OpenAPIModelName(), socialwebv1alpha1.Route{}.OpenAPIModelName()},
 	}
 }
 
@@ -7280,6 +7305,13 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraStatus(ref common.Referenc
 									},
 								},
 							},
+						},
+					},
+					"gatewayURL": {
+						SchemaProps: spec.SchemaProps{
+							Description: "gatewayURL is the URL pattern of the routes, in which * stands for a name. It is \"https://*\" behind a proxy, and \"http://*.localhost:PORT\" on a development server. It is empty if the installation runs no gateway. Not published.",
+							Type:        []string{"string"},
+							Format:      "",
 						},
 					},
 					"expiresAt": {
@@ -7897,11 +7929,34 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraSpec(ref common.ReferenceCallback) 
 							},
 						},
 					},
+					"routes": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-map-keys": []interface{}{
+									"host",
+								},
+								"x-kubernetes-list-type":       "map",
+								"x-kubernetes-patch-merge-key": "host",
+								"x-kubernetes-patch-strategy":  "merge",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "routes gives DNS names to HTTP services in the guests, at most 32. To change a route, you need the verb create on computecontracts/ssh. This field is never published, and a change does not affect the guests.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(socialwebv1alpha1.Route{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
 				},
 			},
 		},
 		Dependencies: []string{
-			socialwebv1alpha1.Contract{}.OpenAPIModelName(), socialwebv1alpha1.ContractBackup{}.OpenAPIModelName(), socialwebv1alpha1.ContractSecret{}.OpenAPIModelName(), socialwebv1alpha1.RecordBinding{}.OpenAPIModelName()},
+			socialwebv1alpha1.Contract{}.OpenAPIModelName(), socialwebv1alpha1.ContractBackup{}.OpenAPIModelName(), socialwebv1alpha1.ContractSecret{}.OpenAPIModelName(), socialwebv1alpha1.RecordBinding{}.OpenAPIModelName(), socialwebv1alpha1.Route{}.OpenAPIModelName()},
 	}
 }
 
@@ -8081,6 +8136,13 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraStatus(ref common.ReferenceCallback
 							},
 						},
 					},
+					"gatewayURL": {
+						SchemaProps: spec.SchemaProps{
+							Description: "gatewayURL is the URL pattern of the routes, in which * stands for a name. It is \"https://*\" behind a proxy, and \"http://*.localhost:PORT\" on a development server. It is empty if the installation runs no gateway. Not published.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
 				},
 			},
 		},
@@ -8234,6 +8296,116 @@ func schema_pkg_apis_socialweb_v1alpha1_RepoReference(ref common.ReferenceCallba
 				Required: []string{"name"},
 			},
 		},
+	}
+}
+
+func schema_pkg_apis_socialweb_v1alpha1_Route(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "Route gives a DNS name to an HTTP service in a guest. The gateway forwards the requests for that name over SSH.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"host": {
+						SchemaProps: spec.SchemaProps{
+							Description: "host is a lower-case DNS name, without a wildcard, scheme or port. It cannot be an IP address. If two deployments use the same host, the gateway serves neither.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"contract": {
+						SchemaProps: spec.SchemaProps{
+							Description: "contract names the contract whose guest receives the requests.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"port": {
+						SchemaProps: spec.SchemaProps{
+							Description: "port is a TCP port on the guest's loopback interface, 1 to 65535. Do not declare it in the contract's ports, because a declared port is reachable without the gateway.",
+							Default:     0,
+							Type:        []string{"integer"},
+							Format:      "int32",
+						},
+					},
+					"access": {
+						SchemaProps: spec.SchemaProps{
+							Description: "access is Private (the default) or Public. A private route requires the token of a link.\n\nPossible enum values:\n - `\"Private\"` admits only requests that have the token of one of the route's links.\n - `\"Public\"` admits every request.",
+							Default:     "Private",
+							Type:        []string{"string"},
+							Format:      "",
+							Enum:        []interface{}{"Private", "Public"},
+						},
+					},
+					"links": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-map-keys": []interface{}{
+									"name",
+								},
+								"x-kubernetes-list-type":       "map",
+								"x-kubernetes-patch-merge-key": "name",
+								"x-kubernetes-patch-strategy":  "merge",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "links lists up to 16 tokens that open a private route. Remove a link to revoke it.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(socialwebv1alpha1.RouteLink{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
+				},
+				Required: []string{"host", "contract", "port"},
+			},
+		},
+		Dependencies: []string{
+			socialwebv1alpha1.RouteLink{}.OpenAPIModelName()},
+	}
+}
+
+func schema_pkg_apis_socialweb_v1alpha1_RouteLink(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "RouteLink describes a token that opens a private route. The token itself is not stored.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"name": {
+						SchemaProps: spec.SchemaProps{
+							Description: "name identifies the link within its route. It is a DNS label.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"sha256": {
+						SchemaProps: spec.SchemaProps{
+							Description: "sha256 is the SHA-256 hash of the token's text, as 64 lower-case hexadecimal digits.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"expiresAt": {
+						SchemaProps: spec.SchemaProps{
+							Description: "expiresAt is when the link stops working. If omitted, the link works until you remove it.",
+							Ref:         ref(v1.Time{}.OpenAPIModelName()),
+						},
+					},
+				},
+				Required: []string{"name", "sha256"},
+			},
+		},
+		Dependencies: []string{
+			v1.Time{}.OpenAPIModelName()},
 	}
 }
 

@@ -59,6 +59,12 @@ func SetObjectDefaults_EphemeralInfra(in *EphemeralInfra) {
 			in.Spec.InfraSpec.Record.DeletionPolicy = "Delete"
 		}
 	}
+	for i := range in.Spec.InfraSpec.Routes {
+		a := &in.Spec.InfraSpec.Routes[i]
+		if a.Access == "" {
+			a.Access = "Private"
+		}
+	}
 	if in.Spec.TTLSeconds == nil {
 		var ptrVar1 int32 = 3600
 		in.Spec.TTLSeconds = &ptrVar1
@@ -99,6 +105,12 @@ func SetObjectDefaults_Infra(in *Infra) {
 	if in.Spec.Record != nil {
 		if in.Spec.Record.DeletionPolicy == "" {
 			in.Spec.Record.DeletionPolicy = "Delete"
+		}
+	}
+	for i := range in.Spec.Routes {
+		a := &in.Spec.Routes[i]
+		if a.Access == "" {
+			a.Access = "Private"
 		}
 	}
 }

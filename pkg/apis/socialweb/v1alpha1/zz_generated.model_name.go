@@ -271,6 +271,16 @@ func (in RepoReference) OpenAPIModelName() string {
 }
 
 // OpenAPIModelName returns the OpenAPI model name for this type.
+func (in Route) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.Route"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
+func (in RouteLink) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.RouteLink"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
 func (in SSHCertificateRequest) OpenAPIModelName() string {
 	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.SSHCertificateRequest"
 }

@@ -854,6 +854,14 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: replaceUnreachableAfterSeconds
       type:
         scalar: numeric
+    - name: routes
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.Route
+          elementRelationship: associative
+          keys:
+          - host
     - name: secrets
       type:
         list:
@@ -905,6 +913,9 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: expiresAt
       type:
         namedType: io.k8s.apimachinery.pkg.apis.meta.v1.Time
+    - name: gatewayURL
+      type:
+        scalar: string
     - name: guests
       type:
         list:
@@ -1117,6 +1128,14 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: replaceUnreachableAfterSeconds
       type:
         scalar: numeric
+    - name: routes
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.Route
+          elementRelationship: associative
+          keys:
+          - host
     - name: secrets
       type:
         list:
@@ -1152,6 +1171,9 @@ var schemaYAML = typed.YAMLObject(`types:
           elementRelationship: associative
           keys:
           - contract
+    - name: gatewayURL
+      type:
+        scalar: string
     - name: guests
       type:
         list:
@@ -1238,6 +1260,47 @@ var schemaYAML = typed.YAMLObject(`types:
   map:
     fields:
     - name: name
+      type:
+        scalar: string
+      default: ""
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.Route
+  map:
+    fields:
+    - name: access
+      type:
+        scalar: string
+      default: Private
+    - name: contract
+      type:
+        scalar: string
+      default: ""
+    - name: host
+      type:
+        scalar: string
+      default: ""
+    - name: links
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.RouteLink
+          elementRelationship: associative
+          keys:
+          - name
+    - name: port
+      type:
+        scalar: numeric
+      default: 0
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.RouteLink
+  map:
+    fields:
+    - name: expiresAt
+      type:
+        namedType: io.k8s.apimachinery.pkg.apis.meta.v1.Time
+    - name: name
+      type:
+        scalar: string
+      default: ""
+    - name: sha256
       type:
         scalar: string
       default: ""

@@ -102,6 +102,19 @@ func (b *EphemeralInfraSpecApplyConfiguration) WithBackups(values ...*ContractBa
 	return b
 }
 
+// WithRoutes adds the given value to the Routes field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the Routes field.
+func (b *EphemeralInfraSpecApplyConfiguration) WithRoutes(values ...*RouteApplyConfiguration) *EphemeralInfraSpecApplyConfiguration {
+	for i := range values {
+		if values[i] == nil {
+			panic("nil value passed to WithRoutes")
+		}
+		b.InfraSpecApplyConfiguration.Routes = append(b.InfraSpecApplyConfiguration.Routes, *values[i])
+	}
+	return b
+}
+
 // WithTTLSeconds sets the TTLSeconds field in the declarative configuration to the given value
 // and returns the receiver, so that objects can be built by chaining "With" function invocations.
 // If called multiple times, the TTLSeconds field is set to the value of the last call.

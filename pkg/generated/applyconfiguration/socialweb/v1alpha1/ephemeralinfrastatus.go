@@ -145,6 +145,14 @@ func (b *EphemeralInfraStatusApplyConfiguration) WithData(values ...*ContractDat
 	return b
 }
 
+// WithGatewayURL sets the GatewayURL field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the GatewayURL field is set to the value of the last call.
+func (b *EphemeralInfraStatusApplyConfiguration) WithGatewayURL(value string) *EphemeralInfraStatusApplyConfiguration {
+	b.InfraStatusApplyConfiguration.GatewayURL = &value
+	return b
+}
+
 // WithExpiresAt sets the ExpiresAt field in the declarative configuration to the given value
 // and returns the receiver, so that objects can be built by chaining "With" function invocations.
 // If called multiple times, the ExpiresAt field is set to the value of the last call.

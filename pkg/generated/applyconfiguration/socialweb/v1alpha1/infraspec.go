@@ -33,6 +33,10 @@ type InfraSpecApplyConfiguration struct {
 	// backups has an entry for each contract with data. Without its entry, such a contract gets no
 	// guest. Only an Infra supports this field. It is never published.
 	Backups []ContractBackupApplyConfiguration `json:"backups,omitempty"`
+	// routes gives DNS names to HTTP services in the guests, at most 32. To change a route, you need
+	// the verb create on computecontracts/ssh. This field is never published, and a change does not
+	// affect the guests.
+	Routes []RouteApplyConfiguration `json:"routes,omitempty"`
 }
 
 // InfraSpecApplyConfiguration constructs a declarative configuration of the InfraSpec type for use with
@@ -108,6 +112,19 @@ func (b *InfraSpecApplyConfiguration) WithBackups(values ...*ContractBackupApply
 			panic("nil value passed to WithBackups")
 		}
 		b.Backups = append(b.Backups, *values[i])
+	}
+	return b
+}
+
+// WithRoutes adds the given value to the Routes field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the Routes field.
+func (b *InfraSpecApplyConfiguration) WithRoutes(values ...*RouteApplyConfiguration) *InfraSpecApplyConfiguration {
+	for i := range values {
+		if values[i] == nil {
+			panic("nil value passed to WithRoutes")
+		}
+		b.Routes = append(b.Routes, *values[i])
 	}
 	return b
 }

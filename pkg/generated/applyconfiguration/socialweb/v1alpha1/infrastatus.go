@@ -39,6 +39,10 @@ type InfraStatusApplyConfiguration struct {
 	// data lists the recent backups of each contract, at most 1024 in total. An entry outlives the
 	// contract's guests. Not published.
 	Data []ContractDataStatusApplyConfiguration `json:"data,omitempty"`
+	// gatewayURL is the URL pattern of the routes, in which * stands for a name. It is "https://*"
+	// behind a proxy, and "http://*.localhost:PORT" on a development server. It is empty if the
+	// installation runs no gateway. Not published.
+	GatewayURL *string `json:"gatewayURL,omitempty"`
 }
 
 // InfraStatusApplyConfiguration constructs a declarative configuration of the InfraStatus type for use with
@@ -160,5 +164,13 @@ func (b *InfraStatusApplyConfiguration) WithData(values ...*ContractDataStatusAp
 		}
 		b.Data = append(b.Data, *values[i])
 	}
+	return b
+}
+
+// WithGatewayURL sets the GatewayURL field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the GatewayURL field is set to the value of the last call.
+func (b *InfraStatusApplyConfiguration) WithGatewayURL(value string) *InfraStatusApplyConfiguration {
+	b.GatewayURL = &value
 	return b
 }
