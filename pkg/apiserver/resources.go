@@ -89,11 +89,18 @@ func (c completedConfig) kinds(repos rest.Getter, made map[string]rest.Storage) 
 		return ws != workspaces.Default
 	}}
 	infra, einfra := deployment.Infra(), deployment.EphemeralInfra()
-	infra.Admit, einfra.Admit = secrets.Spec(deployment.SpecOf).Admit(reader), secrets.Spec(deployment.SpecOf).Admit(reader)
 	infras, ephemeral := infracollection.InfraCollection(), infracollection.EphemeralInfraCollection()
 	infras.Admit = c.admit(execution.ForInfraCollections(repos))
 	ephemeral.Admit = c.admit(execution.ForEphemeralInfraCollections(repos))
 	warner := guestwarning.Warner{Resources: made}
+	admit := func(ctx context.Context, obj, old runtime.Object) error {
+		err := secrets.Spec(deployment.SpecOf).Admit(reader)(ctx, obj, old)
+		if err == nil {
+			warner.SharedHosts(ctx, obj, old)
+		}
+		return err
+	}
+	infra.Admit, einfra.Admit = admit, admit
 	infra.EndedGuests, einfra.EndedGuests = warner.Deployment, warner.Deployment
 	infras.EndedGuests, ephemeral.EndedGuests = warner.Collection, warner.Collection
 	kinds := []registry.Kind{infra, einfra, infras, ephemeral}

@@ -24,11 +24,13 @@ import (
 const userHeader = "X-Test-User"
 
 // allButExecute is an authorizer that allows the verb "execute" only for the user "owner". It
-// allows all other verbs for every user, except that the user "tenant" may not patch.
+// allows all other verbs for every user, except that the user "tenant" may not patch, and the user
+// "writer" may not log in to guests.
 type allButExecute struct{ authorizer.Authorizer }
 
 func (a allButExecute) Authorize(ctx context.Context, attrs authorizer.Attributes) (authorizer.Decision, string, error) {
-	if attrs.GetVerb() == "execute" && attrs.GetUser().GetName() != "owner" || attrs.GetVerb() == "patch" && attrs.GetUser().GetName() == "tenant" {
+	if attrs.GetVerb() == "execute" && attrs.GetUser().GetName() != "owner" || attrs.GetVerb() == "patch" && attrs.GetUser().GetName() == "tenant" ||
+		attrs.GetSubresource() == "ssh" && attrs.GetUser().GetName() == "writer" {
 		return authorizer.DecisionNoOpinion, "no rule allows it", nil
 	}
 	return a.Authorizer.Authorize(ctx, attrs)

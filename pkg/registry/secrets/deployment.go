@@ -16,13 +16,21 @@ import (
 type Spec func(obj runtime.Object) (name string, spec *socialweb.InfraSpec)
 
 // Admit implements registry.Kind's Admit for deployments. For each entry of spec.secrets and
-// spec.backups, it either writes the approved recipient to the spec or rejects the request.
+// spec.backups, it either writes the approved recipient to the spec or rejects the request. It also
+// authorizes changes to spec.routes.
 func (s Spec) Admit(r Reader) func(ctx context.Context, obj, old runtime.Object) error {
 	return func(ctx context.Context, obj, old runtime.Object) error {
 		name, now := s(obj)
 		was := &socialweb.InfraSpec{}
 		if old != nil {
 			_, was = s(old)
+		}
+		if err := admitRoutes(ctx, r, now, was); err != nil {
+			resource := "infras"
+			if _, ok := obj.(*socialweb.EphemeralInfra); ok {
+				resource = "ephemeralinfras"
+			}
+			return apierrors.NewForbidden(socialweb.Resource(resource), name, err)
 		}
 		for i := range now.Secrets {
 			entry, before := &now.Secrets[i], entryOf(was, now.Secrets[i].Contract)

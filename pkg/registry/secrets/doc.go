@@ -6,5 +6,6 @@
 // record then cannot redirect the Secret.
 //
 // An entry of spec.backups works in the same way. Its recipient also covers the contract's data, and
-// the user must also be allowed to log in to guests.
+// the user must also be allowed to log in to guests. A change to spec.routes requires only that
+// permission.
 package secrets

@@ -29,13 +29,19 @@ func (r Reader) may(ctx context.Context, ref socialweb.SecretReference) (may boo
 	return r.allows(ctx, authorizer.AttributesRecord{Verb: "get", APIVersion: "v1", Resource: "secrets", Namespace: ref.Namespace, Name: ref.Name})
 }
 
+// mayLogIn reports whether the requesting user can log in to every guest. If the user cannot, the
+// second result is the reason.
+func (r Reader) mayLogIn(ctx context.Context) (may bool, why string) {
+	return r.allows(ctx, authorizer.AttributesRecord{
+		Verb: "create", APIGroup: socialweb.GroupName, APIVersion: v1alpha1.SchemeGroupVersion.Version, Resource: "computecontracts", Subresource: "ssh",
+	})
+}
+
 // mayUseBackups returns an error unless the requesting user can log in to every guest and can read
 // the Secret, which may be nil. The logins are required because data.from can restore the backups
 // of any contract.
 func (r Reader) mayUseBackups(ctx context.Context, secret *socialweb.SecretReference) error {
-	if may, why := r.allows(ctx, authorizer.AttributesRecord{
-		Verb: "create", APIGroup: socialweb.GroupName, APIVersion: v1alpha1.SchemeGroupVersion.Version, Resource: "computecontracts", Subresource: "ssh",
-	}); !may {
+	if may, why := r.mayLogIn(ctx); !may {
 		return fmt.Errorf("backups give access to the files of guests, so you need the verb create on computecontracts/ssh%s", why)
 	}
 	if secret == nil {

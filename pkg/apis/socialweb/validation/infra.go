@@ -42,6 +42,7 @@ func validatePrivateSpec(spec, old *socialweb.InfraSpec, status *socialweb.Recor
 		errs = append(errs, validateBackups(spec, old, path.Child("backups"))...)
 	}
 	errs = append(errs, validateReplaceUnreachable(spec.ReplaceUnreachableAfterSeconds, path.Child("replaceUnreachableAfterSeconds"))...)
+	errs = append(errs, validateRoutes(spec.Routes, path.Child("routes"))...)
 	record := path.Child("record")
 	errs = append(errs, validateBinding(spec.Record, collection, record)...)
 	errs = append(errs, validatePrivate(spec, old, path.Child("private"))...)

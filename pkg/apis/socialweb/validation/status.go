@@ -41,6 +41,7 @@ func validateInfraStatus(status *socialweb.InfraStatus, phases []socialweb.Deplo
 	errs = append(errs, validateRequests(status.Replacements, path.Child("replacements"))...)
 	errs = append(errs, validateGuests(status.Guests, path.Child("guests"))...)
 	errs = append(errs, validateContractDataStatuses(status.Data, path.Child("data"))...)
+	errs = append(errs, validateLength(status.GatewayURL, MaxMessage, path.Child("gatewayURL"))...)
 	errs = append(errs, validateConditions(status.Conditions, path.Child("conditions"))...)
 	return append(errs, validateRecordStatus(status.Record, path.Child("record"))...)
 }

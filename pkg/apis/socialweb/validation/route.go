@@ -1,0 +1,103 @@
+package validation
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+
+	utilvalidation "k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/apimachinery/pkg/util/validation/field"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+var (
+	// ipAddress matches an IPv6 address, and any name that ends in a number. Browsers read such a
+	// name as an IPv4 address.
+	ipAddress = regexp.MustCompile(`(^|\.)([0-9]+|0x[0-9a-f]*)$|:.*:`)
+	sha256Hex = regexp.MustCompile(`^[0-9a-f]{64}$`)
+)
+
+// validateRoutes checks spec.routes. A route may name an unknown contract, because an edit of the
+// record can remove a contract at any time.
+func validateRoutes(routes []socialweb.Route, path *field.Path) field.ErrorList {
+	if len(routes) > v1alpha1.MaxRoutes {
+		return field.ErrorList{field.TooMany(path, len(routes), v1alpha1.MaxRoutes)}
+	}
+	var errs field.ErrorList
+	for i, r := range routes {
+		at := path.Index(i)
+		if fault := hostFault(r.Host); fault != "" {
+			errs = append(errs, field.Invalid(at.Child("host"), shorten(r.Host), fault))
+		} else if slices.ContainsFunc(routes[:i], func(o socialweb.Route) bool { return o.Host == r.Host }) {
+			errs = append(errs, field.Duplicate(at.Child("host"), r.Host))
+		}
+		errs = append(errs, validateLabel(r.Contract, at.Child("contract"))...)
+		if r.Port < 1 || r.Port > 65535 {
+			errs = append(errs, field.Invalid(at.Child("port"), r.Port, "specify the port on which the service listens in the guest, 1 to 65535"))
+		}
+		errs = append(errs, validateEnum(r.Access, []socialweb.RouteAccess{socialweb.RoutePrivate, socialweb.RoutePublic}, at.Child("access"))...)
+		errs = append(errs, validateLinks(r.Links, at.Child("links"))...)
+	}
+	return errs
+}
+
+// hostFault explains why a route's host is invalid. It returns "" for a valid host.
+func hostFault(host string) string {
+	switch {
+	case strings.Contains(host, "/"):
+		return "must not contain a scheme or a path: specify only the name, such as app.example.net"
+	case ipAddress.MatchString(host):
+		return "must not be an IP address: specify a DNS name, such as app.example.net"
+	case strings.Contains(host, ":"):
+		return "must not contain a port: specify only the name, because the gateway's address determines the URL's port"
+	case strings.Contains(host, "*"):
+		return "must not contain a wildcard: add one route for each name"
+	case strings.ContainsFunc(host, func(r rune) bool { return r > unicode.MaxASCII }):
+		return "must be ASCII: write an international name in its Punycode form, which starts with xn--"
+	case host != strings.ToLower(host):
+		return fmt.Sprintf("must be lower case: use %q", shorten(strings.ToLower(host)))
+	case strings.HasSuffix(host, "."):
+		return "must not end with a dot: remove the last dot"
+	case len(host) > utilvalidation.DNS1123SubdomainMaxLength,
+		slices.ContainsFunc(strings.Split(host, "."), func(label string) bool { return len(utilvalidation.IsDNS1123Label(label)) > 0 }):
+		return "must be a DNS name such as app.example.net: use at most 253 characters, in labels of 1 to 63 letters, digits and inner hyphens"
+	}
+	return ""
+}
+
+func validateLinks(links []socialweb.RouteLink, path *field.Path) field.ErrorList {
+	if len(links) > v1alpha1.MaxRouteLinks {
+		return field.ErrorList{field.TooMany(path, len(links), v1alpha1.MaxRouteLinks)}
+	}
+	var errs field.ErrorList
+	for i, l := range links {
+		at := path.Index(i)
+		errs = append(errs, validateLabel(l.Name, at.Child("name"))...)
+		if slices.ContainsFunc(links[:i], func(o socialweb.RouteLink) bool { return o.Name == l.Name }) {
+			errs = append(errs, field.Duplicate(at.Child("name"), shorten(l.Name)))
+		}
+		// The error omits the value, which may be the token itself.
+		if !sha256Hex.MatchString(l.SHA256) || l.SHA256 == v1alpha1.HashRouteToken("") {
+			errs = append(errs, field.Invalid(at.Child("sha256"), field.OmitValueType{},
+				"must be the SHA-256 hash of a nonempty token, as 64 lower-case hexadecimal digits: kubectl infra share creates a link"))
+		}
+	}
+	return errs
+}
+
+// routeWarnings warns about routes that reach no guest or protect nothing.
+func routeWarnings(spec *socialweb.InfraSpec) (warnings []string) {
+	for i, r := range spec.Routes {
+		switch c := contractNamed(spec, r.Contract); {
+		case c == nil:
+			warnings = append(warnings, fmt.Sprintf("spec.routes[%d].contract: there is no contract %q, so %s reaches no guest: declare the contract, or remove the route", i, r.Contract, r.Host))
+		case r.Access == socialweb.RoutePrivate && slices.ContainsFunc(c.Ports, func(p socialweb.ContractPort) bool { return p.Port == r.Port }):
+			warnings = append(warnings, fmt.Sprintf("spec.routes[%d].port: contract %q declares port %d, so the service is reachable without a link: remove it from the contract's ports", i, c.Name, r.Port))
+		}
+	}
+	return warnings
+}

@@ -1,0 +1,39 @@
+package secrets
+
+import (
+	"context"
+	"fmt"
+
+	"k8s.io/apimachinery/pkg/api/equality"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
+)
+
+// admitRoutes returns an error if a write changes a route or what it serves, unless the user can log
+// in to every guest.
+func admitRoutes(ctx context.Context, r Reader, now, was *socialweb.InfraSpec) error {
+	change := routeChange(now, was)
+	if change == "" {
+		return nil
+	}
+	if may, why := r.mayLogIn(ctx); !may {
+		return fmt.Errorf("%s, so you need the verb create on computecontracts/ssh%s", change, why)
+	}
+	return nil
+}
+
+// routeChange describes how a write affects the routes. It returns "" if they are unaffected.
+func routeChange(now, was *socialweb.InfraSpec) string {
+	if !equality.Semantic.DeepEqual(now.Routes, was.Routes) {
+		return "spec.routes: a route gives access to a guest's loopback ports"
+	}
+	for _, route := range now.Routes {
+		if is := recipientOf(now, route.Contract); is != "" && is != recipientOf(was, route.Contract) {
+			return fmt.Sprintf("spec.contracts: the change to contract %q determines who serves %s", route.Contract, route.Host)
+		}
+		if now.Record != nil && was.Record == nil {
+			return "spec.record: the record determines who serves " + route.Host
+		}
+	}
+	return ""
+}
