@@ -1,0 +1,206 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
+	utilrand "k8s.io/apimachinery/pkg/util/rand"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/util/retry"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// NoGateway explains why no route of an installation works.
+const NoGateway = "the installation runs no gateway: set --gateway-listen on the controller, or gateway.listen in the standalone configuration"
+
+// routeBackoff allows about three seconds for conflicts and for a deployment's first status.
+var routeBackoff = wait.Backoff{Duration: 20 * time.Millisecond, Factor: 2, Jitter: 0.1, Steps: 8}
+
+// RouteTable is a snapshot of the deployments and their routes.
+type RouteTable struct {
+	client      *Client
+	deployments []*Deployment
+	// Routes is ordered by host.
+	Routes []Route
+}
+
+// Route is a route of a deployment, together with its URL and its problems.
+type Route struct {
+	v1alpha1.Route `json:",inline"`
+	Deployment     *Deployment `json:"-"`
+	// Guest is the argument that names the guest in the plugin's commands.
+	Guest    string   `json:"guest"`
+	URL      string   `json:"url"`
+	Problems []string `json:"problems,omitempty"`
+}
+
+// Routes lists the routes of all deployments. During a PDS outage, it reads the server's cache. The
+// cache has the current routes, because no record contains them.
+func (c *Client) Routes(ctx context.Context) (*RouteTable, error) {
+	t, version := &RouteTable{client: c, Routes: []Route{}}, ""
+	for _, k := range []*Kind{Infras, EphemeralInfras} {
+		var found []*Deployment
+		list := func() error {
+			found = nil
+			return c.FailFast().Each(ctx, k, metav1.ListOptions{ResourceVersion: version}, func(o runtime.Object) { found = append(found, AsDeployment(o)) })
+		}
+		err := list()
+		if IsOutage(err) && version == "" {
+			version = "0"
+			err = list()
+		}
+		if err != nil && (k == Infras || !apierrors.IsForbidden(err)) { // A user may have access only to Infras.
+			return nil, err
+		}
+		t.deployments = append(t.deployments, found...)
+	}
+	for _, d := range t.deployments {
+		for _, r := range d.Spec.Routes {
+			t.Routes = append(t.Routes, t.Describe(d, r))
+		}
+	}
+	slices.SortStableFunc(t.Routes, func(a, b Route) int { return cmp.Compare(a.Host, b.Host) })
+	return t, nil
+}
+
+// Find returns the deployment that a reference names.
+func (t *RouteTable) Find(ctx context.Context, r Reference) (*Deployment, error) {
+	// The Infras come first, so an Infra shadows an EphemeralInfra of the same name.
+	if d := first(t.deployments, func(d *Deployment) bool { return d.Name == r.Name && (d.Kind == r.Kind || r.EitherKind) }); d != nil {
+		return d, nil
+	}
+	return t.client.FindDeclared(ctx, r)
+}
+
+// Describe returns the URL and the problems of a deployment's route.
+func (t *RouteTable) Describe(d *Deployment, r v1alpha1.Route) Route {
+	shadowed := d.Kind != Infras && slices.ContainsFunc(t.deployments, func(o *Deployment) bool { return o.Target == Target{Infras, d.Name} })
+	out := Route{Route: r, Deployment: d, Guest: d.GuestName(r.Contract, shadowed), URL: "https://" + r.Host + "/"}
+	if port, local := d.localGateway(); local && strings.HasSuffix("."+r.Host, ".localhost") {
+		out.URL = "http://" + r.Host + port + "/"
+	}
+	add := func(format string, args ...any) { out.Problems = append(out.Problems, fmt.Sprintf(format, args...)) }
+	if d.Status.GatewayURL == "" {
+		add(NoGateway)
+	}
+	for _, other := range t.deployments {
+		if other.Target != d.Target && slices.ContainsFunc(other.Spec.Routes, func(o v1alpha1.Route) bool { return o.Host == r.Host }) {
+			add("%s also uses this host, so the gateway serves neither: remove one of the routes", other.Describe())
+		}
+	}
+	contract := d.Declared(r.Contract)
+	if contract == nil {
+		add("there is no contract %s: declare it, or remove the route", r.Contract)
+		return out
+	}
+	serving := []GuestState{StateRunning, StateChanged, StateMoving, StateMoveBlocked, StateUserDataFailed, StateOnHold}
+	if g := first(summarize(d, shadowed, nil), func(g GuestSummary) bool { return g.Contract == r.Contract }); !slices.Contains(serving, g.State) {
+		add("the guest is in the state %s: see kubectl infra list %s", g.State, out.Guest)
+	}
+	if r.Access != v1alpha1.RoutePublic && slices.ContainsFunc(contract.Ports, func(p v1alpha1.ContractPort) bool { return p.Port == r.Port }) {
+		add("port %d is reachable without a link: remove it from the contract's ports", r.Port)
+	}
+	return out
+}
+
+// localGateway reports whether the gateway serves names below localhost. The port includes its colon.
+func (d *Deployment) localGateway() (port string, ok bool) {
+	return strings.CutPrefix(d.Status.GatewayURL, "http://*.localhost")
+}
+
+// DefaultHost returns the host of a route whose user has chosen none.
+func (d *Deployment) DefaultHost() (string, error) {
+	if d.Status.GatewayURL == "" {
+		return "", errors.New(NoGateway)
+	}
+	if _, local := d.localGateway(); !local {
+		return "", errors.New("--host is required: specify a name whose DNS record points to the gateway's proxy, such as app.example.net")
+	}
+	return d.Name + ".localhost", nil
+}
+
+// EditRoutes passes the current routes to the function edit. That function changes the routes in the
+// spec of one deployment, and returns the deployment. EditRoutes saves the change, and starts again
+// after a conflict.
+func (c *Client) EditRoutes(ctx context.Context, edit func(*RouteTable) (*Deployment, error)) error {
+	return retry.RetryOnConflict(routeBackoff, func() error {
+		t, err := c.Routes(ctx)
+		if err != nil {
+			return err
+		}
+		d, err := edit(t)
+		if err != nil {
+			return err
+		}
+		patch, err := json.Marshal(map[string]any{
+			"metadata": map[string]string{"resourceVersion": d.Meta.ResourceVersion}, "spec": map[string]any{"routes": d.Spec.Routes},
+		})
+		if err != nil {
+			return err
+		}
+		// Strict validation makes an earlier server reject the routes instead of dropping them.
+		return c.API.RESTClient().Patch(types.MergePatchType).Resource(d.Kind.resource).Name(d.Name).
+			Param("fieldManager", "kubectl-infra").Param("fieldValidation", metav1.FieldValidationStrict).Body(patch).Do(ctx).Error()
+	})
+}
+
+// AwaitFirstStatus briefly waits for the first status of a new deployment, which names the gateway.
+// It ignores errors, because the caller reads the deployment again.
+func (c *Client) AwaitFirstStatus(ctx context.Context, r Reference) {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	_ = wait.ExponentialBackoffWithContext(ctx, routeBackoff, func(ctx context.Context) (bool, error) {
+		d, err := c.FailFast().Find(ctx, r)
+		return err != nil || d.Status.ObservedGeneration > 0, nil
+	})
+}
+
+// Store puts the route into its deployment's spec, replacing any route with the same host.
+func (r *Route) Store() *Deployment {
+	spec := r.Deployment.Spec
+	if i := slices.IndexFunc(spec.Routes, func(o v1alpha1.Route) bool { return o.Host == r.Host }); i >= 0 {
+		spec.Routes[i] = r.Route
+	} else {
+		spec.Routes = append(spec.Routes, r.Route)
+	}
+	return r.Deployment
+}
+
+// ValidLinks returns the links that have not expired.
+func (r *Route) ValidLinks(now time.Time) []v1alpha1.RouteLink {
+	return slices.DeleteFunc(slices.Clone(r.Links), func(l v1alpha1.RouteLink) bool { return l.Expired(now) })
+}
+
+// AddLink removes the route's expired links, and adds a link with a random token. It returns the
+// link and the URL that contains the token. An empty name selects a random name, and a link with a
+// lifetime of zero does not expire.
+func (r *Route) AddLink(name string, now time.Time, lifetime time.Duration) (link v1alpha1.RouteLink, url string, err error) {
+	link.Name, r.Links = cmp.Or(name, "link-"+utilrand.String(5)), r.ValidLinks(now)
+	switch {
+	case slices.ContainsFunc(r.Links, func(l v1alpha1.RouteLink) bool { return l.Name == link.Name }):
+		return link, "", fmt.Errorf("%s already has a link %q: choose another --name, or revoke that link", r.Host, link.Name)
+	case len(r.Links) >= v1alpha1.MaxRouteLinks:
+		return link, "", fmt.Errorf("%s has %d links, which is the limit: list them with `kubectl infra share %[1]s --list`, and revoke one", r.Host, len(r.Links))
+	case lifetime > 0:
+		link.ExpiresAt = new(metav1.NewTime(now.Add(lifetime).Add(time.Second - 1).Truncate(time.Second)))
+	}
+	random := make([]byte, 32)
+	_, _ = rand.Read(random) // Read never returns an error.
+	token := base64.RawURLEncoding.EncodeToString(random)
+	link.SHA256 = v1alpha1.HashRouteToken(token)
+	r.Links = append(r.Links, link)
+	return link, strings.TrimSuffix(r.URL, "/") + v1alpha1.RouteLoginPath + "?token=" + token, nil
+}

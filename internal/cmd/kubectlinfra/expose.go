@@ -1,0 +1,220 @@
+package kubectlinfra
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// exposeOptions contains the arguments and flags of `kubectl infra expose`.
+type exposeOptions struct {
+	Streams
+	ref          client.Reference
+	port         int32
+	host, output string
+	// accessGiven is true if the command line contains --public with any value.
+	public, accessGiven, remove bool
+}
+
+// newExpose returns `kubectl infra expose`.
+func newExpose(f *factory, s Streams) *cobra.Command {
+	o := &exposeOptions{Streams: s}
+	cmd := &cobra.Command{
+		Use:   "expose [(NAME | TYPE/NAME) [CONTRACT] [PORT]]",
+		Short: "Give a name to a web service in a guest, or list the names",
+		Long: "Give a name to an HTTP port on a guest's loopback interface, and print its URL. The route is private unless you specify --public. " +
+			"For a private route without a valid link, the command prints a link that works for one day.\n\n" +
+			"Without a port, the command lists the routes and their problems.",
+		Example: "  kubectl infra expose web 8080\n  kubectl infra expose web front 8080 --host app.example.net --public\n" +
+			"  kubectl infra expose\n  kubectl infra expose --host app.example.net --remove",
+		Args: cobra.MaximumNArgs(3),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			o.accessGiven = cmd.Flags().Changed("public")
+			if err := o.parse(f, args); err != nil {
+				return usage(cmd, "%v", err)
+			}
+			c, err := f.client()
+			switch {
+			case err != nil:
+				return err
+			case o.remove:
+				return o.removeRoute(cmd.Context(), c)
+			case o.port != 0:
+				return o.expose(cmd.Context(), c)
+			}
+			return o.list(cmd.Context(), c)
+		},
+		ValidArgsFunction: f.completeContracts(client.Infras, client.EphemeralInfras),
+	}
+	cmd.Flags().StringVar(&o.host, "host", "", "The DNS name. On a development server, it defaults to NAME.localhost.")
+	cmd.Flags().BoolVar(&o.public, "public", false, "Admit everyone. To make a public route private again, specify --public=false.")
+	cmd.Flags().BoolVar(&o.remove, "remove", false, "Remove the route and its links.")
+	cmd.Flags().StringVarP(&o.output, "output", "o", "", "Output format of the list. One of: (json, yaml).")
+	completeFlag(cmd, "host", f.completeRoutes(func(r client.Route, _ []string) []string { return []string{r.Host} }))
+	completeFlag(cmd, "output", oneOf("json", "yaml"))
+	return cmd
+}
+
+func (o *exposeOptions) parse(f *factory, args []string) (err error) {
+	if last := len(args) - 1; last == 2 || last == 1 && (!o.remove || strings.Trim(args[1], "0123456789") == "") {
+		port, err := strconv.ParseUint(args[last], 10, 16)
+		if err != nil || port == 0 {
+			return fmt.Errorf("invalid port %q: specify the port on which the service listens in the guest, 1 to 65535", args[last])
+		}
+		o.port, args = int32(port), args[:last]
+	}
+	switch {
+	case o.accessGiven && (o.remove || o.port == 0):
+		return errors.New("--public requires a guest and a port, and cannot be combined with --remove")
+	case o.host != "" && len(args) > 0 && o.port == 0 && !o.remove:
+		return errors.New("specify the port on which the service listens in the guest")
+	case o.remove && o.host == "" && len(args) == 0:
+		return errors.New("--remove requires a guest or --host")
+	case o.output != "" && (o.remove || o.port != 0 || o.output != "json" && o.output != "yaml"):
+		return fmt.Errorf("invalid --output %q: only the list has an output format, which is json or yaml", o.output)
+	case len(args) > 0:
+		o.ref, err = f.reference(args[0], client.Infras, client.EphemeralInfras)
+	}
+	if err == nil && len(args) == 2 {
+		if o.ref.Contract != "" {
+			return fmt.Errorf("%s already names a contract: remove the argument %q", args[0], args[1])
+		}
+		o.ref.Contract = args[1]
+	}
+	return err
+}
+
+// selected returns the routes that match the guest, port and host on the command line.
+func (o *exposeOptions) selected(ctx context.Context, t *client.RouteTable) (d *client.Deployment, routes []client.Route, err error) {
+	if o.ref.Name != "" {
+		if d, err = t.Find(ctx, o.ref); err != nil {
+			return nil, nil, err
+		}
+	}
+	return d, slices.DeleteFunc(slices.Clone(t.Routes), func(r client.Route) bool {
+		return d != nil && r.Deployment != d || cmp.Or(o.ref.Contract, r.Contract) != r.Contract || cmp.Or(o.port, r.Port) != r.Port || cmp.Or(o.host, r.Host) != r.Host
+	}), nil
+}
+
+// route returns the route that the command line describes. It keeps the links of an existing route.
+func (o *exposeOptions) route(ctx context.Context, t *client.RouteTable) (out client.Route, err error) {
+	d, same, err := o.selected(ctx, t)
+	if err != nil {
+		return out, err
+	}
+	r := v1alpha1.Route{Host: o.host, Contract: o.ref.Contract, Port: o.port, Access: v1alpha1.RoutePrivate}
+	if r.Contract == "" {
+		r.Contract, err = d.OnlyContract()
+	} else if d.Declared(r.Contract) == nil {
+		err = client.NoSuchContract(d, strconv.Quote(r.Contract))
+	}
+	if r.Host == "" && len(same) == 1 {
+		r.Host = same[0].Host
+	} else if r.Host == "" && err == nil {
+		r.Host, err = d.DefaultHost()
+	}
+	if err != nil {
+		return out, err
+	}
+	for _, old := range t.Routes {
+		switch moved := old.Contract != r.Contract || old.Port != r.Port; {
+		case old.Host != r.Host:
+		case old.Deployment != d:
+			return out, fmt.Errorf("%s already uses the host %s: choose another --host, or run `kubectl infra expose %s --host %[2]s --remove`", old.Deployment.Describe(), r.Host, old.Guest)
+		case moved && o.host == "":
+			return out, fmt.Errorf("%s already leads to port %d of %s: choose another --host, or specify --host %[1]s to change the route", r.Host, old.Port, old.Guest)
+		case moved && old.Access == v1alpha1.RoutePublic && !o.accessGiven:
+			return out, fmt.Errorf("%s is public: specify --public to publish port %d instead, or --public=false to make the route private", r.Host, r.Port)
+		default:
+			r.Access, r.Links = old.Access, old.Links
+		}
+	}
+	if o.accessGiven {
+		r.Access = map[bool]v1alpha1.RouteAccess{true: v1alpha1.RoutePublic, false: v1alpha1.RoutePrivate}[o.public]
+	}
+	return t.Describe(d, r), nil
+}
+
+func (o *exposeOptions) expose(ctx context.Context, c *client.Client) error {
+	var r client.Route
+	var url, note string
+	c.AwaitFirstStatus(ctx, o.ref)
+	err := c.EditRoutes(ctx, func(t *client.RouteTable) (_ *client.Deployment, err error) {
+		if r, err = o.route(ctx, t); err != nil {
+			return nil, err
+		}
+		switch url = r.URL; {
+		case r.Access == v1alpha1.RoutePublic:
+			note = "Anyone can open it. To make it private, repeat this command with --public=false."
+		case len(r.ValidLinks(o.Clock.Now())) > 0:
+			note = "It is private, and its links remain valid. For another link, run: kubectl infra share " + r.Host
+		default:
+			var link v1alpha1.RouteLink
+			link, url, err = r.AddLink("", o.Clock.Now(), defaultLinkLifetime)
+			note = "It is private. " + linkNote(r.Host, link)
+		}
+		return r.Store(), err
+	})
+	if err != nil {
+		return err
+	}
+	return o.printURL(r, fmt.Sprintf("%s leads to port %d of %s. %s", r.URL, r.Port, r.Guest, note), url)
+}
+
+func (o *exposeOptions) removeRoute(ctx context.Context, c *client.Client) error {
+	var r client.Route
+	err := c.EditRoutes(ctx, func(t *client.RouteTable) (*client.Deployment, error) {
+		_, routes, err := o.selected(ctx, t)
+		switch {
+		case err != nil:
+			return nil, err
+		case len(routes) == 0:
+			return nil, errors.New("no route matches: to list the routes, run kubectl infra expose")
+		case len(routes) > 1:
+			return nil, fmt.Errorf("%d routes match: specify both the guest and --host, as `kubectl infra expose` lists them", len(routes))
+		}
+		r = routes[0]
+		spec := r.Deployment.Spec
+		spec.Routes = slices.DeleteFunc(spec.Routes, func(other v1alpha1.Route) bool { return other.Host == r.Host })
+		return r.Deployment, nil
+	})
+	if err == nil {
+		_, err = fmt.Fprintf(o.Out, "%s route/%s removed\n", r.Deployment.Target, r.Host)
+	}
+	return err
+}
+
+func (o *exposeOptions) list(ctx context.Context, c *client.Client) error {
+	t, err := c.Routes(ctx)
+	if err != nil {
+		return err
+	}
+	_, routes, err := o.selected(ctx, t)
+	switch {
+	case err != nil:
+		return err
+	case o.output != "":
+		return o.encode(map[string]any{"items": routes}, o.output)
+	case len(routes) == 0:
+		fmt.Fprintln(o.Err, "No routes found. To add one, run: kubectl infra expose NAME PORT")
+		return nil
+	}
+	rows := [][]string{{"URL", "GUEST", "PORT", "ACCESS", "LINKS", "PROBLEMS"}}
+	for _, r := range routes {
+		links := len(r.ValidLinks(o.Clock.Now()))
+		if links == 0 && r.Access != v1alpha1.RoutePublic {
+			r.Problems = append(r.Problems, "no link is valid: run kubectl infra share "+r.Host)
+		}
+		rows = append(rows, []string{r.URL, r.Guest, strconv.Itoa(int(r.Port)), string(r.Access), strconv.Itoa(links), cmp.Or(strings.Join(r.Problems, "; "), none)})
+	}
+	return table(o.Out, rows)
+}

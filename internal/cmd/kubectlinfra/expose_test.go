@@ -1,0 +1,160 @@
+package kubectlinfra
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// TestRouteCommands runs expose and share against a server without controllers.
+func TestRouteCommands(t *testing.T) {
+	t.Parallel()
+	p := plugin{testdev.Start(t, testdev.Options{})}
+	for name, run := range map[string]func(*testing.T, plugin){
+		"expose": testExpose, "access": testRouteAccess, "problems": testRouteProblems, "share": testShare, "clone": testCloneHasNoRoutes,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			run(t, p)
+		})
+	}
+}
+
+// behindGateway creates an Infra whose status names the given gateway.
+func (p plugin) behindGateway(t *testing.T, name, gateway string, names ...string) {
+	t.Helper()
+	p.create(t, name, contracts(names...)...)
+	p.observe(t, name, func(s *v1alpha1.InfraStatus) { s.ObservedGeneration, s.GatewayURL = 1, gateway })
+}
+
+// refuses runs a command that must fail with a message that contains the given text.
+func (p plugin) refuses(t *testing.T, want, command string) {
+	t.Helper()
+	r := p.do(t.Context(), strings.Fields(command)...)
+	assert.Equal(t, result{code: 1, err: r.err}, r, command)
+	assert.Contains(t, r.err, want, command)
+}
+
+func testExpose(t *testing.T, p plugin) {
+	p.behindGateway(t, "web", "http://*.localhost:7480", "front")
+	link := p.run(t, "expose", "web", "8080")
+	require.Regexp(t, `^http://web\.localhost:7480/\.infra/login\?token=[\w-]{43}\n$`, link)
+	_, token, _ := strings.Cut(strings.TrimSpace(link), "=")
+	routes := p.get(t, "web").Spec.Routes
+	require.Equal(t, v1alpha1.HashRouteToken(token), routes[0].Links[0].SHA256)
+	require.Equal(t, v1alpha1.RoutePrivate, routes[0].Access)
+	require.Equal(t, "http://web.localhost:7480/\n", p.run(t, "expose", "web/front", "8080"))
+	for command, want := range map[string]string{
+		"web 9090": "already leads to port 8080", "web 65536": `invalid port "65536"`, "web back 80": `no contract "back"`, "absent 80": "not found",
+		"web 80 --host Web.example": `use "web.example"`, "web --public": "requires a guest and a port", "web --host a.example": "specify the port",
+		"--remove": "requires a guest or --host", "web 9090 --remove": "no route matches", "web/front front 80": "already names a contract",
+	} {
+		p.refuses(t, want, "expose "+command)
+	}
+	require.Equal(t, routes, p.get(t, "web").Spec.Routes)
+
+	require.Equal(t, "https://web.example/\n", p.run(t, "expose", "web", "front", "80", "--host", "web.example", "--public"))
+	require.Regexp(t, `^URL .*\nhttps://web.example/ +web +80 +Public +0 .*\nhttp://web.localhost:7480/ +web +8080 +Private +1 .*\n$`, p.run(t, "expose", "web"))
+	require.Contains(t, p.run(t, "expose", "web", "-o", "json"), `"url": "https://web.example/"`)
+	p.refuses(t, "2 routes match", "expose web --remove")
+	p.run(t, "expose", "--host", "web.example", "--remove")
+	p.run(t, "expose", "web", "front", "--remove")
+	require.Empty(t, p.get(t, "web").Spec.Routes)
+}
+
+// Only an explicit flag may change who can reach a port, and no command may take another deployment's host.
+func testRouteAccess(t *testing.T, p plugin) {
+	p.behindGateway(t, "shop", "https://*", "front")
+	p.behindGateway(t, "rival", "https://*", "front")
+	access := func(args ...string) v1alpha1.RouteAccess {
+		p.run(t, append([]string{"expose", "shop", "--host", "shop.example"}, args...)...)
+		return p.get(t, "shop").Spec.Routes[0].Access
+	}
+	p.refuses(t, "--host is required", "expose shop 80")
+	require.Equal(t, v1alpha1.RoutePrivate, access("81"))
+	require.Equal(t, v1alpha1.RoutePrivate, access("80"))
+	require.Equal(t, v1alpha1.RoutePublic, access("80", "--public"))
+	require.Equal(t, v1alpha1.RoutePublic, access("80"))
+	p.refuses(t, "needs no link", "share shop.example")
+	p.refuses(t, "shop.example is public", "expose shop 5432 --host shop.example")
+	p.refuses(t, "infra shop already uses the host", "expose rival 80 --host shop.example")
+	require.Equal(t, v1alpha1.RoutePrivate, access("80", "--public=false"))
+}
+
+func testRouteProblems(t *testing.T, p plugin) {
+	p.behindGateway(t, "broken", "", "front", "back")
+	p.refuses(t, "several contracts", "expose broken 80")
+	p.refuses(t, "runs no gateway", "expose broken front 80")
+	require.Contains(t, p.do(t.Context(), "expose", "broken", "front", "80", "--host", "broken.example").err, "Warning: the installation runs no gateway")
+	p.change(t, "broken", func(o *v1alpha1.Infra) { o.Spec.Contracts[0].Ports = []v1alpha1.ContractPort{{Name: "web", Port: 80}} })
+	p.behindGateway(t, "twin", "https://*")
+	p.change(t, "twin", func(o *v1alpha1.Infra) {
+		o.Spec.Routes = []v1alpha1.Route{{Host: "broken.example", Contract: "gone", Port: 80}}
+	})
+	list := p.run(t, "expose")
+	require.Regexp(t, "broken/front .*no gateway.*infra twin also uses.*state Staged.*reachable without a link", list)
+	require.Regexp(t, "twin/gone .*infra broken also uses.*no contract gone.*no link is valid", list)
+	p.refuses(t, "2 deployments use the host", "share broken.example")
+	p.run(t, "expose", "twin/gone", "--remove")
+	require.Len(t, p.get(t, "broken").Spec.Routes, 1)
+}
+
+func testShare(t *testing.T, p plugin) {
+	const host = "wiki.example"
+	p.behindGateway(t, "wiki", "https://*", "front")
+	p.run(t, "expose", "wiki", "80", "--host", host)
+	p.change(t, "wiki", func(o *v1alpha1.Infra) {
+		links := make([]v1alpha1.RouteLink, 16)
+		for i := range links {
+			links[i] = v1alpha1.RouteLink{Name: fmt.Sprint("old", i), SHA256: v1alpha1.HashRouteToken("old"), ExpiresAt: &metav1.Time{Time: time.Unix(1, 0)}}
+		}
+		o.Spec.Routes[0].Links = links
+	})
+	require.Contains(t, p.run(t, "share", "https://wiki.example/", "--name", "alice", "--for", "3 days"), "https://wiki.example/.infra/login?token=")
+	p.run(t, "share", host, "--name", "bob", "--for", "0")
+	require.Regexp(t, `^HOST .*\nwiki.example +alice .*\((3d|2d23h) left\)\nwiki.example +bob +never\n$`, p.run(t, "share", host, "--list"))
+	require.Regexp(t, "^alice\nbob\n:", p.run(t, "__complete", "share", host, "--revoke", ""))
+	require.Contains(t, p.run(t, "__complete", "share", ""), host)
+	for command, want := range map[string]string{
+		host + " --name bob": "already has a link", host + " --revoke carol": `no link "carol"`, host + " --revoke=": `no link ""`, "--for 1h": "specify the host",
+		host + " --for=-1h": "negative", host + " --revoke bob --for 1h": "revoke", "absent.example": "no route has the host",
+	} {
+		p.refuses(t, want, "share "+command)
+	}
+
+	// Two users add seven links each at the same time. No link may be lost.
+	var users sync.WaitGroup
+	for range 2 {
+		users.Go(func() {
+			for range 7 {
+				r := p.do(t.Context(), "share", host)
+				assert.Zero(t, r.code, r.err)
+			}
+		})
+	}
+	users.Wait()
+	p.refuses(t, "has 16 links", "share "+host)
+	p.run(t, "share", host, "--revoke", "alice")
+	names := regexp.MustCompile(`wiki.example +(\w+)`).FindAllString(p.run(t, "share"), -1)
+	require.Len(t, names, 15)
+	require.NotContains(t, strings.Join(names, " "), "alice")
+}
+
+func testCloneHasNoRoutes(t *testing.T, p plugin) {
+	g := p.dataGuest(t, "original")
+	p.change(t, g.name, func(o *v1alpha1.Infra) {
+		o.Spec.Routes = []v1alpha1.Route{{Host: "original.example", Contract: "db", Port: 80}}
+	})
+	p.run(t, "create", "copy", "--from", "original@latest", "--wait=false")
+	require.Empty(t, p.get(t, "copy").Spec.Routes)
+}

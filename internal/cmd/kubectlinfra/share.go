@@ -1,0 +1,194 @@
+package kubectlinfra
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/util/units"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+const defaultLinkLifetime = 24 * time.Hour
+
+// shareOptions contains the argument and flags of `kubectl infra share`.
+type shareOptions struct {
+	Streams
+	host, name, revoke string
+	lifetime           units.Duration
+	list               bool
+}
+
+// newShare returns `kubectl infra share`.
+func newShare(f *factory, s Streams) *cobra.Command {
+	o := &shareOptions{Streams: s, lifetime: units.Duration{Duration: defaultLinkLifetime}}
+	cmd := &cobra.Command{
+		Use:   "share [HOST]",
+		Short: "Create, list or revoke the links that open a private route",
+		Long: "Print a link that opens a private route. The link is shown only once, because the server stores only a hash of its token. " +
+			"A route can have 16 valid links. Without a host, the command lists all links.",
+		Example: "  kubectl infra share app.example.net --for 7d --name alice\n  kubectl infra share app.example.net --list\n" +
+			"  kubectl infra share app.example.net --revoke alice",
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			given, revoking := cmd.Flags().Changed, cmd.Flags().Changed("revoke")
+			if len(args) == 0 && (revoking || given("for") || given("name")) {
+				return usage(cmd, "specify the host of a route, as `kubectl infra expose` lists it")
+			}
+			o.host = strings.Join(args, "")
+			if u, err := url.Parse(o.host); err == nil && u.Host != "" {
+				o.host = u.Hostname()
+			}
+			c, err := f.client()
+			switch {
+			case err != nil:
+				return err
+			case o.list || len(args) == 0:
+				return o.printLinks(cmd.Context(), c)
+			case revoking:
+				return o.revokeLink(cmd.Context(), c)
+			}
+			return o.share(cmd.Context(), c)
+		},
+		ValidArgsFunction: f.completeRoutes(func(r client.Route, args []string) []string { return []string{r.Host}[min(len(args), 1):] }),
+	}
+	cmd.Flags().Var(&o.lifetime, "for", "How long the link works. With 0, it works until you revoke it.")
+	cmd.Flags().StringVar(&o.name, "name", "", "The name by which you revoke the link. It defaults to a random name.")
+	cmd.Flags().StringVar(&o.revoke, "revoke", "", "Revoke the link with this name, and close its connections.")
+	cmd.Flags().BoolVar(&o.list, "list", false, "List the links instead of creating one.")
+	cmd.MarkFlagsMutuallyExclusive("list", "revoke", "for")
+	cmd.MarkFlagsMutuallyExclusive("list", "revoke", "name")
+	completeFlag(cmd, "revoke", f.completeRoutes(func(r client.Route, args []string) (names []string) {
+		for _, l := range r.Links {
+			if slices.Contains(args, r.Host) {
+				names = append(names, l.Name)
+			}
+		}
+		return names
+	}))
+	return cmd
+}
+
+// routes returns the routes of the host. There are several only if deployments compete for the host.
+func (o *shareOptions) routes(t *client.RouteTable) ([]client.Route, error) {
+	routes := slices.DeleteFunc(slices.Clone(t.Routes), func(r client.Route) bool { return !strings.EqualFold(r.Host, o.host) })
+	if len(routes) == 0 {
+		return nil, fmt.Errorf("no route has the host %q: to list the routes, run kubectl infra expose", o.host)
+	}
+	return routes, nil
+}
+
+func (o *shareOptions) share(ctx context.Context, c *client.Client) error {
+	var r client.Route
+	var link v1alpha1.RouteLink
+	var address string
+	err := c.EditRoutes(ctx, func(t *client.RouteTable) (*client.Deployment, error) {
+		routes, err := o.routes(t)
+		switch {
+		case err != nil:
+			return nil, err
+		case len(routes) > 1:
+			return nil, fmt.Errorf("%d deployments use the host %s: keep one route, and remove the others with kubectl infra expose NAME --host %[2]s --remove", len(routes), o.host)
+		case routes[0].Access == v1alpha1.RoutePublic:
+			return nil, fmt.Errorf("%s is public, so it needs no link: share %s", o.host, routes[0].URL)
+		}
+		r = routes[0]
+		link, address, err = r.AddLink(o.name, o.Clock.Now(), o.lifetime.Duration)
+		return r.Store(), err
+	})
+	if err != nil {
+		return err
+	}
+	return o.printURL(r, linkNote(r.Host, link), address)
+}
+
+func (o *shareOptions) revokeLink(ctx context.Context, c *client.Client) error {
+	var r client.Route
+	err := c.EditRoutes(ctx, func(t *client.RouteTable) (*client.Deployment, error) {
+		routes, err := o.routes(t)
+		if err != nil {
+			return nil, err
+		}
+		for _, r = range routes {
+			if i := slices.IndexFunc(r.Links, func(l v1alpha1.RouteLink) bool { return l.Name == o.revoke }); i >= 0 {
+				r.Links = slices.Delete(r.Links, i, i+1)
+				return r.Store(), nil
+			}
+		}
+		return nil, fmt.Errorf("%s has no link %q: to list the links, run kubectl infra share %[1]s --list", o.host, o.revoke)
+	})
+	if err != nil {
+		return err
+	}
+	if r.Access == v1alpha1.RoutePublic {
+		fmt.Fprintf(o.Err, "Warning: %s is public, so anyone can still open it\n", r.Host)
+	}
+	_, err = fmt.Fprintf(o.Out, "route/%s link/%s revoked\n", r.Host, o.revoke)
+	return err
+}
+
+func (o *shareOptions) printLinks(ctx context.Context, c *client.Client) error {
+	t, err := c.Routes(ctx)
+	if err == nil && o.host != "" {
+		t.Routes, err = o.routes(t)
+	}
+	if err != nil {
+		return err
+	}
+	rows := [][]string{{"HOST", "NAME", "EXPIRES"}}
+	for _, r := range t.Routes {
+		for _, l := range r.ValidLinks(o.Clock.Now()) {
+			expires := "never"
+			if l.ExpiresAt != nil {
+				expires = keptUntilCell(o.Clock.Now(), l.ExpiresAt.Time)
+			}
+			rows = append(rows, []string{r.Host, l.Name, expires})
+		}
+	}
+	if len(rows) == 1 {
+		fmt.Fprintln(o.Err, "No valid links found. To create one, run: kubectl infra share HOST")
+		return nil
+	}
+	return table(o.Out, rows)
+}
+
+// linkNote tells the user how long a new link works, and how to revoke it.
+func linkNote(host string, l v1alpha1.RouteLink) string {
+	until := "you revoke it"
+	if l.ExpiresAt != nil {
+		until = l.ExpiresAt.UTC().Format(time.RFC3339)
+	}
+	return fmt.Sprintf("Anyone who has this link can open the page until %s.\nTo revoke the link, run: kubectl infra share %s --revoke %s", until, host, l.Name)
+}
+
+// printURL prints a route's problems and a note to standard error, and only the URL to standard output.
+func (s Streams) printURL(r client.Route, note, address string) error {
+	for _, problem := range r.Problems {
+		fmt.Fprintln(s.Err, "Warning: "+problem)
+	}
+	fmt.Fprintln(s.Err, note)
+	_, err := fmt.Fprintln(s.Out, address)
+	return err
+}
+
+// completeRoutes returns a completer that collects its values from each route.
+func (f *factory) completeRoutes(values func(r client.Route, args []string) []string) completer {
+	return func(cmd *cobra.Command, args []string, _ string) (out []string, _ cobra.ShellCompDirective) {
+		ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
+		defer cancel()
+		if c, err := f.client(); err == nil {
+			if t, err := c.Routes(ctx); err == nil {
+				for _, r := range t.Routes {
+					out = append(out, values(r, args)...)
+				}
+			}
+		}
+		return out, cobra.ShellCompDirectiveNoFileComp
+	}
+}
