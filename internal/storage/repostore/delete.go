@@ -198,7 +198,7 @@ func (s *Store) finishDeletion(ctx context.Context, ref objectdb.Ref, m *mount, 
 			s.db.Disown(ctx, ref, it)
 			return finished, err
 		case now == nil:
-			return s.deletedByOthers(ctx, ref, m, uri, sn, pre, out)
+			return s.deletedByOthers(ctx, ref, m, uri, sn, it, pre, out)
 		case now.cid != "": // the record was recreated
 			_, err := s.db.DropIntent(ctx, ref, it)
 			return retryOr(err)
@@ -210,7 +210,7 @@ func (s *Store) finishDeletion(ctx context.Context, ref objectdb.Ref, m *mount, 
 // deletedByOthers completes a deletion whose intent was finished or dropped by another caller. The
 // record has already been deleted. The returned object's resourceVersion is read after the removal
 // of the intent.
-func (s *Store) deletedByOthers(ctx context.Context, ref objectdb.Ref, m *mount, uri objectdb.URI, sn objectdb.Snapshot, pre *storage.Preconditions, out runtime.Object) (outcome, error) {
+func (s *Store) deletedByOthers(ctx context.Context, ref objectdb.Ref, m *mount, uri objectdb.URI, sn objectdb.Snapshot, it *objectdb.Intent, pre *storage.Preconditions, out runtime.Object) (outcome, error) {
 	if err := s.ingest(ctx, m, uri.Key, ingestOptions{wait: true}); err != nil {
 		return finished, err
 	}
@@ -220,7 +220,7 @@ func (s *Store) deletedByOthers(ctx context.Context, ref objectdb.Ref, m *mount,
 		return finished, err
 	case now.Exists() && sameUID(now.Obj, sn.Obj):
 		return again, nil
-	case pre != nil && pre.ResourceVersion != nil: // a private write may have bypassed the intent
+	case pre != nil && pre.ResourceVersion != nil && !s.db.DeletedUnchanged(ctx, ref, it):
 		return finished, errors.New("the deleted version may not match the resourceVersion precondition")
 	}
 	return finished, s.db.DecodeInto(sn.Data, now.Head, out)

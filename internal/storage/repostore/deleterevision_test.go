@@ -8,14 +8,14 @@ import (
 )
 
 // In this test, one replica starts to delete an object, and another replica finishes the deletion.
-// The first replica returns the deleted object. That object's resourceVersion must be at least the
-// etcd revision of the deletion.
+// The first replica must confirm its resourceVersion precondition, and return the deleted object.
+// That object's resourceVersion must be at least the etcd revision of the deletion.
 func TestDeletionFinishedByAnother(t *testing.T) {
-	a, b, _ := newReplicaPair(t)
+	a, b, obj := newReplicaPair(t)
 	view := a.gates.stop("delete.before-view")
 	deleted := start(func() (*widget, error) {
-		out := &widget{}
-		return out, a.api().Delete(a.ctx(), a.key("o"), out, nil, storage.ValidateAllObjectFunc, nil, storage.DeleteOptions{})
+		out, pre := &widget{}, &storage.Preconditions{ResourceVersion: &obj.ResourceVersion}
+		return out, a.api().Delete(a.ctx(), a.key("o"), out, pre, storage.ValidateAllObjectFunc, nil, storage.DeleteOptions{})
 	})
 	view.reached(t)
 	b.deliverAll()

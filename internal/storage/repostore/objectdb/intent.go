@@ -152,6 +152,21 @@ func (t *Table) WatchIntent(ctx context.Context, ref Ref) <-chan struct{} {
 	return deleted
 }
 
+// DeletedUnchanged reports whether the view was deleted in the version that the intent is based on.
+// The caller must have seen that the view has changed. The result is false if a private write has
+// bypassed the intent, or if etcd's history is unavailable. The intent's deadline cannot replace the
+// history, because another replica's clock may be ahead.
+func (t *Table) DeletedUnchanged(ctx context.Context, ref Ref, it *Intent) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	for resp := range t.Etcd.Watch(ctx, t.Keys.View(ref), clientv3.WithRev(it.ModRevision)) {
+		if len(resp.Events) > 0 {
+			return resp.Events[0].Type == clientv3.EventTypeDelete
+		}
+	}
+	return false
+}
+
 // Disown marks an intent as released. The mark means that the owner has responded to its client
 // without knowing the outcome of the write. The record stays locked until the intent is settled.
 // Disown ignores errors, because the intent eventually expires, and expiry has the same effect as
