@@ -56,8 +56,11 @@ func (o *backupsOptions) run(ctx context.Context, f *factory, args []string) (er
 	var g client.DeclaredGuest
 	if len(args) == 0 {
 		c, err = f.client()
-	} else if c, g, err = f.contract(ctx, args); o.password && client.IsAbsent(err) {
-		return fmt.Errorf("%w; to print the password for the backups of a deleted guest, omit the name", err)
+	} else if c, g, err = f.contract(ctx, args); client.IsAbsent(err) {
+		return fmt.Errorf("%w\nThe backups of a deleted Infra are kept in the restic repository INFRA/CONTRACT.\n"+
+			"  To restore the newest one: create the Infra again with the same names and paths\n"+
+			"  To list them: run restic snapshots; `kubectl infra backups --print-password` without a name prints the default password\n"+
+			"  To restore another one: kubectl infra create NAME --data PATH --from INFRA/CONTRACT@ID", err)
 	}
 	if err == nil {
 		c, err = f.contracts(c)

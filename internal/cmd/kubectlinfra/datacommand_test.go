@@ -199,6 +199,8 @@ func testBackups(t *testing.T, p plugin) {
 	require.Equal(t, "Warning: fix the hook\n", p.do(t.Context(), "backups", g.name).err)
 	require.Contains(t, p.run(t, "tree", g.name), "BackedUp=False, HookFailed: fix the hook")
 
+	require.Regexp(t, `(?s)"gone" not found.*create the Infra again.*restic snapshots`, p.do(t.Context(), "backups", "gone").err)
+
 	password := p.do(t.Context(), "backups", g.name, "--print-password")
 	require.Regexp(t, `^\S{20,}\n$`, password.out)
 	require.Contains(t, password.err, "repository is listed/db ")
