@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
-	"k8s.io/apimachinery/pkg/util/wait"
 
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -90,6 +89,32 @@ func (c *Client) Backups(ctx context.Context, g DeclaredGuest) (*BackupList, err
 		list.Problem = c.Message
 	}
 	return list, nil
+}
+
+// BackupAccess is what restic requires to read backups in the installation's backup directory.
+type BackupAccess struct {
+	// Repository is the path of the repository, relative to the workspace's backup directory.
+	Repository string `json:"repository"`
+	// Passwords contains the default password, followed by one password for each imported recovery key.
+	Passwords []string `json:"passwords"`
+}
+
+// BackupAccess returns the default passwords. If g is the zero value, the repository is a
+// placeholder. The receiver must be the client that serves ComputeContracts.
+func (c *Client) BackupAccess(ctx context.Context, g DeclaredGuest) (access *BackupAccess, err error) {
+	access = &BackupAccess{Repository: "INFRA/CONTRACT"}
+	if g.Deployment != nil {
+		if !g.Exists() {
+			return nil, NoSuchContract(g.Deployment, fmt.Sprintf("%q", g.Contract))
+		}
+		access.Repository = g.Repository()
+		if b := g.Deployment.Spec.BackupOf(g.Contract); b != nil && b.SecretRef != nil {
+			return nil, fmt.Errorf("%s does not use the default password: read the key password of the Secret %s, and open the repository %s",
+				g, b.SecretRef.Name, access.Repository)
+		}
+	}
+	access.Passwords, err = c.Recovery().BackupPasswords(ctx)
+	return access, err
 }
 
 // Backup asks for a manual backup. If claim is true, the guest first becomes the owner of the
@@ -203,7 +228,7 @@ func FollowFinalBackups(ctx context.Context, x *Deletion, o *DataOptions) {
 		if !slices.Contains(x.Contracts, r.Contract) || !x.Deployment.HasData(r.Contract) {
 			continue
 		}
-		_ = wait.PollUntilContextCancel(ctx, 100*time.Millisecond, true, func(ctx context.Context) (bool, error) { // The caller checks ctx.
+		_ = poll(ctx, 100*time.Millisecond, func(ctx context.Context) (bool, error) { // The caller checks ctx.
 			cc, err := o.Contracts.ComputeContract(ctx, r.ComputeContract)
 			if err != nil || cc.UID != r.UID {
 				return true, err

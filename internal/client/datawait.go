@@ -26,19 +26,30 @@ func blocked(message string) Progress {
 	return Progress{Obstacle: printable.Line(message), blocked: true}
 }
 
+// poll calls a function until it returns true or an error, or until ctx ends. The function's context
+// has no deadline. Otherwise client-go's rate limiter would fail a request shortly before the
+// deadline, and the caller could not recognize that error as a timeout.
+func poll(ctx context.Context, interval time.Duration, done wait.ConditionWithContextFunc) error {
+	requests, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, cancel)()
+	if err := wait.PollUntilContextCancel(requests, interval, true, done); err != nil {
+		return cmp.Or(ctx.Err(), err)
+	}
+	return nil
+}
+
 // follow polls a contract and its ComputeContracts until the operation is complete or has failed.
 // The function "check" describes the operation's progress. follow returns the last state that it read.
 func (c *Client) follow(ctx context.Context, g DeclaredGuest, o *DataOptions, check func(*guestPair) (Progress, error)) (p *guestPair, err error) {
 	var last Progress
 	var since time.Time
-	err = wait.PollUntilContextCancel(ctx, contractPollInterval, true, func(ctx context.Context) (bool, error) {
+	err = poll(ctx, contractPollInterval, func(ctx context.Context) (bool, error) {
 		var now Progress
 		read, err := c.cachedPair(ctx, g, o.Contracts)
 		switch {
 		case ctx.Err() != nil:
 			return false, ctx.Err()
-		case isLate(err):
-			return false, nil
 		case IsOutage(err):
 			now, err = Progress{Obstacle: "the API server is unavailable"}, nil
 		case err == nil && read.Deployment.Meta.Generation >= g.Deployment.Meta.Generation:
@@ -135,7 +146,7 @@ func guestExists(cc *v1alpha1.ComputeContract) bool {
 func startOf(cc *v1alpha1.ComputeContract) (Progress, error) {
 	conditions := cc.Status.Conditions
 	configured := meta.FindStatusCondition(conditions, v1alpha1.ConditionConfigured)
-	exists := guestExists(cc)
+	exists, lacksData := guestExists(cc), cc.Spec.Data != nil && dataOf(cc).Generation == 0
 	transfer, transferring := transferOf(cc)
 	switch failure := dataFailure(conditions, v1alpha1.ConditionRestored); {
 	case configured != nil && configured.Status == metav1.ConditionFalse && cc.Status.HeldAt != nil:
@@ -148,11 +159,11 @@ func startOf(cc *v1alpha1.ComputeContract) (Progress, error) {
 		return blocked(failure.Message), nil
 	case !exists:
 		return biddingOf(cc), nil
-	case cc.Spec.Data != nil && dataOf(cc).Generation == 0 && transferring:
+	case lacksData && transferring:
 		return transfer, nil
-	case cc.Spec.Data != nil && dataOf(cc).Generation == 0 && failure != nil:
+	case lacksData && failure != nil:
 		return blocked(failure.Message), nil
-	case cc.Spec.Data != nil && dataOf(cc).Generation == 0:
+	case lacksData:
 		return Progress{Step: "Preparing the data"}, nil
 	case cc.Status.Phase != v1alpha1.ComputeHeld, configured != nil && configured.Status == metav1.ConditionUnknown:
 		return Progress{Step: "Applying the user data"}, nil
@@ -193,8 +204,8 @@ func replacementOf(p *guestPair, wanted func(*v1alpha1.ComputeContract) bool) (P
 		return Progress{ready: true}, nil
 	case p.current != nil && !p.current.Spec.Release && (p.current.Status.HeldAt == nil || p.current.Spec.Data != nil && dataOf(p.current).Generation == 0):
 		return startOf(p.current) // The contract has no old guest.
-	case d.endedMessage(p.Contract) != "":
-		return blocked(d.endedMessage(p.Contract)), nil
+	case d.EndedError(p.Contract) != nil:
+		return blocked(d.EndedError(p.Contract).Error()), nil
 	}
 	for _, kind := range []string{v1alpha1.ConditionSecretsAgreed, v1alpha1.ConditionExecuting, v1alpha1.ConditionContractsAdmitted} {
 		if meta.IsStatusConditionFalse(d.Status.Conditions, kind) {
@@ -210,14 +221,6 @@ func replacementOf(p *guestPair, wanted func(*v1alpha1.ComputeContract) bool) (P
 		return Progress{Step: "Waiting for an earlier guest to end"}, nil
 	}
 	return Progress{Step: "Requesting the new guest"}, nil
-}
-
-// endedMessage returns the text of EndedError, or an empty string if the contract has not ended.
-func (d *Deployment) endedMessage(contract string) string {
-	if err := d.EndedError(contract); err != nil {
-		return err.Error()
-	}
-	return ""
 }
 
 // moveProblem returns the reason why the contract's move requires the user's attention, or an empty
@@ -276,11 +279,8 @@ func (c *Client) AwaitData(ctx context.Context, g DeclaredGuest, o *DataOptions)
 		}
 		return startOf(p.current)
 	})
-	if err != nil {
+	if err != nil || dataOf(p.current).Restored == v1alpha1.FromNone {
 		return "", err
 	}
-	if id = dataOf(p.current).Restored; id == v1alpha1.FromNone {
-		id = ""
-	}
-	return id, nil
+	return dataOf(p.current).Restored, nil
 }

@@ -52,13 +52,10 @@ func (c *Client) pair(ctx context.Context, g DeclaredGuest) (p *guestPair, err e
 			return nil, nil
 		}
 		cc, err := c.ComputeContract(ctx, r.ComputeContract)
-		switch {
-		case IsAbsent(err), err == nil && cc.UID != r.UID:
+		if IsAbsent(err) || err == nil && cc.UID != r.UID {
 			return nil, nil
-		case err != nil:
-			return nil, err
 		}
-		return cc, nil
+		return cc, err
 	}
 	p = &guestPair{DeclaredGuest: g, spec: g.Deployment.Declared(g.Contract)}
 	if p.current, err = read(g.Deployment.Status.Requests, true); err == nil {
@@ -125,14 +122,6 @@ func (o *DataOptions) confirm(ctx context.Context, format string, args ...any) e
 	return o.Confirm(ctx, fmt.Sprintf(format, args...))
 }
 
-func (o *DataOptions) patchOptions() metav1.PatchOptions {
-	options := metav1.PatchOptions{FieldManager: cmp.Or(o.FieldManager, "kubectl-infra")}
-	if o.DryRun == "server" {
-		options.DryRun = []string{metav1.DryRunAll}
-	}
-	return options
-}
-
 // DataResult is the outcome of a move or a restore.
 type DataResult struct {
 	// Deployment includes the edit, even after a dry run.
@@ -149,6 +138,10 @@ func (c *Client) editContract(ctx context.Context, g DeclaredGuest, edited *v1al
 	if !result.Changed {
 		return result, nil
 	}
+	options := metav1.PatchOptions{FieldManager: cmp.Or(o.FieldManager, "kubectl-infra")}
+	if o.DryRun == "server" {
+		options.DryRun = []string{metav1.DryRunAll}
+	}
 	err := retry.RetryOnConflict(conflicts, func() error {
 		if d.Meta.UID != g.Deployment.Meta.UID || !equality.Semantic.DeepEqual(d.Declared(g.Contract), read) {
 			return fmt.Errorf("%s has changed in the meantime: check it, and run the command again", g)
@@ -162,7 +155,7 @@ func (c *Client) editContract(ctx context.Context, g DeclaredGuest, edited *v1al
 		if err != nil {
 			return err
 		}
-		obj, err := c.Patch(ctx, d.Target, patch, o.patchOptions())
+		obj, err := c.Patch(ctx, d.Target, patch, options)
 		if apierrors.IsConflict(err) {
 			if fresh, err := c.Deployment(ctx, d.Target); err == nil {
 				d = fresh

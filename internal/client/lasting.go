@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	clientscheme "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/scheme"
 )
@@ -94,7 +95,7 @@ func (o *LastingOptions) addData(spec *v1alpha1.InfraSpec) error {
 		if err := v1alpha1.CheckDataPath(dir, data.Paths[:i]...); err != nil {
 			return fmt.Errorf("invalid --data %q: %w", dir, err)
 		}
-		words = append(words, "'"+strings.ReplaceAll(dir, "'", `'\''`)+"'")
+		words = append(words, printable.ShellQuote(dir))
 	}
 	c.Data, c.Replace, c.UserData = data, v1alpha1.ReplaceOnChange, cmp.Or(c.UserData, "#!/bin/sh\n"+strings.Join(words, " ")+"\n")
 	spec.Backups = []v1alpha1.ContractBackup{binding}

@@ -68,7 +68,7 @@ func (c *Client) Move(ctx context.Context, g DeclaredGuest, host string, o *Data
 		o.Warn("bidderDids now lists only " + host + "; to let other hosts replace a failed guest, add them after the move")
 	}
 	return result, c.awaitReplacement(ctx, p, result, o, func(p *guestPair) (Progress, error) {
-		if p.spec != nil && (len(p.spec.BidderDIDs) == 0 || !slices.Contains(p.spec.BidderDIDs, host)) {
+		if p.spec != nil && !slices.Contains(p.spec.BidderDIDs, host) {
 			return Progress{}, errReverted
 		}
 		return replacementOf(p, func(cc *v1alpha1.ComputeContract) bool { return cc.Status.Winner == host })
@@ -92,11 +92,14 @@ func (p *guestPair) confirmMove(ctx context.Context, host string, o *DataOptions
 	return o.confirm(ctx, "This replaces the guest of %s with a guest at %s. %s", p, host, fate)
 }
 
-// awaitReplacement waits for the new guest after an edit, if the options ask for that. It records
-// the outcome in the result.
+// awaitReplacement is like awaitResult, for an edit that requires a new guest.
 func (c *Client) awaitReplacement(ctx context.Context, p *guestPair, result *DataResult, o *DataOptions, check func(*guestPair) (Progress, error)) error {
 	if !p.wantsGuest() {
-		o.Warn(fmt.Sprintf("%s has no guest, so the change applies to its next guest; to get one, run: %s", p, p.requestAdvice()))
+		advice := "kubectl infra request " + p.args()
+		if p.Deployment.EndedError(p.Contract) != nil {
+			advice = p.replaceAdvice()
+		}
+		o.Warn(fmt.Sprintf("%s has no guest, so the change applies to its next guest; to get one, run: %s", p, advice))
 		return nil
 	}
 	if p.running() && p.current.Annotations[v1alpha1.AnnotationAbortedMove] != "" { // An aborted move restarts only on request.
@@ -104,26 +107,25 @@ func (c *Client) awaitReplacement(ctx context.Context, p *guestPair, result *Dat
 			return err
 		}
 	}
-	if !o.Wait || o.isDryRun() {
-		return nil
-	}
-	last, err := c.follow(ctx, DeclaredGuest{result.Deployment, p.Contract}, o, check)
-	switch {
-	case err == nil:
-		result.Deployment, result.Completed = last.Deployment, true
-		return nil
-	case errors.Is(err, errReverted), errors.Is(err, errNoSuchBackup), IsAbsent(err):
+	err := c.awaitResult(ctx, p.Contract, result, o, check)
+	if err == nil || errors.Is(err, errReverted) || errors.Is(err, errNoSuchBackup) || IsAbsent(err) {
 		return err
 	}
 	return fmt.Errorf("%w\nThe change of the contract is saved, and the controllers keep trying.\n"+
 		"  To follow it: kubectl infra tree %s\n  To cancel it: kubectl infra move %s --abort", err, p.Deployment.Arg(), p.args())
 }
 
-func (p *guestPair) requestAdvice() string {
-	if p.Deployment.EndedError(p.Contract) != nil {
-		return p.replaceAdvice()
+// awaitResult waits until an edit has taken effect, if the options ask for that. It records the
+// outcome in the result.
+func (c *Client) awaitResult(ctx context.Context, contract string, result *DataResult, o *DataOptions, check func(*guestPair) (Progress, error)) error {
+	if !o.Wait || o.isDryRun() {
+		return nil
 	}
-	return "kubectl infra request " + p.args()
+	last, err := c.follow(ctx, DeclaredGuest{result.Deployment, contract}, o, check)
+	if err == nil {
+		result.Deployment, result.Completed = last.Deployment, true
+	}
+	return err
 }
 
 // AbortMove cancels the replacement of a contract's guest, and lets the old guest continue. It
@@ -164,15 +166,7 @@ func (c *Client) AbortMove(ctx context.Context, g DeclaredGuest, o *DataOptions)
 		o.Warn("reverted " + strings.Join(fields, ", ") + " to the values of the old guest; if you have a manifest, revert it too")
 	}
 	result.Changed = true
-	if !o.Wait || o.isDryRun() {
-		return result, nil
-	}
-	last, err := c.follow(ctx, DeclaredGuest{result.Deployment, g.Contract}, o, func(now *guestPair) (Progress, error) { return abortOf(now, p) })
-	if err != nil {
-		return nil, err
-	}
-	result.Deployment, result.Completed = last.Deployment, true
-	return result, nil
+	return result, c.awaitResult(ctx, g.Contract, result, o, func(now *guestPair) (Progress, error) { return abortOf(now, p) })
 }
 
 // abortOf describes an aborted move. The second argument is the state before the abort.

@@ -184,15 +184,13 @@ func (p *guestPair) confirmRestore(ctx context.Context, r *BackupRef, o *DataOpt
 // applied yet. Each value applies only once, so a repeated restore uses another prefix of the ID.
 func (p *guestPair) unusedValue(r *BackupRef) (string, error) {
 	id, applied := cmp.Or(r.Backup.ID, r.ID), append([]string{p.remembered().AppliedFrom}, dataOf(p.current).AppliedFrom...)
-	lengths := len(id) - shortIDLength + 1
-	start := len(r.ID) - shortIDLength
+	lengths, start := len(id)-shortIDLength+1, len(r.ID)-shortIDLength
 	known := p.running() && dataOf(p.current).Generation > 0
-	if !known && !r.None {
-		// Only a guest's status lists the applied values. The generation differs for each edit, so it selects an unused length.
-		start = int(p.Deployment.Meta.Generation)
-	}
 	if r.None {
 		lengths, start = 1, 0
+	} else if !known {
+		// Only a guest's status lists the applied values. The generation differs for each edit, so it selects an unused length.
+		start = int(p.Deployment.Meta.Generation)
 	}
 	var unused []string
 	for i := range lengths {

@@ -2,6 +2,7 @@ package client
 
 import (
 	"cmp"
+	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -32,23 +33,18 @@ func (v *guestView) backup() *BackupSummary {
 	if v.contract.Data == nil {
 		return nil
 	}
-	s := &BackupSummary{}
-	if backups := v.pair().backups(); len(backups) > 0 && !onlyClaimed(backups) {
-		s.ID, s.Time = backups[0].ID, &backups[0].Time
+	s, p := &BackupSummary{}, v.pair()
+	// The first guest claims the repository with an empty snapshot, which does not count as a backup.
+	if b := p.backups(); len(b) > 1 || len(b) == 1 && (b[0].Kind != v1alpha1.BackupClaim || b[0].Size != 0) {
+		s.ID, s.Time = b[0].ID, &b[0].Time
 	}
-	if failure := v.pair().remembered().FinalBackupFailure; failure != "" && !v.pair().running() {
+	if failure := p.remembered().FinalBackupFailure; failure != "" && !p.running() {
 		s.Reason, s.Message = v1alpha1.ReasonFinalBackupFailed, failure
 	}
-	if c := v.condition(v1alpha1.ConditionBackedUp, metav1.ConditionFalse); c != nil && dataFailure([]metav1.Condition{*c}, c.Type) != nil {
+	if c := v.condition(v1alpha1.ConditionBackedUp, metav1.ConditionFalse); c != nil && !slices.Contains(harmlessReasons, c.Reason) {
 		s.Reason, s.Message = c.Reason, c.Message
 	}
 	return s
-}
-
-// onlyClaimed reports whether the only snapshot is the empty one with which the first guest has
-// claimed the repository.
-func onlyClaimed(backups []v1alpha1.Backup) bool {
-	return len(backups) == 1 && backups[0].Kind == v1alpha1.BackupClaim && backups[0].Size == 0
 }
 
 // dataState returns the state of a guest whose data is being moved or restored. The state

@@ -19,6 +19,9 @@ func Quote(s string) string {
 	return s
 }
 
+// ShellQuote returns s as one word of a shell command.
+func ShellQuote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
+
 // Line escapes every character that can move the cursor, start a new line or reorder text.
 // Applying it twice changes nothing.
 func Line(s string) string { return escape(s, false) }
