@@ -1,7 +1,12 @@
 package kubectlinfra
 
 import (
+	"context"
 	"fmt"
+	"net"
+	"net/http"
+	"net/http/cookiejar"
+	"net/http/httptest"
 	"regexp"
 	"strings"
 	"sync"
@@ -13,6 +18,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
+	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -157,4 +164,50 @@ func testCloneHasNoRoutes(t *testing.T, p plugin) {
 	})
 	p.run(t, "create", "copy", "--from", "original@latest", "--wait=false")
 	require.Empty(t, p.get(t, "copy").Spec.Routes)
+}
+
+// A local guest shares the loopback interface with the test's web server. The printed link must open
+// that server's page until it is revoked, and the routes must not replace the guest.
+func TestExposedPageOpens(t *testing.T) {
+	t.Parallel()
+	p := plugin{testdev.Start(t, testdev.Options{Controller: true, Guests: testguest.Program(t)})}
+	page := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTeapot) }))
+	t.Cleanup(page.Close)
+	_, port, _ := net.SplitHostPort(page.Listener.Addr().String())
+	p.create(t, "web", v1alpha1.Contract{Name: "front", State: v1alpha1.ContractRequested, Replace: v1alpha1.ReplaceOnChange})
+	link := strings.TrimSpace(p.run(t, "expose", "web", port))
+	p.run(t, "wait", "web", "--for=contract/front=Deployed")
+	before := p.get(t, "web").Status.Requests
+
+	jar, err := cookiejar.New(nil)
+	require.NoError(t, err)
+	browser := &http.Client{Jar: jar, Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "tcp", strings.Replace(address, "web.localhost", "127.0.0.1", 1))
+	}}}
+	await := func(want int) {
+		testwait.Until(t, http.StatusText(want), func() error {
+			request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, link, nil)
+			require.NoError(t, err)
+			response, err := browser.Do(request)
+			if err == nil && (response.Body.Close() != nil || response.StatusCode != want) {
+				err = fmt.Errorf("status = %d, want %d", response.StatusCode, want)
+			}
+			return err
+		})
+	}
+	await(http.StatusTeapot)
+	require.Regexp(t, `web.localhost.* Private +1 +<none>\n$`, p.run(t, "expose"))
+	p.run(t, "share", "web.localhost", "--revoke", p.get(t, "web").Spec.Routes[0].Links[0].Name)
+	await(http.StatusUnauthorized)
+	p.run(t, "expose", "web", port, "--public")
+	await(http.StatusTeapot)
+	testwait.Until(t, "the controller", func() error {
+		if o := p.get(t, "web"); o.Status.ObservedGeneration != o.Generation {
+			return fmt.Errorf("observedGeneration = %d, want %d", o.Status.ObservedGeneration, o.Generation)
+		}
+		return nil
+	})
+	status := p.get(t, "web").Status
+	require.Equal(t, before, status.Requests)
+	require.Empty(t, status.Replacements)
 }
