@@ -19,6 +19,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	clientscheme "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/scheme"
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
+	hostingscheme "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned/scheme"
 	hosting "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned/typed/hosting/v1alpha1"
 )
 
@@ -55,11 +56,22 @@ func (c *Client) FailFast() *Client {
 }
 
 func (c *Client) read(k *Kind) *rest.Request {
-	r := c.API.RESTClient().Get().Resource(k.resource)
+	api := c.API.RESTClient()
+	if k.hosting {
+		api = c.hosting.RESTClient()
+	}
+	r := api.Get().Resource(k.resource)
 	if c.failFast {
 		r.MaxRetries(1)
 	}
 	return r
+}
+
+func (k *Kind) codec() runtime.ParameterCodec {
+	if k.hosting {
+		return hostingscheme.ParameterCodec
+	}
+	return clientscheme.ParameterCodec
 }
 
 // Get reads an object of any kind.
@@ -101,7 +113,7 @@ func (c *Client) each(ctx context.Context, k *Kind, o metav1.ListOptions, do fun
 	o.Limit = pageSize
 	for {
 		list := k.newList()
-		if err := c.read(k).VersionedParams(&o, clientscheme.ParameterCodec).Do(ctx).Into(list); err != nil {
+		if err := c.read(k).VersionedParams(&o, k.codec()).Do(ctx).Into(list); err != nil {
 			return "", err
 		}
 		if err := meta.EachListItem(list, func(obj runtime.Object) error { do(obj); return nil }); err != nil {

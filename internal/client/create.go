@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -9,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/rest"
 
+	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -68,4 +70,12 @@ func (c *Client) DeleteTemporary(ctx context.Context, name string, retryOutage b
 		return !retryOutage || !IsOutage(err), nil
 	})
 	return err
+}
+
+// CheckTTL validates the lifetime of a guest. An error message starts with the invalid value.
+func CheckTTL(ttl time.Duration) error {
+	if ttl < time.Minute || ttl > 365*24*time.Hour {
+		return fmt.Errorf("%s: use 1m to 365d", units.FormatDuration(ttl))
+	}
+	return nil
 }

@@ -91,9 +91,9 @@ func TestStateOfAGuestThatWaitsForItsData(t *testing.T) {
 	d, contracts := p.Deployment, map[string]*v1alpha1.ComputeContract{"new": p.next}
 	d.Status.Contracts = []v1alpha1.ContractStatus{{Name: "db", Phase: v1alpha1.ContractPhaseRequesting, Winner: "did:plc:host"}}
 	d.Status.Requests = []v1alpha1.ContractRequest{{Contract: "db", ComputeContract: "new", UID: p.next.UID}}
-	assert.Equal(t, StateRestoring, summarize(d, false, contracts)[0].State)
+	assert.Equal(t, StateRestoring, Summarize(d, false, contracts)[0].State)
 	p.next.Status.Conditions = failing(v1alpha1.ConditionRestored, v1alpha1.ReasonNoSpace)
-	guest := summarize(d, false, contracts)[0]
+	guest := Summarize(d, false, contracts)[0]
 	assert.Equal(t, StateRestoreFailed, guest.State)
 	assert.Equal(t, "the remedy", guest.Message)
 }

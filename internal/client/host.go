@@ -52,10 +52,11 @@ func (c *Client) Host(ctx context.Context) (*Host, error) {
 	if err != nil {
 		return nil, err
 	}
-	return summarizeHost(offers.Items, deployments.Items), nil
+	return SummarizeHost(offers.Items, deployments.Items), nil
 }
 
-func summarizeHost(offers []v1alpha1.ComputeOffer, deployments []v1alpha1.ManagedDeployment) *Host {
+// SummarizeHost is like Host for objects that the caller has read.
+func SummarizeHost(offers []v1alpha1.ComputeOffer, deployments []v1alpha1.ManagedDeployment) *Host {
 	h := &Host{Guests: []HostedGuest{}, KeptDisks: disksOf(offers), Offers: []HostOffer{}}
 	byName := map[string]*v1alpha1.ComputeOffer{}
 	for i := range offers {

@@ -35,7 +35,7 @@ func sampleHost(t *testing.T) *Host {
   spec: {provider: qemu, workloads: [{replicas: 2}]}
   status: {guests: [{diskUsage: 5Mi}, {}]}
 `), &deployments))
-	return summarizeHost(offers, deployments)
+	return SummarizeHost(offers, deployments)
 }
 
 func TestHostSummarizesOffersAndGuests(t *testing.T) {

@@ -55,6 +55,9 @@ func (g *HostedGuest) Account() string { return cmp.Or(g.Handle, g.Tenant) }
 // Deleting reports whether the guest's deletion has begun.
 func (g *HostedGuest) Deleting() bool { return g.object.DeletionTimestamp != nil }
 
+// UID returns the UID of the guest's ManagedDeployment.
+func (g *HostedGuest) UID() string { return string(g.object.UID) }
+
 // DrainedAt returns the time at which a drain ends the guest, or the zero time.
 func (g *HostedGuest) DrainedAt() time.Time { return g.drainedAt }
 

@@ -17,6 +17,8 @@ type Kind struct {
 	// Children is set for InfraCollection and EphemeralInfraCollection. It is the kind of the
 	// objects that the collection shows.
 	Children *Kind
+	// hosting is true for the kinds of hosting.socialweb.computer.
+	hosting bool
 }
 
 // These are the kinds that a user can name in an argument.

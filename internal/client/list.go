@@ -86,7 +86,7 @@ func (l *GuestList) Guests(selector labels.Selector, refs ...Reference) []GuestS
 			continue
 		}
 		shadowed := d.Kind == EphemeralInfras && l.deployments[Target{Infras, d.Name}] != nil
-		for _, g := range summarize(d, shadowed, l.contracts) {
+		for _, g := range Summarize(d, shadowed, l.contracts) {
 			if len(refs) == 0 || slices.ContainsFunc(refs, func(r Reference) bool {
 				return r.Name == d.Name && (r.Kind == d.Kind || r.EitherKind && !shadowed) && cmp.Or(r.Contract, g.Contract) == g.Contract
 			}) {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/rest"
 
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -55,4 +57,51 @@ func (c *Client) AwaitStoredLog(ctx context.Context, name string) ([]byte, error
 
 func (c *Client) logRequest(name string) *rest.Request {
 	return c.API.RESTClient().Get().Resource("computecontracts").Name(name).SubResource("log")
+}
+
+// CheckLog returns an error if the log is only in a guest that is stopped.
+func CheckLog(cc *v1alpha1.ComputeContract) error {
+	if stopped := StoppedError(cc); stopped != nil && LogInGuest(cc) {
+		return fmt.Errorf("the user data has not finished, so its log is only in the guest: %w", stopped)
+	}
+	return nil
+}
+
+// NoLog explains why a stored log is empty.
+func NoLog(cc *v1alpha1.ComputeContract) string {
+	if cc.Status.HeldAt == nil && cc.Status.Phase == v1alpha1.ComputeFailed {
+		return fmt.Sprintf("No log: ComputeContract %s failed before it had a guest: %s", cc.Name, printable.Line(cc.Status.Message))
+	}
+	return fmt.Sprintf("No log: the guest has no user data, or it has produced no output yet. ComputeContract %s is %s", cc.Name, cc.Status.Phase)
+}
+
+// CopyLiveLog copies a log from a guest with the function "live", which reports whether it has lost
+// its connection. A job's guest can power off before or during the connection. In that case,
+// CopyLiveLog reads the remaining output from the log that is stored for the named ComputeContract.
+func (c *Client) CopyLiveLog(ctx context.Context, name string, w io.Writer, live func(io.Writer) (lost bool, err error)) error {
+	printed := &prefix{}
+	lost, failure := live(io.MultiWriter(w, printed))
+	if !lost {
+		return failure
+	}
+	stored, err := c.AwaitStoredLog(ctx, name)
+	remainder, ok := bytes.CutPrefix(stored, printed.bytes)
+	if err != nil || !ok || len(stored) == 0 {
+		return failure
+	}
+	_, err = w.Write(remainder)
+	return err
+}
+
+// maxStoredLog is the API server's limit for a stored log, in bytes.
+const maxStoredLog = 1 << 20
+
+// prefix is a writer that keeps the first maxStoredLog+1 bytes of a stream. The extra byte makes a
+// comparison with the stored log fail if the stream was too long for a stored log.
+type prefix struct{ bytes []byte }
+
+// Write implements io.Writer.
+func (p *prefix) Write(b []byte) (int, error) {
+	p.bytes = append(p.bytes, b[:min(len(b), maxStoredLog+1-len(p.bytes))]...)
+	return len(b), nil
 }

@@ -5,9 +5,12 @@ import (
 	"crypto/ed25519"
 	"crypto/rand"
 	"encoding/pem"
+	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"regexp"
+	"strconv"
 	"strings"
 
 	"golang.org/x/crypto/ssh"
@@ -15,6 +18,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -112,6 +116,26 @@ func (a *SSHAccess) KnownHosts(alias string) []byte {
 		out = fmt.Appendf(out, "%s %s", alias, ssh.MarshalAuthorizedKey(key))
 	}
 	return out
+}
+
+// GuestConfig returns the settings for a login with Go's SSH client. The argument is the private
+// key from GenerateSSHKey. GuestConfig also returns the certificate.
+func (a *SSHAccess) GuestConfig(private []byte) (guestclient.Config, *ssh.Certificate, error) {
+	config := guestclient.Config{Endpoint: net.JoinHostPort(a.Address, strconv.Itoa(int(a.Port))), User: a.User}
+	for _, key := range a.HostKeys {
+		config.HostKeys = append(config.HostKeys, string(ssh.MarshalAuthorizedKey(key)))
+	}
+	key, err := ssh.ParsePrivateKey(private)
+	if err != nil {
+		return config, nil, err
+	}
+	public, _, _, _, err := ssh.ParseAuthorizedKey([]byte(a.Certificate))
+	certificate, ok := public.(*ssh.Certificate)
+	if !ok {
+		return config, nil, errors.Join(errors.New("the API server did not return a certificate"), err)
+	}
+	config.Signer, err = ssh.NewCertSigner(certificate, key)
+	return config, certificate, err
 }
 
 // GenerateSSHKey returns a new private key in OpenSSH's file format, and its public key.

@@ -90,9 +90,9 @@ func first[T any](items []T, matches func(T) bool) (item T) {
 	return item
 }
 
-// summarize returns one summary for each contract in a deployment's spec or status. The map
+// Summarize returns one summary for each contract in a deployment's spec or status. The map
 // contains ComputeContracts by name.
-func summarize(d *Deployment, shadowed bool, contracts map[string]*v1alpha1.ComputeContract) []GuestSummary {
+func Summarize(d *Deployment, shadowed bool, contracts map[string]*v1alpha1.ComputeContract) []GuestSummary {
 	names := d.ContractNames()
 	for i := range d.Status.Contracts {
 		if name := d.Status.Contracts[i].Name; !slices.Contains(names, name) {

@@ -37,7 +37,7 @@ func TestStateFollowsTheConditionsOfEachGuest(t *testing.T) {
 		c.Message = "b (the cause)"
 		job.Status.Conditions, contracts["b"].Status.Conditions = []metav1.Condition{c}, []metav1.Condition{c}
 		for _, readable := range []map[string]*v1alpha1.ComputeContract{contracts, nil} {
-			guests := summarize(AsDeployment(job), false, readable)
+			guests := Summarize(AsDeployment(job), false, readable)
 			assert.Equal(t, []GuestState{StateRunning, want}, []GuestState{guests[0].State, guests[1].State})
 		}
 	}
@@ -50,10 +50,10 @@ func TestStateFollowsThePhaseAndTheHold(t *testing.T) {
 		v1alpha1.ContractPhaseReleased: StateEnded, v1alpha1.ContractPhaseFailed: StateFailed,
 	} {
 		job.Status.Contracts[0].Phase = phase
-		assert.Equal(t, want, summarize(AsDeployment(job), false, contracts)[0].State)
+		assert.Equal(t, want, Summarize(AsDeployment(job), false, contracts)[0].State)
 	}
 	job.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionOnHold, Status: metav1.ConditionTrue}}
-	assert.Equal(t, StateOnHold, summarize(AsDeployment(job), false, contracts)[1].State)
+	assert.Equal(t, StateOnHold, Summarize(AsDeployment(job), false, contracts)[1].State)
 }
 
 // A guest has powered off, but its deployment does not show that yet. The guest must count as
@@ -64,7 +64,7 @@ func TestAStoppedGuestCanBeStarted(t *testing.T) {
 	for reason, want := range map[string]GuestState{"": StateStopping, v1alpha1.ReasonPoweredOff: StateStopped} {
 		job.Status.Guests = []v1alpha1.ContractGuest{{Contract: "a", StopReason: reason}}
 		d := AsDeployment(job)
-		assert.Equal(t, want, summarize(d, false, contracts)[0].State)
+		assert.Equal(t, want, Summarize(d, false, contracts)[0].State)
 		assert.Equal(t, want == StateStopped, Start(d, &d.Spec.Contracts[0]) != nil)
 	}
 }
@@ -78,7 +78,7 @@ func TestSummaryHasTheAcceptedPriceAndTheEarliestEnd(t *testing.T) {
 	contracts["a"].Status.Conditions = []metav1.Condition{{
 		Type: v1alpha1.ConditionEnding, Status: metav1.ConditionTrue, Message: "the bidder will end the guest at 2030-01-01T12:00:00.000Z: moving",
 	}}
-	guests := summarize(AsDeployment(job), false, contracts)
+	guests := Summarize(AsDeployment(job), false, contracts)
 	require.Equal(t, "0.05 EUR/hour", guests[0].Price)
 	require.Equal(t, time.Date(2030, 1, 1, 12, 0, 0, 0, time.UTC), guests[0].EndsAt.UTC())
 	require.Equal(t, job.Status.ExpiresAt, guests[1].EndsAt)
@@ -91,7 +91,7 @@ func TestAHostsTextDoesNotDescribeAnotherGuest(t *testing.T) {
 	job.Status.Conditions = []metav1.Condition{{
 		Type: v1alpha1.ConditionEnding, Status: metav1.ConditionTrue, Message: "a (the bidder will end the guest at 2030-01-01T12:00:00Z: x), b (y)",
 	}}
-	guests := summarize(AsDeployment(job), false, nil)
+	guests := Summarize(AsDeployment(job), false, nil)
 	assert.Equal(t, []GuestState{StateEnding, StateRunning}, []GuestState{guests[0].State, guests[1].State})
 	assert.Equal(t, "the bidder will end the guest at 2030-01-01T12:00:00Z: x", guests[0].Message)
 	assert.NotNil(t, guests[0].EndsAt)
@@ -101,7 +101,7 @@ func TestAHostsTextDoesNotDescribeAnotherGuest(t *testing.T) {
 		Type: v1alpha1.ConditionGuestStopped, Status: metav1.ConditionTrue, Reason: v1alpha1.ReasonPoweredOff, Message: "a (x), b (y)",
 	}}
 	job.Status.Guests = []v1alpha1.ContractGuest{{Contract: "a", StopReason: v1alpha1.ReasonPoweredOff}, {Contract: "b", StopReason: v1alpha1.ReasonSuspended}}
-	guests = summarize(AsDeployment(job), false, nil)
+	guests = Summarize(AsDeployment(job), false, nil)
 	assert.Equal(t, []GuestState{StateStopped, StateSuspended}, []GuestState{guests[0].State, guests[1].State})
 }
 
@@ -112,12 +112,12 @@ func TestSummaryShowsAnEditAndAStoppedGuestThatEnds(t *testing.T) {
 		Type: v1alpha1.ConditionContractsCurrent, Status: metav1.ConditionFalse, Reason: "Changed",
 		Message: "these contracts changed after they were requested: b; stage and request them again to apply the changes",
 	}}
-	guests := summarize(AsDeployment(job), false, contracts)
+	guests := Summarize(AsDeployment(job), false, contracts)
 	assert.Equal(t, []GuestState{StateRunning, StateChanged}, []GuestState{guests[0].State, guests[1].State})
 
 	contracts["a"].Status.Conditions = []metav1.Condition{
 		{Type: v1alpha1.ConditionEnding, Status: metav1.ConditionTrue, Message: "it ends soon"},
 		{Type: v1alpha1.ConditionGuestStopped, Status: metav1.ConditionTrue},
 	}
-	assert.Equal(t, "the guest is stopped, and it ends soon", summarize(AsDeployment(job), false, contracts)[0].Message)
+	assert.Equal(t, "the guest is stopped, and it ends soon", Summarize(AsDeployment(job), false, contracts)[0].Message)
 }

@@ -4,10 +4,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
-	"k8s.io/apimachinery/pkg/util/duration"
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"socialweb.computer/infra-apiserver/internal/client"
@@ -33,10 +31,6 @@ func (m *contractCommand) confirm(ctx context.Context, d *client.Deployment, cha
 	}
 	ask := false
 	for _, status := range d.Status.Contracts {
-		var guest v1alpha1.ContractGuest
-		if i := slices.IndexFunc(d.Status.Guests, func(g v1alpha1.ContractGuest) bool { return g.Contract == status.Name }); i >= 0 {
-			guest = d.Status.Guests[i]
-		}
 		id := status.Name + " " + status.Receipt
 		if status.Phase != v1alpha1.ContractPhaseDeployed || !slices.Contains(changed, status.Name) || confirmed.Has(id) {
 			continue
@@ -46,7 +40,7 @@ func (m *contractCommand) confirm(ctx context.Context, d *client.Deployment, cha
 		}
 		ask = true
 		confirmed.Insert(id)
-		fmt.Fprintf(m.Err, "This ends the guest of contract %q of %s. %s%s\n", status.Name, d.Describe(), diskFate(guest.KeepSeconds), dataFate(d, status.Name, m.skipBackup))
+		fmt.Fprintf(m.Err, "This ends the guest of contract %q of %s. %s\n", status.Name, d.Describe(), d.Fate(status.Name, m.skipBackup))
 	}
 	if !ask {
 		return nil
@@ -63,24 +57,3 @@ func unknownGuest(d *client.Deployment, contract string) bool {
 }
 
 const skipBackupHelp = "End the guests without a final backup. The changes since the last backup then exist only on a kept disk."
-
-// dataFate returns the sentences that follow diskFate if a contract declares data.
-func dataFate(d *client.Deployment, contract string, skipBackup bool) string {
-	switch {
-	case !d.HasData(contract):
-		return ""
-	case skipBackup:
-		return " Its backups are kept, but the changes since the last one are not backed up."
-	}
-	return " Its backups are kept, and it takes a final one if it is running and reachable."
-}
-
-func diskFate(keepSeconds *int32) string {
-	switch {
-	case keepSeconds == nil:
-		return "Its host may not keep the disk."
-	case *keepSeconds == 0:
-		return "Its disk is deleted permanently."
-	}
-	return "Its host keeps the disk for " + duration.HumanDuration(time.Duration(*keepSeconds)*time.Second) + "."
-}

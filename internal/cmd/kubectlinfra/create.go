@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"k8s.io/apimachinery/pkg/runtime"
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/util/units"
@@ -229,11 +228,10 @@ func (o *createOptions) printResult(d *client.Deployment) (err error) {
 	case o.dryRun == dryRunNone:
 		return o.encode(manifest(d), o.output)
 	}
-	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(manifest(d))
+	fields, err := d.Draft()
 	if err != nil {
 		return err
 	}
-	delete(fields, "status")
 	return o.encode(fields, o.output)
 }
 

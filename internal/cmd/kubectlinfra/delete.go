@@ -133,7 +133,7 @@ func (o *deleteOptions) confirm(ctx context.Context, plan []*client.Deletion) er
 		}
 		for _, name := range x.Contracts {
 			if i := slices.IndexFunc(d.Status.Guests, func(g v1alpha1.ContractGuest) bool { return g.Contract == name }); i >= 0 && d.EndedError(name) == nil {
-				fmt.Fprintf(o.Err, "This ends the guest of contract %q of %s. %s%s\n", name, d.Describe(), diskFate(d.Status.Guests[i].KeepSeconds), dataFate(d, name, o.skipBackup))
+				fmt.Fprintf(o.Err, "This ends the guest of contract %q of %s. %s\n", name, d.Describe(), d.Fate(name, o.skipBackup))
 			} else if !x.Whole() {
 				fmt.Fprintf(o.Err, "This removes contract %q from %s.\n", name, d.Describe())
 			}

@@ -4,10 +4,8 @@ import (
 	"encoding/json"
 
 	"k8s.io/apimachinery/pkg/runtime"
-	"sigs.k8s.io/yaml"
 
 	"socialweb.computer/infra-apiserver/internal/client"
-	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -21,21 +19,16 @@ func manifest(d *client.Deployment) runtime.Object {
 
 // encode prints a value in the format "json" or "yaml", as kubectl does.
 func (s Streams) encode(value any, format string) error {
-	text, err := json.MarshalIndent(value, "", "    ")
 	if format == "yaml" {
-		text, err = json.Marshal(value)
-	}
-	if err != nil {
+		text, err := client.YAML(value)
+		if err == nil {
+			_, err = s.raw().Out.Write(text) // YAML escapes control characters in its own way.
+		}
 		return err
 	}
-	if format != "yaml" {
+	text, err := json.MarshalIndent(value, "", "    ")
+	if err == nil {
 		_, err = s.Out.Write(append(text, '\n'))
-		return err
-	}
-	// JSONToYAML rejects some control characters that encoding/json leaves unescaped, so
-	// printable.Line escapes them first.
-	if text, err = yaml.JSONToYAML([]byte(printable.Line(string(text)))); err == nil {
-		_, err = s.raw().Out.Write(text) // YAML escapes control characters in its own way.
 	}
 	return err
 }

@@ -40,8 +40,8 @@ func (o *guestFlags) addFlags(flags *pflag.FlagSet, timeoutHelp string) {
 }
 
 func checkTTL(cmd *cobra.Command, ttl time.Duration) error {
-	if ttl < time.Minute || ttl > 365*24*time.Hour {
-		return usage(cmd, "invalid --ttl %s: use 1m to 365d", units.FormatDuration(ttl))
+	if err := client.CheckTTL(ttl); err != nil {
+		return usage(cmd, "invalid --ttl %v", err)
 	}
 	return nil
 }

@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
-	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"socialweb.computer/infra-apiserver/internal/client"
@@ -121,25 +119,10 @@ func hostedDiskRows(h *client.Host, now time.Time) [][]string {
 }
 
 func hostOfferRows(h *client.Host) [][]string {
-	const unlimited = "unlimited"
-	cores := func(q *resource.Quantity) string { return q.String() }
-	bytes := func(q *resource.Quantity) string { return units.FormatSize(q.Value()) }
-	share := func(used, limit *resource.Quantity, format func(*resource.Quantity) string) string {
-		if limit == nil {
-			return format(used) + "/" + unlimited
-		}
-		return format(used) + "/" + format(limit)
-	}
 	rows := [][]string{{"OFFER", "STATE", "GUESTS", "CPU", "MEMORY", "STORAGE"}}
 	for i := range h.Offers {
-		o, guests := &h.Offers[i], unlimited
-		if o.Capacity.Guests != nil {
-			guests = strconv.Itoa(int(*o.Capacity.Guests))
-		}
-		rows = append(rows, []string{
-			o.Name, o.State, fmt.Sprintf("%d/%s", *o.Used.Guests, guests), share(o.Used.CPU, o.Capacity.CPU, cores),
-			share(o.Used.Memory, o.Capacity.Memory, bytes), share(o.Used.Storage, o.Capacity.Storage, bytes),
-		})
+		o := &h.Offers[i]
+		rows = append(rows, append([]string{o.Name, o.State}, o.Usage()...))
 	}
 	return rows
 }

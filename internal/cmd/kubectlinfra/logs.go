@@ -1,7 +1,6 @@
 package kubectlinfra
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -11,12 +10,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"socialweb.computer/infra-apiserver/internal/client"
-	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
-
-// maxStoredLog is the API server's limit for a stored log, in bytes.
-const maxStoredLog = 1 << 20
 
 // newLogs returns `kubectl infra logs`.
 func newLogs(f *factory, s Streams) *cobra.Command {
@@ -52,8 +47,8 @@ func newLogs(f *factory, s Streams) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if stopped := client.StoppedError(cc); stopped != nil && client.LogInGuest(cc) {
-				return fmt.Errorf("the user data has not finished, so its log is only in the guest: %w", stopped)
+			if err := client.CheckLog(cc); err != nil {
+				return err
 			}
 			if client.LogInGuest(cc) {
 				return printLiveLog(cmd.Context(), c, s, g, name, follow)
@@ -108,35 +103,14 @@ func (f *factory) awaitGuest(ctx context.Context, s Streams, d *client.Deploymen
 	return c.Deployment(ctx, d.Target)
 }
 
-// printLiveLog prints the log from the guest. A job's guest can power off before or during the
-// connection. In that case, printLiveLog reads the remaining output from the log that is stored for
-// the named ComputeContract.
+// printLiveLog prints the log from the guest, whose ComputeContract has the given name.
 func printLiveLog(ctx context.Context, c *client.Client, s Streams, g client.GuestRef, name string, follow bool) error {
-	printed, live := &prefix{}, s
-	live.Out = io.MultiWriter(s.Out, printed)
-	failure := printGuestLog(ctx, c, live, g, follow)
-	if e, ok := errors.AsType[*exit](failure); !ok || e.code != sshFailed {
-		return failure
-	}
-	stored, err := c.AwaitStoredLog(ctx, name)
-	remainder, ok := bytes.CutPrefix(stored, printed.bytes)
-	if err != nil || !ok || len(stored) == 0 {
-		return failure
-	}
-	_, err = s.Out.Write(remainder)
-	return err
-}
-
-// prefix is a writer that keeps the first bytes of a stream. The function printLiveLog records its
-// output in a prefix, and checks that the stored log starts with those bytes. The writer keeps up
-// to maxStoredLog+1 bytes. The extra byte makes the check fail if the output was too long for a
-// stored log.
-type prefix struct{ bytes []byte }
-
-// Write implements io.Writer.
-func (p *prefix) Write(b []byte) (int, error) {
-	p.bytes = append(p.bytes, b[:min(len(b), maxStoredLog+1-len(p.bytes))]...)
-	return len(b), nil
+	return c.CopyLiveLog(ctx, name, s.Out, func(w io.Writer) (bool, error) {
+		s.Out = w
+		err := printGuestLog(ctx, c, s, g, follow)
+		e, ok := errors.AsType[*exit](err)
+		return ok && e.code == sshFailed, err
+	})
 }
 
 func printGuestLog(ctx context.Context, c *client.Client, s Streams, g client.GuestRef, follow bool) error {
@@ -158,12 +132,8 @@ func printStoredLog(ctx context.Context, c *client.Client, cc *v1alpha1.ComputeC
 	}
 	defer func() { _ = log.Close() }() // A failure to close does not affect the output.
 	n, err := io.Copy(s.Out, log)
-	switch {
-	case n > 0 || err != nil:
-	case cc.Status.HeldAt == nil && cc.Status.Phase == v1alpha1.ComputeFailed:
-		_, err = fmt.Fprintf(s.Err, "No log: ComputeContract %s failed before it had a guest: %s\n", cc.Name, printable.Line(cc.Status.Message))
-	default:
-		_, err = fmt.Fprintf(s.Err, "No log: the guest has no user data, or it has produced no output yet. ComputeContract %s is %s\n", cc.Name, cc.Status.Phase)
+	if n == 0 && err == nil {
+		_, err = fmt.Fprintln(s.Err, client.NoLog(cc))
 	}
 	return err
 }

@@ -14,23 +14,13 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client"
 )
 
-// defaultDirectory is the atproto relay that is queried for the accounts that publish an offering
-// record.
-const defaultDirectory = "https://relay1.us-east.bsky.network"
-
 // offerSearch lists the offerings of several accounts.
 type offerSearch struct {
 	*factory
 	Streams
+	client.OfferSearch
 	directory string
 	limit     int
-
-	// places maps the accounts that have an AtprotoRepo to their PDSes.
-	places map[string]string
-	// The dids field lists the accounts to show. The accounts from the arguments or the cluster
-	// come first, and the "known" field counts them. The accounts from the directory follow.
-	dids  []string
-	known int
 }
 
 // newOffers returns `kubectl infra offers`.
@@ -48,7 +38,7 @@ func newOffers(f *factory, s Streams) *cobra.Command {
 			if o.limit < 1 || o.limit > 1000 {
 				return usage(cmd, "invalid --limit %d: use 1 to 1000", o.limit)
 			}
-			if o.dids, err = f.clusterIdentities().ResolveAccounts(cmd.Context(), args); err != nil {
+			if o.Known, err = f.clusterIdentities().ResolveAccounts(cmd.Context(), args); err != nil {
 				return err
 			}
 			// Ignore an empty kubeconfig, so that the command also works for a user who has no
@@ -56,33 +46,31 @@ func newOffers(f *factory, s Streams) *cobra.Command {
 			if err := o.readCluster(cmd.Context()); err != nil && !clientcmd.IsEmptyConfig(err) {
 				return err
 			}
-			if !cmd.Flags().Changed("directory") && client.OnlyPrivate(o.places) {
+			if !cmd.Flags().Changed("directory") && o.IsPrivate() {
 				o.directory = "" // no public bidder can read this cluster's requests
 			}
 			var failure error
-			if o.known = len(o.dids); len(args) == 0 && o.directory != "" {
+			if len(args) == 0 && o.directory != "" {
 				failure = o.discover(cmd.Context())
 			}
 			switch {
-			case failure != nil && o.known == 0:
+			case failure != nil && len(o.Known) == 0:
 				return failure
 			case failure != nil:
 				fmt.Fprintf(s.Err, "Warning: %v\n", failure)
-			case len(o.dids) == 0:
+			case o.Empty():
 				return errors.New("no bidders are known yet: specify accounts with kubectl infra offers HANDLE")
 			}
 			return o.show(cmd.Context())
 		},
 	}
-	cmd.Flags().StringVar(&o.directory, "directory", defaultDirectory, "URL of the atproto relay that lists the accounts with an offering. "+
+	cmd.Flags().StringVar(&o.directory, "directory", client.DefaultDirectory, "URL of the atproto relay that lists the accounts with an offering. "+
 		"If empty, only the accounts that the cluster knows are listed. The default is not used if the cluster's accounts are all on "+
 		"the embedded PDS or at other private addresses.")
-	cmd.Flags().IntVar(&o.limit, "limit", 100, "Maximum number of accounts to take from --directory.")
+	cmd.Flags().IntVar(&o.limit, "limit", client.DefaultDirectoryLimit, "Maximum number of accounts to take from --directory.")
 	return cmd
 }
 
-// readCluster reads the PDSes of the cluster's accounts. Unless the user has named accounts, it also
-// reads the bidders that the cluster has dealt with.
 func (o *offerSearch) readCluster(ctx context.Context) error {
 	c, err := o.client()
 	if err != nil {
@@ -92,40 +80,32 @@ func (o *offerSearch) readCluster(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if o.places, err = c.PDSes(ctx); err == nil && len(o.dids) == 0 {
-		o.dids, err = c.Bidders(ctx, contracts)
-	}
-	return err
+	return o.ReadCluster(ctx, c, contracts)
 }
 
 // discover adds the accounts that the directory lists.
 func (o *offerSearch) discover(ctx context.Context) error {
-	found, more, err := client.DiscoverBidders(ctx, o.directory, o.limit)
+	more, err := o.Discover(ctx, o.directory, o.limit)
 	if err != nil {
 		return fmt.Errorf("--directory %q: failed to search for other bidders: use another relay, or specify accounts as arguments (%s)", o.directory, err.Error())
 	}
 	if more {
-		fmt.Fprintf(o.Err, "Warning: the directory lists more than %d accounts: raise --limit to see more\n", len(found))
+		fmt.Fprintf(o.Err, "Warning: the directory lists more than %d accounts: raise --limit to see more\n", o.limit)
 	}
-	o.dids = append(o.dids, slices.DeleteFunc(found, func(did string) bool { return slices.Contains(o.dids, did) })...)
 	return nil
 }
 
 // show prints the offerings. An account that cannot be read is an error, unless the account came
 // from the directory.
 func (o *offerSearch) show(ctx context.Context) error {
-	offers, errs := client.ReadOffers(ctx, o.clusterIdentities(), o.dids, o.places)
-	handles, skipped := o.clusterIdentities().Handles(ctx, o.dids), 0
+	listed, skipped, failure := o.Read(ctx, o.clusterIdentities())
 	rows := [][]string{{"BIDDER", "IMAGES", "LARGEST", "PRICE", "REGION", "SEEN", "KEPT", "FAILED", "DID"}}
-	for i, did := range o.dids {
-		switch name := cmp.Or(handles[did], did); {
-		case offers[i] != nil:
-			rows = append(rows, slices.Concat([]string{name}, offerCells(offers[i], o.Clock.Now()), []string{did}))
-		case i >= o.known:
-			skipped++
-		case errs[i] == nil:
-			rows = append(rows, []string{name, none})
+	for _, l := range listed {
+		if l.Offer == nil {
+			rows = append(rows, []string{l.Name, none})
+			continue
 		}
+		rows = append(rows, slices.Concat([]string{l.Name}, offerCells(l.Offer, o.Clock.Now()), []string{l.DID}))
 	}
 	if err := table(o.Out, rows); err != nil {
 		return err
@@ -133,10 +113,7 @@ func (o *offerSearch) show(ctx context.Context) error {
 	if skipped > 0 {
 		fmt.Fprintf(o.Err, "Warning: skipped %d accounts from the directory whose offering is missing, invalid or unavailable\n", skipped)
 	}
-	if err := errors.Join(errs[:o.known]...); err != nil {
-		return &client.PDSError{Err: err}
-	}
-	return nil
+	return failure
 }
 
 // offerCells returns the table cells for an offer.

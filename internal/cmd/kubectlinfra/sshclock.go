@@ -4,12 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
-	"strconv"
 	"time"
-
-	"golang.org/x/crypto/ssh"
 
 	guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
 )
@@ -28,13 +24,13 @@ func (l *sshLogin) explain(ctx context.Context, failure error) error {
 	if !ok || result.code != sshFailed || time.Since(l.created) > time.Minute {
 		return failure
 	}
-	certificate, signer, err := l.signer()
+	private, err := os.ReadFile(l.files.key)
 	if err != nil {
 		return failure
 	}
-	config := guestclient.Config{Endpoint: net.JoinHostPort(l.Address, strconv.Itoa(int(l.Port))), User: l.User, Signer: signer}
-	for _, key := range l.HostKeys {
-		config.HostKeys = append(config.HostKeys, string(ssh.MarshalAuthorizedKey(key)))
+	config, certificate, err := l.GuestConfig(private)
+	if err != nil {
+		return failure
 	}
 	ctx, cancel := context.WithTimeout(ctx, explainTimeout)
 	defer cancel()
@@ -54,23 +50,4 @@ func (l *sshLogin) explain(ctx context.Context, failure error) error {
 			"if that time has passed, correct the API server's clock", expiry))}
 	}
 	return failure
-}
-
-// signer returns the login's certificate and a signer that presents it.
-func (l *sshLogin) signer() (*ssh.Certificate, ssh.Signer, error) {
-	private, err := os.ReadFile(l.files.key)
-	if err != nil {
-		return nil, nil, err
-	}
-	key, err := ssh.ParsePrivateKey(private)
-	if err != nil {
-		return nil, nil, err
-	}
-	public, _, _, _, err := ssh.ParseAuthorizedKey([]byte(l.Certificate))
-	certificate, ok := public.(*ssh.Certificate)
-	if !ok {
-		return nil, nil, errors.Join(errors.New("the API server did not return a certificate"), err)
-	}
-	signer, err := ssh.NewCertSigner(certificate, key)
-	return certificate, signer, err
 }
