@@ -107,7 +107,7 @@ func (t *RouteTable) Describe(d *Deployment, r v1alpha1.Route) Route {
 		return out
 	}
 	serving := []GuestState{StateRunning, StateChanged, StateMoving, StateMoveBlocked, StateUserDataFailed, StateOnHold}
-	if g := first(summarize(d, shadowed, nil), func(g GuestSummary) bool { return g.Contract == r.Contract }); !slices.Contains(serving, g.State) {
+	if g := first(Summarize(d, shadowed, nil), func(g GuestSummary) bool { return g.Contract == r.Contract }); !slices.Contains(serving, g.State) {
 		add("the guest is in the state %s: see kubectl infra list %s", g.State, out.Guest)
 	}
 	if r.Access != v1alpha1.RoutePublic && slices.ContainsFunc(contract.Ports, func(p v1alpha1.ContractPort) bool { return p.Port == r.Port }) {

@@ -85,7 +85,7 @@ type GuestRow struct {
 // Action is a button. If the action has a Warning, an Input or a Confirm, the page opens a dialog
 // first. The page then posts an ActionRequest to /api/actions/VERB.
 type Action struct {
-	// Verb is start, stop, restart, delete, open, backup, restore, move, abort, suspend or resume.
+	// Verb is start, stop, restart, delete, open, close, backup, restore, move, abort, suspend or resume.
 	Verb  string `json:"verb"`
 	Label string `json:"label"`
 	// Key, UID and Value are the values for the ActionRequest.

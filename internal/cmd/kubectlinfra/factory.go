@@ -26,6 +26,8 @@ type factory struct {
 	overrides           clientcmd.ConfigOverrides
 	// warnings receives the API server's warnings.
 	warnings io.Writer
+	// If warningHandler is set, it receives the warnings instead.
+	warningHandler rest.WarningHandlerWithContext
 	// dialDNS replaces the system's nameserver in tests.
 	dialDNS func(ctx context.Context, network, address string) (net.Conn, error)
 }
@@ -83,6 +85,7 @@ func (f *factory) clientFor(config *rest.Config) (*client.Client, error) {
 	// These are the same rate limits as kubectl's.
 	config.QPS, config.Burst = 50, 300
 	config.WarningHandler = rest.NewWarningWriter(f.warnings, rest.WarningWriterOptions{Deduplicate: true})
+	config.WarningHandlerWithContext = f.warningHandler
 	return client.New(config)
 }
 

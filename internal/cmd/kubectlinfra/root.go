@@ -89,12 +89,13 @@ func newRoot(s Streams) *cobra.Command {
 	klog.InitFlags(&logs)
 	root.PersistentFlags().AddGoFlag(logs.Lookup("v"))
 	addGroups(root, []commandGroup{
-		{"Basic commands", []*cobra.Command{newCreate(f, s), newList(f, s), newSSH(f, s), newExec(f, s), newDelete(f, s), newRun(f, s)}},
+		{"Basic commands", []*cobra.Command{newCreate(f, s), newList(f, s), newSSH(f, s), newExec(f, s), newDelete(f, s), newRun(f, s), newUI(f, s)}},
 		{"Inspection commands", []*cobra.Command{newLogs(f, s), newTree(f, s), newWait(f, s), newOffers(f, s)}},
 		{"Guest lifecycle commands", []*cobra.Command{
 			newStart(f, s), newStop(f, s), newRestart(f, s), newRequest(f, s), newRelease(f, s), newStage(f, s), newUndelete(f, s),
 		}},
 		{"Data commands", []*cobra.Command{newBackup(f, s), newBackups(f, s), newRestore(f, s), newMove(f, s)}},
+		{"Web service commands", []*cobra.Command{newExpose(f, s), newShare(f, s)}},
 		{"File transfer and SSH commands", []*cobra.Command{newSCP(f, s), newSFTP(f, s), newSSHConfig(f, s), newSSHPrepare(f)}},
 		{"Account and record commands", []*cobra.Command{newLogin(f, s), newOAuthClient(f, s), newRecord(f, s), newAgree(f, s)}},
 		{"Recovery commands", []*cobra.Command{newOrphans(f, s), newAdopt(f, s), newResume(f, s), newTakeover(f, s), newRecoveryKey(f, s)}},

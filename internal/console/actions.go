@@ -1,0 +1,220 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+
+	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/util/units"
+)
+
+const fieldManager = "kubectl-infra"
+
+// action describes a verb for a guest. It returns the zero value for an unknown verb. If the value
+// is empty, the command has a placeholder.
+func (o *Options) action(g *guest, verb, value string) Action {
+	a := Action{Verb: verb, Key: g.key(), UID: string(g.d.Meta.UID), Value: value}
+	name, argument := text(g.Name), func(placeholder string) string {
+		if safeWord.MatchString(value) {
+			return value
+		}
+		return placeholder
+	}
+	switch verb {
+	case "start":
+		a.Label, a.Command = "Start", o.command("start %s", g.Name)
+	case "stop":
+		a.Label, a.Command = "Stop", o.command("stop %s", g.Name)
+	case "restart":
+		a.Label, a.Command = "Restart", o.command("restart %s", g.Name)
+	case "backup":
+		a.Label, a.Command = "Back up now", o.command("backup %s", g.Name)
+	case "open":
+		a.Label, a.Input, a.Command = "Open port", "Port", o.command("ssh %s -N -L %[2]s:localhost:%[2]s", g.Name, argument("PORT"))
+	case "close":
+		a.Label = "Close port " + value
+	case "delete":
+		a.Label, a.Confirm, a.Command = "Delete", name, o.command("delete %s", g.Name)
+		a.Warning = "This deletes the guest. " + g.d.Fate(g.Contract, false)
+	case "restore":
+		a.Label, a.Confirm, a.Command = "Restore", name, o.command("restore %s --from %s", g.Name, argument("ID"))
+		a.Warning = "This replaces the guest with a guest that has the data of this backup. The old guest first takes a final backup. Its other files are not kept."
+	case "move":
+		a.Label, a.Input, a.Confirm, a.Command = "Move", "New host (handle or DID)", name, o.command("move %s --to %s", g.Name, argument("HOST"))
+		a.Warning = "This replaces the guest with a guest at another host. The contract declares no data, so the new guest has an empty disk."
+		if g.d.HasData(g.Contract) {
+			a.Warning = text("This replaces the guest with a guest at another host. Only " + strings.Join(g.d.Declared(g.Contract).Data.Paths, ", ") +
+				" is moved, and the user data runs again.")
+		}
+	case "abort":
+		a.Label, a.Confirm, a.Command = "Abort the move", name, o.command("move %s --abort", g.Name)
+		a.Warning = "This ends the new guest, whose writes are lost. The old guest continues."
+	default:
+		return Action{}
+	}
+	return a
+}
+
+// act performs an action.
+func (s *Server) act(request *http.Request, r *ActionRequest) (result *Result, err error) {
+	ctx := request.Context()
+	switch verb := request.PathValue("verb"); verb {
+	case "suspend", "resume":
+		result, err = s.suspend(ctx, r, verb == "suspend")
+	default:
+		result, err = s.actOnGuest(ctx, verb, r)
+	}
+	if err != nil {
+		return nil, err
+	}
+	result.Warnings = warningsOf(ctx)
+	return result, nil
+}
+
+func (s *Server) actOnGuest(ctx context.Context, verb string, r *ActionRequest) (*Result, error) {
+	g, err := s.read(ctx, r.Key, r.UID)
+	if err != nil {
+		return nil, err
+	}
+	c, a := s.opts.Client, s.opts.action(g, verb, strings.TrimSpace(r.Value))
+	switch {
+	case a.Verb == "":
+		return nil, failf(http.StatusNotFound, "the console has no action %.40q", verb)
+	case a.Confirm != "" && strings.TrimSpace(r.Confirm) != a.Confirm:
+		return nil, failf(http.StatusUnprocessableEntity, "nothing was changed: to confirm, type the guest's name, %s", a.Confirm)
+	}
+	result := &Result{Command: a.Command}
+	data := &client.DataOptions{
+		Contracts: s.opts.Contracts, FieldManager: fieldManager, Report: func(client.Progress) {}, Warn: func(message string) { warn(ctx, message) },
+		Confirm: func(context.Context, string) error { return nil }, // The user has typed the guest's name.
+	}
+	var outcome *client.DataResult
+	switch verb {
+	case "start":
+		result.Message, err = "is starting", s.setPower(ctx, g, client.Start)
+	case "stop":
+		result.Message, err = "is stopping", s.setPower(ctx, g, client.Stop)
+	case "restart":
+		result.Message, err = "is restarting", s.setPower(ctx, g, client.Restart)
+	case "delete":
+		result.Message, err = "is being deleted", c.Delete(ctx, &client.Deletion{Deployment: g.d, Contracts: []string{g.Contract}}, false)
+	case "backup":
+		result.Message = "is being backed up"
+		_, err = c.Backup(ctx, g.declared(), false, data)
+	case "restore":
+		result.Message = "is being restored"
+		outcome, err = c.Restore(ctx, g.declared(), a.Value, data)
+	case "abort":
+		result.Message = "is returning to its old host"
+		outcome, err = c.AbortMove(ctx, g.declared(), data)
+	case "move":
+		dids, failed := s.opts.Identities().ResolveAccounts(ctx, []string{a.Value})
+		if failed != nil {
+			return nil, failf(http.StatusUnprocessableEntity, "invalid host %v", failed)
+		}
+		result.Message = "is moving"
+		outcome, err = c.Move(ctx, g.declared(), dids[0], data)
+	case "open":
+		result.Message = "serves port " + a.Value + " at this address until you close the port or the console"
+		if result.URL, err = s.ports.open(ctx, g, a.Value); err != nil {
+			return nil, err
+		}
+	case "close":
+		result.Message = "no longer serves port " + a.Value
+		s.ports.close(g, a.Value)
+	}
+	if err != nil && explain(err).status == http.StatusUnprocessableEntity {
+		if _, now := s.read(ctx, r.Key, r.UID); errors.Is(now, errReplaced) { // The deployment was replaced during the action.
+			return nil, now
+		}
+	}
+	if outcome != nil && !outcome.Changed {
+		result.Message = "required no change"
+	}
+	result.Message = text(g.Name + " " + result.Message + ".")
+	return result, afterWrite(err)
+}
+
+func (s *Server) setPower(ctx context.Context, g *guest, edit client.ContractEdit) error {
+	_, err := s.opts.Client.ChangeContracts(ctx, g.d.Target, &client.ContractChange{
+		Edit: edit, Contracts: []string{g.Contract}, FieldManager: fieldManager,
+		Confirm: func(_ context.Context, d *client.Deployment, _ []string) error {
+			if d.Meta.UID != g.d.Meta.UID {
+				return errReplaced
+			}
+			return nil
+		},
+	})
+	return err
+}
+
+func (s *Server) backups(r *http.Request) (*Backups, error) {
+	ctx := r.Context()
+	g, err := s.readQuery(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	b := &Backups{
+		Table:   Table{Title: "Backups", Columns: []string{"ID", "Time", "Size", "Kind"}, Empty: "No backups are known."},
+		Command: s.opts.command("backups %s", g.Name),
+	}
+	list, err := s.opts.Contracts.FailFast().Backups(ctx, g.declared())
+	switch {
+	case err != nil && explain(err).status != http.StatusUnprocessableEntity:
+		return nil, err
+	case err != nil: // The error explains how to set up backups.
+		b.Table.Empty = text(err.Error())
+		return b, nil
+	case list.Problem != "":
+		warn(ctx, list.Problem)
+	}
+	for _, item := range list.Items {
+		kind := string(item.Kind)
+		if item.Inconsistent {
+			kind += ", inconsistent"
+		}
+		b.Table.add(item.ID, []Action{s.opts.action(g, "restore", client.ShortID(item.ID))},
+			client.ShortID(item.ID), timeText(item.Time.Time), units.FormatSize(item.Size), kind)
+	}
+	b.Actions, b.Warnings = []Action{s.opts.action(g, "backup", ""), s.opts.action(g, "move", "")}, warningsOf(ctx)
+	if slices.Contains([]client.GuestState{client.StateMoving, client.StateMoveBlocked}, g.State) {
+		b.Actions = append(b.Actions, s.opts.action(g, "abort", ""))
+	}
+	return b, nil
+}
+
+func (s *Server) offers(r *http.Request) (*Offers, error) {
+	ctx, o := r.Context(), &s.opts
+	var search client.OfferSearch
+	if err := search.ReadCluster(ctx, o.Client, o.Contracts); client.IsRefused(err) {
+		warn(ctx, "the hosts that this workspace has used are not shown: "+err.Error())
+	} else if err != nil {
+		return nil, err
+	}
+	var failure error
+	if o.Directory != "" && !search.IsPrivate() {
+		var more bool
+		if more, failure = search.Discover(ctx, o.Directory, client.DefaultDirectoryLimit); more {
+			warn(ctx, "the directory lists more hosts: to see them, run the command with --limit")
+		}
+	}
+	listed, _, unread := search.Read(ctx, o.Identities())
+	for _, err := range []error{failure, unread} {
+		if err != nil && len(listed) == 0 {
+			return nil, failf(http.StatusBadGateway, "the offers cannot be read: %v", err)
+		}
+		if err != nil {
+			warn(ctx, "some offers cannot be read: "+err.Error())
+		}
+	}
+	t := Table{Title: "Offers", Columns: []string{"Host", "Images", "Largest", "Price", "Region", "Seen", "Kept", "Failed", "DID"}, Empty: "No host with an offer is known."}
+	for _, l := range listed {
+		if f := l.Offer; f != nil {
+			t.add(l.DID, nil, l.Name, f.Images, f.LargestGuest, f.Price, f.Region, timeText(f.RefreshedAt), f.Kept, f.Failed, l.DID)
+		}
+	}
+	return &Offers{Table: t, Warnings: warningsOf(ctx), Command: o.command("offers")}, nil
+}

@@ -1,0 +1,268 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+var errReplaced = failf(http.StatusConflict, "the guest was deleted, or another guest has taken its name, so nothing was changed: check the list of guests")
+
+// guest is one contract of a deployment. Its objects can be shared, so they must not be modified.
+type guest struct {
+	client.GuestSummary
+	d *client.Deployment
+	// cc is nil if the contract has no ComputeContract, or if the user cannot list it.
+	cc *v1alpha1.ComputeContract
+}
+
+func (g *guest) key() string { return g.d.Kind.Short + "/" + g.d.Name + "/" + g.Contract }
+
+func (g *guest) declared() client.DeclaredGuest {
+	return client.DeclaredGuest{Deployment: g.d, Contract: g.Contract}
+}
+
+// conditions returns the conditions of the ComputeContract, or else those of the deployment.
+func (g *guest) conditions() []metav1.Condition {
+	if g.cc != nil {
+		return g.cc.Status.Conditions
+	}
+	return g.d.Status.Conditions
+}
+
+// guestsOf returns the guests of a deployment. The caller must hold the lock.
+func (h *hub) guestsOf(d *client.Deployment) (guests []*guest) {
+	shadowed := d.Kind != client.Infras && h.deployments[client.Target{Kind: client.Infras, Name: d.Name}] != nil
+	for _, summary := range client.Summarize(d, shadowed, h.contracts) {
+		g := &guest{GuestSummary: summary, d: d}
+		for _, r := range d.Status.Requests {
+			if cc := h.contracts[r.ComputeContract]; r.Contract == g.Contract && cc != nil && cc.UID == r.UID {
+				g.cc = cc
+			}
+		}
+		guests = append(guests, g)
+	}
+	return guests
+}
+
+// parseKey parses GuestRow.Key.
+func parseKey(key string) (t client.Target, contract string, err error) {
+	kind, rest, _ := strings.Cut(key, "/")
+	t.Name, contract, _ = strings.Cut(rest, "/")
+	t.Kind = map[string]*client.Kind{client.Infras.Short: client.Infras, client.EphemeralInfras.Short: client.EphemeralInfras}[kind]
+	if t.Kind == nil || contract == "" || len(validation.IsDNS1123Subdomain(t.Name)) > 0 {
+		return t, "", failf(http.StatusBadRequest, "invalid key %.100q: use KIND/DEPLOYMENT/CONTRACT", key)
+	}
+	return t, contract, nil
+}
+
+// find returns a guest if its deployment has the UID. If d is nil, find uses the mirrored deployment.
+func (h *hub) find(d *client.Deployment, key, uid string) (*guest, error) {
+	t, contract, err := parseKey(key)
+	if err != nil {
+		return nil, err
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if d = cmp.Or(d, h.deployments[t]); d != nil && string(d.Meta.UID) == uid {
+		for _, g := range h.guestsOf(d) {
+			if g.Contract == contract {
+				return g, nil
+			}
+		}
+	}
+	return nil, errReplaced
+}
+
+// read is like hub.find, but reads the deployment from the API server.
+func (s *Server) read(ctx context.Context, key, uid string) (*guest, error) {
+	t, _, err := parseKey(key)
+	if err != nil {
+		return nil, err
+	}
+	d, err := s.opts.Client.FailFast().Deployment(ctx, t)
+	switch {
+	case client.IsAbsent(err):
+		return nil, errReplaced
+	case err != nil:
+		return nil, err
+	}
+	return s.hub.find(d, key, uid)
+}
+
+func (s *Server) readQuery(ctx context.Context, r *http.Request) (*guest, error) {
+	return s.read(ctx, r.URL.Query().Get("key"), r.URL.Query().Get("uid"))
+}
+
+func tone(state client.GuestState) string {
+	switch state {
+	case client.StateRunning, client.StateChanged:
+		return "good"
+	case client.StateRequesting, client.StateStarting, client.StateRestoring, client.StateMoving, client.StateStopping, client.StateEnding:
+		return "busy"
+	case client.StateStaged, client.StateStopped, client.StateEnded, client.StateElsewhere:
+		return "idle"
+	}
+	return "bad"
+}
+
+func (h *hub) newRow(g *guest) GuestRow {
+	stopped := slices.ContainsFunc(g.d.Status.Guests, func(s v1alpha1.ContractGuest) bool { return s.Contract == g.Contract && s.StopReason != "" })
+	row := GuestRow{
+		Key: g.key(), UID: string(g.d.Meta.UID), Revision: fmt.Sprintf("%d/%s", h.epoch, g.d.Meta.ResourceVersion),
+		Group: g.d.Name, Name: text(g.Name), State: string(g.State), Tone: tone(g.State), Message: text(g.Message), Host: text(h.account(g.Host)),
+		Size: text(sizeText(g.Resources.CPU, g.Resources.Memory, g.Resources.Storage)), Price: text(g.Price), Power: h.power(g),
+		Reachable: g.d.HasGuest(g.Contract) && !stopped && g.State != client.StateStopped && g.State != client.StateElsewhere,
+	}
+	if strings.HasPrefix(g.Name, g.d.Arg()) && g.d.Kind != client.Infras {
+		row.Group = g.d.Arg()
+	}
+	if g.cc != nil {
+		row.Revision += "/" + g.cc.ResourceVersion
+	}
+	if g.EndsAt != nil {
+		row.EndsAt = g.EndsAt.UTC().Format(time.RFC3339)
+	}
+	return row
+}
+
+// power returns Start or Stop. It returns nil if the user cannot change the guest's power now.
+func (o *Options) power(g *guest) *Action {
+	contract := g.d.Declared(g.Contract)
+	switch {
+	case contract == nil || contract.State != v1alpha1.ContractRequested || !g.d.HasGuest(g.Contract) || g.d.Meta.DeletionTimestamp != nil,
+		g.State == client.StateSuspended, g.State == client.StateElsewhere:
+		return nil
+	case client.Start(g.d, contract) != nil:
+		return new(o.action(g, "start", ""))
+	}
+	return new(o.action(g, "stop", ""))
+}
+
+// guestDetail uses only the mirror, so the overview stays available during an outage.
+func (s *Server) guestDetail(r *http.Request) (*GuestDetail, error) {
+	h := s.hub
+	g, err := h.find(nil, r.URL.Query().Get("key"), r.URL.Query().Get("uid"))
+	if err != nil {
+		return nil, err
+	}
+	links, closers := s.ports.of(g)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	detail := &GuestDetail{
+		Progress: text(progress(g)), Tables: []Table{h.details(g), endpoints(g), h.bids(g), conditionsTable(g)}, Links: append(routeLinks(g), links...),
+		SSHCommand: h.command("ssh %s", g.Name), LogCommand: h.command("logs -f %s", g.Name),
+	}
+	row := h.newRow(g)
+	if row.Power != nil {
+		detail.Actions = append(detail.Actions, *row.Power)
+	}
+	if row.Power != nil && row.Power.Verb == "stop" {
+		detail.Actions = append(detail.Actions, h.action(g, "restart", ""))
+	}
+	if row.Reachable {
+		detail.Actions = append(detail.Actions, h.action(g, "open", ""))
+	}
+	detail.Actions = append(detail.Actions, closers...)
+	if g.d.Meta.DeletionTimestamp == nil && g.d.Declared(g.Contract) != nil {
+		detail.Actions = append(detail.Actions, h.action(g, "delete", ""))
+	}
+	return detail, nil
+}
+
+func progress(g *guest) string {
+	switch {
+	case g.State == client.StateRequesting:
+		return "Waiting for bids"
+	case g.State == client.StateStarting:
+		return "The host is starting the guest"
+	case g.State == client.StateRestoring:
+		return "Restoring the data"
+	case g.State == client.StateRunning && g.cc != nil && g.cc.Spec.UserData != "" && client.LogInGuest(g.cc):
+		return "Applying the user data"
+	}
+	return ""
+}
+
+func (h *hub) details(g *guest) Table {
+	t := Table{Title: "Details", Columns: []string{"Property", "Value"}}
+	record, ends, backup := "Private", "", ""
+	if !g.Private {
+		record = "Public"
+	}
+	if g.EndsAt != nil {
+		ends = timeText(g.EndsAt.Time)
+	}
+	if g.Backup != nil && g.Backup.Time != nil {
+		backup = timeText(g.Backup.Time.Time)
+	}
+	for _, row := range [][2]string{
+		{"Deployment", g.d.Kind.Name + " " + g.d.Name}, {"Host", h.account(g.Host)}, {"Image", cmp.Or(g.Image, "default")},
+		{"Size", sizeText(g.Resources.CPU, g.Resources.Memory, g.Resources.Storage)}, {"Price", g.Price}, {"Visibility", record},
+		{"Created", timeText(g.CreatedAt.Time)}, {"Deadline", ends}, {"Last backup", backup},
+	} {
+		if row[1] != "" {
+			t.add(row[0], nil, row[:]...)
+		}
+	}
+	return t
+}
+
+func endpoints(g *guest) Table {
+	t := Table{Title: "Endpoints", Columns: []string{"Name", "Address"}, Empty: "The guest has no endpoints."}
+	for i, e := range g.Endpoints {
+		t.add(strconv.Itoa(i), nil, e.Name, net.JoinHostPort(e.Address, strconv.Itoa(int(e.Port))))
+	}
+	return t
+}
+
+func (h *hub) bids(g *guest) Table {
+	t := Table{Title: "Bids", Columns: []string{"Host", "Price", "Outcome"}, Empty: "No bids are known."}
+	if g.cc == nil || g.cc.Status.Attempt == nil {
+		return t
+	}
+	for i, b := range g.cc.Status.Attempt.Bids {
+		if b.Price == "0" {
+			b.Price = "free"
+		}
+		t.add(strconv.Itoa(i), nil, h.account(b.Bidder), b.Price, cmp.Or(b.Lost, "Accepted"))
+	}
+	return t
+}
+
+func conditionsTable(g *guest) Table {
+	t := Table{Title: "Conditions", Columns: []string{"Object", "Type", "Status", "Reason", "Message"}, Empty: "No controller has reported a condition."}
+	add := func(object string, conditions []metav1.Condition) {
+		for _, c := range conditions {
+			t.add(object+"/"+c.Type, nil, object, c.Type, string(c.Status), c.Reason, c.Message)
+		}
+	}
+	if add("Deployment", g.d.Status.Conditions); g.cc != nil {
+		add("Guest", g.cc.Status.Conditions)
+	}
+	return t
+}
+
+// routeLinks lists a guest's routes. Routes are never published, so only this workspace has chosen their hosts.
+func routeLinks(g *guest) (links []Link) {
+	for _, r := range g.d.Spec.Routes {
+		if r.Contract != g.Contract {
+			continue
+		}
+		link := Link{Text: text(fmt.Sprintf("%s (port %d, %s)", r.Host, r.Port, strings.ToLower(string(r.Access))))}
+		links = append(links, link)
+	}
+	return links
+}
