@@ -11,7 +11,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
 
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -54,7 +53,7 @@ func Restart(_ *Deployment, c *v1alpha1.Contract) map[string]string {
 // with that message.
 func (c *Client) AwaitPower(ctx context.Context, name string, want v1alpha1.AwardPower, warn func(string)) error {
 	waiting := "no controller has responded; check that infra-controller is running"
-	err := wait.PollUntilContextCancel(ctx, 100*time.Millisecond, true, func(ctx context.Context) (bool, error) {
+	err := poll(ctx, 100*time.Millisecond, func(ctx context.Context) (bool, error) {
 		cc, err := c.ComputeContract(ctx, name)
 		switch {
 		case apierrors.IsNotFound(err): // it may not have been created yet

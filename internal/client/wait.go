@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -138,8 +137,8 @@ const contractPollInterval = 250 * time.Millisecond
 
 // AwaitContract polls a ComputeContract until done returns true.
 func (c *Client) AwaitContract(ctx context.Context, name string, done func(*v1alpha1.ComputeContract) bool) (cc *v1alpha1.ComputeContract, err error) {
-	err = wait.PollUntilContextCancel(ctx, contractPollInterval, true, func(ctx context.Context) (bool, error) {
-		if cc, err = c.ComputeContract(ctx, name); IsOutage(err) || isLate(err) {
+	err = poll(ctx, contractPollInterval, func(ctx context.Context) (bool, error) {
+		if cc, err = c.ComputeContract(ctx, name); IsOutage(err) {
 			return false, nil
 		}
 		return err == nil && done(cc), err
@@ -151,11 +150,4 @@ func (c *Client) AwaitContract(ctx context.Context, name string, done func(*v1al
 // either received a guest or can no longer get one.
 func RequestEnded(cc *v1alpha1.ComputeContract) bool {
 	return cc.Status.HeldAt != nil || cc.Status.Phase.Finished() || cc.Spec.Release
-}
-
-// isLate reports whether client-go's rate limiter refused a request that could not start before the
-// context's deadline. A poll ignores this error, so that it ends with its timeout. The limiter has no
-// sentinel error.
-func isLate(err error) bool {
-	return err != nil && strings.Contains(err.Error(), "would exceed context deadline")
 }

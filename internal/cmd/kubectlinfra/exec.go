@@ -49,7 +49,7 @@ func newExec(f *factory, s Streams) *cobra.Command {
 			}
 			var words []string
 			for _, arg := range args[at:] {
-				words = append(words, shellQuote(arg))
+				words = append(words, printable.ShellQuote(arg))
 			}
 			err := f.withLogin(cmd.Context(), args[:at], func(l *sshLogin) error {
 				return s.raw().run(cmd.Context(), "ssh", slices.Concat(options, l.options(), []string{"--", l.Address, strings.Join(words, " ")}))

@@ -10,6 +10,8 @@ import (
 	"github.com/spf13/pflag"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/util/duration"
+
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 // expiry returns the time at which the guest's lifetime ends. Round(0) strips the monotonic clock
@@ -63,7 +65,7 @@ func repeatFlags(flags *pflag.FlagSet, names ...string) string {
 			values = list.GetSlice()
 		}
 		for _, value := range values {
-			text.WriteString(" --" + f.Name + "=" + shellQuote(value))
+			text.WriteString(" --" + f.Name + "=" + printable.ShellQuote(value))
 		}
 	})
 	return text.String()

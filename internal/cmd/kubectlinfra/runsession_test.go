@@ -25,6 +25,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 // runProcess is a `kubectl infra run` command that runs as a separate process. A separate process
@@ -105,12 +106,12 @@ func firstLoginWith(t *testing.T, options string) string {
 	program, err := exec.LookPath("ssh")
 	require.NoError(t, err)
 	dir := t.TempDir()
-	script := fmt.Sprintf("#!/bin/sh\nmkdir \"$0.used\" 2>/dev/null && exec %s %s \"$@\"\nexec %[1]s \"$@\"\n", shellQuote(program), options)
+	script := fmt.Sprintf("#!/bin/sh\nmkdir \"$0.used\" 2>/dev/null && exec %s %s \"$@\"\nexec %[1]s \"$@\"\n", printable.ShellQuote(program), options)
 	syscall.ForkLock.RLock() // If another test forked while the script is open, running the script would fail with ETXTBSY.
 	defer syscall.ForkLock.RUnlock()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "ssh"), []byte(script), 0o755))
 	t.Cleanup(func() { require.DirExists(t, filepath.Join(dir, "ssh.used")) })
-	return "PATH=" + shellQuote(dir) + ":$PATH"
+	return "PATH=" + printable.ShellQuote(dir) + ":$PATH"
 }
 
 func TestRunOutlivesItsConnection(t *testing.T) {
@@ -176,7 +177,7 @@ func TestRunOutlivesItsConnection(t *testing.T) {
 	t.Run("an invalid SSH configuration is not retried", func(t *testing.T) {
 		config := filepath.Join(t.TempDir(), "config")
 		require.NoError(t, os.WriteFile(config, []byte("NoSuchKeyword yes\n"), 0o600))
-		r := p.startRun(t, firstLoginWith(t, "-F "+shellQuote(config)), "exit 5")
+		r := p.startRun(t, firstLoginWith(t, "-F "+printable.ShellQuote(config)), "exit 5")
 		r.exits(t, sshFailed)
 		r.shows(t, "nosuchkeyword")
 		released(t, r)

@@ -11,6 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/util/validation"
+
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 // newSSHConfig returns `kubectl infra ssh-config`.
@@ -54,7 +56,7 @@ func newSSHConfig(f *factory, s Streams) *cobra.Command {
 			}
 			option := ""
 			if file != "" {
-				option = "-F " + shellQuote(path) + " "
+				option = "-F " + printable.ShellQuote(path) + " "
 			}
 			_, err = fmt.Fprintf(s.Out, "Configured %s for the guests of %s.\nTo log in, run: ssh %sCONTRACT.NAME.%s\n", path, source.Deployments, option, name)
 			return err
@@ -110,6 +112,3 @@ func pluginPath() (string, error) {
 	}
 	return self, nil
 }
-
-// shellQuote returns s as one word of a shell command.
-func shellQuote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }

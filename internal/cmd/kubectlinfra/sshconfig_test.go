@@ -22,6 +22,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -54,7 +55,7 @@ func newWorkstation(t *testing.T) *workstation {
 	for _, name := range []string{"ssh", "scp", "sftp"} {
 		program, err := exec.LookPath(name)
 		require.NoError(t, err)
-		script := fmt.Sprintf("#!/bin/sh\nexec %s -F \"$HOME/.ssh/config\" \"$@\"\n", shellQuote(program))
+		script := fmt.Sprintf("#!/bin/sh\nexec %s -F \"$HOME/.ssh/config\" \"$@\"\n", printable.ShellQuote(program))
 		// Write the script from a child process. If this process opened the file, a parallel test
 		// could fork and inherit the descriptor. Linux refuses to execute a file that is open for
 		// writing.

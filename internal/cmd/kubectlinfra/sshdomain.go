@@ -15,6 +15,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 // ephemeralPrefix marks a host name as belonging to an EphemeralInfra's guest. It is prepended to
@@ -74,7 +75,7 @@ func (d sshDomain) install(userConfig string, source *guestSource, overwrite boo
 	}
 	config := fmt.Sprintf(domainConfig,
 		"*."+d.name()+",*."+ephemeralPrefix+d.name()+",!*'*",
-		strings.ReplaceAll(shellQuote(plugin)+" ssh-prepare -- "+shellQuote(d.dir), "%", "%%"),
+		strings.ReplaceAll(printable.ShellQuote(plugin)+" ssh-prepare -- "+printable.ShellQuote(d.dir), "%", "%%"),
 		includePattern(d.guestsDir(), "*.conf"))
 	encoded, err := json.MarshalIndent(source, "", "  ")
 	if err != nil {
