@@ -3,6 +3,7 @@ package validation
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/util/validation/field"
@@ -176,16 +177,31 @@ func dataWarnings(spec *socialweb.InfraSpec) []string {
 	return warnings
 }
 
-// InfraUpdateWarnings returns [InfraWarnings], and adds a warning if the update changes data.from
-// although the contract's guest will not be replaced.
+// droppedPaths returns the directories that a contract no longer backs up completely after an update.
+func droppedPaths(c, was *socialweb.Contract) []string {
+	if was == nil || was.Data == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(was.Data.Paths), func(dir string) bool {
+		return c.Data != nil && slices.ContainsFunc(c.Data.Paths, func(kept string) bool { return strings.HasPrefix(dir+"/", kept+"/") })
+	})
+}
+
+// InfraUpdateWarnings returns [InfraWarnings]. It adds a warning if the update drops a directory from
+// the backups, or if it changes data.from although the contract's guest will not be replaced.
 func InfraUpdateWarnings(infra, old *socialweb.Infra) []string {
 	warnings := InfraWarnings(&infra.Spec)
 	for i := range infra.Spec.Contracts {
 		c := &infra.Spec.Contracts[i]
+		was := contractNamed(&old.Spec, c.Name)
+		for _, dir := range droppedPaths(c, was) {
+			warnings = append(warnings, fmt.Sprintf("spec.contracts[%d].data.paths: later backups and the next guest no longer contain %q: to keep it, "+
+				"add it again; if the guest has been replaced by then, also run `kubectl infra restore` with an earlier backup", i, shorten(dir)))
+		}
 		if c.Data == nil || c.Data.From == "" || c.State != socialweb.ContractRequested || c.Replace == socialweb.ReplaceOnChange {
 			continue
 		}
-		if was := contractNamed(&old.Spec, c.Name); was != nil && was.Data != nil && was.Data.From == c.Data.From {
+		if was != nil && was.Data != nil && was.Data.From == c.Data.From {
 			continue
 		}
 		if slices.ContainsFunc(old.Status.Contracts, func(s socialweb.ContractStatus) bool {

@@ -2,6 +2,7 @@ package validation
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -105,6 +106,21 @@ func TestDataWarnings(t *testing.T) {
 	require.Contains(t, got[0], "the next guest starts without data")
 	infra.Spec.Contracts[0].Replace = socialweb.ReplaceOnChange
 	require.Empty(t, InfraUpdateWarnings(infra, old))
+}
+
+// An update changes the paths of a contract that has backed up /srv/db. It must cause a warning
+// unless a new path contains that directory.
+func TestWarningForADroppedPath(t *testing.T) {
+	infra, old := withBackups(t), withBackups(t)
+	old.Spec.Contracts[0].Data.Paths = []string{"/srv/db"}
+	const want = `spec.contracts[0].data.paths: later backups and the next guest no longer contain "/srv/db": to keep it, add it again`
+	for dir, dropped := range map[string]bool{"/srv/db": false, "/srv": false, "/srv/d": true, "/srv/db/sub": true} {
+		infra.Spec.Contracts[0].Data.Paths = []string{"/opt", dir}
+		got := strings.Join(InfraUpdateWarnings(infra, old), "\n")
+		require.Equal(t, dropped, strings.Contains(got, want), "warnings for %s = %q", dir, got)
+	}
+	infra.Spec.Contracts[0].Data, infra.Spec.Backups = nil, nil
+	require.Contains(t, strings.Join(InfraUpdateWarnings(infra, old), "\n"), want)
 }
 
 func TestDataOfAComputeContract(t *testing.T) {
