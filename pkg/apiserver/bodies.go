@@ -2,14 +2,20 @@ package apiserver
 
 import (
 	"bytes"
+	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
+	"reflect"
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
+	utiljson "k8s.io/apimachinery/pkg/util/json"
+	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/apiserver/pkg/endpoints/handlers/responsewriters"
 	"k8s.io/apiserver/pkg/endpoints/request"
 
@@ -42,6 +48,12 @@ func readBodies(next http.Handler, maxBytes int64, codecs runtime.NegotiatedSeri
 			responsewriters.ErrorNegotiated(apierrors.NewBadRequest(err.Error()), codecs, schema.GroupVersion{Group: info.APIGroup, Version: info.APIVersion}, w, r)
 			return
 		}
+		if strings.HasPrefix(r.Header.Get("Content-Type"), string(types.StrategicMergePatchType)) {
+			if err := checkPatchStrings(info, body); err != nil {
+				responsewriters.ErrorNegotiated(err, codecs, schema.GroupVersion{Group: info.APIGroup, Version: info.APIVersion}, w, r)
+				return
+			}
+		}
 		if apply {
 			body = canonical
 		}
@@ -51,6 +63,24 @@ func readBodies(next http.Handler, maxBytes int64, codecs runtime.NegotiatedSeri
 		}{io.MultiReader(bytes.NewReader(body), rest), r.Body}
 		next.ServeHTTP(w, r)
 	})
+}
+
+// checkPatchStrings rejects a strategic merge patch that puts a string in a field of another type.
+// The patch handler rejects such a patch too, but its error does not name the field.
+func checkPatchStrings(info *request.RequestInfo, patch []byte) error {
+	gv := schema.GroupVersion{Group: info.APIGroup, Version: info.APIVersion}
+	for kind, t := range Scheme.KnownTypes(gv) {
+		if resource, _ := meta.UnsafeGuessKindToResource(gv.WithKind(kind)); resource.Resource != info.Resource {
+			continue
+		}
+		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](utiljson.Unmarshal(patch, reflect.New(t).Interface())); ok &&
+			wrong.Value == "string" && wrong.Field != "" {
+			return apierrors.NewInvalid(gv.WithKind(kind).GroupKind(), info.Name, field.ErrorList{
+				field.TypeInvalid(field.NewPath(wrong.Field), field.OmitValueType{}, "must be of type "+wrong.Type.Kind().String()+", not a string"),
+			})
+		}
+	}
+	return nil
 }
 
 // failedBody is a reader that returns the error from reading the original body.

@@ -1,0 +1,31 @@
+package apiserver
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apiserver/pkg/endpoints/request"
+)
+
+// A client sends strategic merge patches. A string in a field of another type must cause an error that
+// names the field. Every other patch must reach the next handler.
+func TestPatchWithAMisplacedString(t *testing.T) {
+	handler := readBodies(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("passed")) }), 1<<20, Codecs)
+	ctx := request.WithRequestInfo(t.Context(), &request.RequestInfo{APIGroup: "socialweb.computer", APIVersion: "v1alpha1", Resource: "infras", Name: "db"})
+	for patch, want := range map[string]string{
+		`{"spec":{"contracts":[{"name":"db","data":{"everySeconds":"1h"}}]}}`:                "spec.contracts.data.everySeconds: Invalid value: must be of type int32",
+		`{"spec":{"private":"yes"}}`:                                                         "spec.private: Invalid value: must be of type bool",
+		`{"spec":{"contracts":[{"name":"db","data":{"everySeconds":1.0,"maxSize":"1Gi"}}]}}`: "passed",
+		`{"spec":{"$setElementOrder/contracts":[],"contracts":[{"$patch":"replace"}]}}`:      "passed",
+		`{"metadata":{"labels":{"$patch":"delete"},"finalizers":[{"$patch":"replace"}]}}`:    "passed",
+	} {
+		r, w := httptest.NewRequestWithContext(ctx, http.MethodPatch, "/", strings.NewReader(patch)), httptest.NewRecorder()
+		r.Header.Set("Content-Type", string(types.StrategicMergePatchType))
+		handler.ServeHTTP(w, r)
+		require.Contains(t, w.Body.String(), want, patch)
+	}
+}
