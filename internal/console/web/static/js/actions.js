@@ -1,0 +1,92 @@
+// This module shows the buttons that the server allows, asks for confirmation, and posts the requests.
+
+import { asRequestError, request } from './api.js';
+import { byId, element, setEnabled, setText, syncChildren } from './dom.js';
+import { isLive } from './live.js';
+import { renderCommand, showNotice } from './widgets.js';
+
+/** @import { Action, ActionRequest, Result } from './protocol.js' */
+
+const dialog = /** @type {HTMLDialogElement} */ (byId('dialog'));
+
+/** The actions whose requests are in flight. A second click does not repeat them. @type {Set<string>} */
+const pending = new Set();
+
+/** @param {Action} action */
+const identity = ({ verb, key, value }) => `${verb} ${key} ${value}`;
+
+/** Posts an action. After a success, the document receives the event "acted". @param {Action} action @param {object} typed */
+async function post(action, typed = {}) {
+  if (pending.has(identity(action))) return;
+  // The user can close the dialog, or open another one, while the request is in flight.
+  const inDialog = () => dialog.open && dialog.dataset.action === identity(action);
+  pending.add(identity(action));
+  renderDialog();
+  try {
+    /** @type {ActionRequest} */
+    const body = { key: action.key, uid: action.uid, value: action.value, ...typed };
+    /** @type {Result} */
+    const result = await request(`actions/${action.verb}`, body);
+    if (inDialog()) dialog.close();
+    document.dispatchEvent(new CustomEvent('acted', { detail: action }));
+    showNotice({ command: action.command, ...result });
+  } catch (error) {
+    const { message } = asRequestError(error);
+    if (inDialog()) setText(byId('dialog-error'), message);
+    else showNotice({ message, command: action.command }, true);
+  }
+  pending.delete(identity(action));
+  renderDialog();
+}
+
+/** @param {Action} action @param {string} subject */
+function openDialog(action, subject) {
+  const value = element('input', { required: '' });
+  const typedName = element('input', { required: '' });
+  const fields = [];
+  if (action.input) fields.push(element('label', { class: 'field' }, action.input, value));
+  if (action.confirm) fields.push(element('label', { class: 'field' }, `Type ${action.confirm} to confirm`, typedName));
+  byId('dialog-fields').replaceChildren(...fields);
+  setText(byId('dialog-title'), action.label);
+  setText(byId('dialog-warning'), action.warning ?? subject);
+  setText(byId('dialog-error'));
+  setText(byId('dialog-submit'), action.label);
+  byId('dialog-submit').className = action.confirm ? 'danger' : 'primary';
+  renderCommand(byId('dialog-command'), action.command);
+  byId('dialog-form').onsubmit = (event) => {
+    event.preventDefault();
+    const mistake = (action.input && !value.value.trim() && `Fill in the field "${action.input}".`) ||
+      (action.confirm && typedName.value !== action.confirm && `The name does not match. Type ${action.confirm}, or cancel.`) || '';
+    setText(byId('dialog-error'), mistake);
+    if (!mistake) post(action, { value: action.input ? value.value.trim() : action.value, confirm: typedName.value });
+  };
+  dialog.dataset.action = identity(action);
+  dialog.showModal();
+  renderDialog();
+  (fields[0]?.control ?? byId('dialog-cancel')).focus();
+}
+
+byId('dialog-cancel').onclick = () => dialog.close();
+
+export function renderDialog() {
+  setEnabled(byId('dialog-submit'), isLive() && !pending.has(dialog.dataset.action ?? ''));
+}
+
+/** The subject tells apart the equal buttons of different rows. @param {HTMLElement} button @param {Action} action */
+export function renderAction(button, action, subject = '') {
+  setText(button, action.label);
+  setEnabled(button, isLive());
+  button.title = action.command;
+  button.className = action.verb === 'delete' ? 'danger' : '';
+  button.ariaLabel = subject ? `${action.label} ${subject}` : null;
+  button.onclick = () => (action.warning || action.input || action.confirm ? openDialog(action, subject) : post(action));
+}
+
+/** Opposite actions share a button, so that the focus stays on it. @type {Record<string, string>} */
+const sharedButtons = { stop: 'start', resume: 'suspend', abort: 'move' };
+
+/** @param {HTMLElement} toolbar @param {Action[]} [actions] */
+export function renderActions(toolbar, actions, subject = '') {
+  syncChildren(toolbar, actions, ({ verb }) => sharedButtons[verb] ?? verb, () => element('button'),
+    (button, action) => renderAction(button, action, subject));
+}

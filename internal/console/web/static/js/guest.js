@@ -1,0 +1,80 @@
+// This module shows one guest, with its Overview and Backups tabs.
+
+import { renderActions } from './actions.js';
+import { guestQuery } from './api.js';
+import { byId, element, setEnabled, setText, syncChildren } from './dom.js';
+import { isLive, live } from './live.js';
+import { followLog } from './log.js';
+import { Resource } from './resource.js';
+import { currentRoute, navigate } from './router.js';
+import { renderTables } from './tables.js';
+import { renderTerminal } from './terminal.js';
+import { externalLink, guestPath, renderCommand, renderState, renderWarnings } from './widgets.js';
+
+/** @import { Action, Backups, GuestDetail } from './protocol.js' */
+
+/** @type {Resource<GuestDetail>} */
+const detail = new Resource();
+/** @type {Resource<Backups>} */
+const backups = new Resource();
+
+/** The count changes after each action and navigation, so that the page fetches the data again. */
+let refreshes = 0;
+window.addEventListener('hashchange', () => refreshes++);
+
+function renderOverview() {
+  const { progress, actions, links, tables, sshCommand, logCommand } = detail.value ?? {};
+  setText(byId('overview-error'), detail.error);
+  setText(byId('progress'), progress);
+  renderActions(byId('guest-actions'), actions);
+  syncChildren(byId('links'), links, ({ text, url }) => `${text} ${url}`,
+    ({ text, url }) => element('li', {}, externalLink(text, url)), () => {});
+  renderTables(byId('guest-tables'), tables);
+  renderCommand(byId('ssh-command'), sshCommand);
+  renderCommand(byId('log-command'), logCommand);
+}
+
+function renderBackups() {
+  const { table, actions, warnings, command } = backups.value ?? {};
+  setText(byId('backups-error'), backups.error);
+  setText(byId('backups-status'), backups.loading && !table ? 'Loading the backups…' : '');
+  setEnabled(byId('refresh-backups'), isLive());
+  renderActions(byId('backup-actions'), actions);
+  renderWarnings(byId('backup-warnings'), warnings);
+  renderTables(byId('backup-tables'), table && [table]);
+  renderCommand(byId('backups-command'), command);
+}
+
+export function renderGuest() {
+  const { key, tab } = currentRoute();
+  const guest = live.guests.get(key);
+  const absence = isLive() ? 'The list of guests does not contain this guest.' : 'Loading the guest…';
+  setText(byId('guest-name'), guest?.name ?? key.split('/')[1] ?? key);
+  renderState(byId('guest-state'), guest ?? { state: '', tone: '' });
+  setText(byId('guest-message'), guest ? guest.message : absence);
+  byId('guest-body').hidden = !guest;
+  followLog(tab === 'log' ? guest : undefined);
+  if (!guest) return;
+
+  for (const name of ['overview', 'terminal', 'log', 'backups']) {
+    byId(`tab-${name}`).setAttribute('href', guestPath(key, name));
+    byId(`tab-${name}`).ariaCurrent = name === tab ? 'page' : null;
+    byId(`panel-${name}`).hidden = name !== tab;
+  }
+  const version = `${guest.revision} ${refreshes} ${isLive()}`;
+  detail.require(`guest?${guestQuery(guest)}`, version);
+  if (tab === 'backups') backups.require(`backups?${guestQuery(guest)}`, version);
+  renderOverview();
+  renderBackups();
+  renderTerminal(guest);
+}
+
+byId('refresh-backups').onclick = () => backups.reload();
+
+document.addEventListener('acted', (event) => {
+  const { verb, key } = /** @type {CustomEvent<Action>} */ (event).detail;
+  refreshes++;
+  if (key !== currentRoute().key) return;
+  if (verb === 'delete') navigate('#/guests');
+  else renderGuest();
+});

@@ -1,0 +1,24 @@
+// This module shows problems with their remedies.
+
+import { byId, element, find, setText, syncChildren } from './dom.js';
+import { isLive, live } from './live.js';
+import { renderCommand, renderWarnings } from './widgets.js';
+
+/** @import { Problem } from './protocol.js' */
+
+/** @param {HTMLElement} box @param {Problem[]} problems */
+export function renderProblemList(box, problems) {
+  const create = () => element('div', { class: 'callout' }, element('h2'), element('p'), element('div', { class: 'command' }));
+  syncChildren(box, problems, ({ key }) => key, create, (node, { title, message, command }) => {
+    setText(find(node, 'h2'), title);
+    setText(find(node, 'p'), message);
+    renderCommand(find(node, '.command'), command);
+  });
+}
+
+export function renderProblems() {
+  const { problems = [], denied } = live.status ?? {};
+  renderWarnings(byId('problems-denied'), denied);
+  renderProblemList(byId('problems'), problems);
+  setText(byId('no-problems'), problems.length === 0 && isLive() && !denied ? 'Nothing requires your attention.' : '');
+}
