@@ -39,7 +39,7 @@ func newExpose(f *factory, s Streams) *cobra.Command {
 		Args: cobra.MaximumNArgs(3),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.accessGiven = cmd.Flags().Changed("public")
-			if err := o.parse(f, args); err != nil {
+			if err := cmp.Or(o.parse(f, args), o.checkFlags()); err != nil {
 				return usage(cmd, "%v", err)
 			}
 			c, err := f.client()
@@ -72,16 +72,7 @@ func (o *exposeOptions) parse(f *factory, args []string) (err error) {
 		}
 		o.port, args = int32(port), args[:last]
 	}
-	switch {
-	case o.accessGiven && (o.remove || o.port == 0):
-		return errors.New("--public requires a guest and a port, and cannot be combined with --remove")
-	case o.host != "" && len(args) > 0 && o.port == 0 && !o.remove:
-		return errors.New("specify the port on which the service listens in the guest")
-	case o.remove && o.host == "" && len(args) == 0:
-		return errors.New("--remove requires a guest or --host")
-	case o.output != "" && (o.remove || o.port != 0 || o.output != "json" && o.output != "yaml"):
-		return fmt.Errorf("invalid --output %q: only the list has an output format, which is json or yaml", o.output)
-	case len(args) > 0:
+	if len(args) > 0 {
 		o.ref, err = f.reference(args[0], client.Infras, client.EphemeralInfras)
 	}
 	if err == nil && len(args) == 2 {
@@ -91,6 +82,20 @@ func (o *exposeOptions) parse(f *factory, args []string) (err error) {
 		o.ref.Contract = args[1]
 	}
 	return err
+}
+
+func (o *exposeOptions) checkFlags() error {
+	switch {
+	case o.accessGiven && (o.remove || o.port == 0):
+		return errors.New("--public requires a guest and a port, and cannot be combined with --remove")
+	case o.host != "" && o.ref.Name != "" && o.port == 0 && !o.remove:
+		return errors.New("specify the port on which the service listens in the guest")
+	case o.remove && o.host == "" && o.ref.Name == "":
+		return errors.New("--remove requires a guest or --host")
+	case o.output != "" && (o.remove || o.port != 0 || o.output != "json" && o.output != "yaml"):
+		return fmt.Errorf("invalid --output %q: only the list has an output format, which is json or yaml", o.output)
+	}
+	return nil
 }
 
 // selected returns the routes that match the guest, port and host on the command line.
