@@ -18,8 +18,6 @@ const (
 	ChunkSize = 256 << 10
 	// ZeroChunkSize is the size of the chunk of zeros that represents a hole. Restic uses the same chunk.
 	ZeroChunkSize = 512 << 10
-	// MaxChunkSize is the size of the largest chunk that restic itself writes.
-	MaxChunkSize = 8 << 20
 	// MaxTreeSize limits the encoded size of one directory.
 	MaxTreeSize = 64 << 20
 )

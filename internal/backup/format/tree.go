@@ -22,6 +22,9 @@ const (
 	FIFO    NodeType = "fifo"
 )
 
+// TypeBits maps each type that backups contain to its bits in Node.Mode.
+var TypeBits = map[NodeType]fs.FileMode{File: 0, Dir: fs.ModeDir, Symlink: fs.ModeSymlink, FIFO: fs.ModeNamedPipe}
+
 // Node is one entry of a directory. Use Tree.Encode and DecodeTree to convert it, because its name requires escaping.
 type Node struct {
 	// Name can contain any byte except for a slash and NUL.

@@ -196,7 +196,11 @@ func isComplete(ctx context.Context, w *Writer, tree format.ID) (bool, error) {
 
 // readFiles returns the files of a tree and its descendants, by their base names.
 func readFiles(ctx context.Context, r *Repository, id format.ID) (files, error) {
-	tree, err := r.LoadTree(ctx, id)
+	data, err := r.LoadBlob(ctx, format.TreeBlob, id)
+	if err != nil {
+		return nil, err
+	}
+	tree, err := format.DecodeTree(data)
 	if err != nil {
 		return nil, err
 	}

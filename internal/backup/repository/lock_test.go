@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"socialweb.computer/infra-apiserver/internal/backup/format"
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
 )
@@ -166,7 +167,7 @@ func TestRestoreBesidePruning(t *testing.T) {
 	f := newFixture(t)
 	s, kept := f.history()
 	reader := f.open()
-	_, err := reader.LoadTree(t.Context(), s.Tree)
+	_, err := reader.LoadBlob(t.Context(), format.TreeBlob, s.Tree)
 	require.NoError(t, err)
 	require.NoError(t, f.open().Prune(t.Context(), oneDay))
 	requireFiles(t, reader, s, kept)

@@ -37,29 +37,6 @@ func (r *Repository) LoadBlob(ctx context.Context, typ format.BlobType, id forma
 	return r.loadBlob(ctx, handle{id, typ})
 }
 
-// LoadTree loads and decodes a tree.
-func (r *Repository) LoadTree(ctx context.Context, id format.ID) (format.Tree, error) {
-	return loadTree(ctx, r.LoadBlob, id)
-}
-
-type loadFunc func(context.Context, format.BlobType, format.ID) ([]byte, error)
-
-func loadTree(ctx context.Context, load loadFunc, id format.ID) (format.Tree, error) {
-	data, err := load(ctx, format.TreeBlob, id)
-	if err != nil {
-		return format.Tree{}, err
-	}
-	return decodeTree(id, data)
-}
-
-func decodeTree(id format.ID, data []byte) (format.Tree, error) {
-	tree, err := format.DecodeTree(data)
-	if err != nil {
-		return tree, fmt.Errorf("%w: tree %s: %w", ErrDamaged, id.Short(), err)
-	}
-	return tree, nil
-}
-
 // loadBlob tries each known copy. It then searches the current index, and finally the packs that the index lacks.
 func (r *Repository) loadBlob(ctx context.Context, h handle) ([]byte, error) {
 	for range 10 {

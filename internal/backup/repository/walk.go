@@ -10,6 +10,8 @@ import (
 // maxDepth limits the nesting of directories. A path of 4096 bytes has at most 2048 components.
 const maxDepth = 4096
 
+type loadFunc func(context.Context, format.BlobType, format.ID) ([]byte, error)
+
 // completeTree saves the absent blobs of a tree and its descendants. It reads them from source.
 func (w *Writer) completeTree(ctx context.Context, id format.ID, depth int, source loadFunc) error {
 	r := w.repo
@@ -61,9 +63,13 @@ func (w *Writer) visitTree(ctx context.Context, id format.ID, depth int, source 
 	if err := w.require(ctx, handle{id, format.TreeBlob}, source); err != nil {
 		return nil, err
 	}
-	tree, err := w.LoadTree(ctx, id)
+	data, err := w.LoadBlob(ctx, format.TreeBlob, id)
 	if err != nil {
 		return nil, err
+	}
+	tree, err := format.DecodeTree(data)
+	if err != nil {
+		return nil, fmt.Errorf("%w: tree %s: %w", ErrDamaged, id.Short(), err)
 	}
 	var subtrees []format.ID
 	for i := range tree.Nodes {

@@ -230,11 +230,6 @@ func (w *Writer) LoadBlob(ctx context.Context, typ format.BlobType, id format.ID
 	return w.repo.loadBlob(ctx, handle{id, typ})
 }
 
-// LoadTree is like Repository.LoadTree, but also finds buffered trees.
-func (w *Writer) LoadTree(ctx context.Context, id format.ID) (format.Tree, error) {
-	return loadTree(ctx, w.LoadBlob, id)
-}
-
 // remove removes files, and verifies the lock before each removal.
 func (w *Writer) remove(ctx context.Context, dir string, ids []format.ID) error {
 	for _, id := range ids {

@@ -77,7 +77,7 @@ func (s *Session) Backup(ctx context.Context, store Store, o BackupOptions) (Bac
 		return BackupResult{}, err
 	}
 	limits := limitsFor(o.MaxSize)
-	blobs := wire.MaxEntries + limits.size/format.ChunkSize
+	blobs := limits.entries + limits.size/format.ChunkSize
 	r := &receiver{session: s, store: store, bytes: maxVersions * (limits.size + limits.metadata), blobs: maxVersions * blobs, offers: maxScans * blobs}
 	request := wire.Request{
 		Operation: wire.Backup, Paths: o.Paths, MaxSize: limits.size, MaxPause: o.MaxPause, Fence: o.Fence,

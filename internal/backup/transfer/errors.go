@@ -29,7 +29,7 @@ var (
 	ErrVersion = errors.New("the guest's agent uses another version of the data protocol")
 	// ErrProtocol means that the guest violated the protocol.
 	ErrProtocol = errors.New("the guest violated the data protocol")
-	// ErrStalled means that the guest made no progress for Session.StallTimeout.
+	// ErrStalled means that the guest made too little progress for too long.
 	ErrStalled = errors.New("the guest made no progress")
 	// ErrDisconnected means that the stream failed or ended early.
 	ErrDisconnected = errors.New("the connection to the guest was lost")

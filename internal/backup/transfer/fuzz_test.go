@@ -132,7 +132,9 @@ func backUp(t testing.TB, backend storage.Backend, output []byte) (transfer.Back
 
 // readAll reads every blob of a tree, checks the paths, and returns the total length of the files.
 func readAll(t *testing.T, r *repository.Repository, id format.ID, dir string) (size int64) {
-	tree, err := r.LoadTree(t.Context(), id)
+	encoded, err := r.LoadBlob(t.Context(), format.TreeBlob, id)
+	require.NoError(t, err)
+	tree, err := format.DecodeTree(encoded)
 	require.NoError(t, err)
 	for _, n := range tree.Nodes {
 		path := dir + "/" + n.Name

@@ -19,10 +19,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/backup/transfer/wire"
 )
 
-// DefaultStallTimeout is longer than the guest's timeout for its hook.
-const DefaultStallTimeout = 10 * time.Minute
-
 const (
+	// stallTimeout is how long an operation waits for a guest that makes no progress. It is longer than
+	// the guest's timeout for its hook.
+	stallTimeout = 10 * time.Minute
 	// timePerByte is the waiting time that each byte of progress earns. A guest that is slower than
 	// this rate eventually stalls.
 	timePerByte = time.Millisecond
@@ -36,9 +36,6 @@ const (
 
 // Session runs operations in one guest, one at a time. A failed operation closes the Session.
 type Session struct {
-	// StallTimeout is how long an operation waits for a guest that makes no progress.
-	StallTimeout time.Duration
-
 	closeStream func() error
 	in          *wire.Reader
 	out         *wire.Writer
@@ -55,10 +52,7 @@ type Session struct {
 // New returns a Session on the standard input and output of infra-guest data. Closing the stream
 // must interrupt its Read and Write.
 func New(stream io.ReadWriteCloser) *Session {
-	return &Session{
-		StallTimeout: DefaultStallTimeout,
-		closeStream:  sync.OnceValue(stream.Close), in: wire.NewReader(stream), out: wire.NewWriter(stream),
-	}
+	return &Session{closeStream: sync.OnceValue(stream.Close), in: wire.NewReader(stream), out: wire.NewWriter(stream)}
 }
 
 // Close closes the stream. A fence remains in place.
@@ -116,7 +110,7 @@ func (s *Session) run(ctx context.Context, request wire.Request, h handler) (wir
 	defer s.abort(nil)
 	defer context.AfterFunc(ctx, func() { _ = s.Close() })()
 	s.maxReserve = scanTime + time.Duration(h.size/slowestDisk)*time.Second
-	s.remaining, s.reserve, s.work = s.StallTimeout, s.maxReserve, 0
+	s.remaining, s.reserve, s.work = stallTimeout, s.maxReserve, 0
 	result, err := s.exchange(ctx, request, h)
 	if err != nil {
 		_ = s.Close() // the first error is the cause
@@ -184,7 +178,7 @@ func (s *Session) wait(call func() error) error {
 
 // credit extends the remaining time after the given number of bytes of progress.
 func (s *Session) credit(bytes int64) {
-	s.remaining = min(s.StallTimeout, s.remaining+time.Duration(min(bytes, 1<<30))*timePerByte)
+	s.remaining = min(stallTimeout, s.remaining+time.Duration(min(bytes, 1<<30))*timePerByte)
 }
 
 // creditBlob extends both the remaining time and the reserve after a blob of the given length.

@@ -17,15 +17,15 @@ const (
 	maxAttribute = 64 << 10
 )
 
-// limits contains the bounds of one backup, in bytes.
-type limits struct{ size, metadata int64 }
+// limits contains the bounds of one backup. The size and the metadata are in bytes.
+type limits struct{ size, metadata, entries int64 }
 
 // largestSize keeps all sums far from an overflow.
 const largestSize = 1 << 50
 
 func limitsFor(maxSize int64) limits {
 	size := min(max(maxSize, 0), largestSize)
-	return limits{size: size, metadata: min(size+1<<20, 4<<30)}
+	return limits{size: size, metadata: min(size+1<<20, 4<<30), entries: wire.MaxEntries}
 }
 
 // validator walks a tree. It counts a subtree each time that the subtree occurs, so the limits apply
@@ -63,8 +63,8 @@ func (v *validator) directory(ctx context.Context, id format.ID, selection wire.
 	if err != nil {
 		return nil, err
 	}
-	if v.entries += int64(len(tree.Nodes)); v.entries > wire.MaxEntries {
-		return nil, fmt.Errorf("%w: it has more than %d entries; declare fewer paths", ErrTooLarge, wire.MaxEntries)
+	if v.entries += int64(len(tree.Nodes)); v.entries > v.limits.entries {
+		return nil, fmt.Errorf("%w: it has more than %d entries; declare fewer paths", ErrTooLarge, v.limits.entries)
 	}
 	if depth > wire.MaxDepth && len(tree.Nodes) > 0 {
 		return nil, fmt.Errorf("%w: it has more than %d levels of directories; declare fewer paths", ErrTooLarge, wire.MaxDepth)
@@ -165,11 +165,9 @@ func (v *validator) content(n *format.Node) error {
 	return nil
 }
 
-var typeBits = map[format.NodeType]fs.FileMode{format.File: 0, format.Dir: fs.ModeDir, format.Symlink: fs.ModeSymlink, format.FIFO: fs.ModeNamedPipe}
-
 // checkNode returns the reason why a guest could not restore an entry, or "".
 func checkNode(n *format.Node) string {
-	bits, known := typeBits[n.Type]
+	bits, known := format.TypeBits[n.Type]
 	switch {
 	case !known || n.Mode&^(fs.ModePerm|fs.ModeSetuid|fs.ModeSetgid|fs.ModeSticky) != bits:
 		return "has an unsupported type or mode"

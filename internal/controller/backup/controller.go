@@ -48,8 +48,6 @@ type Config struct {
 	AllowPrivateGuests, AllowPrivateStorage bool
 	// Recorder records Events. If it is nil, changes are only logged.
 	Recorder events.EventRecorder
-	// Clock defaults to the real clock.
-	Clock clock.WithTicker
 }
 
 // Controller backs up and restores the guests of a server's ComputeContracts. It must run wherever the
@@ -59,16 +57,12 @@ type Controller struct {
 	factory    framework.InformerFactory
 	runner     *framework.Runner[Key]
 	reconciler *Reconciler
-	clock      clock.WithTicker
 }
 
 // New returns a Controller. It does not contact the server.
 func New(c Config) (*Controller, error) {
 	if c.Server == nil {
 		return nil, errors.New("backup: Config.Server is required")
-	}
-	if c.Clock == nil {
-		c.Clock = clock.RealClock{}
 	}
 	api := &apiClient{}
 	var err error
@@ -88,12 +82,12 @@ func New(c Config) (*Controller, error) {
 		return nil, err
 	}
 	RegisterMetrics()
-	ctrl := &Controller{api: api, factory: factory, clock: c.Clock, runner: framework.NewRunner[Key]("infra_backup", workers, c.Clock)}
+	ctrl := &Controller{api: api, factory: factory, runner: framework.NewRunner[Key]("infra_backup", workers, clock.RealClock{})}
 	places := &locations{
 		directory: c.Directory, secrets: c.Secrets, passwords: api.passwords, dialer: pdsnet.NewDialer(c.AllowPrivateStorage), buckets: lru.New(maxBuckets),
 	}
 	ctrl.reconciler = NewReconciler(&Environment{
-		API: api, Clock: c.Clock, Enqueue: ctrl.runner.Queue.Add, Recorder: c.Recorder,
+		API: api, Clock: clock.RealClock{}, Enqueue: ctrl.runner.Queue.Add, Recorder: c.Recorder,
 		Guests:  SSHGuests(guestlogin.Login{Contracts: api.contracts, Dialer: pdsnet.NewDialer(c.AllowPrivateGuests)}.Dial),
 		Storage: places, DirectoryLost: places.directoryLost,
 		DirectoryEmptied: func(workspace string) (bool, error) {
@@ -162,15 +156,15 @@ func byRepository(o any) ([]string, error) {
 }
 
 func (c *Controller) updateGauges(ctx context.Context) {
-	ticker := c.clock.NewTicker(gaugeInterval)
+	ticker := time.NewTicker(gaugeInterval)
 	defer ticker.Stop()
 	defer setGauges(nil, time.Time{}) // Another replica reports after this one has stopped.
 	for {
-		setGauges(c.api.informer.GetStore().List(), c.clock.Now())
+		setGauges(c.api.informer.GetStore().List(), time.Now())
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticker.C():
+		case <-ticker.C:
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
+	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -67,7 +68,7 @@ func explain(c *v1alpha1.ComputeContract, err error, fallback string) *problem {
 	var space *transfer.NoSpaceError
 	switch {
 	case errors.As(err, &space):
-		return problemf(v1alpha1.ReasonNoSpace, "the backup needs %s and the guest has %s; raise resources.storage", sizeText(space.Need), sizeText(space.Have))
+		return problemf(v1alpha1.ReasonNoSpace, "the backup needs %s and the guest has %s; raise resources.storage", units.FormatSize(space.Need), units.FormatSize(space.Have))
 	case errors.Is(err, transfer.ErrNoSpace):
 		return problemf(v1alpha1.ReasonNoSpace, "%v; raise resources.storage", err)
 	case errors.Is(err, transfer.ErrHookFailed):
@@ -103,7 +104,7 @@ func explainStorage(c *v1alpha1.ComputeContract, err error) *problem {
 	case errors.Is(err, repository.ErrSuperseded):
 		return problemf(v1alpha1.ReasonSuperseded, "a newer guest owns the backups of %s; release this guest, or run backup --claim", name)
 	case errors.Is(err, repository.ErrFull):
-		return problemf(v1alpha1.ReasonRepositoryFull, "the backups of %s have reached %s; raise data.maxSize, or lower data.keepDays", name, sizeText(c.Spec.Data.SizeLimit()))
+		return problemf(v1alpha1.ReasonRepositoryFull, "the backups of %s have reached %s; raise data.maxSize, or lower data.keepDays", name, units.FormatSize(c.Spec.Data.SizeLimit()))
 	case errors.Is(err, repository.ErrDamaged), errors.Is(err, transfer.ErrIncomplete) && !holdsData(c):
 		return problemf(v1alpha1.ReasonRepositoryDamaged, "the backups of %s are damaged; check the storage with `restic check --read-data`, and set data.from to an intact backup if a restore fails: %v", name, err)
 	}
@@ -123,16 +124,4 @@ func (p *pass) repositoryMissing(evidence string) *problem {
 		remedy = "remove data.from and then set it to none again, because each value applies once"
 	}
 	return problemf(v1alpha1.ReasonRepositoryMissing, "%s %s, but the storage has none; correct %s, or %s", contractName(p.c), evidence, location, remedy)
-}
-
-// sizeText returns a size with a binary suffix, such as 12Gi or 1.5Mi.
-func sizeText(bytes int64) string {
-	value, suffix := float64(bytes), " bytes"
-	for _, next := range []string{"Ki", "Mi", "Gi", "Ti", "Pi"} {
-		if value < 1024 {
-			break
-		}
-		value, suffix = value/1024, next
-	}
-	return strings.TrimSuffix(fmt.Sprintf("%.1f", value), ".0") + suffix
 }

@@ -33,7 +33,7 @@ func serveData(s streams, args []string) (int, error) {
 	}
 	return 0, data.Serve(ctx, data.Config{
 		Root: "/", State: filepath.Join(sandbox.StateDir, "data"),
-		HookTimeout: data.HookTimeout, PauseMemory: data.PauseMemory, System: data.ThisGuest(),
+		HookTimeout: data.HookTimeout, PauseMemory: data.PauseMemory, MaxEntries: wire.MaxEntries, System: data.ThisGuest(),
 	}, s.in, s.out)
 }
 

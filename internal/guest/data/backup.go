@@ -13,6 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/backup/format"
 	"socialweb.computer/infra-apiserver/internal/backup/transfer/wire"
 	"socialweb.computer/infra-apiserver/internal/guest/freeze"
+	"socialweb.computer/infra-apiserver/internal/guest/owners"
 )
 
 // maxLiveScans limits the scans that send data while the guest's processes run.
@@ -23,7 +24,7 @@ type backup struct {
 	reader
 	request      wire.Request
 	selection    wire.Selection
-	names        Names
+	names        owners.Names
 	uploader     uploader
 	zerosEmitted map[format.ID]bool
 	encoded      map[string]encodedTree // by path

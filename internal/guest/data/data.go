@@ -37,6 +37,7 @@ type Config struct {
 	State       string
 	HookTimeout time.Duration
 	PauseMemory int64
+	MaxEntries  int64
 	System      System
 }
 

@@ -58,9 +58,10 @@ func (s *system) FenceID(context.Context) (string, error) { return s.fence, nil 
 func (s *system) Fenced() bool                            { return s.fence != "" }
 func (s *system) Unfence(context.Context) error           { s.fence = ""; return nil }
 func (s *system) Kill(context.Context) error              { return errors.ErrUnsupported }
-func (s *system) Names() (data.Names, error)              { return s, nil }
-func (s *system) User(uint32) string                      { return "app" }
-func (s *system) Group(uint32) string                     { return "app" }
+
+func (s *system) Names() (owners.Names, error) {
+	return owners.Names{Users: map[uint32]string{uint32(os.Geteuid()): "app"}, Groups: map[uint32]string{uint32(os.Getegid()): "app"}}, nil
+}
 
 func (s *system) Pause(context.Context, time.Duration) (func() error, error) {
 	if s.calls = append(s.calls, "pause"); s.onPause != nil {
@@ -111,7 +112,9 @@ func newMachine(t *testing.T) *machine {
 		t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
 	}
 	s := &system{}
-	return &machine{t: t, system: s, Config: data.Config{Root: dir, State: dir + "/state", HookTimeout: time.Minute, PauseMemory: data.PauseMemory, System: s}}
+	return &machine{t: t, system: s, Config: data.Config{
+		Root: dir, State: dir + "/state", HookTimeout: time.Minute, PauseMemory: data.PauseMemory, MaxEntries: wire.MaxEntries, System: s,
+	}}
 }
 
 type stream struct {

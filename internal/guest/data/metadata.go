@@ -28,15 +28,13 @@ func typeOf(st *unix.Stat_t) format.NodeType {
 	return ""
 }
 
-var typeBits = map[format.NodeType]fs.FileMode{format.Dir: fs.ModeDir, format.Symlink: fs.ModeSymlink, format.FIFO: fs.ModeNamedPipe}
-
 var specialBits = [...]struct {
 	unix uint32
 	mode fs.FileMode
 }{{unix.S_ISUID, fs.ModeSetuid}, {unix.S_ISGID, fs.ModeSetgid}, {unix.S_ISVTX, fs.ModeSticky}}
 
 func modeOf(st *unix.Stat_t) fs.FileMode {
-	mode := fs.FileMode(st.Mode)&fs.ModePerm | typeBits[typeOf(st)]
+	mode := fs.FileMode(st.Mode)&fs.ModePerm | format.TypeBits[typeOf(st)]
 	for _, bit := range specialBits {
 		if st.Mode&bit.unix != 0 {
 			mode |= bit.mode

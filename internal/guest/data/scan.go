@@ -224,8 +224,8 @@ func (s *scan) count(ctx context.Context, name string, st *unix.Stat_t, depth in
 		s.size += min(st.Size, s.request.MaxSize+1)
 	}
 	switch {
-	case s.entries > wire.MaxEntries:
-		return wire.Failf(wire.TooLarge, "the paths contain more than %d entries; declare fewer paths", wire.MaxEntries)
+	case s.entries > s.session.MaxEntries:
+		return wire.Failf(wire.TooLarge, "the paths contain more than %d entries; declare fewer paths", s.session.MaxEntries)
 	case depth > wire.MaxDepth:
 		return wire.Failf(wire.TooLarge, "the paths contain more than %d levels of directories; declare fewer paths", wire.MaxDepth)
 	case s.size > s.request.MaxSize:
@@ -239,7 +239,7 @@ func (s *scan) count(ctx context.Context, name string, st *unix.Stat_t, depth in
 func (s *scan) describe(node *format.Node, st *unix.Stat_t) {
 	node.Mode, node.ModTime = modeOf(st), modTime(st)
 	node.AccessTime, node.ChangeTime = node.ModTime, node.ModTime
-	node.UID, node.GID, node.User, node.Group = st.Uid, st.Gid, s.names.User(st.Uid), s.names.Group(st.Gid)
+	node.UID, node.GID, node.User, node.Group = st.Uid, st.Gid, s.names.Users[st.Uid], s.names.Groups[st.Gid]
 }
 
 func (s *scan) file(ctx context.Context, d dir, name string, st *unix.Stat_t) (*format.Node, error) {

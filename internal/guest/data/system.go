@@ -24,14 +24,8 @@ type System interface {
 	Fenced() bool
 	Unfence(ctx context.Context) error
 	Kill(ctx context.Context) error
-	Names() (Names, error)
+	Names() (owners.Names, error)
 	RecreateOwners(files []owners.File) (map[owners.Owner]owners.IDs, error)
-}
-
-// Names returns the name of a user or a group, or "" if the ID has no name.
-type Names interface {
-	User(uid uint32) string
-	Group(gid uint32) string
 }
 
 // ThisGuest returns the System of the guest in which this process runs.
@@ -50,11 +44,7 @@ func (thisGuest) Configured() (bool, error) {
 }
 
 func (thisGuest) Pause(ctx context.Context, limit time.Duration) (func() error, error) {
-	paused, err := freeze.Pause(ctx, limit)
-	if err != nil {
-		return nil, err
-	}
-	return paused.Resume, nil
+	return freeze.Pause(ctx, limit)
 }
 
 func (thisGuest) Fence(ctx context.Context, paths []string) (string, error) {
@@ -65,7 +55,7 @@ func (thisGuest) FenceID(ctx context.Context) (string, error) { return freeze.Fe
 func (thisGuest) Fenced() bool                                { return freeze.Fenced() }
 func (thisGuest) Unfence(ctx context.Context) error           { return freeze.Unfence(ctx) }
 func (thisGuest) Kill(ctx context.Context) error              { return freeze.Kill(ctx) }
-func (thisGuest) Names() (Names, error)                       { return owners.ReadNames() }
+func (thisGuest) Names() (owners.Names, error)                { return owners.ReadNames() }
 
 func (thisGuest) RecreateOwners(files []owners.File) (map[owners.Owner]owners.IDs, error) {
 	return owners.Recreate(files)

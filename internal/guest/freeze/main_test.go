@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 // line of its input, and prints the function's result.
 func serveCalls() {
 	ctx := context.Background()
-	var paused *freeze.Paused
+	var resume func() error
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		name, argument, _ := strings.Cut(lines.Text(), " ")
 		var result string
@@ -41,9 +41,9 @@ func serveCalls() {
 			result = fmt.Sprint(os.Getpid())
 		case "pause":
 			limit, _ := time.ParseDuration(argument)
-			paused, err = freeze.Pause(ctx, limit)
+			resume, err = freeze.Pause(ctx, limit)
 		case "resume":
-			err = paused.Resume()
+			err = resume()
 		case "recover":
 			err = freeze.Recover(ctx)
 		case "fence":

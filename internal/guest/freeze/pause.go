@@ -7,20 +7,14 @@ import (
 	"time"
 )
 
-// Paused is a pause in progress.
-type Paused struct{ resume func() error }
-
-// Resume continues the processes. It returns ErrExpired if the pause had already reached its limit.
-// Further calls return the same result.
-func (p *Paused) Resume() error { return p.resume() }
-
-// Pause stops the user's processes until the caller calls Resume or dies, but for no longer than
-// limit. If a process does not stop within the limit, the error wraps ErrExpired. In a fenced guest,
-// the pause has no limit and Resume continues nothing.
+// Pause stops the user's processes until the caller calls resume or dies, but for no longer than
+// limit. If a process does not stop within the limit, the error wraps ErrExpired. If the pause has
+// reached its limit, resume returns ErrExpired. In a fenced guest, the pause has no limit and resume
+// continues nothing.
 //
 // A login or a systemd timer can start a new process during the pause. The caller must therefore
 // check that the files did not change while it read them.
-func Pause(ctx context.Context, limit time.Duration) (*Paused, error) {
+func Pause(ctx context.Context, limit time.Duration) (resume func() error, err error) {
 	o, err := begin(ctx)
 	if err != nil {
 		return nil, err
@@ -35,7 +29,7 @@ func Pause(ctx context.Context, limit time.Duration) (*Paused, error) {
 		if err := o.stopAll(ctx); err != nil {
 			return nil, err
 		}
-		return &Paused{resume: func() error { return nil }}, nil
+		return func() error { return nil }, nil
 	}
 	dog, err := o.startWatchdog(limit.String(), o.lock)
 	if err != nil {
@@ -43,7 +37,7 @@ func Pause(ctx context.Context, limit time.Duration) (*Paused, error) {
 		return nil, err
 	}
 	deadline := time.Now().Add(limit)
-	resume := sync.OnceValue(func() error {
+	resume = sync.OnceValue(func() error {
 		defer o.end()
 		defer dog.dismiss()
 		expired := !time.Now().Before(deadline)
@@ -59,7 +53,7 @@ func Pause(ctx context.Context, limit time.Duration) (*Paused, error) {
 		return nil, err
 	}
 	time.AfterFunc(time.Until(deadline), func() { _ = resume() }) // releases the lock if the caller hangs
-	return &Paused{resume: resume}, nil
+	return resume, nil
 }
 
 func (o *operation) pause(ctx context.Context, dog *watchdog, deadline time.Time) error {

@@ -6,20 +6,20 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/account"
 )
 
-// Names contains the names of a guest's users and groups.
-type Names struct{ users, groups map[uint32]string }
+// Names maps the IDs of a guest's users and groups to their names.
+type Names struct{ Users, Groups map[uint32]string }
 
 // ReadNames reads the guest's account files.
-func ReadNames() (*Names, error) {
+func ReadNames() (Names, error) {
 	users, err := account.UserIDs()
 	if err != nil {
-		return nil, err
+		return Names{}, err
 	}
 	groups, err := account.GroupIDs()
 	if err != nil {
-		return nil, err
+		return Names{}, err
 	}
-	return &Names{users: byID(users), groups: byID(groups)}, nil
+	return Names{Users: byID(users), Groups: byID(groups)}, nil
 }
 
 // byID indexes entries by ID. If several names share an ID, the first name applies, as in ls.
@@ -32,12 +32,6 @@ func byID(entries []account.Entry) map[uint32]string {
 	}
 	return names
 }
-
-// User returns the name of a user, or "" if the ID has no name.
-func (n *Names) User(uid uint32) string { return n.users[uid] }
-
-// Group returns the name of a group, or "" if the ID has no name.
-func (n *Names) Group(gid uint32) string { return n.groups[gid] }
 
 // Owner is the owner of a file in a backup. A name is empty if the ID had no name.
 type Owner struct {
