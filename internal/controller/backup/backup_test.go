@@ -177,7 +177,7 @@ func TestFullRepositoryNamesTheRemedy(t *testing.T) {
 	w.serve("a", "rows").Files[dataPath] = "more rows"
 	w.edit("a", func(c *v1alpha1.ComputeContract) { c.Spec.Data.MaxSize = new(resource.MustParse("100")) })
 	w.wait(time.Hour)
-	w.want("a", backedUp, v1alpha1.ReasonRepositoryFull, "100 bytes; raise data.maxSize")
+	w.want("a", backedUp, v1alpha1.ReasonRepositoryFull, "100B; raise data.maxSize")
 }
 
 // A scheduled backup hangs. Another guest must still be backed up, and a release must cancel the backup.
