@@ -279,3 +279,16 @@ func TestMissingPaths(t *testing.T) {
 	_, err = m.tryBackup(r, options("/state"))
 	require.ErrorContains(t, err, "overlaps the agent's state")
 }
+
+// A declared directory and its files reach the limit on entries. One more file must fail the backup.
+func TestEntryLimit(t *testing.T) {
+	t.Parallel()
+	m, r := newMachine(t), newRepo(t)
+	m.MaxEntries = 2
+	m.write("/srv/a", nil)
+	m.backup(r, "/srv")
+	m.write("/srv/b", nil)
+	_, err := m.tryBackup(r, options("/srv"))
+	require.ErrorIs(t, err, transfer.ErrTooLarge)
+	require.ErrorContains(t, err, "more than 2 entries")
+}
