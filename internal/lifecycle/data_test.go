@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -199,5 +200,17 @@ func TestStatusDataIsBounded(t *testing.T) {
 	}
 	if data := w.d.Status.Data; len(data) > maxRequests || total > v1alpha1.MaxListedBackupsTotal || data[0].Contract != "front" {
 		t.Errorf("got %d contracts and %d backups, want the declared contract first and both within the limits", len(data), total)
+	}
+}
+
+// A user stages or releases a guest whose final backup does not end. Ready must name the remedy.
+func TestWaitForFinalBackupNamesRemedy(t *testing.T) {
+	for _, state := range []v1alpha1.ContractState{v1alpha1.ContractStaged, v1alpha1.ContractReleased} {
+		w := servingWorld(t)
+		w.contract().State = state
+		w.settle()
+		if c := w.condition(v1alpha1.ConditionReady); !strings.Contains(c.Message, "--skip-backup") {
+			t.Errorf("%s: Ready = %+v, want a message with --skip-backup", state, c)
+		}
 	}
 }

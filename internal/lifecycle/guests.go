@@ -134,8 +134,8 @@ func (r result) waitsFor() string {
 		return cmp.Or(r.live.Status.Message, "no requester has claimed it yet"+requesterRemedy)
 	case phase == v1alpha1.ComputeReleasing:
 		return ""
-	case r.live.Spec.Release && dataOf(r.live).Generation > 0 && !dataOf(r.live).Finished:
-		return "waiting for the guest's final backup" + dataProblem(r.live, v1alpha1.ConditionBackedUp)
+	case r.live.Spec.Release && roleOf(r.live) != "" && r.live.Status.Receipt != nil && !dataOf(r.live).Finished:
+		return "waiting for the guest's final backup (`--skip-backup` gives it up)" + dataProblem(r.live, v1alpha1.ConditionBackedUp)
 	case r.live.Spec.Release:
 		return "no requester has started to release it yet" + requesterRemedy
 	}

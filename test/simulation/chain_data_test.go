@@ -77,6 +77,79 @@ func TestChainWrongStorageYieldsNoEmptyGuest(t *testing.T) {
 	})
 }
 
+// A guest's host and the host's PDS die, and never confirm the release. Another host must serve the
+// newest backup while both are still down.
+func TestChainFailsOverFromDeadHost(t *testing.T) {
+	t.Parallel()
+	dataScenario(t, func(c *chain, s *site) {
+		g := s.deploy(dataInfra, v1alpha1.ReplaceOnFailure)
+		c.settle(5 * time.Hour)
+		g.die()
+		g.center.pds.setDown(true)
+		s.expectFailover(g)
+		g.center.restart()
+	})
+}
+
+// A guest's host dies, and a restored store then adopts the guest. The contract must fail over.
+func TestChainFailsOverFromAdoptedGuest(t *testing.T) {
+	t.Parallel()
+	dataScenario(t, func(c *chain, s *site) {
+		c.must(s.apply(dataInfra, v1alpha1.ReplaceOnFailure, "a"))
+		dump := s.backUp()
+		c.settle(5 * time.Hour)
+		g := c.disks[0]
+		g.die()
+		s.restore(dump)
+		c.settle(time.Hour)
+		c.must(s.adopt(g.award, dataInfra, "a"))
+		s.expectFailover(g)
+		g.center.restart()
+	})
+}
+
+// die stops a guest and the controllers of its host.
+func (g *disk) die() {
+	g.dead, g.center.bidder.stopped, g.center.hosting.stopped, g.center.keeper.stopped = true, true, true, true
+}
+
+// expectFailover checks that a dead guest is kept for most of an hour, and that another host then serves
+// the newest backup.
+func (s *site) expectFailover(dead *disk) {
+	rows := s.data.rows
+	moveAdvances(s.chain)
+	s.settle(50 * time.Minute)
+	s.expect("guests before the deadline", len(s.disks), 1)
+	s.settle(30 * time.Minute)
+	s.expectState(dataInfra, v1alpha1.ContractPhaseDeployed, "")
+	next := s.data.owner
+	s.expect("another host serves", next.center != dead.center && next.serves(), true)
+	s.expect("the new guest has the rows", len(rows) > 0 && len(missing(rows, next.rows)) == 0, true)
+}
+
+// The store is restored to just before a guest's claim, and the guest is released before the backup
+// controller runs. The newest backup must contain the guest's last row.
+func TestChainRestoredStoreTakesFinalBackup(t *testing.T) {
+	t.Parallel()
+	dataScenario(t, func(c *chain, s *site) {
+		c.must(s.apply(dataInfra, "", "a"))
+		c.until(func() bool { return len(s.contracts.items) > 0 && s.contractList()[0].Status.Receipt != nil })
+		dump := s.backUp()
+		s.expectState(dataInfra, v1alpha1.ContractPhaseDeployed, "")
+		g := c.disks[0]
+		c.writeRow(g)
+		s.restore(dump)
+		s.backups.stopped = true
+		c.settle(time.Second)
+		c.must(s.setState(dataInfra, "a", socialweb.ContractStaged))
+		c.settle(time.Minute)
+		s.restartControllers()
+		c.settle(time.Minute)
+		c.expect("deleted", g.deleted, true)
+		c.expect("lost rows", len(missing(g.rows, c.data.rows)), 0)
+	})
+}
+
 // dataScenario runs a script, and then finishes in the same way as a random schedule with data.
 func dataScenario(t *testing.T, script func(c *chain, s *site)) {
 	t.Helper()
@@ -254,15 +327,15 @@ func dataFault(c *chain) {
 }
 
 // lacksFailover reports whether the contract has lost its guest and gets no new one by itself. That
-// happens in a store that has only the record, and to a guest that was adopted after its host died.
+// happens in a store that has only the record.
 func (s *site) lacksFailover(v *view) bool {
 	cc := s.current(v.Status.Requests)
 	if cc == nil {
 		return v.Status.Phase == v1alpha1.PhaseDegraded
 	}
-	g := s.guestOf(cc)
-	return g != nil && g.dead && v.Spec.ReplaceUnreachableAfterSeconds == nil || cc.Status.AuthorityID != "" && cc.Status.Receipt == nil &&
-		slices.ContainsFunc(s.disks, func(g *disk) bool { return g.dead && g.award == keyOf(cc) })
+	return v.Spec.ReplaceUnreachableAfterSeconds == nil && slices.ContainsFunc(s.disks, func(g *disk) bool {
+		return g.dead && (g == s.guestOf(cc) || cc.Status.AuthorityID != "" && g.award == keyOf(cc))
+	})
 }
 
 // followMessages applies the remedy that the conditions of the Infra name.

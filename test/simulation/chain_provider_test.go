@@ -10,6 +10,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/controller/hosting"
 	"socialweb.computer/infra-apiserver/internal/controller/requester"
 	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/provider/fake"
 	"socialweb.computer/infra-apiserver/internal/util/authorizedkey"
 	hostingv1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
@@ -148,8 +149,15 @@ func (c *chain) login(cc *contract) (*disk, error) {
 
 // Check implements requester.Guests.
 func (c *chain) Check(ctx context.Context, cc *contract) error {
-	_, err := callWithResult(ctx, "log in", func() (*disk, error) { return c.login(cc) })
-	return err
+	return call(ctx, "log in", func() error {
+		if _, err := c.login(cc); err != nil {
+			if g := c.guestOf(cc); g != nil && cc.Status.AuthorityID != "" {
+				g.unreachable = true
+			}
+			return fmt.Errorf("%w: %w", client.ErrUnreachable, err)
+		}
+		return nil
+	})
 }
 
 // Sync implements requester.Guests. A simulated guest applies only the first configuration that it

@@ -178,6 +178,13 @@ func (p *pass) unfence(ctx context.Context) error {
 
 // finish prepares the release of the guest, and sets status.data.finished when the release may proceed.
 func (p *pass) finish(ctx context.Context) error {
+	if !holdsData(p.c) && p.c.Spec.DataRole != v1alpha1.DataStandby && !skipsFinalBackup(p.c) {
+		// The repository shows a claim that a restored store lacks. An error must not delay the release,
+		// because a wrong storage is a usual reason to release a guest that has no data.
+		if err := p.open(ctx); err != nil && ctx.Err() != nil {
+			return err
+		}
+	}
 	if !holdsData(p.c) {
 		p.data().Finished = true
 		return nil

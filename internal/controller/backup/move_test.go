@@ -323,3 +323,12 @@ func TestUnknownFenceIsLiftedAlthoughBackupsFail(t *testing.T) {
 	w.wait(time.Hour)
 	w.equal("running", a.Running(), true)
 }
+
+// A guest has no claim, and its storage is unreachable. Its release must finish at once.
+func TestUnusedGuestIsReleasedWithoutStorage(t *testing.T) {
+	w := newWorld(t)
+	w.rent("a")
+	w.files.SetFault(func(teststorage.Op, string) error { return errCrashed })
+	w.change("a", release)
+	w.equal("finished and logins", []any{w.data("a").Finished, w.logins}, []any{true, 0})
+}

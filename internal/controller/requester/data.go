@@ -32,10 +32,11 @@ func awaitsData(c *v1alpha1.ComputeContract) bool {
 	return c.Spec.Data != nil && !adopted(c) && (dataOf(c).Generation == 0 || c.Spec.DataRole != v1alpha1.DataActive)
 }
 
-// awaitsFinalBackup reports whether a guest may have data that its release would lose.
+// awaitsFinalBackup reports whether a guest may have data that its release would lose. A restored
+// store can lack the guest's claim, so only a Standby counts as unused.
 func awaitsFinalBackup(c *v1alpha1.ComputeContract) bool {
 	data := dataOf(c)
-	used := c.Status.Phase == v1alpha1.ComputeHeld || data.Generation > 0 || adopted(c)
+	used := c.Spec.DataRole != v1alpha1.DataStandby || c.Status.Phase == v1alpha1.ComputeHeld || data.Generation > 0 || adopted(c)
 	return c.Spec.Data != nil && c.Status.Receipt != nil && used && !data.Finished && c.Annotations[v1alpha1.AnnotationSkipFinalBackup] == ""
 }
 
@@ -43,7 +44,7 @@ func awaitsFinalBackup(c *v1alpha1.ComputeContract) bool {
 func (d *decider) release() {
 	ended := d.Receipt != nil && d.ours(d.Receipt) && market.IsFinal(d.Receipt.Value.State)
 	if awaitsFinalBackup(d.Contract) && !ended {
-		d.setProgress(v1alpha1.ReasonClosing, "waiting for the guest's final backup")
+		d.setProgress(v1alpha1.ReasonClosing, "waiting for the guest's final backup (`--skip-backup` gives it up)")
 		if dataOf(d.Contract).FenceID != "" {
 			d.requeueBy(d.Now.Add(finalBackupWait))
 			return

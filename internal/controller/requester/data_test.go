@@ -1,11 +1,14 @@
 package requester
 
 import (
+	"errors"
 	"testing"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
+	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -99,5 +102,23 @@ func TestDataGoesOnlyToNamedBidders(t *testing.T) {
 	s.decide()
 	if got := condition(s.Contract.Status.Conditions, v1alpha1.ConditionBidderFound); s.Contract.Status.Attempt != nil || got.Reason != v1alpha1.ReasonNobodyAsked {
 		t.Errorf("status = %+v, want no attempt and the reason NobodyAsked", s.Contract.Status)
+	}
+}
+
+// The login to an adopted guest gets no answer, and then has another result. The guest must count as
+// unreachable only while it gives no answer.
+func TestAdoptedGuestWithoutAnswerIsUnreachable(t *testing.T) {
+	refused := errors.Join(client.ErrUnreachable, pdsnet.ErrAddressRefused)
+	for _, next := range []error{nil, client.ErrLogin, client.ErrHostKey, refused} {
+		s := awarded(t)
+		s.receipt(market.ReceiptHeld)
+		s.Contract.Status.AuthorityID, s.LoginErr = "original", client.ErrUnreachable
+		s.decide()
+		s.expectReason(v1alpha1.ConditionGuestReachable, v1alpha1.ReasonGuestUnreachable)
+		s.LoginErr = next
+		s.decide()
+		if c := condition(s.Contract.Status.Conditions, v1alpha1.ConditionGuestReachable); c != nil || (s.Contract.Status.Receipt != nil) != (next == nil) {
+			t.Errorf("after %v: status = %+v, want no GuestReachable, and a receipt only after a login", next, s.Contract.Status)
+		}
 	}
 }

@@ -3,14 +3,18 @@ package requester
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 
+	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
+	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/lexicons"
@@ -253,6 +257,7 @@ func (r *contractReconciler) checkTransition(ctx context.Context, k Key, s *Obse
 // guest contains data.
 func (d *decider) awaitAdopted() {
 	why := "waiting for the receipt of the adopted guest"
+	d.reportAdoptedLogin()
 	switch r := d.Receipt; {
 	case r == nil || !d.ours(r) || d.InvalidReceipt:
 	case market.IsFinal(r.Value.State): // The outcome is not Failed, which could trigger a replacement.
@@ -268,4 +273,17 @@ func (d *decider) awaitAdopted() {
 	}
 	d.setProgress(v1alpha1.ReasonAwarded, why)
 	d.retryGuest()
+}
+
+// reportAdoptedLogin treats a login that gets no answer as a failed probe, because the prober watches
+// only accepted guests. The deployment controller can then replace a guest whose host has died. Any other
+// result ends the outage.
+func (d *decider) reportAdoptedLogin() {
+	if !errors.Is(d.LoginErr, client.ErrUnreachable) || errors.Is(d.LoginErr, pdsnet.ErrAddressRefused) || expectedDown(d.status) {
+		meta.RemoveStatusCondition(&d.status.Conditions, v1alpha1.ConditionGuestReachable)
+		return
+	}
+	d.Failure = &Failure{Last: d.Now}
+	d.setCondition(v1alpha1.ConditionGuestReachable, metav1.ConditionFalse, v1alpha1.ReasonGuestUnreachable,
+		"the adopted guest does not answer SSH; check the guest, its host and the requester's network")
 }
