@@ -115,7 +115,7 @@ func explainStorage(c *v1alpha1.ComputeContract, err error) *problem {
 func (p *pass) repositoryMissing(evidence string) *problem {
 	location, remedy := "the backup directory", "set data.from to none"
 	if p.c.Spec.Backup.SecretRef != nil {
-		location = "the url"
+		location = locationName(p.c) + " (or the backup directory, if that Secret has no url)"
 	}
 	switch {
 	case holdsData(p.c): // If the storage returned first, the value none would ask for an empty guest.

@@ -112,7 +112,11 @@ func TestEmptiedDirectoryGivesNoEmptyGuest(t *testing.T) {
 	}
 	w.create("again")
 	w.create("empty", from(v1alpha1.FromNone))
+	w.create("secret", latest(strings.Repeat("a", 64)), func(c *v1alpha1.ComputeContract) {
+		c.Spec.Backup.SecretRef = &v1alpha1.SecretReference{Name: "own"}
+	})
 	w.settle()
+	w.want("secret", restored, v1alpha1.ReasonRepositoryMissing, "the Secret own (or the backup directory, if that Secret has no url)")
 	w.want("again", restored, v1alpha1.ReasonRepositoryMissing, "other guests", "the backup directory")
 	w.want("empty", restored, v1alpha1.ReasonRestoring)
 	w.equal("Mkdir", os.MkdirAll(filepath.Join(l.directory, framework.DefaultWorkspace, "other"), 0o700), nil)
