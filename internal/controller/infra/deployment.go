@@ -32,8 +32,12 @@ func (r *reconciler) reconcileDeployment(ctx context.Context, k Key) (time.Time,
 		o.Evidence, o.EvidenceErr = r.api.Evidence(ctx, k.Workspace, d.Spec.Record.RepoRef.Name, *query)
 		decision = lifecycle.Decide(o)
 	}
-	if d.Status.GatewayURL != r.gatewayURL {
-		decision.Status.GatewayURL, decision.Changed = r.gatewayURL, true
+	gatewayURL := r.gatewayURL
+	if k.Workspace != framework.DefaultWorkspace { // The gateway serves no other workspace.
+		gatewayURL = ""
+	}
+	if d.Status.GatewayURL != gatewayURL {
+		decision.Status.GatewayURL, decision.Changed = gatewayURL, true
 	}
 	d, err = r.confirm(ctx, k, d, &decision)
 	if err != nil {

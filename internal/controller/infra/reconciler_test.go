@@ -216,3 +216,18 @@ func TestErrorHidesSecrets(t *testing.T) {
 func (*refusing) Evidence(context.Context, string, string, recovery.Query) (*recovery.Evidence, error) {
 	return &recovery.Evidence{}, nil
 }
+
+func TestOnlyDefaultWorkspaceHasGatewayURL(t *testing.T) {
+	const url = "http://localhost:8080"
+	for workspace, want := range map[string]string{framework.DefaultWorkspace: url, "tenant": ""} {
+		d := &lifecycle.Deployment{Kind: lifecycle.KindInfra, ObjectMeta: metav1.ObjectMeta{Name: "web", UID: "1", Finalizers: []string{v1alpha1.FinalizerRelease}}}
+		s := &refusing{}
+		r := &reconciler{api: s, cache: &fakeCache{deployment: d}, clock: testclock.NewFakePassiveClock(time.Now()), report: newChangeReporter(nil), gatewayURL: url}
+		if _, err := r.reconcile(t.Context(), Key{lifecycle.KindInfra, workspace, "web"}); err != nil {
+			t.Fatal(err)
+		}
+		if got := s.written.Status.GatewayURL; got != want {
+			t.Errorf("gatewayURL in %s = %q, want %q", workspace, got, want)
+		}
+	}
+}
