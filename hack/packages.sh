@@ -6,14 +6,14 @@
 set -euo pipefail
 
 usage() {
-  echo "usage: $0 check|install SUITE... (suites: test postgres e2e gate race tools qemu standalone relay node all)" >&2
+  echo "usage: $0 check|install SUITE... (suites: test postgres e2e console gate race tools qemu standalone relay node all)" >&2
   exit 2
 }
-[[ "$*" =~ ^(check|install)( (test|postgres|e2e|gate|race|tools|qemu|standalone|relay|node|all))+$ ]] || usage
+[[ "$*" =~ ^(check|install)( (test|postgres|e2e|console|gate|race|tools|qemu|standalone|relay|node|all))+$ ]] || usage
 action=$1
 shift
 wanted=$*
-wanted=${wanted//gate/test postgres e2e}
+wanted=${wanted//gate/test postgres e2e console}
 
 # found reports whether any argument is a program on the PATH or an existing absolute path.
 found() {
@@ -48,12 +48,15 @@ qemu-system-x86              qemu,node                         qemu-system-x86_6
 e2fsprogs                    qemu,node                         mke2fs /sbin/mke2fs
 ovmf                         qemu                              /usr/share/OVMF
 openssh-server               standalone,relay                  /usr/sbin/sshd
-chromium                     standalone                        chromium
+chromium                     console,standalone                chromium
+caddy                        standalone                        caddy
+pebble                       standalone                        pebble
+curl                         standalone                        curl
 containernetworking-plugins  node                              /usr/lib/cni/bridge
 iptables                     standalone,node                   iptables
 ipset                        node                              ipset
 conntrack                    node                              conntrack
-busybox-static               node                              busybox
+busybox-static               console,node                      busybox
 iproute2                     standalone,node                   ip
 openssl                      e2e,node                          openssl
 mmdebstrap                   qemu,node                         mmdebstrap
@@ -74,4 +77,9 @@ if [ "$action" = check ]; then
   exit 1
 fi
 apt-get update --quiet
+# The package of Caddy starts a service on port 80, which the tests do not use. Mask it during the installation.
+if [[ " ${missing[*]} " = *" caddy "* && -d /run/systemd/system ]]; then
+  systemctl mask --runtime caddy.service
+  trap 'systemctl unmask --runtime caddy.service; systemctl disable caddy.service' EXIT
+fi
 DEBIAN_FRONTEND=noninteractive apt-get install --quiet --yes --no-install-recommends "${missing[@]}"
