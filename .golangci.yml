@@ -171,6 +171,7 @@ linters:
           allow:
             - socialweb.computer/infra-apiserver/internal/atproto
             - socialweb.computer/infra-apiserver/internal/client
+            - socialweb.computer/infra-apiserver/internal/console
             - socialweb.computer/infra-apiserver/internal/guest/client
             - socialweb.computer/infra-apiserver/internal/market
             - socialweb.computer/infra-apiserver/internal/util
@@ -200,11 +201,42 @@ linters:
             - {pkg: golang.org/x/term, desc: "terminals belong in internal/cmd"}
           allow:
             - socialweb.computer/infra-apiserver/internal/atproto
+            - socialweb.computer/infra-apiserver/internal/guest/client
             - socialweb.computer/infra-apiserver/internal/market
             - socialweb.computer/infra-apiserver/internal/util
             - socialweb.computer/infra-apiserver/lexicons
             - socialweb.computer/infra-apiserver/pkg/apis
             - socialweb.computer/infra-apiserver/pkg/generated
+        console:
+          list-mode: lax
+          files: ["**/internal/console/**", "!$test"]
+          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the console is a client and must not link the server"}]
+          allow:
+            - socialweb.computer/infra-apiserver/internal/client
+            - socialweb.computer/infra-apiserver/internal/console
+            - socialweb.computer/infra-apiserver/internal/gateway/proxy
+            - socialweb.computer/infra-apiserver/internal/guest/client
+            - socialweb.computer/infra-apiserver/internal/market
+            - socialweb.computer/infra-apiserver/internal/util
+            - socialweb.computer/infra-apiserver/pkg/apis
+        gateway:
+          list-mode: lax
+          files: ["**/internal/gateway/*.go", "!$test"]
+          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the gateway uses the API and guests"}]
+          allow:
+            - socialweb.computer/infra-apiserver/internal/atproto/pdsnet
+            - socialweb.computer/infra-apiserver/internal/controller/framework
+            - socialweb.computer/infra-apiserver/internal/controller/guestlogin
+            - socialweb.computer/infra-apiserver/internal/gateway/proxy
+            - socialweb.computer/infra-apiserver/internal/guest/client
+            - socialweb.computer/infra-apiserver/internal/lifecycle
+            - socialweb.computer/infra-apiserver/internal/util
+            - socialweb.computer/infra-apiserver/pkg/apis
+            - socialweb.computer/infra-apiserver/pkg/generated
+        gatewayproxy:
+          list-mode: lax
+          files: ["**/internal/gateway/proxy/**", "!$test"]
+          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the plugin links the proxy"}]
         framework:
           list-mode: lax
           files: ["**/internal/controller/framework/**", "!$test"]
