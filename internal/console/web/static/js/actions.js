@@ -87,6 +87,6 @@ const sharedButtons = { stop: 'start', resume: 'suspend', abort: 'move' };
 
 /** @param {HTMLElement} toolbar @param {Action[]} [actions] */
 export function renderActions(toolbar, actions, subject = '') {
-  syncChildren(toolbar, actions, ({ verb, value }) => sharedButtons[verb] ?? `${verb} ${value}`, () => element('button'),
+  syncChildren(toolbar, actions, ({ verb, value = '' }) => sharedButtons[verb] ?? verb + value, () => element('button'),
     (button, action) => renderAction(button, action, subject));
 }

@@ -22,7 +22,7 @@ const createRow = ({ key }) => element('tr', {},
   element('th', { scope: 'row' }, element('a', { href: guestPath(key) })),
   element('td', {}, element('span', { class: 'state' }), element('small')),
   ...['Host', 'Size', 'Price', 'Deadline'].map((label) => element('td', { 'data-label': label })),
-  element('td', {}, element('div', { class: 'toolbar' }, element('button', {}, 'Terminal'), element('button', { hidden: '' }))));
+  element('td', {}, element('div', { class: 'toolbar' }, element('button', {}, 'Terminal'), element('button'))));
 
 /** @param {HTMLElement} row @param {GuestRow} guest */
 function renderRow(row, guest) {
@@ -42,13 +42,10 @@ function renderRow(row, guest) {
     navigate(guestPath(guest.key, 'terminal'));
     openTerminal(guest);
   };
-  // The button stays while the guest changes its power state, so that the button keeps the focus.
-  if (guest.power) {
-    power.hidden = false;
-    renderAction(power, guest.power, guest.name);
-  } else {
-    setEnabled(power, false);
-  }
+  // A focused button stays even without an action, so that the keyboard keeps its place.
+  power.hidden = !guest.power && document.activeElement !== power;
+  if (guest.power) renderAction(power, guest.power, guest.name);
+  else setEnabled(power, false);
 }
 
 const createGroup = () => element('tbody', {}, element('tr', { class: 'group' }, element('th', { scope: 'rowgroup', colspan: '7' })));

@@ -37,20 +37,20 @@ function renderHeader(screen) {
   setText(byId('account'), account || 'unknown');
   const waiting = stale ? { state: 'Stale', tone: 'bad' } : { state: 'Connecting', tone: 'busy' };
   renderState(byId('connection'), isLive() ? { state: 'Live', tone: 'good' } : waiting);
-  const reason = live.link === 'lost' ? 'The page is reconnecting to the console.' : message ?? '';
-  setText(byId('stale'), stale ? `The data is stale, so actions are disabled. ${reason}` : usable && !isLive() ? reason : '');
+  const reason = live.link === 'lost' ? 'the page is reconnecting to the console' : message ?? '';
+  setText(byId('stale'), stale ? `The data is stale, so actions are disabled: ${reason}` : usable && !isLive() ? reason : '');
   document.body.classList.toggle('stale', stale);
 }
 
 function render() {
   const route = currentRoute();
   const screen = live.link === 'invalid' || live.link === 'stopped' ? live.link : route.screen;
+  if (screen !== route.screen) hideNotice();
   const section = byId(`screen-${screen}`);
   const entered = previous !== `${screen} ${route.key}`;
   if (entered) {
     for (const other of document.querySelectorAll('section')) other.hidden = other !== section;
     /** @type {HTMLDialogElement} */ (byId('dialog')).close();
-    hideNotice();
     followLog();
   }
   renderHeader(screen);
@@ -67,6 +67,7 @@ function render() {
 window.addEventListener('hashchange', async () => {
   // A new link in the same tab changes only the fragment.
   const code = takeCode();
+  hideNotice();
   if (code === undefined) return render();
   await login(code);
   location.reload();

@@ -50,7 +50,7 @@ export function showNotice({ message, command, warnings = [], url }, failed = fa
   );
   byId('notice').hidden = false;
   announce([message, ...warnings].join(' '));
-  if (url) find(byId('notice'), 'a')?.focus();
+  if (url) find(byId('notice'), 'a')?.focus({ preventScroll: true });
 }
 
 export function hideNotice() {
