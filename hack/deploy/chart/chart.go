@@ -41,6 +41,7 @@ var parts = []struct {
 	{"base", nil, Values{"etcd": Values{"enabled": false}, "externalEtcd": Values{"servers": externalEtcd}}},
 	{"components/etcd", []string{"etcd.yaml"}, nil},
 	{"components/backups", []string{"backups.yaml"}, Values{"backups": Values{"enabled": true}}},
+	{"components/gateway", []string{"gateway.yaml"}, Values{"gateway": Values{"enabled": true}}},
 	{"components/cert-manager", []string{"cert-manager.yaml"}, Values{"certManager": Values{"enabled": true}}},
 }
 

@@ -30,6 +30,7 @@ var variants = []struct {
 	{"external etcd", []string{"external-etcd"}, withExternalEtcd()},
 	{"cert-manager", []string{"etcd", "cert-manager"}, Values{"certManager": Values{"enabled": true}}},
 	{"backups", []string{"etcd", "backups"}, withBackups()},
+	{"gateway", []string{"etcd", "gateway"}, Values{"gateway": Values{"enabled": true}}},
 	{"database", []string{"database"}, withDatabase()},
 	{"database and cert-manager", []string{"cert-manager", "database"}, set(withDatabase(), "certManager.enabled", true)},
 	{"both", []string{"cert-manager", "external-etcd"}, set(withExternalEtcd(), "certManager.enabled", true)},
@@ -67,7 +68,7 @@ func TestFilesAreUpToDate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, dir := range []string{"base", "components/etcd", "components/backups", "components/cert-manager"} {
+	for _, dir := range []string{"base", "components/etcd", "components/backups", "components/gateway", "components/cert-manager"} {
 		found, err := filepath.Glob(filepath.Join(deployed, dir, "*.yaml"))
 		if err != nil {
 			t.Fatal(err)

@@ -17,7 +17,7 @@ func TestKustomizationsOfTheDocs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wants := []string{"registry.example.com/infra-apiserver@sha256:", "--audit-policy-file=/etc/audit/policy.yaml", "--backup-dir=/var/lib/infra-backups", "cert-manager.io/v1 Certificate", "https://etcd-1.example.com:2379", "--database=/etc/infra-apiserver/database/uri"}
+	wants := []string{"registry.example.com/infra-apiserver@sha256:", "--audit-policy-file=/etc/audit/policy.yaml", "--backup-dir=/var/lib/infra-backups", "--gateway-listen=:7480", "cert-manager.io/v1 Certificate", "https://etcd-1.example.com:2379", "--database=/etc/infra-apiserver/database/uri"}
 	blocks := regexp.MustCompile("(?s)```yaml\n(.*?)```|<<EOF\n(resources:.*?)EOF\n").FindAllSubmatch(doc, -1)
 	// The docs use shell expressions to split the image name that `make push` prints. Replace those
 	// expressions with sample results.

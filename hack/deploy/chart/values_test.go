@@ -31,6 +31,7 @@ func TestEveryValueChangesTheOutput(t *testing.T) {
 		"certManager.enabled": true, "database.secretName": "other-database",
 		"backups.enabled": true, "backups.storage": "76Gi", "backups.storageClassName": "backup-class",
 		"backups.accessMode": "ReadWriteMany", "backups.existingClaim": "other-claim",
+		"gateway.enabled": true, "gateway.trustedProxies": []any{"10.7.0.0/16"},
 	}
 	content, err := os.ReadFile(filepath.Join(deployed, chartDir, "values.yaml"))
 	if err != nil {
@@ -52,12 +53,15 @@ func TestEveryValueChangesTheOutput(t *testing.T) {
 				values = set(set(values, "etcd.enabled", false), "externalEtcd.servers", "https://other:2379")
 			}
 			before := before
-			if strings.HasPrefix(name, "backups.") && name != "backups.enabled" {
-				before, values = text(t, helm(t, withBackups())), set(values, "backups.enabled", true)
+			if group, key, _ := strings.Cut(name, "."); (group == "backups" || group == "gateway") && key != "enabled" {
+				before, values = text(t, helm(t, set(Values{}, group+".enabled", true))), set(values, group+".enabled", true)
 			}
 			after := text(t, helm(t, values))
 			if after == before {
 				t.Error("the rendered output did not change")
+			}
+			if name == "gateway.trustedProxies" {
+				value = "--gateway-trusted-proxies=10.7.0.0/16"
 			}
 			switch v := value.(type) {
 			case string:

@@ -65,6 +65,12 @@ backups:
   accessMode: ReadWriteOnce
   # Name of a PersistentVolumeClaim to use instead of creating one. Set accessMode to its mode.
   existingClaim: ""
+gateway:
+  # Serve the routes of deployments on every controller replica, behind the Service infra-gateway.
+  enabled: false
+  # Networks (CIDR) of the proxies whose X-Forwarded-* headers are accepted, such as the pods of your
+  # ingress controller.
+  trustedProxies: []
 networkPolicy:
   # Create NetworkPolicies that restrict traffic to and from the pods.
   enabled: true

@@ -1,5 +1,6 @@
 {{- /* helm upgrade --reuse-values omits the defaults that an earlier release did not have. */}}
 {{- $backups := .Values.backups | default dict }}
+{{- $gateway := .Values.gateway | default dict }}
 {{- if .Values.controller.enabled }}
 ---
 # The controller reconciles contracts. One replica is the leader and the other is on standby. It
@@ -47,6 +48,12 @@ spec:
 {{- if $backups.enabled }}
         - --backup-dir=/var/lib/infra-backups
 {{- end }}
+{{- if $gateway.enabled }}
+        - --gateway-listen=:7480
+{{- with $gateway.trustedProxies }}
+        - "--gateway-trusted-proxies={{ join "," . }}"
+{{- end }}
+{{- end }}
 {{- with .Values.controller.extraArgs }}
         {{- toYaml . | nindent 8 }}
 {{- end }}
@@ -66,6 +73,11 @@ spec:
         - containerPort: 8080
           name: metrics
           protocol: TCP
+{{- if $gateway.enabled }}
+        - containerPort: 7480
+          name: gateway
+          protocol: TCP
+{{- end }}
         readinessProbe:
           failureThreshold: 3
           httpGet:
