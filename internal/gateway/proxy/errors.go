@@ -24,7 +24,7 @@ var (
 func (e *Error) Error() string { return e.Message }
 
 // ServeHTTP sends the page as plain text.
-func (e *Error) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
+func (e *Error) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	text := strconv.Itoa(e.Status) + " " + http.StatusText(e.Status) + "\n\n" + e.Message + "\n"
 	h := w.Header()
 	h.Set("Content-Type", "text/plain; charset=utf-8")
@@ -34,6 +34,9 @@ func (e *Error) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	h.Set("Referrer-Policy", "no-referrer")
 	if e.Status == http.StatusServiceUnavailable {
 		h.Set("Retry-After", "5")
+	}
+	if r.ContentLength != 0 {
+		h.Set("Connection", "close") // Otherwise net/http waits for the body, and the request keeps its stream.
 	}
 	w.WriteHeader(e.Status)
 	if _, err := io.WriteString(w, text); err == nil {
