@@ -3,7 +3,9 @@ package relay
 import (
 	"context"
 	"crypto/ed25519"
+	"io"
 	"net"
+	"net/netip"
 	"sync"
 	"testing"
 
@@ -87,4 +89,27 @@ func TestChangedHostKeyIsRefused(t *testing.T) {
 	config.HostKey = newSigner(t).PublicKey()
 	_, err := Check(t.Context(), config)
 	require.ErrorContains(t, err, "set offer.relay.hostKey")
+}
+
+// The relay's sshd listens on all addresses, as it does with GatewayPorts yes. Only connections from the
+// relay itself may reach the gateway.
+func TestGatewayAcceptsOnlyTheRelaysLoopback(t *testing.T) {
+	config, conns := fakeRelay(t)
+	clients := make(chan netip.Addr, 2)
+	config.Gateway, config.Dial = true, func(_ context.Context, _ string, client netip.Addr) (net.Conn, error) {
+		clients <- client
+		return nil, net.ErrClosed
+	}
+	tunnel := New(config, func() ([]int, error) { return []int{7480}, nil })
+	start(t, tunnel)
+	conn := <-conns
+	for _, origin := range []string{"192.0.2.1", "127.0.0.1"} {
+		channel, err := openFrom(conn, 7480, origin)
+		require.NoError(t, err)
+		_, _ = io.Copy(io.Discard, channel) // waits until the tunnel has handled the connection
+	}
+	require.Equal(t, "127.0.0.1", (<-clients).String())
+	tunnel.forwarding.Lock()
+	defer tunnel.forwarding.Unlock()
+	require.Contains(t, string(tunnel.session.forwardRequest(7480)), "127.0.0.1")
 }

@@ -4,6 +4,10 @@ import (
 	"testing"
 
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
+	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 )
 
-func TestMain(m *testing.M) { testdev.Main(m) }
+func TestMain(m *testing.M) {
+	testguest.RunAgent()
+	testdev.Main(m)
+}

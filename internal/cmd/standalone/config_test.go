@@ -68,6 +68,11 @@ func TestInvalidConfig(t *testing.T) {
 		{"address: bob.example.com", "relay: {server: relay.example.com}", `offer.relay.server "relay.example.com": use the form USER@HOST`},
 		{"address: bob.example.com", "provider: local", "does not isolate guests"},
 		{"file:///srv/images/small", "https://example.com/a.qcow2", "a checksum is required"},
+		{"request:", "gateway: {listen: 7480}\nrequest:", `gateway.listen "7480": must be an address with a port`},
+		{"request:", "gateway: {trustedProxies: [caddy]}\nrequest:", `gateway.trustedProxies "caddy" is invalid`},
+		{"request:", "gateway: {relay: {server: a@b}}\nrequest:", `gateway.relay.hostKey "": not a public key`},
+		{"request:\n  maxPrice: 0", "gateway: {}", "gateway: serves only the guests that you request"},
+		{"address: bob.example.com", "relay: {server: a@b}\ngateway: {relay: {port: 20000}}", "gateway.relay.port 20000: guests use this port"},
 		{validConfig, "# nothing", "the file is empty"},
 	} {
 		_, err := parseConfig([]byte(strings.Replace(validConfig, c.old, c.new, 1)))
