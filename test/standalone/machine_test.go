@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -28,10 +29,13 @@ type machine struct {
 	public string
 }
 
+// subnets counts the machines of all worlds, because the worlds share one network namespace.
+var subnets atomic.Int32
+
 // newMachine returns a machine at 192.168.1.2 behind a masquerading router.
 func (w *world) newMachine(t *testing.T) *machine {
 	t.Helper()
-	n := w.subnets.Add(1)
+	n := subnets.Add(1)
 	m := newNamespace(t)
 	m.router, m.public = newNamespace(t), fmt.Sprintf("11.0.%d.2", n)
 	sh(t, fmt.Sprintf(`ip link add isp%d type veth peer wan netns %s; ip address add 11.0.%[1]d.1/24 dev isp%[1]d; ip link set isp%[1]d up`, n, m.router.pid))

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -27,6 +26,25 @@ const strangersTraffic = 40_000
 type relay struct {
 	*testing.T
 	sshd *exec.Cmd
+}
+
+// relayBlock matches the commands that prepare a relay.
+var relayBlock = regexp.MustCompile(`(?s)\$\(command -v sudo\).*?\nEND\n`)
+
+func newRelay(t *testing.T) *relay {
+	sh(t, `rm -f /etc/ssh/sshd_config.d/*; mkdir /run/sshd; ssh-keygen -A
+		useradd --defaults --base-dir /run; mount -t tmpfs tmpfs /var/log`)
+	r := &relay{T: t}
+	r.start()
+	t.Cleanup(r.stop)
+	return r
+}
+
+// paste runs the relayBlock in the text, and restarts sshd.
+func (r *relay) paste(text string) {
+	r.stop()
+	require.Contains(r, sh(r.T, relayBlock.FindString(text)), "The relay is ready")
+	r.start()
 }
 
 func (r *relay) start() {
@@ -57,9 +75,7 @@ func (r *relay) stop() {
 // unrelated account keeps posting to the PDS. The test then checks that the system recovers when
 // the relay or the host fails.
 func testTutorial(t *testing.T, w *world) {
-	data, err := os.ReadFile(filepath.Join(w.root, "docs", "tutorial.md"))
-	require.NoError(t, err)
-	page := strings.NewReplacer("alice.example.com", "alice.test", "bob.example.com", "bob.test").Replace(string(data))
+	page := strings.NewReplacer("alice.example.com", "alice.test", "bob.example.com", "bob.test").Replace(w.page(t, "tutorial.md"))
 	// Use a local image, because the default image would have to be downloaded from the real
 	// internet.
 	page = strings.Replace(page, " --offer-to ", " --image "+filepath.Join(w.root, "bin", "machine")+" --offer-to ", 1)
@@ -73,11 +89,7 @@ func testTutorial(t *testing.T, w *world) {
 	stopStranger := clients["stranger1"].KeepPosting(t, strangersTraffic)
 
 	bob.run(`ssh-keygen -q -t ed25519 -N "" -f relay-key`)
-	sh(t, `rm -f /etc/ssh/sshd_config.d/*; mkdir /run/sshd; ssh-keygen -A
-		useradd --defaults --base-dir /run; mount -t tmpfs tmpfs /var/log`)
-	r := &relay{T: t}
-	r.start()
-	t.Cleanup(r.stop)
+	r := newRelay(t)
 	refuses := func(command, want string) string {
 		t.Helper()
 		out, err := bob.do(command, w.account("bob").Password)
@@ -89,18 +101,12 @@ func testTutorial(t *testing.T, w *world) {
 	refuses(strings.Replace(setup, "alice.test", "alcie.test", 1), `--offer-to "alcie.test": no account has this handle`)
 	refuses(regexp.MustCompile(`--relay(-key)? \S+`).ReplaceAllString(setup, ""), "no public IPv4 address")
 	// Bob pastes the page's block. After the relay has lost its configuration, he pastes the block that setup prints.
-	block := regexp.MustCompile(`(?s)\$\(command -v sudo\).*?\nEND\n`)
-	paste := func(text string) {
-		r.stop()
-		require.Contains(t, sh(t, block.FindString(text)), "The relay is ready")
-		r.start()
-	}
-	require.Regexp(t, block, refuses(setup, "refused the key"))
-	paste(strings.Replace(page, "THE LINE IN relay-key.pub\n", bob.run("cat relay-key.pub"), 1))
+	require.Regexp(t, relayBlock, refuses(setup, "refused the key"))
+	r.paste(strings.Replace(page, "THE LINE IN relay-key.pub\n", bob.run("cat relay-key.pub"), 1))
 	r.stop()
 	sh(t, "rm /etc/ssh/sshd_config.d/*")
 	r.start()
-	paste(refuses(setup, "set GatewayPorts"))
+	r.paste(refuses(setup, "set GatewayPorts"))
 
 	for _, c := range commands {
 		m := map[string]*machine{"alice": alice, "bob": bob}[c.user]
@@ -126,7 +132,7 @@ func testTutorial(t *testing.T, w *world) {
 	alice.await("kubectl get cc", "bob.test")
 	bob.await("kubectl get mdep -o wide", "alice.test")
 	port := bob.run(`kubectl get mdep -o 'jsonpath={.items[0].status.guests[0].endpoints[0].port}'`)
-	_, err = alice.do("timeout 5 bash -c '</dev/tcp/"+bob.public+"/"+port+"'", "")
+	_, err := alice.do("timeout 5 bash -c '</dev/tcp/"+bob.public+"/"+port+"'", "")
 	require.ErrorContains(t, err, "refused", "the guest is reachable without the relay")
 	require.Contains(t, alice.run("kubectl infra ssh web -- 'echo $SSH_CONNECTION'"), alice.public+" ", "the guest does not see its client's address")
 	bob.await(condition("atprotorepo/default", "Streaming"), "Polling")

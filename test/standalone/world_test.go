@@ -18,7 +18,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -40,7 +39,11 @@ const (
 	pdsHost      = "pds.infra-test.org"
 	// siteHost serves the files in world.site.
 	siteHost = "www.infra-test.org"
-	version  = "v1.2.3"
+	// acmeHost is the certificate authority of TestNames.
+	acmeHost = "acme.infra-test.org"
+	// These names point to the relay. Only routedHost gets a route.
+	routedHost, unroutedHost = "app.example.net", "other.example.net"
+	version                  = "v1.2.3"
 )
 
 // jetstreamHost is the host name of the default public Jetstream. The tests serve a fake Jetstream
@@ -73,7 +76,6 @@ const withoutKubectl = "PATH=${PATH#*:}; "
 type world struct {
 	root, dir, site, ca string
 	pds                 *testpds.Server
-	subnets             atomic.Int32
 	// jetstreamClients contains the addresses that have connected to the Jetstream.
 	jetstreamClients sync.Map
 }
@@ -93,10 +95,11 @@ func newWorld(t *testing.T) *world {
 	w.ca = filepath.Join(w.dir, "ca.crt")
 	sh(t, fmt.Sprintf(`cp -a /etc "$1/etc"; mount --bind "$1/etc" /etc; mount -t tmpfs -o mode=755 tmpfs /run
 		rm -rf /etc/resolv.conf /etc/infra-apiserver; mkdir /etc/infra-apiserver; echo nameserver %s >/etc/resolv.conf
-		echo 1 >/proc/sys/net/ipv4/ip_forward; ip link set lo up; ip address add %[1]s/32 dev lo; ip address add %s/32 dev lo`, servers, relayAddress), w.dir)
+		echo 1 >/proc/sys/net/ipv4/ip_forward; ip link set lo up; ip address replace %[1]s/32 dev lo; ip address replace %s/32 dev lo`, servers, relayAddress), w.dir)
 	t.Cleanup(func() { sh(t, "umount --lazy /etc") })
 	zone := testdns.Zone{Handles: map[string]string{}, Hosts: map[string]string{
 		pdsHost: servers, siteHost: servers, "plc.directory": servers, "relay.example.com": relayAddress, jetstreamHost: servers,
+		acmeHost: servers, routedHost: relayAddress, unroutedHost: relayAddress,
 	}}
 	certificate := w.newCertificate(t, slices.Collect(maps.Keys(zone.Hosts)))
 	for _, name := range []string{"HTTPS_PROXY", "HTTP_PROXY", "https_proxy", "http_proxy", "KUBECONFIG", "SUDO_UID"} {
@@ -130,8 +133,15 @@ func (w *world) release(t *testing.T, version string) {
 
 func (w *world) account(name string) testpds.Account { return w.pds.Clients()[name].Account }
 
+// page returns the text of a file in docs.
+func (w *world) page(t *testing.T, name string) string {
+	data, err := os.ReadFile(filepath.Join(w.root, "docs", name))
+	require.NoError(t, err)
+	return string(data)
+}
+
 // newCertificate returns a certificate for the given host names. It writes the issuing CA's
-// certificate to the file w.ca.
+// certificate to the file w.ca, and the certificate with its key to servers.pem in w.dir.
 func (w *world) newCertificate(t *testing.T, hosts []string) tls.Certificate {
 	begin, end := time.Now().Add(-time.Hour), time.Now().Add(24*time.Hour)
 	ca, err := certpair.Sign(nil, begin, end, x509.Certificate{
@@ -145,6 +155,7 @@ func (w *world) newCertificate(t *testing.T, hosts []string) tls.Certificate {
 	require.NoError(t, err)
 	certPEM, keyPEM, err := pair.Encode()
 	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(filepath.Join(w.dir, "servers.pem"), slices.Concat(certPEM, keyPEM), 0o600))
 	certificate, err := tls.X509KeyPair(certPEM, keyPEM)
 	require.NoError(t, err)
 	return certificate
