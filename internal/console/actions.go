@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"slices"
 	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/util/units"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 const fieldManager = "kubectl-infra"
@@ -161,6 +161,15 @@ func (s *Server) backups(r *http.Request) (*Backups, error) {
 		Table:   Table{Title: "Backups", Columns: []string{"ID", "Time", "Size", "Kind"}, Empty: "No backups are known."},
 		Command: s.opts.command("backups %s", g.Name),
 	}
+	if g.d.HasData(g.Contract) {
+		b.Actions = append(b.Actions, s.opts.action(g, "backup", ""))
+	}
+	if c := g.d.Declared(g.Contract); c != nil && (c.Data != nil || c.Replace == v1alpha1.ReplaceOnChange) {
+		b.Actions = append(b.Actions, s.opts.action(g, "move", ""))
+	}
+	if g.State == client.StateMoving || g.State == client.StateMoveBlocked {
+		b.Actions = append(b.Actions, s.opts.action(g, "abort", ""))
+	}
 	list, err := s.opts.Contracts.FailFast().Backups(ctx, g.declared())
 	switch {
 	case err != nil && explain(err).status != http.StatusUnprocessableEntity:
@@ -179,10 +188,7 @@ func (s *Server) backups(r *http.Request) (*Backups, error) {
 		b.Table.add(item.ID, []Action{s.opts.action(g, "restore", client.ShortID(item.ID))},
 			client.ShortID(item.ID), timeText(item.Time.Time), units.FormatSize(item.Size), kind)
 	}
-	b.Actions, b.Warnings = []Action{s.opts.action(g, "backup", ""), s.opts.action(g, "move", "")}, warningsOf(ctx)
-	if slices.Contains([]client.GuestState{client.StateMoving, client.StateMoveBlocked}, g.State) {
-		b.Actions = append(b.Actions, s.opts.action(g, "abort", ""))
-	}
+	b.Warnings = warningsOf(ctx)
 	return b, nil
 }
 

@@ -129,6 +129,9 @@ func (h *hub) newRow(g *guest) GuestRow {
 	if strings.HasPrefix(g.Name, g.d.Arg()) && g.d.Kind != client.Infras {
 		row.Group = g.d.Arg()
 	}
+	if c := g.d.Declared(g.Contract); g.State == client.StateStopped && c != nil && c.PowerState == v1alpha1.PowerStopped {
+		row.Message = "" // The message only names the command for the Start button.
+	}
 	if g.cc != nil {
 		row.Revision += "/" + g.cc.ResourceVersion
 	}
@@ -261,7 +264,11 @@ func routeLinks(g *guest) (links []Link) {
 		if r.Contract != g.Contract {
 			continue
 		}
+		route := new(client.RouteTable).Describe(g.d, r)
 		link := Link{Text: text(fmt.Sprintf("%s (port %d, %s)", r.Host, r.Port, strings.ToLower(string(r.Access))))}
+		if len(validation.IsDNS1123Subdomain(r.Host)) == 0 && g.d.Status.GatewayURL != "" {
+			link.URL = route.URL
+		}
 		links = append(links, link)
 	}
 	return links
