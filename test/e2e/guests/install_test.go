@@ -3,6 +3,7 @@
 package guests
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -10,8 +11,11 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
+	"socialweb.computer/infra-apiserver/internal/testutil/testport"
 	hostingv1alpha1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
@@ -22,6 +26,8 @@ var installations struct {
 	sync.Once
 	ready               bool
 	requester, provider *harness.Controller
+	// gateway is the address of the requester's gateway.
+	gateway string
 }
 
 // install returns once both installations are running and the offer is published.
@@ -32,8 +38,12 @@ func install(t *testing.T) {
 		plane.NewRepo(t, "provider", plane.Account(t, bidderAccount), plane.AtPeer(t))
 		market := []string{"--plc-url=" + plane.PDS.PLCURL, "--allow-private-pds"} // Every service is on loopback.
 		as("Ask for compute", 2)
+		var err error
+		installations.gateway, err = testport.Free()
+		require.NoError(t, errors.Join(err, os.Mkdir(backupDir(), 0o700)))
 		installations.requester = plane.NewController("requester", plane.AccountKubeconfig(t, harness.ControllerAccount), append(market,
-			"--controllers=deployments,requester", "--bidders="+plane.Account(t, bidderAccount).DID, "--allow-private-guests")...)
+			"--controllers=deployments,requester", "--bidders="+plane.Account(t, bidderAccount).DID, "--allow-private-guests",
+			"--gateway-listen="+installations.gateway, "--backup-dir="+backupDir())...)
 		as("Offer compute", 2)
 		installations.provider = plane.NewController("provider", filepath.Join(plane.Dir(), "provider.kubeconfig"), append(market,
 			"--leader-elect-resource-namespace=infra-hosting", "--controllers=bidder,hosting",
@@ -47,6 +57,8 @@ func install(t *testing.T) {
 }
 
 func guestsDir() string { return filepath.Join(plane.Dir(), "guests") }
+
+func backupDir() string { return filepath.Join(plane.Dir(), "backups") }
 
 // commands returns a function that runs commands from docs/deploy.md exactly as they are written.
 // The function takes the name of a section and a number n, and runs that section's first n command
