@@ -11,7 +11,6 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/market"
@@ -108,7 +107,9 @@ func requestedFor(d *Deployment, contract string, g UnmanagedGuest) bool {
 
 // awaitAdopted waits until the deployment shows the adopted guest as deployed.
 func awaitAdopted(ctx context.Context, c *Client, t Target, contract, award string, timeout time.Duration) error {
-	err := wait.PollUntilContextTimeout(ctx, 250*time.Millisecond, timeout, true, func(ctx context.Context) (bool, error) {
+	waiting, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	err := poll(waiting, 250*time.Millisecond, func(ctx context.Context) (bool, error) {
 		d, err := c.Deployment(ctx, t)
 		if err != nil {
 			return false, err

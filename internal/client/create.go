@@ -7,7 +7,6 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/rand"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/rest"
 
 	"socialweb.computer/infra-apiserver/internal/util/units"
@@ -63,7 +62,7 @@ func TemporaryDeployment(guest *GuestOptions, ttl time.Duration) *v1alpha1.Ephem
 // DeleteTemporary deletes a temporary deployment, which releases its guest. If retryOutage is true,
 // it retries during an outage until ctx is canceled.
 func (c *Client) DeleteTemporary(ctx context.Context, name string, retryOutage bool) (err error) {
-	_ = wait.PollUntilContextCancel(ctx, time.Second, true, func(ctx context.Context) (bool, error) {
+	_ = poll(ctx, time.Second, func(ctx context.Context) (bool, error) {
 		// The server warns that the deletion ends a guest. Hide that warning, because ending the
 		// guest is the purpose of this request.
 		err = c.API.RESTClient().Delete().Resource("ephemeralinfras").Name(name).WarningHandler(rest.NoWarnings{}).Do(ctx).Error()

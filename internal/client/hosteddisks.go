@@ -11,7 +11,6 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/util/retry"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
@@ -83,7 +82,9 @@ func (c *Client) DeleteKeptDisk(ctx context.Context, name string, timeout time.D
 	if err != nil {
 		return err
 	}
-	err = wait.PollUntilContextTimeout(ctx, rebuildPollInterval, timeout, true, func(ctx context.Context) (bool, error) {
+	waiting, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	err = poll(waiting, rebuildPollInterval, func(ctx context.Context) (bool, error) {
 		disks, err := c.HostedDisks(ctx)
 		return !slices.ContainsFunc(disks, isDisk(name)), err
 	})

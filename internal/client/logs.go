@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/rest"
 
 	"socialweb.computer/infra-apiserver/internal/util/printable"
@@ -45,7 +44,9 @@ func (c *Client) StoredLog(ctx context.Context, name string) (io.ReadCloser, err
 
 // AwaitStoredLog waits briefly until the log of a ComputeContract is stored, and returns the log.
 func (c *Client) AwaitStoredLog(ctx context.Context, name string) ([]byte, error) {
-	err := wait.PollUntilContextTimeout(ctx, contractPollInterval, storedLogTimeout, true, func(ctx context.Context) (bool, error) {
+	waiting, cancel := context.WithTimeout(ctx, storedLogTimeout)
+	defer cancel()
+	err := poll(waiting, contractPollInterval, func(ctx context.Context) (bool, error) {
 		cc, err := c.ComputeContract(ctx, name)
 		return err == nil && !LogInGuest(cc), err
 	})
