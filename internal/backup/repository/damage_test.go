@@ -1,6 +1,7 @@
 package repository
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -180,4 +181,38 @@ func TestBadSectorCountsAsDamage(t *testing.T) {
 	require.NoError(t, f.open().Prune(t.Context(), oneDay))
 	requireFiles(t, f.open(), s, content)
 	require.NotContains(t, f.names(dataDir), bad)
+}
+
+// The repository preloads a backup. A commit of the same tree must read no pack, but must notice a pack or an
+// index file that was lost before or after the preload.
+func TestPreloadSavesReadsAndHidesNoDamage(t *testing.T) {
+	t.Parallel()
+	for _, loss := range []string{"none", "pack before", "pack after", "index before", "index after"} {
+		t.Run(loss, func(t *testing.T) {
+			t.Parallel()
+			f := newFixture(t)
+			f.backup(files{"a": "shared"})
+			lost := map[string]string{"index": f.names(indexDir)[0]}
+			lost["pack"], _ = f.packOf(format.DataBlob, format.Hash([]byte("shared")))
+			s := f.backup(files{"b": "shared"})
+			lose := func(when string) {
+				if kind, found := strings.CutSuffix(loss, when); found {
+					require.NoError(t, f.memory.Remove(t.Context(), lost[kind]))
+				}
+			}
+			r := f.open()
+			lose(" before")
+			r.Preload(t.Context(), s.Tree)
+			lose(" after")
+			read := false
+			f.before(teststorage.OpLoad, dataDir, func() { read = true })
+			_, err := addSnapshot(t.Context(), r, s)
+			if strings.HasPrefix(loss, "pack") {
+				require.ErrorIs(t, err, ErrDamaged)
+				return
+			}
+			require.NoError(t, err) // Commit copies a chunk from a pack that the index lacks.
+			require.Equal(t, loss != "none", read, "the commit has read a pack")
+		})
+	}
 }

@@ -3,6 +3,7 @@ package repository
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"socialweb.computer/infra-apiserver/internal/backup/format"
 )
@@ -11,6 +12,42 @@ import (
 const maxDepth = 4096
 
 type loadFunc func(context.Context, format.BlobType, format.ID) ([]byte, error)
+
+// Preload reads the index and the trees of an earlier backup, so that Begin and Commit can skip that work. It requires no
+// lock, because Begin discards what has become outdated. It ignores errors, because Begin and Commit repeat a failed read.
+func (r *Repository) Preload(ctx context.Context, tree format.ID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.refreshIndex(ctx) == nil {
+		r.markComplete(ctx, tree, 0)
+	}
+}
+
+// markComplete records the complete trees below a tree, and stops at the first blob that it cannot use.
+func (r *Repository) markComplete(ctx context.Context, id format.ID, depth int) bool {
+	if b := r.index.complete[id]; b != nil {
+		return b.stored
+	}
+	l, ok := r.index.usable(handle{id, format.TreeBlob})
+	if !ok || depth > maxDepth || ctx.Err() != nil {
+		return false
+	}
+	data, err := r.loadCopy(ctx, l)
+	if err != nil {
+		return false
+	}
+	subtrees, err := subtreesOf(id, data, func(chunk handle) error {
+		if _, ok := r.index.usable(chunk); !ok {
+			return ErrDamaged
+		}
+		return nil
+	})
+	if err != nil || slices.ContainsFunc(subtrees, func(sub format.ID) bool { return !r.markComplete(ctx, sub, depth+1) }) {
+		return false
+	}
+	r.index.complete[id] = &batch{stored: true}
+	return true
+}
 
 // completeTree saves the absent blobs of a tree and its descendants. It reads them from source.
 func (w *Writer) completeTree(ctx context.Context, id format.ID, depth int, source loadFunc) error {
@@ -67,6 +104,11 @@ func (w *Writer) visitTree(ctx context.Context, id format.ID, depth int, source 
 	if err != nil {
 		return nil, err
 	}
+	return subtreesOf(id, data, visit)
+}
+
+// subtreesOf decodes a tree, calls visit for the chunks of its files, and returns the IDs of its subtrees.
+func subtreesOf(id format.ID, data []byte, visit func(handle) error) ([]format.ID, error) {
 	tree, err := format.DecodeTree(data)
 	if err != nil {
 		return nil, fmt.Errorf("%w: tree %s: %w", ErrDamaged, id.Short(), err)

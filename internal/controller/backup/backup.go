@@ -86,6 +86,12 @@ func (p *pass) backUpAndContinue(ctx context.Context) (s repository.Snapshot, er
 	if errors.Is(err, repository.ErrSuperseded) || errors.Is(err, errWaiting) {
 		return s, err
 	}
+	if err == nil && p.owns() { // The round trips of the login leave time to read the repository.
+		preloading, cancel := context.WithCancel(ctx)
+		defer p.preload.Wait()
+		defer cancel()
+		p.preload.Go(func() { p.repo.Preload(preloading, p.snapshots[0].Tree) })
+	}
 	if (wasFenced || !p.memory.inspected) && p.owns() { // The status can lack a fence; see inspect.
 		if err := p.unfence(ctx); err != nil {
 			return s, err
@@ -117,6 +123,7 @@ func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation in
 	if err != nil {
 		return s, result, err
 	}
+	p.preload.Wait()
 	if err := p.create(ctx); err != nil {
 		return s, result, err
 	}

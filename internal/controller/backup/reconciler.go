@@ -125,6 +125,8 @@ type pass struct {
 	// The call of open sets these fields. The repository is nil if it does not exist.
 	repo      *repository.Repository
 	snapshots repository.Snapshots
+	// preload waits for the reads that run during the login of a backup.
+	preload sync.WaitGroup
 }
 
 // data returns the status.data that the pass wants to store.
