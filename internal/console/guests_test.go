@@ -45,6 +45,7 @@ func testForm(t *testing.T, p *page) {
 	f = p.fails(422, "nothing was created", "/api/guests", NewGuest{Name: "form", Image: strings.Repeat("x", 3000), DryRun: true})
 	require.Contains(t, f.Fields, "image")
 
+	p.await("the default account to come first", func() bool { return p.status.Account == "alice.test, bidder.test" })
 	var offers Offers
 	p.must("/api/offers", nil, &offers)
 	host := offers.Table.Rows[0]
@@ -76,6 +77,7 @@ func testLifecycle(t *testing.T, p *page) {
 	p.act("stop", row, "")
 	row = p.awaitState(row.Key, "Stopped")
 	require.Equal(t, "kubectl infra start web", row.Power.Command)
+	require.Empty(t, row.Message)
 	p.act("start", row, "")
 	p.awaitState(row.Key, "Running")
 	testwait.Until(t, "a new login for the port", func() error {

@@ -49,7 +49,11 @@ func (h *hub) newStatus() *Status {
 		if repo.Spec.CredentialsRef == nil {
 			continue
 		}
-		if account := cmp.Or(repo.Status.Handle, repo.Status.DID); account != "" && !slices.Contains(accounts, account) {
+		switch account := cmp.Or(repo.Status.Handle, repo.Status.DID); {
+		case account == "" || slices.Contains(accounts, account):
+		case repo.Spec.Default:
+			accounts = slices.Insert(accounts, 0, account)
+		default:
 			accounts = append(accounts, account)
 		}
 		s.Problems = append(s.Problems, h.accountProblems(repo)...)
