@@ -54,7 +54,7 @@ const createGroup = () => element('tbody', {}, element('tr', { class: 'group' },
 function renderGroup(body, [name, guests]) {
   const heading = /** @type {HTMLElement} */ (body.firstElementChild);
   setText(heading.children[0], name);
-  heading.hidden = guests.length === 1 && guests[0].name === name;
+  heading.toggleAttribute('hidden', guests.length === 1 && guests[0].name === name);
   syncChildren(body, guests, ({ key }) => key, createRow, renderRow);
 }
 
