@@ -45,12 +45,17 @@ function readUpdates(render) {
       resolve();
     };
     let timer = setTimeout(end, silenceMilliseconds);
+    let rendering = 0;
     socket.onclose = end;
     socket.onmessage = ({ data }) => {
       clearTimeout(timer);
       timer = setTimeout(end, silenceMilliseconds);
       apply(JSON.parse(data));
-      render();
+      // The updates that are already waiting share one rendering.
+      rendering ||= setTimeout(() => {
+        rendering = 0;
+        render();
+      });
     };
   });
 }
