@@ -161,7 +161,7 @@ func (n *node) volume() {
 
 // TestInstall runs the commands in docs/deploy.md on an empty cluster, and creates a first object.
 // It then checks that the installation survives a rolling update and the loss of pods. Finally, it
-// runs guests in the cluster.
+// enables the gateway, and runs guests in the cluster.
 func TestInstall(t *testing.T) {
 	n := newNode(t)
 	serveDNS(t, os.Getenv("NODE_ADDRESS"), n.cluster)
@@ -218,5 +218,6 @@ func TestInstall(t *testing.T) {
 			testwait.Until(t, "the API to respond", func() error { return get(t.Context()) })
 		})
 	}
+	t.Run("the gateway answers through its Service", func(t *testing.T) { n.in(t).gateway(checkout) })
 	t.Run("it runs guests in the cluster", func(t *testing.T) { n.in(t).guests(image) })
 }
