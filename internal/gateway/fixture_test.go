@@ -111,6 +111,13 @@ func (w *world) serve(rw http.ResponseWriter, r *http.Request) {
 		fallthrough
 	case "/silent":
 		<-r.Context().Done()
+	case "/unframed", "/unframed-open":
+		rw.Header().Set("Transfer-Encoding", "identity") // net/http then sends neither a length nor chunks
+		_, _ = io.WriteString(rw, "first\n")
+		rw.(http.Flusher).Flush()
+		if r.URL.Path == "/unframed-open" {
+			<-r.Context().Done()
+		}
 	case "/download":
 		for chunk := make([]byte, 1<<16); r.Context().Err() == nil; {
 			_, _ = rw.Write(chunk)

@@ -65,6 +65,8 @@ type Gateway struct {
 	trusted   proxy.Trusted
 	login     loginFunc
 	clock     clock.PassiveClock
+	// loginTimeout replaces proxy.ConnectTimeout in tests.
+	loginTimeout time.Duration
 	// logins owns the goroutines of the SSH connections.
 	logins sync.WaitGroup
 
@@ -104,6 +106,7 @@ func newGateway(deploymentSource, contractSource versioned.Interface, login logi
 		},
 		factories: []framework.InformerFactory{deployments, contracts}, runner: framework.NewRunner[key]("infra_gateway", 1, clock.RealClock{}),
 		trusted: trusted, login: login, clock: clock.RealClock{}, streams: map[*stream]struct{}{}, guests: map[guestKey]*guest{},
+		loginTimeout: proxy.ConnectTimeout,
 	}
 	var errs []error
 	for _, informer := range g.routes.informers() {

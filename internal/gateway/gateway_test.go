@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"io"
 	"net"
@@ -10,6 +11,7 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -18,6 +20,7 @@ import (
 	"k8s.io/component-base/metrics/testutil"
 
 	"socialweb.computer/infra-apiserver/internal/gateway/proxy"
+	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 	"socialweb.computer/infra-apiserver/internal/testutil/testport"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -294,4 +297,51 @@ func TestNameFollowsAMove(t *testing.T) {
 	w.await(200, root)
 	w.echo(stream)
 	require.EqualValues(t, []int32{1, 1}, []int32{w.count("web").Load(), w.count("next").Load()})
+}
+
+// The service sends neither a length nor chunks. The visitor must get a complete response if the service
+// closes the connection, and an error if the SSH connection breaks.
+func TestBrokenSSHAbortsAnUnframedResponse(t *testing.T) {
+	w := start(t)
+	body, err := io.ReadAll(w.get(200, root+"unframed", header).body)
+	require.NoError(t, err)
+	require.Equal(t, "first\n", string(body))
+
+	open := w.get(200, root+"unframed-open", header)
+	w.agent.Kill()
+	_, err = io.ReadAll(open.body)
+	require.ErrorIs(t, err, io.ErrUnexpectedEOF)
+}
+
+// A login never finishes. The gateway must cancel the login, and the visitor must get 502.
+func TestLoginTimesOut(t *testing.T) {
+	w := start(t)
+	ended := make(chan error, 1)
+	w.gateway.mu.Lock()
+	w.gateway.loginTimeout = time.Millisecond
+	w.gateway.login = func(ctx context.Context, _ *v1alpha1.ComputeContract) (*client.Client, error) {
+		<-ctx.Done()
+		ended <- ctx.Err()
+		return nil, ctx.Err()
+	}
+	w.gateway.mu.Unlock()
+	w.get(502, root, header)
+	require.Len(t, ended, 1, "the login is still running")
+	require.ErrorIs(t, <-ended, context.DeadlineExceeded)
+}
+
+// The guest never answers the request for a port. The visitor must get 502 after ConnectTimeout has
+// passed on the fake clock.
+func TestConnectTimesOut(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		silent := proxy.New(func(ctx context.Context, _ int) (net.Conn, error) {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}, nil)
+		response, started := httptest.NewRecorder(), time.Now()
+		silent.Serve(response, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil), 8080)
+		require.Equal(t, http.StatusBadGateway, response.Code)
+		require.Equal(t, proxy.ConnectTimeout, time.Since(started))
+	})
 }

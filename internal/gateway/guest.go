@@ -123,7 +123,7 @@ func (g *guest) forget(c *connection) {
 // hold logs in, and returns when the connection has ended. The client's keepalives detect a silent guest.
 func (g *guest) hold(c *connection) {
 	defer g.forget(c)
-	ctx, cancel := context.WithTimeout(g.ctx, proxy.ConnectTimeout)
+	ctx, cancel := context.WithTimeout(g.ctx, g.gateway.loginTimeout)
 	c.client, c.err = g.gateway.login(ctx, g.contract)
 	cancel()
 	g.report(c.err)

@@ -3,8 +3,10 @@
 package proxy
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -103,7 +105,7 @@ func (p *Proxy) Serve(w http.ResponseWriter, r *http.Request, port int) {
 	}()
 	w.Header()["Content-Type"] = nil // net/http must not guess a type
 	(&httputil.ReverseProxy{
-		Transport: finalOnly{p.transport}, FlushInterval: flushInterval, BufferPool: buffers{}, ErrorLog: discard,
+		Transport: finalOnly{completeOnly{p.transport}}, FlushInterval: flushInterval, BufferPool: buffers{}, ErrorLog: discard,
 		Rewrite: func(pr *httputil.ProxyRequest) {
 			pr.Out.URL.Scheme, pr.Out.URL.Host = "http", net.JoinHostPort("guest", strconv.Itoa(port))
 			pr.Out.URL.RawQuery = pr.In.URL.RawQuery // ReverseProxy drops parameters that it cannot parse
@@ -124,13 +126,42 @@ func (p *Proxy) Serve(w http.ResponseWriter, r *http.Request, port int) {
 
 // finalOnly drops informational (1xx) responses. ReverseProxy would forward any number of them, and
 // would not filter their headers.
-type finalOnly struct{ *http.Transport }
+type finalOnly struct{ http.RoundTripper }
 
 func (t finalOnly) RoundTrip(r *http.Request) (*http.Response, error) {
 	if trace := httptrace.ContextClientTrace(r.Context()); trace != nil {
 		trace.Got1xxResponse = nil
 	}
-	return t.Transport.RoundTrip(r)
+	return t.RoundTripper.RoundTrip(r)
+}
+
+// completeOnly detects a truncated response that has neither a length nor chunks. Such a response ends
+// with its connection, so the body fails unless the connection confirms that the service closed it.
+type completeOnly struct{ http.RoundTripper }
+
+type eofConfirmer interface{ ConfirmEOF() error }
+
+func (t completeOnly) RoundTrip(r *http.Request) (*http.Response, error) {
+	var conn eofConfirmer
+	trace := &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) { conn, _ = info.Conn.(eofConfirmer) }}
+	response, err := t.RoundTripper.RoundTrip(r.WithContext(httptrace.WithClientTrace(r.Context(), trace)))
+	if err == nil && conn != nil && response.ContentLength < 0 && len(response.TransferEncoding) == 0 && response.Body != http.NoBody {
+		response.Body = confirmedBody{response.Body, conn}
+	}
+	return response, err
+}
+
+type confirmedBody struct {
+	io.ReadCloser
+	conn eofConfirmer
+}
+
+func (b confirmedBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if errors.Is(err, io.EOF) {
+		err = cmp.Or(b.conn.ConfirmEOF(), err)
+	}
+	return n, err
 }
 
 // buffers reuses the buffers that copy response bodies.

@@ -45,7 +45,7 @@ func (c *Client) forward(ctx context.Context, host string, port int) (net.Conn, 
 			close(gone)
 		}()
 		select {
-		case opened <- &portConn{Channel: channel, close: closeChannel}:
+		case opened <- &portConn{Channel: channel, conn: c.ssh, close: closeChannel}:
 		case <-ctx.Done():
 			closeChannel()
 		}
@@ -77,7 +77,17 @@ func (c *Client) forward(ctx context.Context, host string, port int) (net.Conn, 
 // portConn is a forwarded channel. Its Close method does not wait for the guest.
 type portConn struct {
 	ssh.Channel
+	conn  ssh.Conn
 	close context.CancelFunc
+}
+
+// ConfirmEOF returns an error if the SSH connection is broken. Read returns io.EOF in that case too, so
+// only a round trip shows that the service ended the stream.
+func (p *portConn) ConfirmEOF() error {
+	if _, _, err := p.conn.SendRequest("keepalive@openssh.com", true, nil); err != nil {
+		return ErrUnreachable
+	}
+	return nil
 }
 
 func (p *portConn) Close() error {
