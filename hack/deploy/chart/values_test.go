@@ -109,3 +109,22 @@ func TestChartRejectsInvalidValues(t *testing.T) {
 		}
 	}
 }
+
+// The gateway is enabled. The chart must raise the controller's default memory limit, and must keep a
+// limit that the user has changed or removed.
+func TestGatewayRaisesTheDefaultMemoryLimit(t *testing.T) {
+	for want, resources := range map[string]any{
+		"limits: memory: 3Gi requests:":       Values{},
+		"limits: memory: 4Gi requests:":       Values{"limits": Values{"memory": "4Gi"}},
+		"resources: requests: cpu: 50m":       Values{"limits": nil},
+		"timeoutSeconds: 5 securityContext: ": nil,
+	} {
+		files, err := Render(deployed, Namespace, set(set(Values{}, "gateway.enabled", true), "controller.resources", resources))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Join(strings.Fields(files["controller.yaml"]), " "); !strings.Contains(got, want) {
+			t.Errorf("with the resources %v, the manifest does not contain %q: %s", resources, want, got)
+		}
+	}
+}

@@ -37,7 +37,7 @@ controller:
   enabled: true
   # Number of controller replicas. One is the leader and the others are on standby.
   replicas: 2
-  # Resource requests and limits of the controller.
+  # Resource requests and limits of the controller. With the gateway, a memory limit of 512Mi becomes 3Gi.
   resources:
     limits:
       memory: 512Mi

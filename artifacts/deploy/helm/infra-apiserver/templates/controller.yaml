@@ -86,7 +86,11 @@ spec:
             scheme: HTTP
           periodSeconds: 10
           timeoutSeconds: 5
-{{- with .Values.controller.resources }}
+{{- with deepCopy (.Values.controller.resources | default dict) }}
+{{- /* Stalled downloads can hold 1280Mi, and the garbage collector lets the heap grow to twice that. */}}
+{{- if and $gateway.enabled (eq (toString (.limits | default dict).memory) "512Mi") }}
+{{- $_ := set .limits "memory" "3Gi" }}
+{{- end }}
         resources:
           {{- toYaml . | nindent 10 }}
 {{- end }}
