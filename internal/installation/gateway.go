@@ -18,6 +18,8 @@ type Gateway struct {
 	TrustedProxies []string
 	// Relay, if set, forwards a relay's loopback port to Listener.
 	Relay *relay.Tunnel
+	// RelayChanged is called after the result of Relay.Err changes. It is required with Relay.
+	RelayChanged func()
 }
 
 // startGateway starts the gateway, waits until it is ready, and returns its description. The gateway
@@ -32,7 +34,7 @@ func startGateway(ctx context.Context, running *runGroup, server *rest.Config, c
 	}
 	if c.Gateway.Relay != nil { // The relay stops after the gateway, so that open requests can finish.
 		running.start(ctx, "gateway's relay", func(ctx context.Context) error {
-			c.Gateway.Relay.Run(ctx, func() {})
+			c.Gateway.Relay.Run(ctx, c.Gateway.RelayChanged)
 			return nil
 		})
 	}

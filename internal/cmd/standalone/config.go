@@ -141,6 +141,7 @@ const (
 	endpointFile    = "etcd.endpoint"
 	adminKubeconfig = "admin.kubeconfig"
 	appliedFile     = "config.digest"
+	gatewayFile     = "gateway.json"
 	reserveFile     = "reserve"
 	credentialsDir  = "credentials/default/" + installation.RepoName
 )

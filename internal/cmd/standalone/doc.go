@@ -6,4 +6,5 @@
 //
 //	relay.key      the private key for the relay
 //	etcd.endpoint  the embedded etcd's address, for backups of the running service
+//	gateway.json   the state of the running gateway, for the status command
 package standalone

@@ -3,8 +3,12 @@ package standalone
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
+	"net"
 	"os"
+
+	"k8s.io/klog/v2"
 
 	"socialweb.computer/infra-apiserver/internal/gateway"
 	"socialweb.computer/infra-apiserver/internal/installation"
@@ -82,6 +86,63 @@ func (c *Config) openGateway(ctx context.Context) (_ *installation.Gateway, err 
 		tunnel.Gateway, tunnel.Target = true, func(int) string { return g.Listener.Addr().String() }
 		g.Relay = relay.New(tunnel, func() ([]int, error) { return []int{port}, nil })
 	}
-	g.Listener, err = gateway.Listen(ctx, o.Listen, "gateway.listen")
-	return g, err
+	if g.Listener, err = gateway.Listen(ctx, o.Listen, "gateway.listen"); err != nil {
+		return nil, err
+	}
+	g.RelayChanged = func() { c.saveGatewayState(ctx, g) }
+	c.saveGatewayState(ctx, g)
+	return g, nil
+}
+
+// gatewayState is the content of gatewayFile. The status command cannot test the tunnel itself, because
+// the service holds the port on the relay.
+type gatewayState struct {
+	Address   string `json:"address"`
+	Relay     string `json:"relay,omitempty"`
+	RelayPort int    `json:"relayPort,omitempty"`
+	// Problem explains why the tunnel is down, and includes the remedy.
+	Problem string `json:"problem,omitempty"`
+}
+
+func (c *Config) saveGatewayState(ctx context.Context, g *installation.Gateway) {
+	state := gatewayState{Address: g.Listener.Addr().String()}
+	if g.Relay != nil {
+		r, port := c.gatewayRelay()
+		state.Relay, state.RelayPort = r.Server, port
+		if err := g.Relay.Err(); err != nil {
+			state.Problem = err.Error()
+		}
+	}
+	data, _ := json.Marshal(state) // the type has only strings and numbers
+	if err := installation.WritePrivate(c.path(gatewayFile), data); err != nil {
+		_ = os.Remove(c.path(gatewayFile)) // an outdated file could hide a failure
+		klog.FromContext(ctx).Error(err, "Failed to save the gateway's state for the status command")
+	}
+}
+
+// reportGateway prints the state that the running service has saved.
+func (s *status) reportGateway(ctx context.Context, r *report) {
+	if service := s.service(); service.err != nil {
+		address := s.config.Gateway.options().Listen
+		r.line("Gateway", "listens at %s while the service runs", address)
+		if !service.stopped() {
+			return
+		}
+		if conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", address); err == nil {
+			_ = conn.Close() // it has no data
+			r.problem("", "another program uses %s: stop that program, or change gateway.listen in %s", address, s.configPath())
+		}
+		return
+	}
+	var state gatewayState
+	if data, err := os.ReadFile(s.config.path(gatewayFile)); err != nil || json.Unmarshal(data, &state) != nil {
+		r.problem("Gateway", "the service has not reported a gateway. Restart it with: %s", s.serviceCommand("restart"))
+		return
+	}
+	r.line("Gateway", "listens at %s", state.Address)
+	if state.Problem != "" {
+		r.problem("", "the tunnel from %s is down: %s", state.Relay, state.Problem)
+	} else if state.Relay != "" {
+		r.line("", "The tunnel is up: %s forwards its loopback port %d to the gateway", state.Relay, state.RelayPort)
+	}
 }

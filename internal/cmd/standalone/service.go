@@ -83,6 +83,7 @@ func serve(ctx context.Context, cli *cli, c *Config, out io.Writer) (err error) 
 		return err
 	}
 	defer func() { err = errors.Join(err, components.Controllers.Providers.Close()) }()
+	_ = os.Remove(c.path(gatewayFile)) // the file describes the previous run, if it exists
 	if c.Gateway != nil {
 		if components.Gateway, err = c.openGateway(ctx); err != nil {
 			return err

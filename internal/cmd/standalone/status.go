@@ -39,7 +39,7 @@ func (c *cli) newStatus() *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
 		Short: "Show the state of the installation, and what needs attention",
-		Long: "Show the service, the account, the login, the allowed accounts, the capacity, the disk, and the relay or address. The command " +
+		Long: "Show the service, the account, the login, the allowed accounts, the capacity, the disk, the gateway, and the relay or address. The command " +
 			"validates the configuration and repeats the checks of setup. It changes nothing, does not log in to your account, and also " +
 			"works while the service is stopped.\n\nEach problem comes with a remedy. The exit code is 1 if there is a problem. A warning " +
 			"does not change the exit code.",
@@ -98,6 +98,9 @@ func (s *status) run(ctx context.Context, total *report) {
 				r.line("Max price", "0, so you request only free guests")
 			}
 		}, s.reportBackups)
+	}
+	if s.config.Gateway != nil {
+		checks = append(checks, func(r *report) { s.reportGateway(network, r) })
 	}
 	if offer := s.config.Offer; offer != nil {
 		checks = append(checks,
