@@ -82,7 +82,11 @@ func (t *RouteTable) Find(ctx context.Context, r Reference) (*Deployment, error)
 	if d := first(t.deployments, func(d *Deployment) bool { return d.Name == r.Name && (d.Kind == r.Kind || r.EitherKind) }); d != nil {
 		return d, nil
 	}
-	return t.client.FindDeclared(ctx, r)
+	d, err := t.client.FindDeclared(ctx, r)
+	if IsAbsent(err) && r.Contract == "" {
+		err = fmt.Errorf("%w: %s", err, listAdvice)
+	}
+	return d, err
 }
 
 // Describe returns the URL and the problems of a deployment's route.
@@ -203,4 +207,10 @@ func (r *Route) AddLink(name string, now time.Time, lifetime time.Duration) (lin
 	link.SHA256 = v1alpha1.HashRouteToken(token)
 	r.Links = append(r.Links, link)
 	return link, strings.TrimSuffix(r.URL, "/") + v1alpha1.RouteLoginPath + "?token=" + token, nil
+}
+
+// LacksProxy reports whether a route of the dev server has a name that only a separate proxy can serve.
+func (r *Route) LacksProxy() bool {
+	_, local := r.Deployment.localGateway()
+	return local && strings.HasPrefix(r.URL, "https:")
 }

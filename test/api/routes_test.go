@@ -117,4 +117,11 @@ func TestRouteWarnings(t *testing.T) {
 	require.Empty(t, edit(declared+","+strings.Replace(shopRoute, "8080", `8080,"access":"Public"`, 1)))
 	require.Contains(t, warnings(request{method: http.MethodPost, path: groupPath + "/ephemeralinfras", body: deploymentJSON("EphemeralInfra", "shop", spec)}),
 		"also uses the host shop.example.net")
+
+	link := `8080,"links":[{"name":"alice","sha256":"` + v1alpha1.HashRouteToken("token") + `"}]`
+	for _, path := range []string{infras + "/shop", groupPath + "/ephemeralinfras/shop"} {
+		require.Empty(t, warnings(dryRun(patchOf(path, `{"spec":{"routes":null}}`))))
+		s.must(t, patchOf(path, `{"spec":{`+strings.Replace(shopRoute, "8080", link, 1)+`}}`))
+		require.Contains(t, warnings(patchOf(path, `{"spec":{"routes":null}}`)), "its links no longer work")
+	}
 }

@@ -86,8 +86,10 @@ func (o *exposeOptions) parse(f *factory, args []string) (err error) {
 
 func (o *exposeOptions) checkFlags() error {
 	switch {
-	case o.accessGiven && (o.remove || o.port == 0):
-		return errors.New("--public requires a guest and a port, and cannot be combined with --remove")
+	case o.accessGiven && o.remove:
+		return errors.New("--public cannot be combined with --remove: remove one of the flags")
+	case o.accessGiven && o.port == 0:
+		return errors.New("--public requires a guest and a port: specify both, as `kubectl infra expose` lists them")
 	case o.host != "" && o.ref.Name != "" && o.port == 0 && !o.remove:
 		return errors.New("specify the port on which the service listens in the guest")
 	case o.remove && o.host == "" && o.ref.Name == "":
@@ -171,6 +173,9 @@ func (o *exposeOptions) expose(ctx context.Context, c *client.Client) error {
 	})
 	if err != nil {
 		return err
+	}
+	if r.LacksProxy() {
+		note += "\nThe development server serves only names below localhost by itself, so this name requires a DNS record and an HTTPS proxy."
 	}
 	return o.printURL(r, fmt.Sprintf("%s leads to port %d of %s. %s", r.URL, r.Port, r.Guest, note), url)
 }

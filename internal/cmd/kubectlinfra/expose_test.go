@@ -62,7 +62,7 @@ func testExpose(t *testing.T, p plugin) {
 	require.Equal(t, v1alpha1.RoutePrivate, routes[0].Access)
 	require.Equal(t, "http://web.localhost:7480/\n", p.run(t, "expose", "web/front", "8080"))
 	for command, want := range map[string]string{
-		"web 9090": "already leads to port 8080", "web 65536": `invalid port "65536"`, "web back 80": `no contract "back"`, "absent 80": "not found",
+		"web 9090": "already leads to port 8080", "web 65536": `invalid port "65536"`, "web back 80": `no contract "back"`, "absent 80": "not found: to see the names",
 		"web 80 --host Web.example": `use "web.example"`, "web --public": "requires a guest and a port", "web --host a.example": "specify the port",
 		"--remove": "requires a guest or --host", "web 9090 --remove": "no route matches", "web/front front 80": "already names a contract",
 	} {
@@ -73,6 +73,8 @@ func testExpose(t *testing.T, p plugin) {
 	require.Equal(t, "https://web.example/\n", p.run(t, "expose", "web", "front", "80", "--host", "web.example", "--public"))
 	require.Regexp(t, `^URL .*\nhttps://web.example/ +web +80 +Public +0 .*\nhttp://web.localhost:7480/ +web +8080 +Private +1 .*\n$`, p.run(t, "expose", "web"))
 	require.Contains(t, p.run(t, "expose", "web", "-o", "json"), `"url": "https://web.example/"`)
+	require.Contains(t, p.do(t.Context(), "expose", "web", "80").err, "requires a DNS record")
+	require.NotContains(t, p.do(t.Context(), "expose", "web", "8080").err, "requires a DNS record")
 	p.refuses(t, "2 routes match", "expose web --remove")
 	p.run(t, "expose", "--host", "web.example", "--remove")
 	p.run(t, "expose", "web", "front", "--remove")
@@ -128,13 +130,14 @@ func testShare(t *testing.T, p plugin) {
 		o.Spec.Routes[0].Links = links
 	})
 	require.Contains(t, p.run(t, "share", "https://wiki.example/", "--name", "alice", "--for", "3 days"), "https://wiki.example/.infra/login?token=")
-	p.run(t, "share", host, "--name", "bob", "--for", "0")
+	p.run(t, "share", host+":443", "--name", "bob", "--for", "0")
 	require.Regexp(t, `^HOST .*\nwiki.example +alice .*\((3d|2d23h) left\)\nwiki.example +bob +never\n$`, p.run(t, "share", host, "--list"))
 	require.Regexp(t, "^alice\nbob\n:", p.run(t, "__complete", "share", host, "--revoke", ""))
 	require.Contains(t, p.run(t, "__complete", "share", ""), host)
 	for command, want := range map[string]string{
 		host + " --name bob": "already has a link", host + " --revoke carol": `no link "carol"`, host + " --revoke=": `no link ""`, "--for 1h": "specify the host",
 		host + " --for=-1h": "negative", host + " --revoke bob --for 1h": "revoke", "absent.example": "no route has the host",
+		"wiki": "such as wiki.example",
 	} {
 		p.refuses(t, want, "share "+command)
 	}

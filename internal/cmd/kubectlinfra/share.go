@@ -43,8 +43,9 @@ func newShare(f *factory, s Streams) *cobra.Command {
 			}
 			o.host = strings.Join(args, "")
 			if u, err := url.Parse(o.host); err == nil && u.Host != "" {
-				o.host = u.Hostname()
+				o.host = u.Host
 			}
+			o.host = (&url.URL{Host: o.host}).Hostname()
 			c, err := f.client()
 			switch {
 			case err != nil:
@@ -78,10 +79,14 @@ func newShare(f *factory, s Streams) *cobra.Command {
 // routes returns the routes of the host. There are several only if deployments compete for the host.
 func (o *shareOptions) routes(t *client.RouteTable) ([]client.Route, error) {
 	routes := slices.DeleteFunc(slices.Clone(t.Routes), func(r client.Route) bool { return !strings.EqualFold(r.Host, o.host) })
-	if len(routes) == 0 {
-		return nil, fmt.Errorf("no route has the host %q: to list the routes, run kubectl infra expose", o.host)
+	if len(routes) > 0 {
+		return routes, nil
 	}
-	return routes, nil
+	advice := "to list the routes, run kubectl infra expose"
+	if i := slices.IndexFunc(t.Routes, func(r client.Route) bool { return r.Guest == o.host }); i >= 0 {
+		advice = "specify a host of that guest, such as " + t.Routes[i].Host
+	}
+	return nil, fmt.Errorf("no route has the host %q: %s", o.host, advice)
 }
 
 func (o *shareOptions) share(ctx context.Context, c *client.Client) error {

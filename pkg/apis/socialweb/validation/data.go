@@ -187,10 +187,10 @@ func droppedPaths(c, was *socialweb.Contract) []string {
 	})
 }
 
-// InfraUpdateWarnings returns [InfraWarnings]. It adds a warning if the update drops a directory from
-// the backups, or if it changes data.from although the contract's guest will not be replaced.
+// InfraUpdateWarnings returns [InfraWarnings]. It adds a warning if the update removes a route with links,
+// if it drops a directory from the backups, or if it changes data.from although the contract's guest will not be replaced.
 func InfraUpdateWarnings(infra, old *socialweb.Infra) []string {
-	warnings := InfraWarnings(&infra.Spec)
+	warnings := append(InfraWarnings(&infra.Spec), removedRouteWarnings(&infra.Spec, &old.Spec)...)
 	for i := range infra.Spec.Contracts {
 		c := &infra.Spec.Contracts[i]
 		was := contractNamed(&old.Spec, c.Name)

@@ -101,3 +101,14 @@ func routeWarnings(spec *socialweb.InfraSpec) (warnings []string) {
 	}
 	return warnings
 }
+
+// removedRouteWarnings warns about links that an update removes with their route. A token cannot be shown again.
+func removedRouteWarnings(spec, old *socialweb.InfraSpec) (warnings []string) {
+	for _, was := range old.Routes {
+		if len(was.Links) > 0 && !slices.ContainsFunc(spec.Routes, func(r socialweb.Route) bool { return r.Host == was.Host }) {
+			warnings = append(warnings, fmt.Sprintf("spec.routes: the route for %s is removed, so its links no longer work: "+
+				"to serve the name again, run `kubectl infra expose`, and share new links", was.Host))
+		}
+	}
+	return warnings
+}

@@ -45,10 +45,10 @@ func InfraWarnings(spec *socialweb.InfraSpec) []string {
 // policies lists the bid policies of the built-in requester. The empty string selects "first".
 var policies = []string{"", "first", "cheapest", "prefer"}
 
-// EphemeralInfraUpdateWarnings returns [InfraWarnings], and adds a warning if the update changes
+// EphemeralInfraUpdateWarnings returns [InfraUpdateWarnings], and adds a warning if the update changes
 // ttlSeconds after the deadline was fixed.
 func EphemeralInfraUpdateWarnings(infra, old *socialweb.EphemeralInfra) []string {
-	warnings := InfraWarnings(&infra.Spec.InfraSpec)
+	warnings := InfraUpdateWarnings(&socialweb.Infra{Spec: infra.Spec.InfraSpec}, &socialweb.Infra{Spec: old.Spec.InfraSpec, Status: old.Status.InfraStatus})
 	now, was := infra.Spec.TTLSeconds, old.Spec.TTLSeconds
 	if now != nil && was != nil && *now != *was && old.Status.ExpiresAt != nil {
 		warnings = append(warnings, fmt.Sprintf("spec.ttlSeconds: the deadline was fixed at %s when the object was first observed and does not change", old.Status.ExpiresAt.UTC().Format("2006-01-02T15:04:05Z")))
