@@ -86,8 +86,14 @@ func testLifecycle(t *testing.T, p *page) {
 		}
 		return nil
 	})
+	for i := range maxPorts - 1 { // Opening a port only logs in, and does not connect to the port.
+		p.act("open", row, fmt.Sprint(i+1))
+	}
+	p.fails(429, "only 32 open ports", "/api/actions/open", ActionRequest{Key: row.Key, UID: row.UID, Value: "99"})
+	require.Equal(t, opened, p.act("open", row, port).URL)
 	p.act("close", row, port)
 	require.Contains(t, fetch(t, opened), errNotOpen.Message)
+	p.act("open", row, "99")
 
 	for _, verb := range []string{"stop", "delete", "backup", "restore", "move", "open", "resume"} {
 		p.fails(409, "nothing was changed", "/api/actions/"+verb, ActionRequest{Key: row.Key, UID: "other", Confirm: "web"})

@@ -30,6 +30,8 @@ type mockAPI struct {
 	items, failures sync.Map
 	// events feeds the watch of Infras.
 	events chan string
+	// patches maps an object's name to the body of its latest patch.
+	patches sync.Map
 }
 
 func newMockAPI(t *testing.T) *mockAPI {
@@ -38,6 +40,10 @@ func newMockAPI(t *testing.T) *mockAPI {
 		resource := path.Base(r.URL.Path)
 		w.Header().Set("Content-Type", "application/json")
 		items, _ := m.items.LoadOrStore(resource, "")
+		if r.Method == http.MethodPatch {
+			body, _ := io.ReadAll(r.Body)
+			m.patches.Store(resource, string(body))
+		}
 		switch status, failing := m.failures.Load(r.Method + " " + resource); {
 		case failing:
 			w.WriteHeader(status.(int))
