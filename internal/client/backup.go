@@ -222,25 +222,43 @@ func (c *Client) SkipFinalBackups(ctx context.Context, d *Deployment, contracts 
 }
 
 // FollowFinalBackups reports the final backups of a deletion until they have finished, and warns of
-// those that fail. It ignores a ComputeContract that it cannot read.
-func FollowFinalBackups(ctx context.Context, x *Deletion, o *DataOptions) {
+// those that have a problem or fail. It ignores a ComputeContract that it cannot read. If ctx ends while
+// a backup has a problem, it returns that problem with its remedy.
+func FollowFinalBackups(ctx context.Context, x *Deletion, o *DataOptions) (obstacle string) {
 	for _, r := range x.Deployment.Status.Requests {
 		if !slices.Contains(x.Contracts, r.Contract) || !x.Deployment.HasData(r.Contract) {
 			continue
 		}
-		_ = poll(ctx, 100*time.Millisecond, func(ctx context.Context) (bool, error) { // The caller checks ctx.
+		g, warned := DeclaredGuest{x.Deployment, r.Contract}, ""
+		err := poll(ctx, 100*time.Millisecond, func(ctx context.Context) (bool, error) {
 			cc, err := o.Contracts.ComputeContract(ctx, r.ComputeContract)
 			if err != nil || cc.UID != r.UID {
 				return true, err
 			}
-			if c := dataFailure(cc.Status.Conditions, v1alpha1.ConditionBackedUp); c != nil && c.Reason == v1alpha1.ReasonFinalBackupFailed {
-				o.Warn(DeclaredGuest{x.Deployment, r.Contract}.String() + ": " + printable.Line(c.Message))
+			obstacle = ""
+			switch c := dataFailure(cc.Status.Conditions, v1alpha1.ConditionBackedUp); {
+			case c != nil && c.Reason == v1alpha1.ReasonFinalBackupFailed:
+				o.Warn(g.String() + ": " + printable.Line(c.Message))
 				return true, nil
+			case dataOf(cc).Finished || cc.Status.Phase.Finished():
+				return true, nil
+			case c != nil && cc.Annotations[v1alpha1.AnnotationSkipFinalBackup] == "":
+				obstacle = fmt.Sprintf("%s waits for its final backup, and reports %s; to give up the changes since the last backup, "+
+					"repeat the command with --skip-backup", g, printable.Line(c.Reason+": "+c.Message))
+				if warned != c.Reason {
+					warned = c.Reason
+					o.Warn(obstacle)
+				}
 			}
 			if transfer, ok := transferOf(cc); ok {
 				o.Report(transfer)
 			}
-			return dataOf(cc).Finished || cc.Status.Phase.Finished(), nil
+			return false, nil
 		})
+		if err != nil && ctx.Err() != nil {
+			return obstacle
+		}
+		obstacle = ""
 	}
+	return ""
 }

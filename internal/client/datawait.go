@@ -265,7 +265,7 @@ func handoverOf(p *guestPair) (Progress, error) {
 }
 
 // AwaitData waits until a new guest has received its data. It returns the restored backup's ID, or
-// an empty string if the guest starts empty.
+// an empty string if the guest starts empty. It warns if the restore reports a possible loss of data.
 func (c *Client) AwaitData(ctx context.Context, g DeclaredGuest, o *DataOptions) (id string, err error) {
 	p, err := c.follow(ctx, g, o, func(p *guestPair) (Progress, error) {
 		switch request, err := progressOf(p.Deployment); {
@@ -281,6 +281,10 @@ func (c *Client) AwaitData(ctx context.Context, g DeclaredGuest, o *DataOptions)
 	})
 	if err != nil || dataOf(p.current).Restored == v1alpha1.FromNone {
 		return "", err
+	}
+	if r := meta.FindStatusCondition(p.current.Status.Conditions, v1alpha1.ConditionRestored); r != nil &&
+		(r.Reason == v1alpha1.ReasonPathNotDeclared || r.Reason == v1alpha1.ReasonPredecessorLost) {
+		o.Warn(printable.Line(r.Message))
 	}
 	return dataOf(p.current).Restored, nil
 }

@@ -105,6 +105,11 @@ func TestWarningsDescribeTheFateOfData(t *testing.T) {
 	for _, r := range []request{deletionOf(path), deletionOf(contract)} {
 		require.Equal(t, strings.Replace(keptWarning("db"), "ends,", "ends (a final backup is attempted first; backups are kept),", 1), warning(r))
 	}
+	e.merge(t, contract+"/status", `{"status":{"conditions":[{"type":"BackedUp","status":"False","reason":"PathMissing",`+
+		`"message":"the backup lacks /srv","lastTransitionTime":"2030-01-01T00:00:00Z"}]}}`)
+	for _, r := range []request{edit(`"image":"other",`, ""), deletionOf(path)} {
+		require.Contains(t, warning(r), "PathMissing: the backup lacks /srv")
+	}
 	e.merge(t, contract, `{"metadata":{"annotations":{"`+v1alpha1.AnnotationSkipFinalBackup+`":"true"}}}`)
 	require.Contains(t, warning(deletionOf(path)), "no final backup is taken")
 }

@@ -47,5 +47,8 @@ func TestGuestData(t *testing.T) {
 	p.run(t, "delete", "db")
 	require.Contains(t, p.do(t.Context(), "create", "db", "--data", "/srv/db").err, "an earlier guest with this name has left backups")
 	require.Equal(t, "last", read("db"))
+
+	p.run(t, "delete", "copy")
+	require.Regexp(t, `Warning: backup \w{8} contains "/srv/db", which data.paths does not cover`, p.do(t.Context(), "create", "copy", "--data", "/srv/bd").err)
 	p.run(t, "delete", "db", "copy", "--skip-backup")
 }

@@ -40,6 +40,7 @@ func TestDataCommands(t *testing.T) {
 		"restore":       testRestore,
 		"clone":         testClone,
 		"--skip-backup": testSkipBackup,
+		"delete":        testDeleteWithFailingBackup,
 		"agree":         testAgreeToData,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -373,6 +374,22 @@ func testSkipBackup(t *testing.T, p plugin) {
 	p.run(t, "release", g.name)
 	p.run(t, "release", g.name, "--skip-backup")
 	require.NotEmpty(t, g.instructions(t), "a release that has begun must accept --skip-backup")
+}
+
+// The final backup fails, and a finalizer keeps the Infra. The command must give the reason and the
+// remedy in one warning, and again in its error.
+func testDeleteWithFailingBackup(t *testing.T, p plugin) {
+	g := p.dataGuest(t, "stuck")
+	p.change(t, g.name, func(o *v1alpha1.Infra) { o.Finalizers = append(o.Finalizers, "example.com/keep") })
+	g.status(t, "old", func(s *v1alpha1.ComputeContractStatus) {
+		s.Conditions = condition(v1alpha1.ConditionBackedUp, metav1.ConditionFalse, v1alpha1.ReasonPathMissing, "no /srv/bd")
+	})
+	r := p.do(t.Context(), "delete", g.name, "--timeout=2s")
+	require.Equal(t, 1, r.code)
+	require.Regexp(t, `Warning: .* PathMissing: no /srv/bd; .* --skip-backup\nerror: .* has not finished .* PathMissing: no /srv/bd; .* --skip-backup\n$`, r.err)
+	require.Equal(t, 2, strings.Count(r.err, "waits for its final backup"))
+	p.run(t, "delete", g.name, "--skip-backup", "--wait=false")
+	require.Equal(t, "true", g.guest(t, "old").Annotations[v1alpha1.AnnotationSkipFinalBackup])
 }
 
 // An edit of the record shortens the retention. agree must show that change, and approve it only with --yes.

@@ -92,11 +92,13 @@ func (o *deleteOptions) run(ctx context.Context, f *factory, c *client.Client, p
 	limited, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
 	for _, x := range plan {
-		client.FollowFinalBackups(limited, x, data)
+		obstacle := client.FollowFinalBackups(limited, x, data)
 		switch err := c.AwaitDeletion(limited, x); {
 		case err == nil:
 		case ctx.Err() != nil:
 			return &exit{code: interrupted}
+		case obstacle != "":
+			return fmt.Errorf("the deletion of %s has not finished after %s, and continues: %s", x.Deployment.Describe(), o.timeout, obstacle)
 		case limited.Err() != nil:
 			return fmt.Errorf("the deletion of %s has not finished after %s, and continues; to see what it waits for, run kubectl infra tree %s",
 				x.Deployment.Describe(), o.timeout, x.Deployment.Arg())

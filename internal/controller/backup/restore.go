@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -210,7 +211,8 @@ func (p *pass) claim(ctx context.Context, claim repository.Snapshot, before pred
 
 // reportClaim sets both conditions for a new guest that owns the repository.
 func (p *pass) reportClaim(warning string) {
-	if p.reportRestored(); warning != "" {
+	p.reportRestored()
+	if p.reportUndeclared(); warning != "" {
 		c := meta.FindStatusCondition(p.c.Status.Conditions, v1alpha1.ConditionRestored)
 		p.set(c.Type, c.Status, c.Reason, c.Message+"; "+warning)
 	}
@@ -219,6 +221,27 @@ func (p *pass) reportClaim(warning string) {
 	} else {
 		p.set(v1alpha1.ConditionBackedUp, metav1.ConditionUnknown, v1alpha1.ReasonNoBackupYet, "the first backup follows the user data")
 	}
+}
+
+// reportUndeclared extends Restored if a new guest has received directories that its backups will omit.
+func (p *pass) reportUndeclared() {
+	s, c := p.snapshots[0], meta.FindStatusCondition(p.c.Status.Conditions, v1alpha1.ConditionRestored)
+	omitted := slices.DeleteFunc(slices.Clone(s.Paths), func(path string) bool {
+		return slices.ContainsFunc(p.c.Spec.Data.Paths, func(own string) bool { return strings.HasPrefix(path+"/", own+"/") })
+	})
+	if len(omitted) == 0 || c == nil {
+		return
+	}
+	if restored, err := p.snapshots.Find(p.data().Restored); err == nil { // A clone has only its claim.
+		s = restored
+	}
+	reason, message := v1alpha1.ReasonPathNotDeclared, fmt.Sprintf("backup %.8s contains %.200q, which data.paths does not cover, so later backups "+
+		"and the next guest do not get all of it; to keep it, add it to data.paths, and if this guest has ended by then, also restore backup %.8[1]s",
+		s.ID.String(), strings.Join(omitted, ", "))
+	if c.Reason == v1alpha1.ReasonPredecessorLost {
+		reason = c.Reason
+	}
+	p.set(c.Type, c.Status, reason, message+"; "+c.Message)
 }
 
 // reportRestored sets Restored to True for a guest that has claimed the repository.

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"errors"
+	"path"
 	"testing"
 	"time"
 
@@ -196,4 +197,21 @@ func TestRunningGuestClaimsAnEmptyRepository(t *testing.T) {
 	w.change("a", annotate(v1alpha1.AnnotationClaimBackups, "claim"))
 	w.want("a", backedUp, v1alpha1.ReasonBackedUp)
 	w.equal("pendingFrom", w.data("a").PendingFrom, "")
+}
+
+// A new guest receives a backup of dataPath. Restored must name that path and the backup, unless the
+// guest declares the path or a parent.
+func TestRestoreOfAnUndeclaredPath(t *testing.T) {
+	for declared, covered := range map[string]bool{dataPath: true, path.Dir(dataPath): true, dataPath + "2": false, dataPath + "/sub": false} {
+		w := newWorld(t)
+		w.serve("a", "rows")
+		w.change("a", release)
+		w.rent("b", func(c *v1alpha1.ComputeContract) { c.Spec.Data.Paths = []string{declared} })
+		w.settle()
+		if covered {
+			w.want("b", restored, v1alpha1.ReasonRestored)
+		} else {
+			w.want("b", restored, v1alpha1.ReasonPathNotDeclared, `"`+dataPath+`"`, "restore backup "+w.data("a").FinalBackup[:8])
+		}
+	}
 }

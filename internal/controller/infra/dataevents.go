@@ -35,7 +35,8 @@ func dataEvents(was, is *lifecycle.Deployment) []dataEvent {
 			continue
 		}
 		e := dataEvent{kind: corev1.EventTypeNormal, reason: now.Reason, note: kind + " is " + string(now.Status) + ": " + now.Message}
-		if now.Status == metav1.ConditionFalse && !slices.Contains(routineReasons, now.Reason) || now.Reason == v1alpha1.ReasonPredecessorLost {
+		if now.Status == metav1.ConditionFalse && !slices.Contains(routineReasons, now.Reason) ||
+			now.Reason == v1alpha1.ReasonPredecessorLost || now.Reason == v1alpha1.ReasonPathNotDeclared {
 			e.kind = corev1.EventTypeWarning
 		}
 		out = append(out, e)

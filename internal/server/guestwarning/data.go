@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/utils/ptr"
 
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -23,7 +24,17 @@ func dataFate(c *socialweb.ComputeContract) string {
 	case meta.IsStatusConditionTrue(c.Status.Conditions, v1alpha1.ConditionGuestStopped):
 		return "no final backup is taken of a stopped guest; earlier backups are kept"
 	}
-	return "a final backup is attempted first; backups are kept"
+	return "a final backup is attempted first; backups are kept" + missingPaths(c)
+}
+
+// missingPaths returns a clause that names the declared paths which a guest lacks, or "" if the guest
+// reports none. Such a path is often mistyped, so the intended directory has no backup.
+func missingPaths(c *socialweb.ComputeContract) string {
+	backedUp := meta.FindStatusCondition(c.Status.Conditions, v1alpha1.ConditionBackedUp)
+	if backedUp == nil || backedUp.Reason != v1alpha1.ReasonPathMissing {
+		return ""
+	}
+	return "; files outside data.paths are not backed up, and the guest reports PathMissing: " + printable.Truncate(printable.Line(backedUp.Message), 300)
 }
 
 // contractDataFate is like dataFate, for a write to the guest's deployment. It also describes the
@@ -45,7 +56,7 @@ func (w Warner) contractDataFate(ctx context.Context, old, updated *deployment, 
 	case from != "":
 		return fmt.Sprintf("the new guest starts from backup %s, without later changes", from)
 	}
-	return "the directories in data.paths move to the new guest"
+	return "the directories in data.paths move to the new guest" + missingPaths(c)
 }
 
 // restores reports whether a write replaces the guest of a requested contract by changing

@@ -45,6 +45,9 @@ const (
 	ReasonFinalBackupFailed = "FinalBackupFailed"
 	// ReasonPathMissing means that a path in data.paths does not exist in the guest.
 	ReasonPathMissing = "PathMissing"
+	// ReasonPathNotDeclared is a reason for Restored=True: the guest has received a directory that
+	// data.paths does not cover, so later backups omit that directory.
+	ReasonPathNotDeclared = "PathNotDeclared"
 	// ReasonHookFailed means that /etc/infra/before-backup failed in the guest.
 	ReasonHookFailed = "HookFailed"
 	// ReasonOverdue means that the newest backup is older than two intervals.
