@@ -15,7 +15,8 @@ import (
 const wide, narrow, height = 1200, 320, 800
 
 // axeScript returns one line for each finding. It skips frames, because a sandboxed frame must be audited separately.
-const axeScript = `axe.run({iframes: false, preload: false, rules: {'target-size': {enabled: true}}}).then(result =>
+// A frame requires no landmarks, because the page provides them.
+const axeScript = `axe.run({iframes: false, preload: false, rules: {'target-size': {enabled: true}, region: {enabled: window === top}}}).then(result =>
 	result.violations.flatMap(v => v.nodes.map(n => v.id + ': ' + n.html + ': ' + n.failureSummary)))`
 
 // Audit fails the test for each finding of axe-core. The name identifies the screen in the failure.

@@ -1,11 +1,17 @@
 package testbrowser
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"strings"
 
+	"github.com/chromedp/cdproto/cdp"
+	"github.com/chromedp/cdproto/input"
+	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
+	"github.com/stretchr/testify/require"
 
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
@@ -20,8 +26,8 @@ const (
 // nameOf is a JavaScript function that returns a control's label or text.
 const nameOf = `(e => (e.ariaLabel ?? e.labels?.[0]?.innerText ?? e.innerText ?? '').trim())`
 
-// Control returns a JavaScript expression for the first visible control whose label or text starts
-// with name. If a dialog is open, the control must be in that dialog.
+// Control returns a JavaScript expression for the visible control whose label or text is name,
+// or else starts with name. If a dialog is open, the control must be in that dialog.
 func Control(name string) string {
 	return fmt.Sprintf(`[...(document.querySelector(':modal') ?? document).querySelectorAll('a, button, input, select, textarea, summary')]
 		.filter(e => e.checkVisibility() && %s(e).startsWith(%q)).sort((a, b) => (%[1]s(b) === %[2]q) - (%[1]s(a) === %[2]q))[0]`, nameOf, name)
@@ -31,6 +37,13 @@ func Control(name string) string {
 func (p *Page) Open(url string) {
 	p.t.Helper()
 	p.do(chromedp.Navigate(url))
+}
+
+// Activate brings a tab back to the front.
+func (p *Page) Activate() {
+	p.t.Helper()
+	_, err := chromedp.Call(p.ctx, page.BringToFront, cdp.Empty{})
+	require.NoError(p.t, err)
 }
 
 // Text returns the visible text.
@@ -76,7 +89,7 @@ func (p *Page) waitEnabled(name string) {
 	p.Wait(Control(name) + `?.matches(':not(:disabled, [aria-disabled=true])')`)
 }
 
-// TabTo waits until the named control is enabled, and presses Tab until the control has the focus.
+// TabTo waits until the named control is enabled, and presses Tab or Shift+Tab until the control has the focus.
 func (p *Page) TabTo(name string) {
 	p.t.Helper()
 	p.waitEnabled(name)
@@ -86,7 +99,11 @@ func (p *Page) TabTo(name string) {
 			return
 		}
 		visited = append(visited, Eval[string](p, nameOf+"(document.activeElement).slice(0, 30)"))
-		p.Type(kb.Tab)
+		if Eval[bool](p, "(document.activeElement.compareDocumentPosition("+Control(name)+") & Node.DOCUMENT_POSITION_PRECEDING) > 0") {
+			p.do(chromedp.KeyEvent(kb.Tab, chromedp.KeyModifiers(chromedp.ModifierShift)))
+		} else {
+			p.Type(kb.Tab)
+		}
 	}
 	p.t.Fatalf("Tab does not reach %q, but only: %s", name, strings.Join(visited, ", "))
 }
@@ -109,7 +126,17 @@ func (p *Page) Fill(name, text string) {
 // Type sends keys to the element that has the focus.
 func (p *Page) Type(keys string) {
 	p.t.Helper()
-	p.do(chromedp.KeyEvent(keys))
+	for _, key := range keys {
+		// One event must carry both the key and its text. A page can then cancel the text, as xterm.js does.
+		events := kb.Encode(key)
+		down, up := events[0], events[len(events)-1]
+		down.Text = events[1].Text
+		p.do(chromedp.Func(func(ctx context.Context, t *chromedp.Target) error {
+			_, pressed := cdp.Call(ctx, t, input.DispatchKeyEvent, *down)
+			_, released := cdp.Call(ctx, t, input.DispatchKeyEvent, *up)
+			return errors.Join(pressed, released)
+		}))
+	}
 }
 
 // Ctrl sends a key together with the Control key.

@@ -1,0 +1,83 @@
+//go:build e2e
+
+package console
+
+import (
+	"net/http"
+	"net/netip"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"socialweb.computer/infra-apiserver/internal/testutil/testbrowser"
+	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
+	"socialweb.computer/infra-apiserver/internal/testutil/testport"
+)
+
+// The API server stops and starts again. Meanwhile, the page must keep its rows, mark them as stale,
+// and disable its actions. Afterwards, the page must work without a reload.
+func TestAPIRestart(t *testing.T) {
+	address, err := testport.Free()
+	require.NoError(t, err)
+	o := testdev.Options{DataDir: t.TempDir(), Port: int(netip.MustParseAddrPort(address).Port())}
+	e := startDev(t, o)
+	e.infra("create", "web")
+	e.open(e.dev.Kubeconfig)
+	e.seeIn(state("web"), "Running")
+
+	e.dev.Stop(t)
+	e.seeIn("#connection", "Stale")
+	e.seeIn("#stale", "stale")
+	for _, name := range []string{"Stop web", "Terminal web"} {
+		e.Wait(testbrowser.Control(name) + ".ariaDisabled === 'true'")
+	}
+	e.AuditLayouts("stale")
+
+	e.dev = startDev(t, o).dev
+	e.seeIn("#connection", "Live")
+	e.Click("Stop web")
+	e.seeIn(state("web"), "Stopped")
+}
+
+// Writes get 403, 504 and 409. Each error must appear where the user has acted, and the guest must remain.
+func TestRefusedWrites(t *testing.T) {
+	e := startDev(t, testdev.Options{})
+	e.infra("create", "web")
+	f := e.startFront(nil)
+	e.open(f.kubeconfig)
+
+	f.onWrite.Store(new(func(_ http.ResponseWriter, r *http.Request) bool {
+		r.Header.Set("Impersonate-User", "viewer") // The dev server allows this user nothing.
+		return false
+	}))
+	e.Click("Stop web")
+	e.seeIn("#notice", `User "viewer" cannot`)
+	e.AuditLayouts("forbidden")
+	e.Click("Terminal web")
+	e.seeIn("#terminal-status", `User "viewer" cannot`)
+	e.Click("Guests")
+	e.Click("New guest")
+	e.Fill("Name", "other"+testbrowser.Enter)
+	e.seeIn("#new-error", `User "viewer" cannot`)
+
+	f.onWrite.Store(new(func(w http.ResponseWriter, _ *http.Request) bool {
+		w.WriteHeader(http.StatusGatewayTimeout)
+		return true
+	}))
+	e.Click("Guests")
+	e.Click("Stop web")
+	e.seeIn("#notice", "may have succeeded")
+
+	// Another guest takes the name while the dialog is open.
+	f.onWrite.Store(nil)
+	e.Click("web")
+	e.Click("Delete")
+	e.Fill("Type web to confirm", "web")
+	e.infra("delete", "web", "--yes")
+	e.infra("create", "web")
+	e.Type(testbrowser.Enter)
+	e.seeIn("#dialog-error", "another guest has taken its name")
+	e.Click("Cancel")
+	e.Click("Guests")
+	e.seeIn(state("web"), "Running")
+}
