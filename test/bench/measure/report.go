@@ -22,6 +22,7 @@ const (
 	Store       = "PostgreSQL beside etcd"
 	Backups     = "Backups"
 	Names       = "HTTPS names"
+	Console     = "Console"
 	AgainstCRD  = "Against a CRD, through the aggregator"
 )
 
