@@ -44,7 +44,7 @@ func TestOverview(t *testing.T) {
 	e.AuditLayouts("guests")
 	if path := os.Getenv("TEST_README_SCREENSHOT"); path != "" {
 		testbrowser.Eval[bool](e.Page, `document.activeElement.blur(), true`)
-		e.Resize(1000, 380)
+		e.Resize(1200, 380)
 		e.Screenshot(path)
 	}
 	e.Press("Start dev")
