@@ -205,7 +205,7 @@ func replacementOf(p *guestPair, wanted func(*v1alpha1.ComputeContract) bool) (P
 	case p.current != nil && !p.current.Spec.Release && (p.current.Status.HeldAt == nil || p.current.Spec.Data != nil && dataOf(p.current).Generation == 0):
 		return startOf(p.current) // The contract has no old guest.
 	case d.EndedError(p.Contract) != nil:
-		return blocked(d.EndedError(p.Contract).Error()), nil
+		return blocked(d.EndedError(p.Contract).Error()), nil //nolint:nilerr // the error is the reason for the wait
 	}
 	for _, kind := range []string{v1alpha1.ConditionSecretsAgreed, v1alpha1.ConditionExecuting, v1alpha1.ConditionContractsAdmitted} {
 		if meta.IsStatusConditionFalse(d.Status.Conditions, kind) {

@@ -168,7 +168,7 @@ func (c *Client) AwaitFirstStatus(ctx context.Context, r Reference) {
 	defer cancel()
 	_ = wait.ExponentialBackoffWithContext(ctx, routeBackoff, func(ctx context.Context) (bool, error) {
 		d, err := c.FailFast().Find(ctx, r)
-		return err != nil || d.Status.ObservedGeneration > 0, nil
+		return err != nil || d.Status.ObservedGeneration > 0, nil //nolint:nilerr // the caller's own read reports the error
 	})
 }
 

@@ -296,7 +296,7 @@ func TestNameFollowsAMove(t *testing.T) {
 	})
 	w.await(200, root)
 	w.echo(stream)
-	require.EqualValues(t, []int32{1, 1}, []int32{w.count("web").Load(), w.count("next").Load()})
+	require.Equal(t, []int32{1, 1}, []int32{w.count("web").Load(), w.count("next").Load()})
 }
 
 // The service sends neither a length nor chunks. The visitor must get a complete response if the service

@@ -41,7 +41,7 @@ func (g *Gateway) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 	var refusal *proxy.Error
 	switch dir := strings.ToLower(path.Clean(r.URL.Path)) + "/"; {
 	case r.URL.Path == askPath:
-		if _, _, err := g.routes.find(hostname(r.URL.Query().Get("domain"))); err == errNotFound { //nolint:errorlint // a page is never wrapped
+		if _, _, err := g.routes.find(hostname(r.URL.Query().Get("domain"))); err == errNotFound {
 			refusal = err
 		} else {
 			w.WriteHeader(http.StatusOK)
@@ -75,6 +75,7 @@ func (g *Gateway) logIn(w http.ResponseWriter, r *http.Request) *proxy.Error {
 		return refusal
 	}
 	if link := validLink(route, hashAll(token), now); link != nil {
+		//nolint:gosec // only the second cookie, for plain HTTP on localhost, lacks Secure
 		cookie := http.Cookie{Name: proxy.Cookie, Value: token, Path: "/", MaxAge: cookieSeconds, Secure: true, HttpOnly: true, SameSite: http.SameSiteLaxMode}
 		if link.ExpiresAt != nil {
 			cookie.MaxAge = min(cookieSeconds, int(link.ExpiresAt.Sub(now).Seconds())+1)

@@ -45,7 +45,7 @@ func TestRoutesArePrivate(t *testing.T) {
 	}}, got.Spec.Routes)
 	repo := string(e.account.must(t, "com.atproto.sync.getRepo", url.Values{"did": {e.account.DID}}, nil).raw)
 	for _, word := range []string{"shop.example.net", hash, "gatewayURL"} {
-		require.False(t, strings.Contains(repo, word), "%q is public", word)
+		require.NotContains(t, repo, word)
 	}
 
 	e.proxy.Set(testproxy.Fault{Kind: testproxy.Refused})

@@ -142,7 +142,7 @@ func (w *world) startCaddy(t *testing.T) {
 func startProgram(t *testing.T, env []string, name string, args ...string) *testbinary.Buffer {
 	log, cmd := &testbinary.Buffer{}, exec.CommandContext(t.Context(), name, args...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = t.TempDir(), log, log
-	cmd.Env = append(env, "HOME="+cmd.Dir)
+	cmd.Env = append([]string{"HOME=" + cmd.Dir}, env...)
 	require.NoError(t, cmd.Start())
 	t.Cleanup(func() {
 		_ = cmd.Wait() // the context kills it

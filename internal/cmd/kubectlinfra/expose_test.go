@@ -189,7 +189,7 @@ func TestExposedPageOpens(t *testing.T) {
 	}}}
 	await := func(want int) {
 		testwait.Until(t, http.StatusText(want), func() error {
-			request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, link, nil)
+			request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, link, http.NoBody)
 			require.NoError(t, err)
 			response, err := browser.Do(request)
 			if err == nil && (response.Body.Close() != nil || response.StatusCode != want) {

@@ -72,9 +72,10 @@ func (f *factory) consoleOptions(cmd *cobra.Command, s Streams) (o console.Optio
 		return o, err
 	}
 	o.Context = cmp.Or(f.overrides.CurrentContext, config.CurrentContext)
-	var connect func() (*client.Client, error)
-	if c := o.Client; f.plc == "" { // The console keeps its context, even if the kubeconfig changes.
-		connect = func() (*client.Client, error) { return c, nil }
+	c := o.Client                                               // The console keeps its context, even if the kubeconfig changes.
+	connect := func() (*client.Client, error) { return c, nil } //nolint:unparam // NewIdentities requires this signature
+	if f.plc != "" {
+		connect = nil
 	}
 	o.Identities = func() *client.Identities { return client.NewIdentities(f.identities(), connect) }
 	// Fail for a wrong kubeconfig. The page reports an outage, and recovers from it.

@@ -30,7 +30,7 @@ func TestUIKeepsCodeOutOfArguments(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	in, keyboard := io.Pipe()
-	defer keyboard.Close()
+	t.Cleanup(func() { _ = keyboard.Close() })
 	screen, out := io.Pipe()
 	code := make(chan int, 1)
 	go func() {

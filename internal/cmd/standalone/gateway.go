@@ -113,8 +113,11 @@ func (c *Config) saveGatewayState(ctx context.Context, g *installation.Gateway) 
 			state.Problem = err.Error()
 		}
 	}
-	data, _ := json.Marshal(state) // the type has only strings and numbers
-	if err := installation.WritePrivate(c.path(gatewayFile), data); err != nil {
+	data, err := json.Marshal(state)
+	if err == nil {
+		err = installation.WritePrivate(c.path(gatewayFile), data)
+	}
+	if err != nil {
 		_ = os.Remove(c.path(gatewayFile)) // an outdated file could hide a failure
 		klog.FromContext(ctx).Error(err, "Failed to save the gateway's state for the status command")
 	}

@@ -25,7 +25,7 @@ func (p *Page) Audit(name string) {
 	if !Eval[bool](p, "'axe' in window") {
 		root, err := testkubectl.ModuleRoot()
 		require.NoError(p.t, err)
-		axe, err := os.ReadFile(filepath.Join(root, "internal/console/web/node_modules/axe-core/axe.min.js"))
+		axe, err := os.ReadFile(filepath.Join(root, "internal", "console", "web", "node_modules", "axe-core", "axe.min.js"))
 		require.NoError(p.t, err, "to install axe-core, run: make test-console")
 		Eval[bool](p, string(axe)+"\n;true")
 	}

@@ -47,10 +47,7 @@ func Start(t testing.TB, o Options) *Page {
 	t.Helper()
 	path, err := exec.LookPath("chromium")
 	require.NoError(t, err, "to install Chromium, run as root: hack/packages.sh install console")
-	rules := "MAP * ~NOTFOUND"
-	for _, host := range append([]string{"127.0.0.1", "localhost", "*.localhost"}, o.Hosts...) {
-		rules += ", EXCLUDE " + host
-	}
+	rules := strings.Join(append([]string{"MAP * ~NOTFOUND", "127.0.0.1", "localhost", "*.localhost"}, o.Hosts...), ", EXCLUDE ")
 	home := t.TempDir()
 	flags := append(slices.Clone(chromedp.DefaultExecAllocatorOptions[:]),
 		chromedp.ExecPath(path), chromedp.DisableGPU, chromedp.WindowSize(wide, height),

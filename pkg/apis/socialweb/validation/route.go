@@ -17,7 +17,7 @@ import (
 var (
 	// ipAddress matches an IPv6 address, and any name that ends in a number. Browsers read such a
 	// name as an IPv4 address.
-	ipAddress = regexp.MustCompile(`(^|\.)([0-9]+|0x[0-9a-f]*)$|:.*:`)
+	ipAddress = regexp.MustCompile(`(^|\.)(\d+|0x[0-9a-f]*)$|:.*:`)
 	sha256Hex = regexp.MustCompile(`^[0-9a-f]{64}$`)
 )
 
