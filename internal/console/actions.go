@@ -34,6 +34,7 @@ func (o *Options) action(g *guest, verb, value string) Action {
 		a.Label, a.Command = "Back up now", o.command("backup %s", g.Name)
 	case "open":
 		a.Label, a.Input, a.Command = "Open port", "Port", o.command("ssh %s -N -L %[2]s:localhost:%[2]s", g.Name, argument("PORT"))
+		a.Title = "Open a port of " + name
 	case "close":
 		a.Label = "Close port " + value
 	case "delete":
@@ -50,10 +51,14 @@ func (o *Options) action(g *guest, verb, value string) Action {
 				" is moved, and the user data runs again.")
 		}
 	case "abort":
-		a.Label, a.Confirm, a.Command = "Abort the move", name, o.command("move %s --abort", g.Name)
+		a.Label, a.Confirm, a.Command = "Abort the move or restore", name, o.command("move %s --abort", g.Name)
+		a.Title = a.Label + " of " + name
 		a.Warning = "This ends the new guest, whose writes are lost. The old guest continues."
 	default:
 		return Action{}
+	}
+	if a.Title == "" && a.Confirm != "" {
+		a.Title = a.Label + " " + name
 	}
 	return a
 }
@@ -92,38 +97,40 @@ func (s *Server) actOnGuest(ctx context.Context, verb string, r *ActionRequest) 
 		Confirm: func(context.Context, string) error { return nil }, // The user has typed the guest's name.
 	}
 	var outcome *client.DataResult
+	// The notice stays after the action has finished, so its words must remain true.
+	requested := func(noun string) string { return "The " + noun + " of " + g.Name + " was requested" }
 	switch verb {
 	case "start":
-		result.Message, err = "is starting", s.setPower(ctx, g, client.Start)
+		result.Message, err = requested("start"), s.setPower(ctx, g, client.Start)
 	case "stop":
-		result.Message, err = "is stopping", s.setPower(ctx, g, client.Stop)
+		result.Message, err = requested("stop"), s.setPower(ctx, g, client.Stop)
 	case "restart":
-		result.Message, err = "is restarting", s.setPower(ctx, g, client.Restart)
+		result.Message, err = requested("restart"), s.setPower(ctx, g, client.Restart)
 	case "delete":
-		result.Message, err = "is being deleted", c.Delete(ctx, &client.Deletion{Deployment: g.d, Contracts: []string{g.Contract}}, false)
+		result.Message, err = requested("deletion"), c.Delete(ctx, &client.Deletion{Deployment: g.d, Contracts: []string{g.Contract}}, false)
 	case "backup":
-		result.Message = "is being backed up"
+		result.Message = requested("backup")
 		_, err = c.Backup(ctx, g.declared(), false, data)
 	case "restore":
-		result.Message = "is being restored"
+		result.Message = requested("restore")
 		outcome, err = c.Restore(ctx, g.declared(), a.Value, data)
 	case "abort":
-		result.Message = "is returning to its old host"
+		result.Message = "The return to the old guest of " + g.Name + " was requested"
 		outcome, err = c.AbortMove(ctx, g.declared(), data)
 	case "move":
 		dids, failed := s.opts.Identities().ResolveAccounts(ctx, []string{a.Value})
 		if failed != nil {
 			return nil, failf(http.StatusUnprocessableEntity, "invalid host %v", failed)
 		}
-		result.Message = "is moving"
+		result.Message = requested("move")
 		outcome, err = c.Move(ctx, g.declared(), dids[0], data)
 	case "open":
-		result.Message = "serves port " + a.Value + " at this address until you close the port or the console"
+		result.Message = g.Name + " serves port " + a.Value + " at this address until you close the port or the console"
 		if result.URL, err = s.ports.open(ctx, g, a.Value); err != nil {
 			return nil, err
 		}
 	case "close":
-		result.Message = "no longer serves port " + a.Value
+		result.Message = g.Name + " no longer serves port " + a.Value
 		s.ports.close(g, a.Value)
 	}
 	if err != nil && explain(err).status == http.StatusUnprocessableEntity {
@@ -132,9 +139,9 @@ func (s *Server) actOnGuest(ctx context.Context, verb string, r *ActionRequest) 
 		}
 	}
 	if outcome != nil && !outcome.Changed {
-		result.Message = "required no change"
+		result.Message = g.Name + " required no change"
 	}
-	result.Message = text(g.Name + " " + result.Message + ".")
+	result.Message = text(result.Message + ".")
 	return result, afterWrite(err)
 }
 

@@ -112,11 +112,15 @@ func (s *Server) create(r *http.Request, n *NewGuest) (*Result, error) {
 		return nil, err
 	}
 	result := &Result{Message: d.Name + " is valid.", Command: s.opts.command(f.format, f.args...), YAML: string(manifest)}
-	_, err = c.Create(ctx, d, n.DryRun)
+	err = s.checkScript(ctx, d, f)
+	writes := err == nil && len(f.errors) == 0 && !n.DryRun
+	if err == nil && len(f.errors) == 0 {
+		_, err = c.Create(ctx, d, n.DryRun)
+	}
 	switch {
-	case addCauses(f.errors, err):
+	case len(f.errors) > 0, addCauses(f.errors, err):
 		return nil, invalid
-	case err != nil && n.DryRun:
+	case err != nil && !writes:
 		return nil, err
 	case err != nil:
 		return nil, afterWrite(err)
@@ -125,6 +129,22 @@ func (s *Server) create(r *http.Request, n *NewGuest) (*Result, error) {
 	}
 	result.Warnings = warningsOf(ctx)
 	return result, nil
+}
+
+// checkScript marks a startup script that every guest would reject. The API server only warns about
+// such a script, so the check requires a dry run.
+func (s *Server) checkScript(ctx context.Context, d *client.Deployment, f *form) error {
+	if f.UserData == "" {
+		return nil
+	}
+	ctx = context.WithValue(ctx, warningsKey{}, &warnings{}) // The next request repeats the other warnings.
+	_, err := s.opts.Client.Create(ctx, d, true)
+	for _, warning := range warningsOf(ctx) {
+		if _, reason, found := strings.Cut(warning, ".userData: the guest will reject it: "); found {
+			f.errors["script"] = "the guest would reject this script: " + reason
+		}
+	}
+	return err
 }
 
 // addCauses assigns the causes of a validation error to the form's fields. It reports whether each cause has a field.

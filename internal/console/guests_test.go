@@ -44,6 +44,8 @@ func testForm(t *testing.T, p *page) {
 	require.Len(t, f.Fields, 6, "fields: %v", f.Fields)
 	f = p.fails(422, "nothing was created", "/api/guests", NewGuest{Name: "form", Image: strings.Repeat("x", 3000), DryRun: true})
 	require.Contains(t, f.Fields, "image")
+	f = p.fails(422, "nothing was created", "/api/guests", NewGuest{Name: "form", Script: "echo hello"})
+	require.Contains(t, f.Fields["script"], "neither #! nor #cloud-config")
 
 	p.await("the default account to come first", func() bool { return p.status.Account == "alice.test, bidder.test" })
 	var offers Offers
@@ -74,7 +76,7 @@ func testLifecycle(t *testing.T, p *page) {
 	require.Equal(t, "served", fetch(t, opened))
 	require.Contains(t, fetch(t, strings.Replace(opened, "//", "//x", 1)), errNotOpen.Message)
 
-	p.act("stop", row, "")
+	require.Equal(t, "The stop of web was requested.", p.act("stop", row, "").Message)
 	row = p.awaitState(row.Key, "Stopped")
 	require.Equal(t, "kubectl infra start web", row.Power.Command)
 	require.Empty(t, row.Message)
@@ -93,7 +95,7 @@ func testLifecycle(t *testing.T, p *page) {
 	require.Equal(t, opened, p.act("open", row, port).URL)
 	p.act("close", row, port)
 	require.Contains(t, fetch(t, opened), errNotOpen.Message)
-	p.act("open", row, "99")
+	opened = p.act("open", row, port).URL
 
 	for _, verb := range []string{"stop", "delete", "backup", "restore", "move", "open", "resume"} {
 		p.fails(409, "nothing was changed", "/api/actions/"+verb, ActionRequest{Key: row.Key, UID: "other", Confirm: "web"})
@@ -105,6 +107,8 @@ func testLifecycle(t *testing.T, p *page) {
 	p.await("the deletion and the kept disk", func() bool {
 		return p.rows[row.Key].Key == "" && slices.ContainsFunc(p.status.Problems, func(p Problem) bool { return p.Command == "kubectl infra undelete" })
 	})
+	require.Contains(t, fmt.Sprint(p.status.Problems), "the ended guest web")
+	require.Contains(t, fetch(t, opened), errNotOpen.Message)
 }
 
 // fetch gets a page of an opened port as a browser does, which resolves RANDOM.localhost by itself.
@@ -116,7 +120,7 @@ func fetch(t *testing.T, address string) string {
 	r.Host, r.Close = u.Host, true
 	response, err := http.DefaultClient.Do(r)
 	require.NoError(t, err)
-	defer response.Body.Close()
+	defer func() { _ = response.Body.Close() }()
 	body, err := io.ReadAll(response.Body)
 	require.NoError(t, err)
 	return strings.TrimSpace(string(body))
@@ -173,6 +177,9 @@ func testTerminal(t *testing.T, p *page) {
 				return action.Label == label
 			})
 		})
+		if label == "Suspend" {
+			require.Contains(t, action.Title, "Suspend "+action.Key+" of ")
+		}
 		return GuestRow{Key: action.Key, UID: action.UID}
 	}
 	guest := hosted("Suspend")
@@ -200,6 +207,7 @@ func testBackups(t *testing.T, p *page) {
 		}
 		return i >= 0
 	})
+	require.Equal(t, "Restore db", restore.Title)
 	require.Equal(t, "db required no change.", p.act("move", row, row.Host).Message)
 	require.Equal(t, "kubectl infra restore db --from "+restore.Value, p.act("restore", row, restore.Value).Command)
 	d, err = p.opts.Client.Deployment(t.Context(), d.Target)

@@ -58,6 +58,7 @@ func (h *hub) newHosting() *Hosting {
 		note := cmp.Or(g.Remedy, g.Problem)
 		actions := []Action{{
 			Verb: "suspend", Label: "Suspend", Key: g.Name, UID: g.UID(), Command: h.command("host suspend %s --reason TEXT", g.Name), Input: "Reason",
+			Title:   text("Suspend " + g.Name + " of " + h.account(g.Tenant)),
 			Warning: "This stops the guest and keeps its disk. The tenant cannot start it until you resume it. The reason is public.",
 		}}
 		switch {
@@ -75,11 +76,11 @@ func (h *hub) newHosting() *Hosting {
 
 // suspend suspends or resumes a hosted guest.
 func (s *Server) suspend(ctx context.Context, r *ActionRequest, suspended bool) (*Result, error) {
-	result := &Result{Message: "The guest is resumed.", Command: s.opts.command("host resume %s", r.Key)}
+	result := &Result{Message: "The guest was resumed.", Command: s.opts.command("host resume %s", r.Key)}
 	var suspension *hosting.Suspension
 	if suspended {
 		suspension = &hosting.Suspension{Reason: strings.TrimSpace(r.Value)}
-		result = &Result{Message: "The guest is suspended.", Command: s.opts.command("host suspend %s --reason TEXT", r.Key)}
+		result = &Result{Message: "The guest was suspended.", Command: s.opts.command("host suspend %s --reason TEXT", r.Key)}
 		if suspension.Reason == "" {
 			return nil, failf(http.StatusUnprocessableEntity, "the reason is required: tell the tenant why the guest is suspended, in words that can be public")
 		}

@@ -28,6 +28,8 @@ const (
 	listGrace = 2 * time.Second
 	// sleepThreshold is the pause after which the hub distrusts its connections.
 	sleepThreshold = 5 * time.Second
+	// maxDeleted limits the deleted deployments that the hub remembers.
+	maxDeleted = 100
 )
 
 // guestKinds lists the kinds from which the rows are computed.
@@ -68,6 +70,8 @@ type hub struct {
 	// handles has an entry for each account that the page has shown. The entry is empty until a lookup succeeds.
 	handles map[string]string
 	kept    []client.KeptDisk
+	// deleted contains the last deleted deployments, because a kept disk does not name a private deployment.
+	deleted []*client.Deployment
 	// dirty contains the deployment names whose rows are outdated. epoch counts the changes that
 	// affect a guest's overview without changing its objects.
 	dirty        sets.Set[string]
@@ -209,6 +213,9 @@ func (h *hub) store(obj runtime.Object, deleted bool) {
 		d := client.AsDeployment(o)
 		put(h.deployments, d.Target, d, deleted)
 		h.dirty.Insert(d.Name)
+		if deleted {
+			h.deleted = append(h.deleted[max(0, len(h.deleted)+1-maxDeleted):], d)
+		}
 	case *v1alpha1.ComputeContract:
 		if old := h.contracts[o.Name]; old != nil && (deleted || o.Status.Phase.Finished() != old.Status.Phase.Finished()) || old == nil && len(h.kept) > 0 {
 			signal(h.ended) // A new contract can take a kept disk.

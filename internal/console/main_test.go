@@ -88,7 +88,7 @@ func (p *page) do(path string, in any, headers ...string) (*http.Response, strin
 	r.Host = r.Header.Get("Host")
 	response, err := http.DefaultClient.Do(r)
 	require.NoError(p.t, err)
-	defer response.Body.Close()
+	defer func() { _ = response.Body.Close() }()
 	out, err := io.ReadAll(response.Body)
 	require.NoError(p.t, err)
 	return response, string(out)

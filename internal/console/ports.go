@@ -100,7 +100,10 @@ func (p *ports) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	// An idle connection of the proxy could lead to a guest that was replaced, so check the guest first.
-	if _, err := p.connect(r.Context(), o); err != nil {
+	if _, err := p.connect(r.Context(), o); errors.Is(err, errReplaced) || errors.Is(err, errNotOpen) {
+		errNotOpen.ServeHTTP(w, r)
+		return
+	} else if err != nil {
 		failure := explain(err)
 		(&proxy.Error{Status: http.StatusBadGateway, Message: failure.Message}).ServeHTTP(w, r)
 		return

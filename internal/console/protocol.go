@@ -88,6 +88,8 @@ type Action struct {
 	// Verb is start, stop, restart, delete, open, close, backup, restore, move, abort, suspend or resume.
 	Verb  string `json:"verb"`
 	Label string `json:"label"`
+	// Title is the dialog's title, which names the guest.
+	Title string `json:"title,omitempty"`
 	// Key, UID and Value are the values for the ActionRequest.
 	Key   string `json:"key"`
 	UID   string `json:"uid"`

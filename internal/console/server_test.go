@@ -217,6 +217,30 @@ func TestProblems(t *testing.T) {
 	require.NotContains(t, detail+p.rows["inf/a/guest"].Message, "\u202e")
 }
 
+// No host has provided one guest, another guest has failed at its host, and the user data of a third
+// guest has failed. Each guest must have a problem with a next step.
+func TestFailedGuests(t *testing.T) {
+	t.Parallel()
+	m := newMockAPI(t)
+	with := func(name, status, conditions string) string {
+		return strings.Replace(infra(name, "Requested", conditions), `"status":{`, `"status":{"contracts":[{"name":"guest",`+status+`}],`, 1)
+	}
+	winner := `,"winner":"` + oldHost + `"`
+	m.items.Store("infras", strings.Join([]string{
+		with("a", `"phase":"Failed"`, ""), with("b", `"phase":"Failed"`+winner, ""),
+		with("c", `"phase":"Deployed"`+winner, condition(v1alpha1.ConditionContractsConfigured, "False", "Failed")), with("d", `"phase":"Deployed"`+winner, ""),
+	}, ","))
+	p := m.start(t)
+	p.awaitConnection("live")
+	var got []string
+	for _, problem := range p.status.Problems {
+		got = append(got, problem.Title+": "+problem.Command)
+	}
+	require.Equal(t, []string{
+		"a has failed: kubectl infra stage a", "b has failed: kubectl infra logs b", "The user data of c has failed: kubectl infra logs c",
+	}, got)
+}
+
 // The guest presents a host key that the receipt lacks. The terminal must refuse that guest, and must
 // use a client version that does not bypass OpenSSH.
 func TestTerminalLogin(t *testing.T) {
@@ -224,14 +248,14 @@ func TestTerminalLogin(t *testing.T) {
 	m := newMockAPI(t)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	defer listener.Close()
+	defer func() { _ = listener.Close() }()
 	m.items.Store("ssh", fmt.Sprintf(`{"address":"127.0.0.1","port":%d}`, listener.Addr().(*net.TCPAddr).Port))
 	m.items.Store("web", strings.Replace(infra("web", "Requested", ""), `"status":{`, `"status":{"requests":[{"contract":"guest","computeContract":"cc"}],`, 1))
 	terminal := m.start(t).dial("/api/terminal?key=inf/web/guest&uid=u")
 	require.NoError(t, listener.(*net.TCPListener).SetDeadline(time.Now().Add(time.Minute)))
 	conn, err := listener.Accept()
 	require.NoError(t, err)
-	defer conn.Close()
+	defer func() { _ = conn.Close() }()
 	var sent strings.Builder
 	config := &ssh.ServerConfig{NoClientAuth: true}
 	config.AddHostKey(testguest.NewKey(t))

@@ -70,7 +70,8 @@ func problem(key, title, message, command string) Problem {
 func (h *hub) accountProblems(repo *v1alpha1.AtprotoRepo) (problems []Problem) {
 	account := cmp.Or(repo.Status.Handle, repo.Name)
 	for _, c := range repo.Status.Conditions {
-		title, command, isTrue := "", "", c.Status == metav1.ConditionTrue
+		var title, command string
+		isTrue := c.Status == metav1.ConditionTrue
 		switch {
 		case c.Type == v1alpha1.ConditionOrphans && isTrue && c.Reason == v1alpha1.ReasonHeartbeatStale:
 			title, command = "Guests of %s have no heartbeat", h.command("takeover %s", repo.Name)
@@ -106,6 +107,7 @@ func (h *hub) deploymentProblems(d *client.Deployment, guests []*guest) (problem
 		if g.Backup != nil && g.Backup.Reason != "" {
 			problems = append(problems, problem(g.key()+"/backup", "The backups of "+g.Name+" need attention", g.Backup.Message, h.command("backups %s", g.Name)))
 		}
+		problems = append(problems, h.failureProblems(g)...)
 		if !d.HasGuest(g.Contract) || d.Meta.DeletionTimestamp != nil {
 			continue
 		}
@@ -118,6 +120,27 @@ func (h *hub) deploymentProblems(d *client.Deployment, guests []*guest) (problem
 		}
 	}
 	return problems
+}
+
+// failureProblems returns one problem if a guest or its user data has failed.
+func (h *hub) failureProblems(g *guest) []Problem {
+	title, advice, command := g.Name+" has failed", "To try again, stage and request the contract.", h.command("stage %s", g.Name)
+	if g.d.Kind == client.EphemeralInfras {
+		advice, command = "To try again, delete the guest and create it again.", h.command("delete %s", g.Name)
+	}
+	switch {
+	case g.State == client.StateUserDataFailed:
+		title, advice = "The user data of "+g.Name+" has failed", "Read the log. To run corrected user data, delete the guest and create it again."
+	case g.State != client.StateFailed:
+		return nil
+	}
+	if g.Host != "" { // Only a guest that had a host can have a log.
+		command = h.command("logs %s", g.Name)
+	}
+	if g.Message != "" {
+		advice = strings.TrimSuffix(g.Message, ".") + ". " + advice
+	}
+	return []Problem{problem(g.key()+"/failed", title, advice, command)}
 }
 
 func (h *hub) guestProblems() (problems []Problem) {
@@ -153,9 +176,14 @@ func (h *hub) keptProblems() []Problem {
 	if count == 0 {
 		return nil
 	}
-	title, message := "A host keeps the disk of an ended guest", "You can bring the guest back until "
+	name := "an ended guest"
+	deployment, contract, _ := first.LastUse(slices.AppendSeq(slices.Clone(h.deleted), maps.Values(h.deployments)))
+	if safeWord.MatchString(deployment) && safeWord.MatchString(contract) {
+		name = "the ended guest " + strings.TrimSuffix(deployment+"/"+contract, "/"+client.GuestContract)
+	}
+	title, message := "A host keeps the disk of "+name, "You can bring the guest back until "
 	if count > 1 {
-		title, message = fmt.Sprintf("Hosts keep the disks of %d ended guests", count), "You can bring the guests back. The first disk is deleted at "
+		title, message = fmt.Sprintf("Hosts keep the disks of %d ended guests", count), "You can bring the guests back. The disk of "+name+" is deleted first, at "
 	}
 	return []Problem{problem("kept", title, message+timeText(first.KeptUntil)+".", h.command("undelete"))}
 }

@@ -89,7 +89,10 @@ func TestNewGuest(t *testing.T) {
 	e.Fill("Image", "")
 	e.Fill("Startup script", "#cloud-config\n[")
 	e.Click("Preview YAML")
-	e.seeIn("#new-warnings", "the guest will reject it")
+	invalid("script", "the guest would reject this script")
+	e.Fill("Startup script", "#cloud-config\nruncmds: []")
+	e.Click("Preview YAML")
+	e.seeIn("#new-warnings", "unknown cloud-config key")
 
 	e.Fill("Startup script", "#!/bin/sh\necho installed $((6 * 7))")
 	e.Click("Preview YAML")

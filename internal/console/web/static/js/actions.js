@@ -47,7 +47,7 @@ function openDialog(action, subject) {
   if (action.input) fields.push(element('label', { class: 'field' }, action.input, value));
   if (action.confirm) fields.push(element('label', { class: 'field' }, `Type ${action.confirm} to confirm`, typedName));
   byId('dialog-fields').replaceChildren(...fields);
-  setText(byId('dialog-title'), action.label);
+  setText(byId('dialog-title'), action.title ?? action.label);
   setText(byId('dialog-warning'), action.warning ?? subject);
   setText(byId('dialog-error'));
   setText(byId('dialog-submit'), action.label);

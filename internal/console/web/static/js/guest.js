@@ -8,7 +8,7 @@ import { followLog } from './log.js';
 import { Resource } from './resource.js';
 import { currentRoute, navigate } from './router.js';
 import { renderTables } from './tables.js';
-import { renderTerminal } from './terminal.js';
+import { focusTerminal, renderTerminal } from './terminal.js';
 import { externalLink, guestPath, renderCommand, renderState, renderWarnings } from './widgets.js';
 
 /** @import { Action, Backups, GuestDetail } from './protocol.js' */
@@ -68,6 +68,15 @@ export function renderGuest() {
   renderBackups();
   renderTerminal(guest);
 }
+
+// A click from the keyboard has the detail 0. It leaves the focus on the tab, because the terminal captures Tab.
+byId('tab-terminal').onclick = (event) => {
+  if (event.detail === 0 || event.ctrlKey || event.metaKey || event.shiftKey) return;
+  event.preventDefault();
+  const { key, tab } = currentRoute();
+  if (tab !== 'terminal') navigate(guestPath(key, 'terminal'));
+  focusTerminal();
+};
 
 byId('refresh-backups').onclick = () => backups.reload();
 

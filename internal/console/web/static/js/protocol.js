@@ -11,7 +11,7 @@
  * @typedef {{key: string, uid: string, revision: string, group: string, name: string, state: string, tone: string, message?: string,
  *   host?: string, size?: string, price?: string, endsAt?: string, reachable: boolean, power?: Action}} GuestRow
  * @typedef {{verb: string, label: string, key: string, uid: string, value?: string, command: string, warning?: string, input?: string,
- *   confirm?: string}} Action
+ *   confirm?: string, title?: string}} Action
  * @typedef {{key: string, uid: string, value?: string, confirm?: string}} ActionRequest
  * @typedef {{message: string, command?: string, warnings?: string[], url?: string, key?: string, yaml?: string}} Result
  * @typedef {{progress?: string, tables: Table[], links?: Link[], actions?: Action[], sshCommand: string, logCommand: string}} GuestDetail

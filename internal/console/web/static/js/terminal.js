@@ -119,6 +119,12 @@ export function openTerminal(guest) {
   button.focus();
 }
 
+/** Focuses the terminal of the shown guest, if that terminal is connected. */
+export function focusTerminal() {
+  const shell = shown && shells.get(guestQuery(shown));
+  if (shell && !shell.ended) shell.focus();
+}
+
 /** @param {GuestRow | undefined} guest */
 export function renderTerminal(guest) {
   shown = guest;
