@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -83,7 +84,8 @@ func echoRow(b *testing.B, e *env, page, frame *testbrowser.Page) measure.Row {
 	ssh.Env = append(os.Environ(), "HOME="+b.TempDir())
 	terminal, err := pty.StartWithSize(ssh, &pty.Winsize{Rows: 24, Cols: 120})
 	require.NoError(b, err)
-	defer func() { _, _ = terminal.Close(), ssh.Wait() }() // The command exits with its terminal.
+	// Closing the terminal is not enough, because the command ignores SIGHUP under nohup.
+	defer func() { _, _, _ = ssh.Process.Signal(syscall.SIGTERM), ssh.Wait(), terminal.Close() }()
 	output := bufio.NewReader(terminal)
 	_, err = output.ReadString('#')
 	require.NoError(b, err)
