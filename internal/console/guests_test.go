@@ -25,7 +25,12 @@ import (
 func TestGuests(t *testing.T) {
 	t.Parallel()
 	dev := testdev.Start(t, testdev.Options{Controller: true, Guests: testguest.Program(t)})
-	for name, run := range map[string]func(*testing.T, *page){"form": testForm, "lifecycle": testLifecycle, "terminal": testTerminal, "backups": testBackups} {
+	// Both tests leave a kept disk, and the problem names only the earlier one.
+	keepDisks := func(t *testing.T, p *page) {
+		testLifecycle(t, p)
+		testBackups(t, p)
+	}
+	for name, run := range map[string]func(*testing.T, *page){"form": testForm, "terminal": testTerminal, "lifecycle and backups": keepDisks} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			run(t, start(t, dev.Config))
