@@ -51,7 +51,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: ephemeralinfras
-    schema: v1alpha1-f385bca1.ephemeralinfras.socialweb.computer
+    schema: v1alpha1-54c51562.ephemeralinfras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -71,7 +71,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: infras
-    schema: v1alpha1-5dbe6490.infras.socialweb.computer
+    schema: v1alpha1-51c2510f.infras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
