@@ -37,7 +37,9 @@ func checkOwnersOnDebian(t *testing.T, g *testtransfer.Guest) {
 	backup := g.Backup(transfer.BackupOptions{Paths: []string{"/srv", "/var/lib/db"}})
 	g.Run("userdel db; userdel deploy; rm -r /var/lib/db /srv/*; adduser --quiet --system --group squatter")
 	g.Restore(backup)
-	g.Expect(addDatabaseUser+"; su - db -c 'touch file; pwd'; grpck -r; stat -c %G /etc/shadow /etc/gshadow", "/var/lib/db\nshadow\nshadow")
+	// A recreated system user has no home until the user data sets one, so no restored SSH key admits it.
+	g.Expect(addDatabaseUser+"; getent passwd db | cut -d: -f6", "/nonexistent")
+	g.Expect("usermod -d /var/lib/db db; su - db -c 'touch file; pwd'; grpck -r; stat -c %G /etc/shadow /etc/gshadow", "/var/lib/db\nshadow\nshadow")
 
 	userData := "#cloud-config\nusers: [first, default, {name: deploy, shell: /bin/dash, groups: [adm], sudo: 'ALL=(ALL) NOPASSWD:ALL'}]\n"
 	_, err := g.Client.Configure(t.Context(), guest.Configuration{InstanceID: "one", UserData: userData})
