@@ -275,8 +275,9 @@ func TestDryRunChangesNothing(t *testing.T) {
 
 // Any number of concurrent patches without preconditions must all succeed. A 409 is not acceptable,
 // because neither kubectl nor client-go would retry the patch.
+//
+// The patches queue behind each other, and the queue has a timeout, so this test runs alone.
 func TestConcurrentPatchesAllSucceed(t *testing.T) {
-	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
 	e.create(t, newInfra("a", "x"))
 	const clients = 50
