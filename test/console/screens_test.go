@@ -175,7 +175,9 @@ func TestHostingAndProblems(t *testing.T) {
 func TestUsedLink(t *testing.T) {
 	e := startDev(t, testdev.Options{})
 	e.open(e.dev.Kubeconfig)
-	require.NotContains(t, testbrowser.Eval[string](e.Page, "location.href"), e.link[strings.Index(e.link, "code="):])
+	_, code, found := strings.Cut(e.link, "code=")
+	require.True(t, found, "the link has no code")
+	require.NotContains(t, testbrowser.Eval[string](e.Page, "location.href"), code)
 	require.Empty(t, testbrowser.Eval[string](e.Page, "document.cookie"))
 	other := testbrowser.Start(t, testbrowser.Options{})
 	other.Open(e.link)
