@@ -91,7 +91,7 @@ func (o *createOptions) deployment(cmd *cobra.Command, f *factory, args []string
 	if err != nil {
 		return nil, usage(cmd, "invalid --port %v", err)
 	}
-	guest, err := o.guest(cmd, f)
+	guest, err := o.guest(cmd, f, o.Streams)
 	if err != nil {
 		return nil, err
 	}

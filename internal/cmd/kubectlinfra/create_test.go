@@ -147,6 +147,8 @@ spec:
 	require.NoError(t, yaml.UnmarshalStrict([]byte(public.out), &infra))
 	require.Nil(t, infra.Spec.Private)
 	require.Equal(t, "#!/bin/sh\n", infra.Spec.Contracts[0].UserData)
+	require.NoError(t, os.WriteFile(script, nil, 0o600))
+	require.Contains(t, runOffline(t, "create", "web", "--dry-run", "--user-data", script).err, `setup.sh" is empty`)
 }
 
 func TestCreateRejectsInvalidInput(t *testing.T) {

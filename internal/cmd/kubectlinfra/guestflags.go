@@ -56,7 +56,7 @@ func (o *guestFlags) checkTimeout(cmd *cobra.Command) error {
 func (o *guestFlags) progress(s Streams) *progress { return s.newProgress(o.quiet) }
 
 // guest returns the guest that the flags describe.
-func (o *guestFlags) guest(cmd *cobra.Command, f *factory) (client.GuestOptions, error) {
+func (o *guestFlags) guest(cmd *cobra.Command, f *factory, s Streams) (client.GuestOptions, error) {
 	guest := client.GuestOptions{Image: o.image, ReadyTimeout: o.timeout}
 	var err error
 	if guest.Bidders, err = f.clusterIdentities().ResolveAccounts(cmd.Context(), o.bidders); err != nil {
@@ -69,6 +69,9 @@ func (o *guestFlags) guest(cmd *cobra.Command, f *factory) (client.GuestOptions,
 		}
 		if !utf8.Valid(data) {
 			return guest, fmt.Errorf("--user-data %q is not UTF-8 text: specify a cloud-config or a script", o.userData)
+		}
+		if len(data) == 0 {
+			fmt.Fprintf(s.Err, "Warning: --user-data %q is empty, so the guest runs no script of yours\n", o.userData)
 		}
 		guest.UserData = string(data)
 	}

@@ -66,7 +66,7 @@ func newRun(f *factory, s Streams) *cobra.Command {
 
 func (o *runOptions) run(cmd *cobra.Command, f *factory, s Streams, command []string) error {
 	ctx := cmd.Context()
-	guest, err := o.guest(cmd, f)
+	guest, err := o.guest(cmd, f, s)
 	if err != nil {
 		return err
 	}
