@@ -42,6 +42,9 @@ func newExpose(f *factory, s Streams) *cobra.Command {
 			if err := cmp.Or(o.parse(f, args), o.checkFlags()); err != nil {
 				return usage(cmd, "%v", err)
 			}
+			if o.remove || o.port == 0 { // --host selects an existing route.
+				o.host = routeHost(o.host)
+			}
 			c, err := f.client()
 			switch {
 			case err != nil:

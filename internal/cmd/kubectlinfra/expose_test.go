@@ -76,7 +76,8 @@ func testExpose(t *testing.T, p plugin) {
 	require.Contains(t, p.do(t.Context(), "expose", "web", "80").err, "requires a DNS record")
 	require.NotContains(t, p.do(t.Context(), "expose", "web", "8080").err, "requires a DNS record")
 	p.refuses(t, "2 routes match", "expose web --remove")
-	p.run(t, "expose", "--host", "web.example", "--remove")
+	p.refuses(t, "no route matches", "expose web --host :80 --remove")
+	p.run(t, "expose", "--host", "https://Web.example/", "--remove")
 	p.run(t, "expose", "web", "front", "--remove")
 	require.Empty(t, p.get(t, "web").Spec.Routes)
 }

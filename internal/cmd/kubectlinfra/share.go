@@ -1,6 +1,7 @@
 package kubectlinfra
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -41,11 +42,7 @@ func newShare(f *factory, s Streams) *cobra.Command {
 			if len(args) == 0 && (revoking || given("for") || given("name")) {
 				return usage(cmd, "specify the host of a route, as `kubectl infra expose` lists it")
 			}
-			o.host = strings.Join(args, "")
-			if u, err := url.Parse(o.host); err == nil && u.Host != "" {
-				o.host = u.Host
-			}
-			o.host = (&url.URL{Host: o.host}).Hostname()
+			o.host = routeHost(strings.Join(args, ""))
 			c, err := f.client()
 			switch {
 			case err != nil:
@@ -76,9 +73,19 @@ func newShare(f *factory, s Streams) *cobra.Command {
 	return cmd
 }
 
+// routeHost returns the host of the route that a user has named, in any letter case or by its URL.
+// It returns an argument without a host unchanged, so that the argument matches no route.
+func routeHost(arg string) string {
+	host := arg
+	if u, err := url.Parse(arg); err == nil && u.Host != "" {
+		host = u.Host
+	}
+	return cmp.Or(strings.ToLower((&url.URL{Host: host}).Hostname()), arg)
+}
+
 // routes returns the routes of the host. There are several only if deployments compete for the host.
 func (o *shareOptions) routes(t *client.RouteTable) ([]client.Route, error) {
-	routes := slices.DeleteFunc(slices.Clone(t.Routes), func(r client.Route) bool { return !strings.EqualFold(r.Host, o.host) })
+	routes := slices.DeleteFunc(slices.Clone(t.Routes), func(r client.Route) bool { return r.Host != o.host })
 	if len(routes) > 0 {
 		return routes, nil
 	}
