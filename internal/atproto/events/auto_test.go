@@ -226,6 +226,7 @@ func TestAutoPollsExactChanges(t *testing.T) {
 			changes := e.catchUp(t)
 			require.Equal(t, []string{"create new", "delete r42", "update r17"}, opsOf(changes))
 			require.Equal(t, posts.Rev, changes.Since)
+			require.True(t, changes.Polled)
 		})
 	}
 }

@@ -199,11 +199,11 @@ func (p *poller) pollOnce(ctx context.Context, client *atproto.Client, r *polled
 		r.indexed, r.retryIndex = false, p.o.Clock.Now().Add(r.indexBackoff)
 		p.hub.deliver(gap)
 		return head.Rev, nil
-	case !r.indexed || at.Rev <= r.rev: // the first poll, or a rollback
+	case !r.indexed || at.Rev <= r.rev: // the first poll, or a rollback with no later commit
 		gap.Rev = at.Rev
 		p.hub.deliver(gap)
 	default:
-		p.hub.deliver(Event{Kind: Commit, DID: r.did, Rev: at.Rev, Since: r.rev, Ops: opsOf(changes)})
+		p.hub.deliver(Event{Kind: Commit, DID: r.did, Rev: at.Rev, Since: r.rev, Ops: opsOf(changes), Polled: true})
 	}
 	r.indexed, r.indexBackoff = true, 0
 	return at.Rev, nil

@@ -49,6 +49,9 @@ type Event struct {
 	// Ops contains a Commit event's operations on the subscribed collections. It is empty if the
 	// commit changed only other collections.
 	Ops []Op
+	// Polled is true if Ops is the difference between two polls, instead of the operations of one
+	// commit. That difference can include the effects of a rollback.
+	Polled bool
 	// Reason briefly describes the cause of a Gap.
 	Reason string
 	// Active and Status are set in an Account event, and have the same meaning as in the lexicon.

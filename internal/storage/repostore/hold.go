@@ -12,6 +12,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/storage/repostore/backlog"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/mapping"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
@@ -185,11 +186,11 @@ func (s *Store) holdReason(ctx context.Context, m *mount, sn objectdb.Snapshot, 
 	if observeOnly, err := guards.ObserveOnly(ctx, m.MountedRepo, sn.Obj); err != nil || observeOnly {
 		return mapping.ReasonObserveOnly, err
 	}
-	if o.reach == rev {
+	if o.origin == backlog.Announced && o.reach == rev {
 		return "", nil // An event announced this very commit.
 	}
 	switch evidence, err := guards.CheckAwards(ctx, m.MountedRepo, sn.Obj); {
-	case err != nil, evidence == AwardsIntact, evidence == AwardsInconclusive && o.reach != "":
+	case err != nil, evidence == AwardsIntact, evidence == AwardsInconclusive && o.origin != backlog.Unannounced:
 		return "", err
 	case evidence == AwardsInconclusive && !o.caughtUp:
 		return "", errUnannounced

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/events"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
@@ -107,6 +108,61 @@ func TestLostAwardRevealsUnobservedRollback(t *testing.T) {
 		require.NoError(t, err)
 		r.requireHolds(t, want)
 	}
+}
+
+// A resync skips a record that has a write in flight, and queues it for later. That record must be
+// checked for a rollback like every other record of the resync.
+func TestRollbackIsDetectedDespiteAWriteInFlight(t *testing.T) {
+	for _, awards := range []AwardEvidence{AwardLost, AwardsInconclusive} {
+		r, _ := rolledBack(t, &allGuests{awards: awards})
+		r.commitLater()
+		beforePut, dropped := r.gates.stop("update.before-put"), r.gates.stop("update.dropped")
+		write := start(func() (*widget, error) { return r.update(r.ctx(), "created", "", public("other", "l")) })
+		beforePut.reached(t)
+		r.src.disconnect()
+		r.src.reconnect()
+		r.src.deliver(0, false)
+		require.ErrorIs(t, r.m().catchUp(r.ctx()), ErrBusy)
+
+		beforePut.release()
+		dropped.reached(t)
+		r.deliverAll()
+		dropped.release()
+		err := awaitResult(t, "the update", write).err
+		r.requireHolds(t, map[string]string{"edited": "new, on hold", "created": "new, on hold", "deleted": "old"})
+		require.True(t, apierrors.IsConflict(err), "edit during a hold: %v", err)
+	}
+}
+
+// A poll reports the difference between two states of the repository. If a rollback and a new commit
+// both happen between two polls, the rollback looks like ordinary edits.
+func TestLostAwardRevealsRollbackBetweenPolls(t *testing.T) {
+	for awards, want := range map[AwardEvidence]map[string]string{
+		AwardLost:          {"edited": "new, on hold", "created": "new, on hold", "deleted": "old"},
+		AwardsInconclusive: {"edited": "old", "deleted": "old"},
+		AwardsIntact:       {"edited": "old", "deleted": "old"},
+	} {
+		r, _ := rolledBack(t, &allGuests{awards: awards})
+		r.commitLater()
+		r.src.drop(0)
+		poll := events.Event{Kind: events.Commit, Since: r.m().progress.KnownRev(), Rev: r.repo.head(), Polled: true}
+		for _, name := range []string{"edited", "created", "deleted", "later"} {
+			poll.Ops = append(poll.Ops, events.Op{Collection: widgetCollection, RKey: name})
+		}
+		r.m().receive(poll)
+		r.deliverAll()
+		r.requireHolds(t, want)
+	}
+}
+
+// The event of a commit proves that a client made the change, so the awards do not matter.
+func TestAnnouncedChangeIsNoRollback(t *testing.T) {
+	r := newWorld(t).replica("A", func(c *HubConfig) { c.Safeguards = &allGuests{awards: AwardLost} })
+	for _, text := range []string{"old", "new"} {
+		r.repo.editExternally(recordKey("edited"), widgetRecord(text))
+		r.deliverAll()
+	}
+	r.requireHolds(t, map[string]string{"edited": "new"})
 }
 
 // In this test, an ingest finds a changed record before the event for the change arrives. The

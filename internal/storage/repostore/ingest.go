@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/storage/repostore/backlog"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/mapping"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
@@ -21,6 +22,8 @@ type ingestOptions struct {
 	// does not call the PDS. That is the case when this server receives the event for one of its
 	// own writes.
 	reach string
+	// origin describes how the change at the rev "reach" was found.
+	origin backlog.Origin
 	// If wait is true, the ingest waits for a write in flight instead of failing with ErrBusy.
 	wait bool
 	// object, if set, is the object whose open intent should be settled.

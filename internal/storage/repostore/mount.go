@@ -142,7 +142,7 @@ func (m *mount) ingest(ctx context.Context, t backlog.Task) error {
 	if s == nil {
 		return nil
 	}
-	return s.ingest(ctx, m, t.Key, ingestOptions{reach: t.Rev, caughtUp: true})
+	return s.ingest(ctx, m, t.Key, ingestOptions{reach: t.Rev, origin: t.Origin, caughtUp: true})
 }
 
 // noteResponse saves the result of the last call to the PDS.

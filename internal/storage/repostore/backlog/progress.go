@@ -58,9 +58,23 @@ func (p *Progress) RequestResync(reason string) {
 // commit is one announced commit with the records that still have to be ingested.
 type commit struct {
 	rev    string
+	origin Origin
 	open   sets.Set[atproto.Key]
 	queued time.Time // when the commit was queued
 }
+
+// Origin describes how a change to a record was found. A higher value is stronger evidence that a
+// client made the change, and that it is not the effect of a rollback.
+type Origin int
+
+const (
+	// Unannounced means that no event reported the change. For example, a resync found it.
+	Unannounced Origin = iota
+	// Polled means that the record differs between two polls.
+	Polled
+	// Announced means that the event of a commit reported the change.
+	Announced
+)
 
 // NewProgress returns a Progress with an open gap. The optional callback is invoked, with a lock
 // held, whenever there may be new work.
@@ -103,7 +117,10 @@ func (p *Progress) Add(e events.Event, now time.Time, wanted func(collection str
 	if before != "" && e.Since != "" && e.Since != before && e.Rev > before {
 		p.openGapLocked("an event was missed before rev " + e.Rev)
 	}
-	c := &commit{rev: e.Rev, open: sets.New[atproto.Key](), queued: now}
+	c := &commit{rev: e.Rev, origin: Announced, open: sets.New[atproto.Key](), queued: now}
+	if e.Polled {
+		c.origin = Polled
+	}
 	for _, op := range e.Ops {
 		if wanted(op.Collection) {
 			c.open.Insert(atproto.Key{Collection: op.Collection, RKey: op.RKey})
@@ -139,6 +156,8 @@ const revAhead = 5 * time.Minute
 type Task struct {
 	Key atproto.Key
 	Rev string
+	// Origin describes how the change at Rev was found.
+	Origin Origin
 	// Wanted is true if the task is for a record that had no object because a limit was reached. It
 	// is false if the task was created by an event.
 	Wanted bool
@@ -152,8 +171,8 @@ func (p *Progress) Tasks() (todo []Task, g Gap) {
 	newest := map[atproto.Key]Task{} // the newest rev of a record serves all
 	for _, c := range p.pending {
 		for key := range c.open {
-			if t, ok := newest[key]; !ok || t.Rev < c.rev {
-				newest[key] = Task{Key: key, Rev: c.rev}
+			if t, ok := newest[key]; !ok || t.Rev < c.rev || t.Rev == c.rev && t.Origin < c.origin {
+				newest[key] = Task{Key: key, Rev: c.rev, Origin: c.origin}
 			}
 		}
 	}
@@ -185,7 +204,7 @@ func (p *Progress) Resynced(rev string, g Gap, busy []atproto.Key) {
 		p.gap.Reason = ""
 	}
 	if len(busy) > 0 {
-		p.pending = append([]*commit{{rev: rev, open: sets.New(busy...)}}, p.pending...)
+		p.pending = append([]*commit{{rev: rev, origin: Unannounced, open: sets.New(busy...)}}, p.pending...)
 	} else if p.known < rev {
 		p.setKnownLocked(rev)
 	}

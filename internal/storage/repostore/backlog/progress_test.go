@@ -4,6 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/bluesky-social/indigo/atproto/syntax"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/events"
 )
 
@@ -41,6 +44,30 @@ func TestGaps(t *testing.T) {
 	todo, g := p.Tasks()
 	if len(todo) != 2 || g.Open() {
 		t.Errorf("Tasks = %+v, %+v, want 2 tasks and no gap", todo, g)
+	}
+}
+
+// If several changes of a record are queued, its task has the origin of the newest change.
+func TestTaskOrigin(t *testing.T) {
+	rev := func(second int64) string { return syntax.NewTID(second*1_000_000, 0).String() }
+	for name, c := range map[string]struct {
+		eventRev string
+		polled   bool
+		want     Origin
+	}{
+		"an event before the resync":    {eventRev: rev(1), want: Unannounced},
+		"an event at the resync's head": {eventRev: rev(2), want: Announced},
+		"an event after the resync":     {eventRev: rev(3), want: Announced},
+		"a poll after the resync":       {eventRev: rev(3), polled: true, want: Polled},
+	} {
+		p, key := NewProgress(nil), atproto.Key{Collection: "c", RKey: "o"}
+		e := anEdit("", c.eventRev, key.RKey)
+		e.Polled = c.polled
+		p.Add(e, time.Now(), func(string) bool { return true })
+		p.Resynced(rev(2), p.gap, []atproto.Key{key})
+		if todo, _ := p.Tasks(); len(todo) != 1 || todo[0].Origin != c.want {
+			t.Errorf("%s: Tasks = %+v, want one task with the origin %d", name, todo, c.want)
+		}
 	}
 }
 
