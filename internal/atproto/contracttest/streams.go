@@ -1,6 +1,7 @@
 package contracttest
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"net/http"
@@ -58,6 +59,19 @@ var streamCases = []testCase{
 		_, rec, _ := e.firehose(t, c.DID(), f.Cursor())
 		rec.waitRev(t, want[len(want)-1].Rev)
 		wantCommits(t, rec, before.Rev, want)
+	}},
+	// After a reconnect, the firehose compares the replay of its last frame with the original.
+	{"ReplayedFrameIsUnchanged", func(t *testing.T, e *env) {
+		c := e.login(t, alice)
+		f, _, stop := e.listening(t, c)
+		stop()
+		live := e.frames(t, f.Cursor()-1)
+		live.next() // The replay has begun, so the PDS is also sending new events.
+		rev := mustPut(t, c, key(t), "A", absent).Commit.Rev
+		frame, seq := live.commit(rev)
+		if replayed, _ := e.frames(t, seq-1).commit(rev); !bytes.Equal(replayed, frame) {
+			t.Errorf("the replayed frame is %x, want %x", replayed, frame)
+		}
 	}},
 	{"FutureCursorIsAGapAndRestarts", func(t *testing.T, e *env) {
 		c := e.login(t, alice)

@@ -36,7 +36,7 @@ func (f *Firehose) CatchUp(ctx context.Context, did, rev string) error {
 	}()
 	defer func() { cancel(); <-watched }()
 
-	k, err := f.connect(ctx)
+	k, err := f.o.dial(ctx, subscribeAfter(f.Cursor()))
 	if err == nil {
 		defer k.close()
 		for !f.reached(did, rev) {

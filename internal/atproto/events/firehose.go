@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/url"
-	"strconv"
 	"sync"
 	"time"
 
@@ -24,8 +22,8 @@ type FirehoseOptions struct {
 }
 
 // Firehose is a Source that uses com.atproto.sync.subscribeRepos, with one connection for all
-// subscribed repositories of a PDS. After a reconnect, it resumes from the sequence number of the
-// last event.
+// subscribed repositories of a PDS. After a reconnect, it resumes at the last event, and checks
+// that the PDS still has that event.
 type Firehose struct {
 	o        FirehoseOptions
 	hub      *hub
@@ -39,9 +37,9 @@ type Firehose struct {
 
 	// mu serializes the processing of messages from all connections, and guards the fields below.
 	mu sync.Mutex
-	// cursor is the sequence number of the last processed message, or 0. Messages up to this number
-	// are duplicates.
-	cursor int64
+	// last is the position of the last processed message. Messages up to its sequence number are
+	// duplicates.
+	last position
 	// revs contains the last known rev of each subscribed repository. After a subscription is
 	// canceled, its rev is removed when the next message arrives.
 	revs map[string]string
@@ -66,7 +64,7 @@ func NewFirehose(o FirehoseOptions) (*Firehose, error) {
 func firehoseFor(o FirehoseOptions, subscriptions *hub) *Firehose {
 	return &Firehose{
 		o: o, hub: subscriptions, meter: func(int, *message) {}, lastFrameAt: o.Clock.Now(),
-		cursor: o.Cursor, revs: map[string]string{}, progress: make(chan struct{}),
+		last: position{seq: o.Cursor}, revs: map[string]string{}, progress: make(chan struct{}),
 	}
 }
 
@@ -77,10 +75,12 @@ func (f *Firehose) Subscribe(did string, h Handler) (cancel func()) { return f.h
 func (f *Firehose) Connected() bool { return f.hub.isConnected() }
 
 // Cursor returns the sequence number of the last message, or 0 if there has been none.
-func (f *Firehose) Cursor() int64 {
+func (f *Firehose) Cursor() int64 { return f.position().seq }
+
+func (f *Firehose) position() position {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.cursor
+	return f.last
 }
 
 // Run implements Source. It returns nil when ctx is done.
@@ -101,14 +101,14 @@ func (f *Firehose) Run(ctx context.Context) error {
 	return nil
 }
 
-// session connects and processes messages until the connection ends. received is true if any
+// session connects and processes messages until the connection ends. received is true if a new
 // message arrived.
 func (f *Firehose) session(ctx context.Context) (received bool, err error) {
 	if awake.Elapsed(f.lastFrameAt, f.o.Clock.Now()) > maxReplay {
 		f.forgetCursor()
 	}
-	noCursor := f.Cursor() == 0
-	k, err := f.connect(ctx)
+	from := f.position()
+	k, err := f.o.dial(ctx, from.resumePath())
 	if errors.Is(err, websocket.ErrBadHandshake) {
 		f.meter(handshakeBytes, nil)
 	}
@@ -116,15 +116,22 @@ func (f *Firehose) session(ctx context.Context) (received bool, err error) {
 		return false, err
 	}
 	defer k.close()
-	if noCursor {
+	if from.seq == 0 {
+		// A PDS can complete the handshake before it subscribes to its own events. It never sends an
+		// event that occurs between those two steps, so a second Gap must follow.
 		f.hub.gapAll(reasonNoCursor)
-		defer f.scheduleSecondGap(ctx)()
+		defer f.scheduleGap(ctx, reasonNoCursor)()
 	}
+	replay := f.expectReplay(ctx, from)
+	defer replay.cancelGap()
 	f.hub.setConnected(true)
 	for ctx.Err() == nil {
 		b, err := k.read(websocket.BinaryMessage)
 		if err != nil {
 			return received, fmt.Errorf("read: %w", err)
+		}
+		if replay.consume(b) {
+			continue
 		}
 		f.lastFrameAt = f.o.Clock.Now()
 		if err := f.receive(ctx, b); err != nil {
@@ -146,35 +153,24 @@ func (f *Firehose) forgetCursor() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	clear(f.revs)
-	f.cursor = 0
+	f.last = position{}
 }
 
 const subscribeRepos = "/xrpc/com.atproto.sync.subscribeRepos"
 
-func (f *Firehose) connect(ctx context.Context) (*socket, error) {
-	path := subscribeRepos
-	if c := f.Cursor(); c > 0 {
-		path += "?" + url.Values{"cursor": {strconv.FormatInt(c, 10)}}.Encode()
-	}
-	return f.o.dial(ctx, path)
-}
-
 const reasonNoCursor = "connected without a cursor"
 
-// secondGapDelay is how long after connecting without a cursor the firehose sends a second Gap.
-const secondGapDelay = 2 * time.Second
+// gapDelay is how long a PDS may take to start its stream after the handshake.
+const gapDelay = 2 * time.Second
 
-// scheduleSecondGap sends another Gap shortly after the firehose has connected without a cursor. A
-// PDS can complete the handshake before it subscribes to its own events. If an event occurs between
-// those two steps, the PDS never sends it. The second Gap triggers a resync, which finds the missed
-// changes. The returned function cancels the Gap.
-func (f *Firehose) scheduleSecondGap(ctx context.Context) (stop func()) {
+// scheduleGap sends a Gap to all subscribers after gapDelay. The returned function cancels the Gap.
+func (f *Firehose) scheduleGap(ctx context.Context, reason string) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		if sleep(ctx, f.o.Clock, secondGapDelay) {
-			f.hub.gapAll(reasonNoCursor)
+		if sleep(ctx, f.o.Clock, gapDelay) {
+			f.hub.gapAll(reason)
 		}
 	}()
 	return func() {
@@ -220,7 +216,7 @@ func (f *Firehose) reportLoss(reason string, restart bool) {
 	defer f.mu.Unlock()
 	clear(f.revs)
 	if restart {
-		f.cursor = 0
+		f.last = position{}
 	}
 	f.hub.gapAll(reason)
 }

@@ -20,14 +20,14 @@ type firehose struct {
 	stop   func()
 }
 
-// noSecondGapClock is a real clock, except that timers with the duration secondGapDelay never fire.
-// With an ordinary clock, a slow test could receive an unexpected second Gap event.
-type noSecondGapClock struct{ clock.RealClock }
+// noDelayedGapClock is a real clock, except that timers with the duration gapDelay never fire.
+// With an ordinary clock, a slow test could receive an unexpected Gap event.
+type noDelayedGapClock struct{ clock.RealClock }
 
 // NewTimer implements clock.Clock.
-func (c noSecondGapClock) NewTimer(d time.Duration) clock.Timer {
+func (c noDelayedGapClock) NewTimer(d time.Duration) clock.Timer {
 	t := c.RealClock.NewTimer(d)
-	if d == secondGapDelay {
+	if d == gapDelay {
 		t.Stop()
 	}
 	return t
@@ -37,7 +37,7 @@ func newFirehose(t *testing.T, cursor int64, change func(*FirehoseOptions)) *fir
 	t.Helper()
 	h := &firehose{recorder: newRecorder(), stream: newFakeStream(t), acct: newAccount(t)}
 	o := FirehoseOptions{Stream: h.stream.stream(), Cursor: cursor}
-	o.Clock = noSecondGapClock{}
+	o.Clock = noDelayedGapClock{}
 	if change != nil {
 		change(&o)
 	}
@@ -85,23 +85,6 @@ func TestFirehoseDelivers(t *testing.T) {
 	if h.Cursor() != 20 {
 		t.Errorf("cursor = %d, want 20", h.Cursor())
 	}
-}
-
-func TestFirehoseReconnectsAtItsCursor(t *testing.T) {
-	h := newFirehose(t, 0, nil)
-	c := h.stream.next(t)
-	h.want(t, Gap, "")
-	a := h.acct.commit(11, "a", "A")
-	h.sendCommit(t, c, a)
-	h.want(t, Commit, a.Rev)
-	_ = c.Close()
-	c = h.stream.next(t)
-	if c.query != "cursor=11" {
-		t.Errorf("the second connection has the query %q, want cursor=11", c.query)
-	}
-	b := h.acct.commit(12, "b", "B")
-	h.sendCommit(t, c, b)
-	h.want(t, Commit, b.Rev) // there is no Gap, because no event was missed
 }
 
 func TestFirehoseStreamErrors(t *testing.T) {
@@ -229,7 +212,7 @@ func TestSecondGapFollowsAConnectionWithoutCursor(t *testing.T) {
 	for !clk.HasWaiters() {
 		time.Sleep(time.Millisecond)
 	}
-	clk.Step(secondGapDelay)
+	clk.Step(gapDelay)
 	h.want(t, Gap, "")
 }
 
@@ -250,7 +233,7 @@ func TestFirehoseDropsUnsubscribedRepositories(t *testing.T) {
 	cancel := f.Subscribe("did:plc:gone", func(Event) {})
 	f.Subscribe(testDID, func(Event) {})
 	sync := func(seq int64, did string) {
-		f.process(t.Context(), &message{seq: seq, sync: &comatproto.SyncSubscribeRepos_Sync{Did: did, Rev: "1"}})
+		f.process(t.Context(), &message{position: position{seq: seq}, sync: &comatproto.SyncSubscribeRepos_Sync{Did: did, Rev: "1"}})
 	}
 	sync(1, "did:plc:gone")
 	sync(2, testDID)

@@ -2,6 +2,7 @@ package events
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 
@@ -32,10 +33,10 @@ func (e *streamError) Error() string { return fmt.Sprintf("stream error %s: %s",
 
 var errBadFrame = errors.New("frame cannot be decoded")
 
-// message is a decoded frame of subscribeRepos. Besides seq, only the field for the message's type
-// is set. If the type is unknown, only seq can be set.
+// message is a decoded frame of subscribeRepos. Besides the position, only the field for the
+// message's type is set.
 type message struct {
-	seq     int64
+	position
 	commit  *comatproto.SyncSubscribeRepos_Commit
 	sync    *comatproto.SyncSubscribeRepos_Sync
 	account *comatproto.SyncSubscribeRepos_Account
@@ -62,7 +63,7 @@ func decodeFrame(b []byte) (*message, error) {
 	default:
 		return &message{}, nil
 	}
-	m := &message{}
+	m := &message{position: position{digest: sha256.Sum256(body)}}
 	r := bytes.NewReader(body)
 	switch h.T {
 	case "#commit":

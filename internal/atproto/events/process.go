@@ -20,7 +20,7 @@ func (f *Firehose) process(ctx context.Context, m *message) {
 		}
 		return
 	}
-	if m.seq == 0 || m.seq <= f.cursor {
+	if m.seq == 0 || m.seq <= f.last.seq {
 		return
 	}
 	switch {
@@ -44,7 +44,7 @@ func (f *Firehose) process(ctx context.Context, m *message) {
 		maps.DeleteFunc(f.revs, func(did, _ string) bool { return !f.hub.subscribed(did) })
 	default:
 	}
-	f.cursor = m.seq
+	f.last = m.position
 	close(f.progress)
 	f.progress = make(chan struct{})
 }

@@ -14,6 +14,7 @@ const (
 	//
 	//   - It has connected without a usable cursor.
 	//   - The stream has reported OutdatedCursor, FutureCursor or ConsumerTooSlow.
+	//   - The PDS did not replay the last event after a reconnect, so it may have been restored.
 	//   - A commit does not follow the previous rev, or fails verification.
 	//   - A commit is too big to list its operations.
 	Gap Kind = "Gap"

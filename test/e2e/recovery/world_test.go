@@ -109,7 +109,7 @@ func (i *installation) await(object, path, want string) {
 	i.t.Helper()
 	testwait.Until(i.t, object+" "+path+" is "+want, func() error {
 		if result := i.Do(i.t, "", "get", object, "--ignore-not-found", "-o", "jsonpath={"+path+"}"); result.Code != 0 || result.Out != want {
-			return fmt.Errorf("%+v", i.Do(i.t, "", "get", object, "-o", "yaml"))
+			return fmt.Errorf("got %+v from %+v", result, i.Do(i.t, "", "get", object, "-o", "yaml"))
 		}
 		return nil
 	})
