@@ -123,14 +123,21 @@ func (p *page) dial(path string) *websocket.Conn {
 	conn, _, err := dialer.Dial("ws://"+p.host+path, http.Header{"Origin": {p.origin()}}) //nolint:bodyclose // an upgrade has no body
 	require.NoError(p.t, err)
 	require.Equal(p.t, "infra-console", conn.Subprotocol())
-	require.NoError(p.t, conn.SetReadDeadline(time.Now().Add(time.Minute)))
+	beginWait(p.t, conn)
 	p.t.Cleanup(func() { _ = conn.Close() })
 	return conn
+}
+
+// beginWait starts the timeout of one wait. A socket can outlive many waits.
+func beginWait(t *testing.T, conn *websocket.Conn) {
+	t.Helper()
+	require.NoError(t, conn.SetReadDeadline(time.Now().Add(time.Minute)))
 }
 
 // await applies updates until a condition holds, and returns the last update.
 func (p *page) await(what string, done func() bool) (u Update) {
 	p.t.Helper()
+	beginWait(p.t, p.updates)
 	for !done() {
 		u = Update{}
 		require.NoError(p.t, p.updates.ReadJSON(&u), "waiting for %s; status %+v, hosting %v, rows %.2000s", what, p.status, p.hosting, fmt.Sprint(p.rows))
@@ -165,6 +172,7 @@ func (p *page) awaitState(key, state string) GuestRow {
 // stream's end, and also returns the final message.
 func read(t *testing.T, conn *websocket.Conn, want string) (output, end string) {
 	t.Helper()
+	beginWait(t, conn)
 	for want == "" || !strings.Contains(output, want) {
 		kind, data, err := conn.ReadMessage()
 		require.NoError(t, err, "got %.1000q, want %q", output, want)
