@@ -71,7 +71,7 @@ func (o *guestFlags) guest(cmd *cobra.Command, f *factory, s Streams) (client.Gu
 			return guest, fmt.Errorf("--user-data %q is not UTF-8 text: specify a cloud-config or a script", o.userData)
 		}
 		if len(data) == 0 {
-			fmt.Fprintf(s.Err, "Warning: --user-data %q is empty, so the guest runs no script of yours\n", o.userData)
+			fmt.Fprintf(s.Err, "Warning: --user-data %q is empty, so the guest gets no user data; specify a cloud-config or a script, or omit the flag\n", o.userData)
 		}
 		guest.UserData = string(data)
 	}
