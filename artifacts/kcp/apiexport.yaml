@@ -51,7 +51,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: ephemeralinfras
-    schema: v1alpha1-54c51562.ephemeralinfras.socialweb.computer
+    schema: v1alpha1-bef8abb8.ephemeralinfras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -71,7 +71,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: infras
-    schema: v1alpha1-51c2510f.infras.socialweb.computer
+    schema: v1alpha1-92074c64.infras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver

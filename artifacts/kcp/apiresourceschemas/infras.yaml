@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-51c2510f.infras.socialweb.computer
+  name: v1alpha1-92074c64.infras.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -400,7 +400,7 @@ spec:
             routes:
               description: routes gives DNS names to HTTP services in the guests,
                 at most 32. To change a route, you need the verb create on the ssh
-                subresource of its ComputeContract. This field is never published,
+                subresource of the guest's ComputeContract. This field is never published,
                 and a change does not affect the guests.
               items:
                 description: Route gives a DNS name to an HTTP service in a guest.

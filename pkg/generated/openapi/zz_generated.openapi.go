@@ -7088,7 +7088,7 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraSpec(ref common.ReferenceC
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "routes gives DNS names to HTTP services in the guests, at most 32. To change a route, you need the verb create on the ssh subresource of its ComputeContract. This field is never published, and a change does not affect the guests.",
+							Description: "routes gives DNS names to HTTP services in the guests, at most 32. To change a route, you need the verb create on the ssh subresource of the guest's ComputeContract. This field is never published, and a change does not affect the guests.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -7941,7 +7941,7 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraSpec(ref common.ReferenceCallback) 
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "routes gives DNS names to HTTP services in the guests, at most 32. To change a route, you need the verb create on the ssh subresource of its ComputeContract. This field is never published, and a change does not affect the guests.",
+							Description: "routes gives DNS names to HTTP services in the guests, at most 32. To change a route, you need the verb create on the ssh subresource of the guest's ComputeContract. This field is never published, and a change does not affect the guests.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{

@@ -107,8 +107,8 @@ type InfraSpec struct {
 	// +listMapKey=contract
 	Backups []ContractBackup `json:"backups,omitempty" patchStrategy:"merge" patchMergeKey:"contract"`
 	// routes gives DNS names to HTTP services in the guests, at most 32. To change a route, you need
-	// the verb create on the ssh subresource of its ComputeContract. This field is never published, and
-	// a change does not affect the guests.
+	// the verb create on the ssh subresource of the guest's ComputeContract. This field is never
+	// published, and a change does not affect the guests.
 	// +optional
 	// +patchMergeKey=host
 	// +patchStrategy=merge
