@@ -291,10 +291,18 @@ verify: ## Check formatting, file sizes, modules and generated files, and run th
 	hack/verify-files.sh
 	hack/verify-modules.sh
 	$(GO) mod tidy -diff
+	hack/licenses.sh ./cmd/... >/dev/null
 	hack/verify-lexicons.sh
 	hack/verify-codegen.sh
 	cd hack/deploy && $(GO) mod tidy -diff && $(GO_TEST) ./...
 	@$(MAKE) --no-print-directory lint-web verify-reference verify-example lint
+
+# The reports of 2026-11-05. The result changes with the reports, so the audit is not part of the gate.
+VULNDB_VERSION ?= v0.0.0-20261105234957-e22db6528018
+
+.PHONY: audit
+audit: bin/govulncheck ## Check the programs for published vulnerabilities (VULNDB_VERSION=latest for the newest reports)
+	hack/audit.sh $(VULNDB_VERSION)
 
 .PHONY: lint-web
 lint-web: $(WEB_TOOLS) ## Run ESLint on the console's page, and check its JSDoc types with TypeScript
@@ -336,6 +344,9 @@ verify-monitoring: bin/golangci-lint ## Test the alert rules, and check that the
 bin/golangci-lint: hack/tools/go.mod hack/tools/go.sum
 	@mkdir -p bin
 	cd hack/tools && $(GO) run -ldflags '-s -w' -exec 'cp --remove-destination' github.com/golangci/golangci-lint/v2/cmd/golangci-lint $(CURDIR)/$@
+
+bin/govulncheck:
+	GOBIN=$(CURDIR)/bin $(GO) install golang.org/x/vuln/cmd/govulncheck@v1.10.0
 
 # Helm comes from conda-forge, because building it compiles a second version of Kubernetes.
 HELM_VERSION := 4.2.0

@@ -60,6 +60,7 @@ for platform in $PLATFORMS; do
   else
     GOOS=$os GOARCH=$arch go build -trimpath -buildvcs=false -ldflags "$LDFLAGS" -o "$work/$server/" "${programs[@]/#/./cmd/}"
   fi
+  GOOS=$os GOARCH=$arch hack/licenses.sh ./cmd/kubectl-infra >"$work/$plugin/LICENSE.dependencies"
   install -m 644 "${licenses[@]}" artifacts/k9s/k9s-plugin.yaml "$work/$plugin"
   install "$work/$server/kubectl-infra$suffix" "$work/$plugin"
   archive "$plugin" "$plugin.tar.gz"
@@ -71,6 +72,7 @@ for platform in $PLATFORMS; do
     bin: kubectl-infra$suffix
 END
   [ "$os" = linux ] || continue
+  GOOS=$os GOARCH=$arch hack/licenses.sh "${programs[@]/#/./cmd/}" >"$work/$server/LICENSE.dependencies"
   install -m 644 -t "$work/$server" "${licenses[@]}" artifacts/package/infra-apiserver.service
   install -t "$work/$server" artifacts/package/kubectl_complete-infra
   cp -r "$work/completions" "$work/$server"

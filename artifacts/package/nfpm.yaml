@@ -27,6 +27,7 @@ contents:
 - {src: completions/_kubectl-infra, dst: /usr/share/zsh/vendor-completions/_kubectl-infra}
 - {src: completions/kubectl-infra.fish, dst: /usr/share/fish/vendor_completions.d/kubectl-infra.fish}
 - {src: LICENSE, dst: /usr/share/doc/infra-apiserver/copyright}
+- {src: LICENSE.dependencies, dst: /usr/share/doc/infra-apiserver/LICENSE.dependencies}
 - {src: LICENSE.xterm, dst: /usr/share/doc/infra-apiserver/LICENSE.xterm}
 scripts:
   postinstall: ../package/postinst.sh

@@ -28,6 +28,10 @@ func buildImage(ctx context.Context, args []string) error {
 		return err
 	}
 	o := image.Options{Programs: map[string]string{}, Version: *version, Revision: *revision, Created: time.Unix(*created, 0).UTC()}
+	var err error
+	if o.Licenses, err = licenses(ctx, *module); err != nil {
+		return err
+	}
 	if *programs != "" {
 		o.Programs[*architectures] = *programs
 		return write(*out, o)
@@ -51,6 +55,22 @@ func buildImage(ctx context.Context, args []string) error {
 		}
 	}
 	return write(*out, o)
+}
+
+// licenses returns the license of the module, followed by those of the programs' dependencies.
+func licenses(ctx context.Context, module string) ([]byte, error) {
+	own, err := os.ReadFile(filepath.Join(module, "LICENSE"))
+	if err != nil {
+		return nil, err
+	}
+	cmd := exec.CommandContext(ctx, "hack/licenses.sh", packages()...) //nolint:gosec // the packages are constant
+	cmd.Dir, cmd.Stderr = module, os.Stderr
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux")
+	dependencies, err := cmd.Output()
+	if err != nil {
+		return nil, fmt.Errorf("licenses of the dependencies: %w", err)
+	}
+	return append(own, dependencies...), nil
 }
 
 // write writes the image to a directory, and prints its name and digest.

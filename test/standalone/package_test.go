@@ -17,6 +17,7 @@ echo nameserver ` + servers + ` >/etc/resolv.conf # the test image has no resolv
 cp ca.crt /usr/local/share/ca-certificates/test.crt
 cat ca.crt >>/etc/ssl/certs/ca-certificates.crt
 dpkg --install *_1.2.3_amd64.deb
+dpkg --fsys-tarfile *_1.2.3_amd64.deb | tar -xO ./usr/share/doc/infra-apiserver/LICENSE.dependencies | grep golang.org/x/crypto@
 if systemctl start infra-apiserver; then exit 1; fi
 infra-apiserver standalone setup dave.test --request-from dave.test --password-file password
 config=/etc/infra-apiserver/standalone.yaml

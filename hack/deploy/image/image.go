@@ -35,6 +35,8 @@ type Options struct {
 	// Programs maps each architecture (amd64, arm64) to the directory that contains its static
 	// Linux binaries.
 	Programs map[string]string
+	// Licenses is the text of /LICENSE: the licenses of the programs and of their dependencies.
+	Licenses []byte
 	// Version and Revision identify the build. Created is the timestamp of the image and of all its
 	// files.
 	Version, Revision string
@@ -102,12 +104,12 @@ type layer struct {
 
 // layers returns the layers of one platform's image. The system files, which rarely change, come
 // first, followed by one layer for each program.
-func layers(dir, arch string) ([]layer, error) {
+func layers(dir, arch string, licenses []byte) ([]layer, error) {
 	authorities, err := authorities()
 	if err != nil {
 		return nil, err
 	}
-	out := []layer{{"users and authorities", system(authorities)}}
+	out := []layer{{"users, authorities and licenses", append(system(authorities), file{name: "LICENSE", mode: 0o644, content: licenses})}}
 	for _, name := range Programs {
 		binary, err := os.ReadFile(filepath.Join(dir, name))
 		if err != nil {
@@ -127,7 +129,7 @@ func layers(dir, arch string) ([]layer, error) {
 
 // build makes the image of one platform.
 func build(dir string, platform v1.Platform, o Options) (v1.Image, error) {
-	all, err := layers(dir, platform.Architecture)
+	all, err := layers(dir, platform.Architecture, o.Licenses)
 	if err != nil {
 		return nil, err
 	}

@@ -31,7 +31,7 @@ func options(t *testing.T) Options {
 	if err := os.WriteFile(source, []byte("package main\n\nfunc main() {}\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	o := Options{Programs: map[string]string{}, Version: "v1.2.3", Revision: "abc", Created: at}
+	o := Options{Programs: map[string]string{}, Licenses: []byte("terms"), Version: "v1.2.3", Revision: "abc", Created: at}
 	for _, arch := range []string{"amd64", "arm64"} {
 		o.Programs[arch] = filepath.Join(dir, arch)
 		first := filepath.Join(o.Programs[arch], Programs[0])
@@ -159,9 +159,12 @@ func checkImage(t *testing.T, img v1.Image, platform *v1.Platform) {
 		t.Errorf("history = %v, layers = %v, created = %s, want one entry per layer and the fixed time", c.History, c.RootFS.DiffIDs, c.Created)
 	}
 	files := unpack(t, img)
-	want := []string{"etc/", "etc/group", "etc/nsswitch.conf", "etc/passwd", "etc/ssl/", "etc/ssl/certs/", "etc/ssl/certs/ca-certificates.crt", "infra-apiserver", "infra-controller", "infra-guest", VirtualWorkspaces}
+	want := []string{"LICENSE", "etc/", "etc/group", "etc/nsswitch.conf", "etc/passwd", "etc/ssl/", "etc/ssl/certs/", "etc/ssl/certs/ca-certificates.crt", "infra-apiserver", "infra-controller", "infra-guest", VirtualWorkspaces}
 	if got := slices.Sorted(maps.Keys(files)); !slices.Equal(got, want) {
 		t.Errorf("files = %v, want %v", got, want)
+	}
+	if files["LICENSE"] != "terms" {
+		t.Errorf("/LICENSE = %q, want the licenses from the options", files["LICENSE"])
 	}
 	if !strings.Contains(files["etc/passwd"], ":65532:65532:") {
 		t.Errorf("/etc/passwd = %q, want an entry for the user 65532", files["etc/passwd"])
