@@ -134,6 +134,9 @@ GO_TEST = $(GO) test -count=1 -vet=off
 GATE := verify test test-postgres test-console e2e-guests
 SLOW := test-integration verify-monitoring simulation cross race fuzz e2e-console e2e-control-planes e2e-oldest-kubernetes e2e-helm e2e-backups e2e-tools e2e-qemu e2e-debian e2e-standalone node
 
+# `make test` leaves out the tests that the machine cannot run. In these targets, such tests fail.
+gate test-all test-integration: export STRICT := 1
+
 .PHONY: gate
 gate: needs-gate user-namespaces ## Run what every change must pass: verify, test, test-postgres, test-console and e2e-guests
 	@hack/run-targets.sh $(GATE)
@@ -158,11 +161,16 @@ GATE_PKGS = $$($(GO) list ./... | grep -vxFf <($(GO) list $(INTEGRATION_PKGS)))
 
 # The tests start every service that they need, on loopback.
 .PHONY: test
-test: $(if $(filter ./...,$(PKGS)),needs-test user-namespaces) $(if $(ON_POSTGRES),needs-postgres)
-test: ## Run the unit and integration tests, with fuzz seeds (PKGS=…, ARGS="-run …", STORE=postgres)
-	@test -e bin/kubectl || echo "The first run installs the reference PDS and builds kubectl, which takes several minutes."
-	@$(MAKE) --no-print-directory --silent $(REFERENCE_PDS) $(XTERM) bin/kubectl
-	$(GO_TEST) $(if $(ON_POSTGRES),-tags postgres) -p $(PACKAGES) -timeout 25m $(ARGS) $(if $(filter ./...,$(PKGS)),$(GATE_PKGS),$(PKGS))
+test: $(if $(ON_POSTGRES),needs-postgres)
+test: ## Run the unit and integration tests that this machine allows (PKGS=…, ARGS="-run …", STORE=postgres, STRICT=1)
+	@test -e bin/kubectl || echo "The first run builds kubectl, which takes several minutes."
+	@$(MAKE) --no-print-directory --silent bin/kubectl
+	@if command -v npm >/dev/null; then $(MAKE) --no-print-directory --silent $(REFERENCE_PDS) $(XTERM) || test "$(STRICT)" != 1; fi
+	hack/report-left-out.sh $(GO_TEST) $(if $(ON_POSTGRES),-tags postgres) -p $(PACKAGES) -timeout 25m $(ARGS) $(if $(filter ./...,$(PKGS)),$(GATE_PKGS),$(PKGS))
+
+.PHONY: reference-pds
+reference-pds: ## Install the reference PDS again (requires npm)
+	@$(MAKE) --no-print-directory --always-make $(REFERENCE_PDS)
 
 .PHONY: test-integration
 test-integration: needs-test user-namespaces ## Run the slow integration tests: kcp, kubectl, rate limits and the PDS client's contract
@@ -320,10 +328,12 @@ verify-reference: build
 	  diff -u docs/reference/$$page .cache/reference/$$page || { echo "docs/reference is out of date: run make reference" >&2; exit 1; }; \
 	done
 
+# `go list -export` compiles the tests without linking them.
 .PHONY: cross
-cross: ## Check that the server, controller and plugin compile for macOS, and the plugin for Windows
+cross: ## Check that the server, controller and plugin compile for macOS, the plugin for Windows, and the tests for arm64
 	GOOS=darwin GOARCH=arm64 $(GO) build -o /dev/null ./cmd/infra-apiserver ./cmd/infra-controller ./cmd/kubectl-infra
 	GOOS=windows GOARCH=amd64 $(GO) build -o /dev/null ./cmd/kubectl-infra
+	GOOS=linux GOARCH=arm64 $(GO) list -tags e2e,helm,postgres,soak -test -export ./... >/dev/null
 
 .PHONY: lint
 lint: bin/golangci-lint ## Run golangci-lint (PKGS=./internal/…)

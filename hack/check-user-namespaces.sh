@@ -29,6 +29,6 @@ if [ "$EUID" != 0 ] || [ "${1:-}" = --all-users ]; then
 fi
 
 if command -v unshare >/dev/null && ! error=$(unshare --map-root-user --mount --pid --fork --mount-proc true 2>&1); then
-  fail "Local guests cannot start, because user namespaces are blocked: $error" \
+  fail "Local guests cannot start, because user namespaces are blocked ($error)." \
     "If this is a container, run the command on the host, or start the container with --privileged."
 fi

@@ -38,6 +38,8 @@ done <<'END'
 openssh-client               test,postgres,race,e2e,qemu,node  ssh
 restic                       test,race                         restic
 sqlite3                      test,race                         sqlite3
+curl                         test,standalone                   curl
+jq                           test                              jq
 rsync                        tools                             rsync
 ansible-core                 tools                             ansible-playbook
 postgresql                   postgres,race                     initdb /usr/lib/postgresql/*/bin/initdb
@@ -51,7 +53,6 @@ openssh-server               standalone,relay                  /usr/sbin/sshd
 chromium                     console,standalone                chromium
 caddy                        standalone                        caddy
 pebble                       standalone                        pebble
-curl                         standalone                        curl
 containernetworking-plugins  node                              /usr/lib/cni/bridge
 iptables                     standalone,node                   iptables
 ipset                        node                              ipset

@@ -24,6 +24,7 @@ var reference struct {
 // sharedReference returns the shared reference PDS, and starts it on first use.
 func sharedReference(t *testing.T) *testpds.Server {
 	t.Helper()
+	testpds.NeedReference(t)
 	reference.once.Do(func() {
 		defer func() { reference.failed = recover() }()
 		var names []string

@@ -39,6 +39,7 @@ type env struct {
 // start returns the server that all tests share.
 func start(t testing.TB) *env {
 	t.Helper()
+	testpds.NeedReference(t)
 	return shared.env()
 }
 

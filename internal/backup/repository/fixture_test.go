@@ -245,16 +245,18 @@ func (c files) hashes() map[string]string {
 
 func requireResticRestores(t *testing.T, restic testrestic.Repository, s Snapshot, want files) {
 	t.Helper()
-	dir := filepath.Join(restic.Restore(t, s.ID.String()), "data")
-	entries, err := os.ReadDir(dir)
-	require.NoError(t, err)
-	got := files{}
-	for _, e := range entries {
-		data, err := os.ReadFile(filepath.Join(dir, e.Name()))
+	t.Run("restic restore", func(t *testing.T) {
+		dir := filepath.Join(restic.Restore(t, s.ID.String()), "data")
+		entries, err := os.ReadDir(dir)
 		require.NoError(t, err)
-		got[e.Name()] = string(data)
-	}
-	require.Equal(t, want.hashes(), got.hashes())
+		got := files{}
+		for _, e := range entries {
+			data, err := os.ReadFile(filepath.Join(dir, e.Name()))
+			require.NoError(t, err)
+			got[e.Name()] = string(data)
+		}
+		require.Equal(t, want.hashes(), got.hashes())
+	})
 }
 
 // history writes two backups that oneDay expires, and returns the backup that it keeps. Pruning must then remove one pack of

@@ -11,6 +11,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/backup/format"
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
+	"socialweb.computer/infra-apiserver/internal/testutil/testneed"
 )
 
 func TestResticRestoresUnusualFiles(t *testing.T) {
@@ -48,6 +49,7 @@ func TestRepositoryIsSharedWithRestic(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	own, kept := f.history()
+	testneed.Programs(t, "restic")
 	restic := f.restic()
 	r, err := Open(t.Context(), storage.NewDirectory(restic.Location), []string{password}, f.options())
 	require.NoError(t, err)

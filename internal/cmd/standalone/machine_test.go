@@ -23,6 +23,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 	"socialweb.computer/infra-apiserver/internal/testutil/testdns"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
+	"socialweb.computer/infra-apiserver/internal/testutil/testneed"
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 	"socialweb.computer/infra-apiserver/internal/testutil/testport"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
@@ -58,7 +59,7 @@ func newMachine(t *testing.T) *machine {
 	_, m.port, _ = net.SplitHostPort(address)
 	t.Setenv("HOME", m.home)
 	t.Setenv("SUDO_UID", "")
-	t.Setenv("PATH", filepath.Dir(testguest.Program(t))+":"+os.Getenv("PATH"))
+	t.Setenv("PATH", filepath.Dir(testguest.Link(t))+":"+os.Getenv("PATH"))
 	return m
 }
 
@@ -117,6 +118,7 @@ func (m *machine) setup(password string, args ...string) error {
 
 // setUpWithLocalGuests configures the machine to host guests for its own account.
 func (m *machine) setUpWithLocalGuests(args ...string) {
+	testneed.UserNamespaces(m.T)
 	m.Helper()
 	require.NoError(m, m.setup(m.pds.Accounts[0].Password, args...))
 	data, err := os.ReadFile(m.config)

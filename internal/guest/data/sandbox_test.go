@@ -14,6 +14,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
+	"socialweb.computer/infra-apiserver/internal/testutil/testneed"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
@@ -91,6 +92,7 @@ func (g *sandbox) restore(r *repo, b transfer.BackupResult) transfer.RestoreResu
 // restore an intact database, and the final backup must contain every logged commit.
 func TestBusySQLite(t *testing.T) {
 	t.Parallel()
+	testneed.Programs(t, "sqlite3")
 	for _, journal := range []string{"delete", "wal"} {
 		t.Run(journal, func(t *testing.T) {
 			t.Parallel()

@@ -40,7 +40,7 @@ func TestOpenSSHClient(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			cmd := exec.CommandContext(t.Context(), "sh", "-ec", files+`; sftp -b - -D "$0 sftp-server"; `+c.check, testguest.Program(t))
+			cmd := exec.CommandContext(t.Context(), "sh", "-ec", files+`; sftp -b - -D "$0 sftp-server"; `+c.check, testguest.Link(t))
 			cmd.Dir, cmd.Stdin = t.TempDir(), strings.NewReader(c.commands+"\n")
 			out, err := cmd.CombinedOutput()
 			require.NoError(t, err, "%s", out)
@@ -50,7 +50,7 @@ func TestOpenSSHClient(t *testing.T) {
 
 func TestLibraryClient(t *testing.T) {
 	t.Parallel()
-	cmd := exec.CommandContext(t.Context(), testguest.Program(t), "sftp-server")
+	cmd := exec.CommandContext(t.Context(), testguest.Link(t), "sftp-server")
 	cmd.Dir = t.TempDir()
 	in, err := cmd.StdinPipe()
 	require.NoError(t, err)

@@ -18,6 +18,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
+	"socialweb.computer/infra-apiserver/internal/testutil/testneed"
 	"socialweb.computer/infra-apiserver/internal/testutil/testport"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
@@ -43,6 +44,10 @@ func New(t testing.TB, seed map[string]string) *Guest { return NewAs(t, -1, seed
 // NewAs prepares a guest that runs as another user. The test must run as root.
 func NewAs(t testing.TB, uid int, seed map[string]string) *Guest {
 	t.Helper()
+	program := Program(t)
+	if uid >= 0 {
+		testneed.UnprivilegedUserNamespaces(t)
+	}
 	address, err := testport.Free()
 	if err != nil {
 		t.Fatal(err)
@@ -51,7 +56,7 @@ func NewAs(t testing.TB, uid int, seed map[string]string) *Guest {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g := &Guest{Dir: dir, Address: address, Authority: NewKey(t), program: Program(t), uid: uid}
+	g := &Guest{Dir: dir, Address: address, Authority: NewKey(t), program: program, uid: uid}
 	t.Cleanup(func() {
 		g.Kill()
 		if err := os.RemoveAll(dir); err != nil {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"socialweb.computer/infra-apiserver/internal/guest/command"
+	"socialweb.computer/infra-apiserver/internal/testutil/testneed"
 )
 
 // names lists the command names under which infra-guest is invoked.
@@ -23,8 +24,15 @@ func RunAgent() {
 	}
 }
 
-// Program returns the path of a symbolic link that runs the test binary as infra-guest.
+// Program is like Link, for a test that starts guests. It ends the test if the machine cannot run them.
 func Program(t testing.TB) string {
+	t.Helper()
+	testneed.UserNamespaces(t)
+	return Link(t)
+}
+
+// Link returns the path of a symbolic link that runs the test binary as infra-guest.
+func Link(t testing.TB) string {
 	t.Helper()
 	binary, err := os.Executable()
 	if err != nil {

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"socialweb.computer/infra-apiserver/internal/testutil/testneed"
 )
 
 // Repository is a repository that restic can open.
@@ -53,15 +55,19 @@ func (r Repository) Try(ctx context.Context, args ...string) (string, error) {
 // Run is like Try, but fails the test if restic fails.
 func (r Repository) Run(t testing.TB, args ...string) string {
 	t.Helper()
+	testneed.Programs(t, "restic")
 	out, err := r.Try(t.Context(), args...)
 	require.NoError(t, err)
 	return out
 }
 
 // Check verifies the structure and all data. It ignores locks, so it also works after a crash.
-func (r Repository) Check(t testing.TB) {
+// The check is a subtest, so that the rest of the test also runs on a machine without restic.
+func (r Repository) Check(t *testing.T) {
 	t.Helper()
-	r.Run(t, "check", "--read-data", "--no-lock")
+	if !t.Run("restic check", func(t *testing.T) { r.Run(t, "check", "--read-data", "--no-lock") }) {
+		t.FailNow()
+	}
 }
 
 // Restore restores a snapshot, given by its ID or as "latest", and returns the temporary directory that contains the files.

@@ -1,0 +1,15 @@
+#!/usr/bin/env bash
+# Runs tests, and then prints one line for each group that the machine could not run. With STRICT=1,
+# those tests fail instead. See internal/testutil/testneed.
+#
+#   hack/report-left-out.sh go test [ARGUMENT...]
+set -euo pipefail
+
+if [ "${STRICT:-}" = 1 ]; then
+  unset TEST_LEFT_OUT
+  exec "$@"
+fi
+
+report=$(mktemp)
+trap 'sort -u "$report"; rm -f "$report"' EXIT
+TEST_LEFT_OUT=$report "$@"
