@@ -39,7 +39,7 @@ const (
 )
 
 // memory is what the controller remembers about a contract. A restart loses it, which causes at most
-// an early retry, another read of the repository, or a longer wait for a final backup.
+// an early retry, another read of the repository, or a final backup that waits longer or requires its Secret.
 type memory struct {
 	inputs inputs
 	// status is status.data as of the last reconcile. A difference shows that another writer has changed
@@ -49,6 +49,8 @@ type memory struct {
 	inspected bool
 	// configured is true if the guest has reported user data that the status does not show.
 	configured bool
+	// lastAccess is the last access that opened the contract's repository.
+	lastAccess access
 
 	failures int
 	// failedAt is the time of the last failure, and delay is the backoff after it.

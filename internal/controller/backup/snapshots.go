@@ -27,11 +27,15 @@ func (p *pass) openNamed(ctx context.Context, name string, open opener) (*reposi
 	if err := v1alpha1.CheckBackupRepository(name); err != nil {
 		return nil, fmt.Errorf("%w: the repository %.100q %w", storage.ErrInvalidLocation, name, err)
 	}
-	location, passwords, err := p.Storage.Locate(ctx, p.key.Workspace, p.c.Spec.Backup.SecretRef)
+	a, err := p.locate(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return open(ctx, storage.Sub(location, name), passwords, repository.Options{Clock: p.Clock, KeyCost: p.KeyCost})
+	repo, err := open(ctx, storage.Sub(a.location, name), a.passwords, repository.Options{Clock: p.Clock, KeyCost: p.KeyCost})
+	if err == nil && name == p.c.Spec.Backup.Repository {
+		p.memory.lastAccess = a
+	}
+	return repo, err
 }
 
 // open reads the snapshots of the contract's repository into the pass and its status.

@@ -20,10 +20,15 @@ import (
 type Storage struct {
 	Backend  storage.Backend
 	Password string
+	// Err, if set, makes Locate fail.
+	Err error
 }
 
 // Locate implements backup.Storage.
 func (s *Storage) Locate(context.Context, string, *v1alpha1.SecretReference) (storage.Backend, []string, error) {
+	if s.Err != nil {
+		return nil, nil, s.Err
+	}
 	return s.Backend, []string{s.Password}, nil
 }
 
