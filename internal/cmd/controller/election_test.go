@@ -6,23 +6,23 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/fake"
 	core "k8s.io/client-go/testing"
-	"k8s.io/component-base/config"
-)
+	"k8s.io/utils/clock"
 
-func election(renew time.Duration) *config.LeaderElectionConfiguration {
-	c := &NewOptions().Election
-	c.LeaseDuration.Duration, c.RenewDeadline.Duration, c.RetryPeriod.Duration = 2*renew, renew, renew/10
-	return c
-}
+	"socialweb.computer/infra-apiserver/internal/controller/backup"
+	"socialweb.computer/infra-apiserver/internal/controller/framework"
+)
 
 func lease(t *testing.T, cluster *fake.Clientset) *coordinationv1.Lease {
 	t.Helper()
@@ -47,8 +47,7 @@ func TestLeaseIsReleased(t *testing.T) {
 	cluster := fake.NewClientset()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	h := newHealth(nil, time.Minute)
-	err := lead(ctx, cluster, election(time.Minute), h, func(running context.Context) error {
+	err := lead(ctx, cluster, &NewOptions().Election, func(running context.Context) error {
 		cancel()
 		<-running.Done()
 		if l := lease(t, cluster); l.Spec.HolderIdentity == nil || *l.Spec.HolderIdentity == "" {
@@ -64,23 +63,68 @@ func TestLeaseIsReleased(t *testing.T) {
 	}
 }
 
-// If the lease cannot be renewed, lead() stops the controllers and then returns errLost.
-func TestLostLease(t *testing.T) {
-	cluster := fake.NewClientset()
-	var unavailable atomic.Bool
+// unreliableCluster returns a cluster whose Leases are unavailable while the flag is set.
+func unreliableCluster() (*fake.Clientset, *atomic.Bool) {
+	cluster, unavailable := fake.NewClientset(), &atomic.Bool{}
 	cluster.PrependReactor("*", "leases", func(core.Action) (bool, runtime.Object, error) {
 		return unavailable.Load(), nil, errors.New("away")
 	})
-	ended := false
-	err := lead(t.Context(), cluster, election(500*time.Millisecond), newHealth(nil, time.Minute), func(running context.Context) error {
+	return cluster, unavailable
+}
+
+// slowInformers stops as slowly as an informer whose connections are refused.
+type slowInformers struct{}
+
+func (slowInformers) StartWithContext(context.Context) {}
+func (slowInformers) Shutdown()                        { time.Sleep(time.Minute) }
+
+// The lease cannot be renewed for five minutes of simulated time. A running reconcile must be canceled
+// before the lease expires, and the controllers must start again after the outage.
+func TestReplicaLeadsAgainAfterAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster, unavailable := unreliableCluster()
+		c := &NewOptions().Election
+		var reconciling atomic.Int32
+		var replica sync.WaitGroup
+		t.Cleanup(replica.Wait)
+		replica.Go(func() {
+			assert.NoError(t, lead(t.Context(), cluster, c, func(ctx context.Context) error {
+				runner := framework.NewRunner[backup.Key]("", 1, clock.RealClock{})
+				runner.Queue.Add(backup.Key{})
+				return runner.Run(ctx, &framework.Loop[backup.Key]{
+					Factories: []framework.InformerFactory{slowInformers{}},
+					Reconcile: func(ctx context.Context, _ backup.Key) (time.Time, error) {
+						reconciling.Add(1)
+						defer reconciling.Add(-1)
+						<-ctx.Done()
+						return time.Time{}, nil
+					},
+				})
+			}))
+		})
+		synctest.Wait()
+		assert.EqualValues(t, 1, reconciling.Load(), "before the outage")
 		unavailable.Store(true)
-		<-running.Done()
-		ended = true
-		return nil
+		time.Sleep(c.LeaseDuration.Duration - time.Second)
+		assert.Zero(t, reconciling.Load(), "before the lease expires")
+		time.Sleep(5 * time.Minute)
+		assert.Zero(t, reconciling.Load(), "during the outage")
+		unavailable.Store(false)
+		time.Sleep(c.LeaseDuration.Duration)
+		assert.EqualValues(t, 1, reconciling.Load(), "after the outage")
 	})
-	if !errors.Is(err, errLost) || !ended {
-		t.Errorf("error = %v, controllers stopped = %t, want errLost and true", err, ended)
-	}
+}
+
+func TestReplicaExitsIfItsControllersDoNotStop(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster, unavailable := unreliableCluster()
+		err := lead(t.Context(), cluster, &NewOptions().Election, func(context.Context) error {
+			unavailable.Store(true)
+			<-t.Context().Done()
+			return nil
+		})
+		assert.ErrorIs(t, err, errStuck)
+	})
 }
 
 // If a replica's context is canceled before the replica becomes the leader, lead() must return no
@@ -92,7 +136,7 @@ func TestNeverElected(t *testing.T) {
 		cancel()
 		return true, nil, errors.New("away")
 	})
-	if err := lead(ctx, cluster, election(time.Minute), newHealth(nil, time.Minute), func(context.Context) error {
+	if err := lead(ctx, cluster, &NewOptions().Election, func(context.Context) error {
 		t.Error("the controllers ran without the lease")
 		return nil
 	}); err != nil {
@@ -102,7 +146,7 @@ func TestNeverElected(t *testing.T) {
 
 func TestHealth(t *testing.T) {
 	seen := make(chan struct{})
-	h := newHealth(seen, time.Minute)
+	h := &health{}
 	code := func() int {
 		w := httptest.NewRecorder()
 		check(h.Ready).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/readyz", http.NoBody))
@@ -111,7 +155,7 @@ func TestHealth(t *testing.T) {
 	if c := code(); c != http.StatusOK {
 		t.Errorf("on standby: status = %d, want 200", c)
 	}
-	h.leading.Store(true)
+	h.controllers.Store(new((<-chan struct{})(seen)))
 	if c := code(); c != http.StatusServiceUnavailable {
 		t.Errorf("leading before the caches have synced: status = %d, want 503", c)
 	}

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"k8s.io/client-go/tools/leaderelection"
 	"k8s.io/component-base/metrics/legacyregistry"
 	"k8s.io/klog/v2"
 )
@@ -23,22 +22,15 @@ const (
 
 // health implements the liveness and readiness checks.
 type health struct {
-	watchdog *leaderelection.HealthzAdaptor
-	leading  atomic.Bool
-	ready    <-chan struct{}
+	// controllers is closed when the controllers' caches have synced. It is nil on a standby replica.
+	controllers atomic.Pointer[<-chan struct{}]
 	// gateway is closed when the gateway's caches have synced. It is nil without a gateway.
 	gateway <-chan struct{}
 }
 
-// newHealth returns the health checks. The caller must close the channel "ready" when the caches
-// have synced. If the leader's lease expires, the liveness check starts to fail after the given
-// grace period.
-func newHealth(ready <-chan struct{}, grace time.Duration) *health {
-	return &health{watchdog: leaderelection.NewLeaderHealthzAdaptor(grace), ready: ready}
-}
-
-// Live returns an error if the process should be restarted.
-func (h *health) Live(r *http.Request) error { return h.watchdog.Check(r) }
+// Live always succeeds. A restart does not end an outage, and the process exits by itself if its
+// controllers do not stop.
+func (*health) Live(*http.Request) error { return nil }
 
 // Ready returns an error while the gateway's caches have not synced. Without a gateway, it checks
 // the leader's caches, and a standby replica is always ready.
@@ -47,10 +39,10 @@ func (h *health) Ready(*http.Request) error {
 		// A new leader must stay in the gateway's Service while its controllers start.
 		return synced(h.gateway)
 	}
-	if !h.leading.Load() {
-		return nil
+	if ready := h.controllers.Load(); ready != nil {
+		return synced(*ready)
 	}
-	return synced(h.ready)
+	return nil
 }
 
 func synced(ready <-chan struct{}) error {

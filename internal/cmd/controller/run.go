@@ -24,9 +24,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/scheme"
 )
 
-// Run waits until this replica is elected, and then runs the controllers. The gateway runs without an
-// election. Run returns nil after ctx is canceled. It returns an error if the replica loses the lease,
-// because the process must not continue with possibly stale state.
+// Run runs the controllers whenever this replica is the leader. The gateway runs without an election.
+// Run returns nil after ctx is canceled. After an error, the process must exit, because controllers
+// may still be running.
 func Run(ctx context.Context, o *Options) (err error) {
 	if err := o.Validate(); err != nil {
 		return err
@@ -55,19 +55,19 @@ func Run(ctx context.Context, o *Options) (err error) {
 	requester.RegisterMetrics()
 	backup.RegisterMetrics()
 	hosting.RegisterMetrics()
-	defer func() { err = errors.Join(err, c.Providers.Close()) }()
+	defer func() {
+		if !errors.Is(err, errStuck) { // Close could wait for the call in which a controller is stuck.
+			err = errors.Join(err, c.Providers.Close())
+		}
+	}()
 	if o.runs(Hosting) {
 		if err := o.Market.addProviders(c, host); err != nil {
 			return err
 		}
 	}
-	controllers, err := manager.New(ctx, *c)
-	if err != nil {
-		return err
-	}
-	health := newHealth(controllers.Ready(), o.Election.LeaseDuration.Duration)
+	health := &health{}
 	if o.Gateway.Listen == "" {
-		return o.runControllers(ctx, cluster, health, controllers)
+		return o.runControllers(ctx, cluster, health, c)
 	}
 	g, err := gateway.New(gateway.Config{
 		Server: c.Server, Contracts: c.Contracts, TrustedProxies: o.Gateway.TrustedProxies, AllowPrivate: o.Market.AllowPrivateGuests,
@@ -83,22 +83,38 @@ func Run(ctx context.Context, o *Options) (err error) {
 	health.gateway = g.Ready()
 	running, ctx := errgroup.WithContext(ctx)
 	running.Go(func() error { return g.Run(ctx, listener) })
-	running.Go(func() error { return o.runControllers(ctx, cluster, health, controllers) })
+	running.Go(func() error { return o.runControllers(ctx, cluster, health, c) })
 	return running.Wait()
 }
 
 // runControllers serves the health endpoint, and runs the controllers while this replica is the leader.
-func (o *Options) runControllers(ctx context.Context, cluster kubernetes.Interface, health *health, controllers *manager.Manager) error {
+func (o *Options) runControllers(ctx context.Context, cluster kubernetes.Interface, health *health, c *manager.Config) error {
+	// The first controllers are created before the election, so that a standby also reports a wrong configuration.
+	controllers, err := manager.New(ctx, *c)
+	if err != nil {
+		return err
+	}
 	endServing, err := health.serve(ctx, o.HealthAddress)
 	if err != nil {
 		return err
 	}
 	defer endServing()
-	if !o.Election.LeaderElect {
-		health.leading.Store(true)
+	run := func(ctx context.Context) (err error) {
+		if controllers == nil {
+			if controllers, err = manager.New(ctx, *c); err != nil {
+				return err
+			}
+		}
+		// The next term gets new controllers, because another leader can outdate what these remember.
+		defer func() { controllers = nil }()
+		health.controllers.Store(new(controllers.Ready()))
+		defer health.controllers.Store(nil)
 		return controllers.Run(ctx)
 	}
-	return lead(ctx, cluster, &o.Election, health, controllers.Run)
+	if !o.Election.LeaderElect {
+		return run(ctx)
+	}
+	return lead(ctx, cluster, &o.Election, run)
 }
 
 // config loads a kubeconfig file. If file is empty, it returns the in-cluster configuration.

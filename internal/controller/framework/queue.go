@@ -2,6 +2,7 @@ package framework
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -78,6 +79,9 @@ func (q *Queue[K]) Run(ctx context.Context, n int, reconcile func(context.Contex
 	working.Go(func() { pool.Run(calls) })
 	<-ctx.Done()
 	q.ShutDown()
+	if errors.Is(context.Cause(ctx), ErrLeaseLost) {
+		cancel()
+	}
 	late := time.AfterFunc(shutdownGrace, cancel)
 	defer late.Stop()
 	working.Wait()

@@ -3,6 +3,7 @@ package framework
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -85,7 +86,7 @@ func (r *Runner[K]) Run(ctx context.Context, loop *Loop[K]) error {
 		factory.StartWithContext(ctx)
 		running.Go(func() {
 			<-ctx.Done()
-			factory.Shutdown()
+			shutDown(ctx, factory)
 		})
 	}
 	if !cache.WaitFor(ctx, "", synced...) {
@@ -103,6 +104,25 @@ func (r *Runner[K]) Run(ctx context.Context, loop *Loop[K]) error {
 	klog.FromContext(ctx).V(1).Info("Starting workers", "workers", r.workers)
 	r.Queue.Run(ctx, r.workers, loop.Reconcile)
 	return nil
+}
+
+// shutDown waits for the informers of a factory whose context has been canceled. An informer that
+// cannot connect ignores its context for up to a minute. It only reads, so that delay must not count
+// against a leader that has lost its lease.
+func shutDown(ctx context.Context, factory InformerFactory) {
+	var late <-chan time.Time
+	if errors.Is(context.Cause(ctx), ErrLeaseLost) {
+		late = time.After(shutdownGrace)
+	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		factory.Shutdown()
+	}()
+	select {
+	case <-done:
+	case <-late:
+	}
 }
 
 // OnChange returns a Watch that calls the given function for every event. The function's first

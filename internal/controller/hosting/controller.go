@@ -119,6 +119,7 @@ func (c *Controller) watchProviders() (stop func()) {
 func (c *Controller) Run(ctx context.Context) error {
 	ctx = klog.NewContext(ctx, klog.FromContext(ctx).WithName("infra-hosting"))
 	defer c.reconciler.guestLog.pending.Wait()
+	defer orphanCount.Set(0) // The next leader counts again.
 	defer c.orphanQueue.ShutDown()
 	defer c.usageQueue.ShutDown()
 	defer c.pools.queue.ShutDown()

@@ -101,6 +101,7 @@ func (c *Controller) Run(ctx context.Context) error {
 	var tasks []func(context.Context)
 	if c.bindings != nil {
 		tasks = append(tasks, c.bindings.Run, c.terminator.Run)
+		defer resetWorkspaceStates() // The next leader counts again.
 	}
 	return c.runner.Run(ctx, &framework.Loop[Key]{
 		Factories: []framework.InformerFactory{c.informers.deployments, c.informers.contracts},

@@ -25,13 +25,17 @@ var (
 func registerMetrics() {
 	registered.Do(func() {
 		legacyregistry.MustRegister(workspaceStates, workspaceRounds)
-		for _, state := range []string{"bound", "gone"} {
-			workspaceStates.WithLabelValues(state).Set(0)
-		}
+		resetWorkspaceStates()
 		for _, result := range []string{"complete", "incomplete"} {
 			workspaceRounds.WithLabelValues(result).Add(0)
 		}
 	})
+}
+
+func resetWorkspaceStates() {
+	for _, state := range []string{"bound", "gone"} {
+		workspaceStates.WithLabelValues(state).Set(0)
+	}
 }
 
 func observeWorkspaces(bound, gone int, complete bool) {

@@ -146,6 +146,9 @@ func (c *Controller) SetBidders(bidders []string) {
 func (c *Controller) Run(ctx context.Context) error {
 	ctx = klog.NewContext(ctx, klog.FromContext(ctx).WithName("infra-requester"))
 	defer c.prober.running.Wait()
+	// The next leader counts again.
+	defer orphanedGuests.Set(0)
+	defer abandonedGuests.Set(0)
 	return c.runner.Run(ctx, &framework.Loop[Key]{
 		Factories: c.factories,
 		Watches: []framework.Watch{

@@ -169,8 +169,7 @@ func (c *Controller) Start(t testing.TB) {
 	c.down = false
 }
 
-// leads reports whether the controller is running and has acquired the Lease since it started. Such
-// a controller still holds the Lease, because a controller exits when it loses the Lease.
+// leads reports whether the controller is running, has acquired the Lease and has not lost it since.
 func (c *Controller) leads(t testing.TB) bool {
 	t.Helper()
 	c.mu.Lock()
@@ -182,7 +181,8 @@ func (c *Controller) leads(t testing.TB) bool {
 	case <-c.process.Done():
 		return false
 	default:
-		return strings.Contains(strings.ToLower(c.plane.Log(t, c.Name)[c.mark:]), "successfully acquired lease")
+		log := strings.ToLower(c.plane.Log(t, c.Name)[c.mark:])
+		return strings.LastIndex(log, "successfully acquired lease") > strings.LastIndex(log, `"failed to renew lease"`)
 	}
 }
 
