@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
@@ -85,12 +86,36 @@ func (c *Client) NotReadyReason(ctx context.Context, t Target) string {
 	return ""
 }
 
-// awaitOne watches a deployment until it reaches a goal. It uses an informer, which restarts the
-// watch if the connection ends.
-func (c *Client) awaitOne(ctx context.Context, t Target, uid types.UID, g Goal) error {
+// listWatch lists and watches one deployment. It passes each 403 to forbidden(), because an informer
+// would retry it forever.
+func (c *Client) listWatch(t Target, forbidden func(error)) *cache.ListWatch {
 	lw := cache.NewFilteredListWatchFromClient(c.API.RESTClient(), t.Kind.resource, "", func(o *metav1.ListOptions) {
 		o.FieldSelector = fields.OneTermEqualSelector("metadata.name", t.Name).String()
 	})
+	check := func(err error) error {
+		if apierrors.IsForbidden(err) {
+			forbidden(err)
+		}
+		return err
+	}
+	return &cache.ListWatch{
+		ListWithContextFunc: func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
+			list, err := lw.ListWithContext(ctx, o)
+			return list, check(err)
+		},
+		WatchFuncWithContext: func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
+			w, err := lw.WatchWithContext(ctx, o)
+			return w, check(err)
+		},
+	}
+}
+
+// awaitOne watches a deployment until it reaches a goal. It uses an informer, which restarts the
+// watch if the connection ends.
+func (c *Client) awaitOne(ctx context.Context, t Target, uid types.UID, g Goal) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	lw := c.listWatch(t, cancel)
 	notFound := apierrors.NewNotFound(schema.GroupResource{Group: socialweb.GroupName, Resource: t.Kind.resource}, t.Name)
 	gone := func(store cache.Store) (bool, error) {
 		obj, exists, err := store.GetByKey(t.Name)
@@ -124,6 +149,9 @@ func (c *Client) awaitOne(ctx context.Context, t Target, uid types.UID, g Goal) 
 		}
 		return false, g.unreachable(d)
 	})
+	if cause := context.Cause(ctx); err != nil && apierrors.IsForbidden(cause) {
+		return fmt.Errorf("cannot wait for %s: %w; ask your administrator for this permission", t.Describe(), cause)
+	}
 	return err
 }
 

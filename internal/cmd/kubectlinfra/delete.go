@@ -97,7 +97,7 @@ func (o *deleteOptions) run(ctx context.Context, f *factory, c *client.Client, p
 		case err == nil:
 		case ctx.Err() != nil:
 			return &exit{code: interrupted}
-		case obstacle != "":
+		case limited.Err() != nil && obstacle != "":
 			return fmt.Errorf("the deletion of %s has not finished after %s, and continues: %s", x.Deployment.Describe(), o.timeout, obstacle)
 		case limited.Err() != nil:
 			return fmt.Errorf("the deletion of %s has not finished after %s, and continues; to see what it waits for, run kubectl infra tree %s",
