@@ -84,7 +84,7 @@ func (h *Hub) decorate(wrap func(storeConfig) (storage.Interface, DryRunner), se
 			return nil, nil, err
 		}
 		var once sync.Once
-		resuming := watchresume.New(delegator, h.db.Etcd, c.Prefix+strings.TrimSuffix(resourcePrefix, "/")+"/")
+		resuming := watchresume.New(oldEtcdStorage{delegator, store}, h.db.Etcd, c.Prefix+strings.TrimSuffix(resourcePrefix, "/")+"/")
 		return dryRunStorage{resuming, dryRunner}, func() {
 			once.Do(func() {
 				stop()
