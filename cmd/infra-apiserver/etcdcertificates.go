@@ -10,7 +10,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/server/certs/etcdcerts"
 )
 
-// newEtcdCertificates returns the command that the init container of an in-cluster etcd runs.
+// newEtcdCertificates returns the command that the pod of an in-cluster etcd runs.
 func newEtcdCertificates() *cobra.Command {
 	var o etcdcerts.Options
 	var kubeconfig string
@@ -39,5 +39,7 @@ func newEtcdCertificates() *cobra.Command {
 	fs.StringVar(&o.ClientSecret, "client-secret", "", "Existing Secret in which to store the API server's client certificate for etcd.")
 	fs.StringSliceVar(&o.Names, "names", nil, "DNS names at which the API server reaches etcd.")
 	fs.StringVar(&o.Dir, "dir", "", "Directory for etcd's ca.crt, tls.crt and tls.key.")
+	fs.BoolVar(&o.Keep, "keep", false, "Instead of generating certificates, keep running and restore the data of a Secret that "+
+		"is replaced with an empty one.")
 	return cmd
 }

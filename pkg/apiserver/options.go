@@ -14,6 +14,7 @@ import (
 	basecompatibility "k8s.io/component-base/compatibility"
 	"k8s.io/utils/clock"
 
+	"socialweb.computer/infra-apiserver/internal/server/certs/etcdcerts"
 	"socialweb.computer/infra-apiserver/internal/server/certs/servingcert"
 	"socialweb.computer/infra-apiserver/internal/server/filters"
 	"socialweb.computer/infra-apiserver/internal/server/preflight"
@@ -170,6 +171,9 @@ func (o *Options) Config() (*Config, error) {
 		o.components.EffectiveVersionFor(component), o.components.EffectiveVersionFor(basecompatibility.DefaultKubeComponent),
 	}
 	transport := &o.Recommended.Etcd.StorageConfig.Transport
+	if transport.EgressLookup == nil && etcdcerts.IsGeneratedCA(transport.TrustedCAFile) {
+		*transport = etcdstore.ReloadingCA(*transport) // The bundled etcd can get a new CA whenever it starts.
+	}
 	if transport.EgressLookup == nil {
 		transport.EgressLookup = etcdstore.Egress(transport.ServerList)
 	}

@@ -127,7 +127,7 @@ func (l checker) secrets() []grant {
 		out = append(out, grant{
 			object: "ClusterRole or ClusterRoleBinding infra-apiserver-serving",
 			rights: rights,
-			remedy: "kubectl create clusterrole infra-apiserver-serving --verb=get,patch --resource=apiservices.apiregistration.k8s.io --resource-name=" + strings.Join(l.APIServices, " --resource-name=") +
+			remedy: "kubectl create clusterrole infra-apiserver-serving --verb=get,patch,watch --resource=apiservices.apiregistration.k8s.io --resource-name=" + strings.Join(l.APIServices, " --resource-name=") +
 				"; kubectl create clusterrolebinding infra-apiserver-serving --clusterrole=infra-apiserver-serving %s",
 		})
 	}

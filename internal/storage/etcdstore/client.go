@@ -10,6 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
+	"k8s.io/apiserver/pkg/server/egressselector"
 	"k8s.io/apiserver/pkg/storage/storagebackend"
 )
 
@@ -29,6 +30,16 @@ type Keys struct {
 
 // NewClient returns a client for the etcd that the --etcd-* flags describe.
 func NewClient(c storagebackend.TransportConfig) (*clientv3.Client, error) {
+	dial := Dial
+	if c.EgressLookup != nil {
+		custom, err := c.EgressLookup(egressselector.Etcd.AsNetworkContext())
+		if err != nil {
+			return nil, fmt.Errorf("etcd client: %w", err)
+		}
+		if custom != nil {
+			dial = custom
+		}
+	}
 	config := clientv3.Config{
 		Endpoints:            c.ServerList,
 		DialTimeout:          dialTimeout,
@@ -36,7 +47,7 @@ func NewClient(c storagebackend.TransportConfig) (*clientv3.Client, error) {
 		DialKeepAliveTimeout: keepaliveTimeout,
 		Logger:               zap.NewNop(),
 		DialOptions: []grpc.DialOption{grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
-			return Dial(ctx, "tcp", address)
+			return dial(ctx, "tcp", address)
 		})},
 	}
 	if c.CertFile != "" || c.KeyFile != "" || c.TrustedCAFile != "" {

@@ -27,8 +27,13 @@ func Dial(ctx context.Context, network, address string) (net.Conn, error) {
 		network, address = "unix", strings.TrimPrefix(path, "//")
 	}
 	d := net.Dialer{Timeout: connectTimeout}
+	return redial(ctx, func() (net.Conn, error) { return d.DialContext(ctx, network, address) })
+}
+
+// redial repeats an attempt until it succeeds or ctx is done.
+func redial(ctx context.Context, attempt func() (net.Conn, error)) (net.Conn, error) {
 	for {
-		conn, err := d.DialContext(ctx, network, address)
+		conn, err := attempt()
 		if err == nil {
 			return conn, nil
 		}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -71,7 +70,7 @@ func (o Options) ensureServer(ctx context.Context) (ca *certpair.Pair, data map[
 	if _, kept[caKey], err = ca.Encode(); err != nil {
 		return nil, nil, err
 	}
-	return ca, data, o.update(ctx, secret, kept, leaf.Cert.NotAfter)
+	return ca, data, o.update(ctx, secret, kept, "validUntil", leaf.Cert.NotAfter)
 }
 
 // ensureClient creates or renews the client certificate that the API server presents to etcd.
@@ -91,7 +90,7 @@ func (o Options) ensureClient(ctx context.Context, ca *certpair.Pair) error {
 	if err != nil {
 		return err
 	}
-	return o.update(ctx, secret, data, leaf.Cert.NotAfter)
+	return o.update(ctx, secret, data, "validUntil", leaf.Cert.NotAfter)
 }
 
 // files returns a map from file name to content. The files are a certificate, its key, and the CA
@@ -115,15 +114,16 @@ func (o Options) get(ctx context.Context, name string) (*corev1.Secret, error) {
 }
 
 // update writes data to the Secret, unless the Secret already contains it.
-func (o Options) update(ctx context.Context, secret *corev1.Secret, data map[string][]byte, until time.Time) error {
-	if maps.EqualFunc(secret.Data, data, bytes.Equal) {
+func (o Options) update(ctx context.Context, secret *corev1.Secret, data map[string][]byte, logValues ...any) error {
+	if maps.EqualFunc(secret.Data, data, bytes.Equal) && metav1.HasAnnotation(secret.ObjectMeta, filledAnnotation) {
 		return nil
 	}
 	updated := secret.DeepCopy()
 	updated.Data = data
+	metav1.SetMetaDataAnnotation(&updated.ObjectMeta, filledAnnotation, "filled")
 	if _, err := o.Client.CoreV1().Secrets(o.Namespace).Update(ctx, updated, metav1.UpdateOptions{FieldManager: fieldManager}); err != nil {
 		return fmt.Errorf("secret %s: %w", klog.KObj(secret), err)
 	}
-	klog.FromContext(ctx).Info("Updated etcd certificates", "secret", klog.KObj(secret), "validUntil", until)
+	klog.FromContext(ctx).WithValues("secret", klog.KObj(secret)).Info("Updated etcd certificates", logValues...)
 	return nil
 }

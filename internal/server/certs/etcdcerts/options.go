@@ -24,6 +24,8 @@ type Options struct {
 	Names []string
 	// Dir is the directory to which etcd's ca.crt, tls.crt and tls.key are written.
 	Dir string
+	// Keep makes Run call the function Keep instead. Names and Dir are then not used.
+	Keep bool
 	// Clock defaults to the real clock.
 	Clock clock.PassiveClock
 }
@@ -33,7 +35,7 @@ func (o Options) Validate() error {
 	var errs []error
 	for flag, missing := range map[string]bool{
 		"--namespace": o.Namespace == "", "--server-secret": o.ServerSecret == "", "--client-secret": o.ClientSecret == "",
-		"--names": len(o.Names) == 0, "--dir": o.Dir == "",
+		"--names": len(o.Names) == 0 && !o.Keep, "--dir": o.Dir == "" && !o.Keep,
 	} {
 		if missing {
 			errs = append(errs, errors.New(flag+" must be set"))

@@ -7,10 +7,14 @@ import (
 	"slices"
 	"time"
 
+	"k8s.io/client-go/util/cert"
+
 	"socialweb.computer/infra-apiserver/internal/server/certs/certpair"
 )
 
 const (
+	// authorityName is the common name of the CA.
+	authorityName = "infra-apiserver-etcd-ca"
 	// lifetime is the validity period of all certificates. It is long because certificates are
 	// renewed only when the etcd pod starts, which may be rare.
 	lifetime = 10 * 365 * 24 * time.Hour
@@ -24,10 +28,16 @@ const (
 // newAuthority generates the CA, which signs only the server and client certificates.
 func newAuthority(now time.Time) (*certpair.Pair, error) {
 	return sign(now, nil, x509.Certificate{
-		Subject:  pkix.Name{CommonName: "infra-apiserver-etcd-ca"},
+		Subject:  pkix.Name{CommonName: authorityName},
 		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageDigitalSignature,
 		IsCA:     true, BasicConstraintsValid: true, MaxPathLenZero: true,
 	})
+}
+
+// IsGeneratedCA reports whether a file contains a CA that this package has generated.
+func IsGeneratedCA(file string) bool {
+	certs, err := cert.CertsFromFile(file)
+	return err == nil && certs[0].Subject.CommonName == authorityName
 }
 
 // newServer generates etcd's server certificate. The certificate is also valid for client

@@ -18,6 +18,10 @@ import (
 // canceled, and reports why an attempt failed. Failures are expected at first. The cluster may not
 // be up yet, or the Secrets and RBAC rules may not exist yet.
 func Run(ctx context.Context, o Options) error {
+	if o.Keep {
+		Keep(ctx, o)
+		return nil
+	}
 	backoff := wait.Backoff{Duration: time.Second, Factor: 2, Jitter: 0.2, Steps: 5, Cap: 15 * time.Second}
 	var files map[string][]byte
 	err := backoff.DelayFunc().Until(ctx, true, false, func(ctx context.Context) (bool, error) {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -24,8 +25,7 @@ import (
 const (
 	fieldManager = "infra-apiserver-serving-cert"
 	// resyncInterval is how often the Secret and the APIServices are reconciled without a watch
-	// event. This restores a caBundle that was reset, and keeps rotation working if the watch is
-	// forbidden.
+	// event. This keeps both up to date if a watch is forbidden.
 	resyncInterval = time.Minute
 	// unregisteredInterval is the polling interval while an APIService is missing. It is short
 	// because a new APIService is unusable until it has its caBundle.
@@ -69,6 +69,8 @@ type Rotator struct {
 	trusted []*x509.Certificate
 	// unregistered is true if an APIService was missing during the last reconcile.
 	unregistered bool
+	// lastFilled is the last version of the Secret that had data.
+	lastFilled *corev1.Secret
 }
 
 // New returns a Rotator. Until Run has read the Secret, the Rotator serves a temporary certificate.
@@ -103,12 +105,12 @@ func (r *Rotator) Ready() error { return *r.ready.Load() }
 // Run keeps the Secret, the APIServices and the served certificate up to date until ctx is
 // canceled.
 func (r *Rotator) Run(ctx context.Context) {
-	watching := make(chan struct{})
-	go func() {
-		defer close(watching)
-		r.watch(ctx)
-	}()
-	defer func() { <-watching }()
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	watching.Go(func() { r.watch(ctx) })
+	for _, name := range r.register.names {
+		watching.Go(func() { r.watchAPIService(ctx, name) })
+	}
 	for ctx.Err() == nil {
 		pause := resyncInterval
 		r.unregistered = false
@@ -158,6 +160,9 @@ func (r *Rotator) reconcileOnce(ctx context.Context) error {
 	case err != nil:
 		return fmt.Errorf("secret %s: %w", r.ref(), err)
 	}
+	if secret, err = r.refill(ctx, secret); err != nil {
+		return fmt.Errorf("secret %s: %w", r.ref(), err)
+	}
 	now := decode(secret)
 	next, changes, err := now.plan(r.config.Clock.Now(), r.config.DNSNames, r.published(now, registered, registrationErr))
 	if err != nil {
@@ -182,6 +187,21 @@ func (r *Rotator) reconcileOnce(ctx context.Context) error {
 		return err
 	}
 	return registrationErr
+}
+
+// refill restores the data of a Secret that a tool has replaced with its empty manifest, so that
+// clients can keep their CA. A Secret that was deleted has another UID, and gets new keys instead.
+func (r *Rotator) refill(ctx context.Context, secret *corev1.Secret) (*corev1.Secret, error) {
+	switch {
+	case secret == nil:
+	case len(secret.Data) > 0:
+		r.lastFilled = secret
+	case r.lastFilled != nil && r.lastFilled.UID == secret.UID:
+		klog.FromContext(ctx).Info("Refilling the emptied serving certificate Secret", "secret", r.ref())
+		secret.Data = r.lastFilled.Data
+		return r.config.Client.CoreV1().Secrets(r.config.Namespace).Update(ctx, secret, metav1.UpdateOptions{FieldManager: fieldManager})
+	}
+	return secret, nil
 }
 
 // serve switches to the given leaf certificate. It postpones the switch if clients may not trust

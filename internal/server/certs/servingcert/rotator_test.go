@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -320,4 +321,28 @@ func TestBeforeTheClusterAnswers(t *testing.T) {
 	down.Store(false)
 	c.pass(t, retryInterval, 1)
 	c.settled(t, "", r)
+}
+
+// A tool replaces the Secret and the APIService with their manifests. Both must get their earlier
+// content back, although the Rotator's clock stands still.
+func TestReplacedObjectsAreRefilledAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, newAPIService(nil))
+		r, _ := c.replica(t)
+		first := c.settled(t, "", r)
+		c.syncWatch(t)
+		synctest.Wait()
+		emptied := c.secret(t)
+		emptied.Data = nil
+		if _, err := c.client.CoreV1().Secrets("infra").Update(t.Context(), emptied, metav1.UpdateOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		if _, err := c.dynamic.Resource(APIServices).Update(t.Context(), newAPIService(nil), metav1.UpdateOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		if c.settled(t, "", r) != first {
+			t.Error("the certificate has changed")
+		}
+	})
 }
