@@ -53,6 +53,36 @@ rules:
 - apiGroups:
   - socialweb.computer
   resources:
+  - atprotorepos
+  - computecontracts
+  - ephemeralinfracollections
+  - infracollections
+  - ephemeralinfras
+  - infras
+  verbs:
+  - get
+  - list
+  - watch
+- apiGroups:
+  - hosting.socialweb.computer
+  resources:
+  - computeoffers
+  - manageddeployments
+  - tenantquotas
+  verbs:
+  - get
+  - list
+  - watch
+- apiGroups:
+  - socialweb.computer
+  resources:
+  - atprotorepos/guests
+  - computecontracts/log
+  verbs:
+  - get
+- apiGroups:
+  - socialweb.computer
+  resources:
   - computecontracts
   - ephemeralinfracollections
   - infracollections
@@ -83,6 +113,36 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
   name: infra-apiserver:admin
 rules:
+- apiGroups:
+  - socialweb.computer
+  resources:
+  - atprotorepos
+  - computecontracts
+  - ephemeralinfracollections
+  - infracollections
+  - ephemeralinfras
+  - infras
+  verbs:
+  - get
+  - list
+  - watch
+- apiGroups:
+  - hosting.socialweb.computer
+  resources:
+  - computeoffers
+  - manageddeployments
+  - tenantquotas
+  verbs:
+  - get
+  - list
+  - watch
+- apiGroups:
+  - socialweb.computer
+  resources:
+  - atprotorepos/guests
+  - computecontracts/log
+  verbs:
+  - get
 - apiGroups:
   - socialweb.computer
   resources:

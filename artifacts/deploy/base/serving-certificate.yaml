@@ -68,6 +68,7 @@ rules:
   verbs:
   - get
   - patch
+  - watch
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

@@ -83,3 +83,16 @@ func TestReplicasFitTheAccessMode(t *testing.T) {
 		}
 	}
 }
+
+func TestClaimAndNamespacesAreNotPruned(t *testing.T) {
+	all := kustomize(t, "etcd", "backups")
+	for _, id := range []string{"v1 Namespace /" + Namespace, "v1 Namespace /infra-credentials", "v1 PersistentVolumeClaim " + Namespace + "/infra-backups"} {
+		for _, annotation := range []string{
+			`"argocd.argoproj.io/sync-options":"Prune=false,Delete=false"`, `"helm.sh/resource-policy":"keep"`, `"kustomize.toolkit.fluxcd.io/prune":"disabled"`,
+		} {
+			if !strings.Contains(text(t, Values{id: all[id]}), annotation) {
+				t.Errorf("%s lacks the annotation %s", id, annotation)
+			}
+		}
+	}
+}

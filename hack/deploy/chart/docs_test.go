@@ -69,7 +69,8 @@ func TestValuesForKCP(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var values Values
+	// The file is read after the user's own values, which must remain.
+	values := set(Values{"extraArgs": []any{"--own-server-flag"}}, "controller.extraArgs", []any{"--own-controller-flag"})
 	if err := yaml.Unmarshal(text, &values); err != nil {
 		t.Fatal(err)
 	}
@@ -78,8 +79,8 @@ func TestValuesForKCP(t *testing.T) {
 		t.Fatal(err)
 	}
 	for file, wants := range map[string][]string{
-		"deployment.yaml": {"--kcp-shard-client-ca-file=/etc/kcp/client-ca.crt", "mountPath: /etc/kcp", "secretName: kcp"},
-		"controller.yaml": {"--server-kubeconfig=/etc/kcp/server.kubeconfig", "mountPath: /etc/kcp", "path: serving-ca.crt"},
+		"deployment.yaml": {"--kcp-shard-client-ca-file=/etc/kcp/client-ca.crt", "mountPath: /etc/kcp", `secretName: "kcp"`, "--own-server-flag"},
+		"controller.yaml": {"--server-kubeconfig=/etc/kcp/server.kubeconfig", "mountPath: /etc/kcp", "path: serving-ca.crt", "--own-controller-flag"},
 	} {
 		for _, want := range wants {
 			if !strings.Contains(rendered[file], want) {

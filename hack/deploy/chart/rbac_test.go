@@ -1,6 +1,7 @@
 package chart
 
 import (
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -106,7 +107,7 @@ func TestCertificatePermissions(t *testing.T) {
 	}
 	slices.Sort(got)
 	want := []string{
-		"infra-apiserver  apiservices v1alpha1.hosting.socialweb.computer,v1alpha1.socialweb.computer get,patch",
+		"infra-apiserver  apiservices v1alpha1.hosting.socialweb.computer,v1alpha1.socialweb.computer get,patch,watch",
 		"infra-apiserver infra-system secrets infra-apiserver-serving get,list,update,watch",
 		"infra-apiserver-etcd infra-system secrets infra-apiserver-etcd-client,infra-apiserver-etcd-server get,update",
 	}
@@ -141,7 +142,7 @@ func exactly(t *testing.T, account string, want []string) {
 // permissions that every aggregated API server needs.
 func TestServerPermissions(t *testing.T) {
 	exactly(t, server, []string{
-		"/ apiservices.apiregistration.k8s.io get,patch v1alpha1.hosting.socialweb.computer,v1alpha1.socialweb.computer",
+		"/ apiservices.apiregistration.k8s.io get,patch,watch v1alpha1.hosting.socialweb.computer,v1alpha1.socialweb.computer",
 		"/ flowschemas.flowcontrol.apiserver.k8s.io get,list,watch",
 		"/ flowschemas/status.flowcontrol.apiserver.k8s.io patch",
 		"/ mutatingadmissionpolicies.admissionregistration.k8s.io get,list,watch",
@@ -225,7 +226,15 @@ func TestUserRoles(t *testing.T) {
 		if r.Labels["rbac.authorization.k8s.io/aggregate-to-"+name] != "true" {
 			t.Errorf("%s: labels = %v, want an aggregation label", r.Name, r.Labels)
 		}
-		for _, rule := range r.Rules {
+		added := r.Rules
+		if name != "view" {
+			view := find[*rbacv1.ClusterRole](t)["infra-apiserver:view"].Rules
+			if len(added) < len(view) || !reflect.DeepEqual(added[:len(view)], view) {
+				t.Fatalf("%s does not start with the rules of the view role", r.Name)
+			}
+			added = added[len(view):]
+		}
+		for _, rule := range added {
 			seen++
 			writes := slices.ContainsFunc(rule.Verbs, func(v string) bool { return !slices.Contains(reading, v) })
 			if writes != (name != "view") || slices.Contains(rule.Verbs, "*") || len(rule.APIGroups) != 1 || rule.APIGroups[0] != group && rule.APIGroups[0] != hosting {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -31,6 +32,8 @@ func TestEveryValueChangesTheOutput(t *testing.T) {
 		"certManager.enabled": true, "database.secretName": "other-database",
 		"backups.enabled": true, "backups.storage": "76Gi", "backups.storageClassName": "backup-class",
 		"backups.accessMode": "ReadWriteMany", "backups.existingClaim": "other-claim",
+		"kcp.enabled": true, "kcp.secretName": "other-kcp", "kcp.shardAllowedNames": []any{"shard-*", "root"},
+		"kcp.credentialsNamespace": "other-accounts", "kcp.sniCertificate": true,
 		"gateway.enabled": true, "gateway.trustedProxies": []any{"10.7.0.0/16"},
 	}
 	content, err := os.ReadFile(filepath.Join(deployed, chartDir, "values.yaml"))
@@ -53,7 +56,7 @@ func TestEveryValueChangesTheOutput(t *testing.T) {
 				values = set(set(values, "etcd.enabled", false), "externalEtcd.servers", "https://other:2379")
 			}
 			before := before
-			if group, key, _ := strings.Cut(name, "."); (group == "backups" || group == "gateway") && key != "enabled" {
+			if group, key, _ := strings.Cut(name, "."); slices.Contains([]string{"backups", "gateway", "kcp"}, group) && key != "enabled" {
 				before, values = text(t, helm(t, set(Values{}, group+".enabled", true))), set(values, group+".enabled", true)
 			}
 			after := text(t, helm(t, values))
@@ -62,6 +65,9 @@ func TestEveryValueChangesTheOutput(t *testing.T) {
 			}
 			if name == "gateway.trustedProxies" {
 				value = "--gateway-trusted-proxies=10.7.0.0/16"
+			}
+			if name == "kcp.shardAllowedNames" {
+				value = "--kcp-shard-allowed-names=shard-*,root"
 			}
 			switch v := value.(type) {
 			case string:
@@ -101,6 +107,8 @@ func TestChartRejectsInvalidValues(t *testing.T) {
 		{map[string]any{"replica": 3}, "replica"},
 		{map[string]any{"replicas": "three"}, "replicas"},
 		{set(withBackups(), "backups.accessMode", "ReadOnlyMany"), "accessMode"},
+		{Values{"kcp": Values{"shardAllowedNames": []any{}}}, "shardAllowedNames"},
+		{Values{"kcp": Values{"enabled": true}, "extraArgs": []any{"--kcp-kubeconfig=/etc/kcp/provider.kubeconfig"}}, "also configures kcp"},
 		{map[string]any{"image": ""}, "set image"},
 		{map[string]any{"etcd": map[string]any{"enabled": false}}, "set externalEtcd.servers"},
 	} {
@@ -125,6 +133,30 @@ func TestGatewayRaisesTheDefaultMemoryLimit(t *testing.T) {
 		}
 		if got := strings.Join(strings.Fields(files["controller.yaml"]), " "); !strings.Contains(got, want) {
 			t.Errorf("with the resources %v, the manifest does not contain %q: %s", resources, want, got)
+		}
+	}
+}
+
+// A release sets the chart's versions. Every container must get that version, unless the image names another.
+func TestImageTagDefaultsToTheReleasesVersion(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, os.DirFS(deployed)); err != nil {
+		t.Fatal(err)
+	}
+	const released = "{apiVersion: v2, name: infra-apiserver, version: 1.2.3, appVersion: 1.2.3}"
+	if err := os.WriteFile(filepath.Join(dir, chartDir, "Chart.yaml"), []byte(released), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for image, tag := range map[string]string{
+		"registry.test/infra": ":v1.2.3", "registry.test:5000/infra": ":v1.2.3", "registry.test/infra:mine": "", "registry.test/infra@sha256:00": "",
+	} {
+		files, err := Render(dir, Namespace, Values{"image": image})
+		if err != nil {
+			t.Fatal(err)
+		}
+		all := files["deployment.yaml"] + files["controller.yaml"] + files["etcd.yaml"]
+		if got := strings.Count(all, `image: "`+image+tag+`"`); got != 4 {
+			t.Errorf("%d containers have the image %s, want 4", got, image+tag)
 		}
 	}
 }

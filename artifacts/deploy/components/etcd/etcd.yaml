@@ -182,6 +182,31 @@ spec:
           readOnly: true
         - mountPath: /var/lib/etcd
           name: data
+      # Refills the two Secrets if a tool replaces them with their empty manifests.
+      - args:
+        - etcd-certificates
+        - --keep
+        - "--namespace=infra-system"
+        - --server-secret=infra-apiserver-etcd-server
+        - --client-secret=infra-apiserver-etcd-client
+        image: "registry.example.com/infra-apiserver:latest"
+        name: keep-certificates
+        resources:
+          limits:
+            memory: 128Mi
+          requests:
+            cpu: 10m
+            memory: 64Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        volumeMounts:
+        - mountPath: /var/run/secrets/kubernetes.io/serviceaccount
+          name: token
+          readOnly: true
       # Generates any missing data in the two Secrets and copies etcd's files to a volume. A Secret
       # volume would be mounted before the Secret is populated.
       initContainers:
@@ -231,7 +256,7 @@ spec:
           medium: Memory
           sizeLimit: 1Mi
         name: certificates
-      # The init container uses this token to read the CA key, which etcd does not need.
+      # The other containers use this token to read the CA key, which etcd does not need.
       - name: token
         projected:
           sources:

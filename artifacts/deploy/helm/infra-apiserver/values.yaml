@@ -1,4 +1,5 @@
 # Image of the server and controller. Push your own image and set it here, preferably by digest.
+# A name without a tag or a digest gets the chart's version as its tag, such as v1.2.3.
 image: ""
 # Pull secrets for a private registry: [{name: …}].
 imagePullSecrets: []
@@ -61,7 +62,7 @@ backups:
   # Storage class of the volume. If empty, the cluster's default class is used.
   storageClassName: ""
   # Access mode of the volume. With ReadWriteOnce, the controller has only one replica. With
-  # ReadWriteMany, controller.replicas applies.
+  # ReadWriteMany, controller.replicas applies. You cannot change it later.
   accessMode: ReadWriteOnce
   # Name of a PersistentVolumeClaim to use instead of creating one. Set accessMode to its mode.
   existingClaim: ""
@@ -71,6 +72,18 @@ gateway:
   # Networks (CIDR) of the proxies whose X-Forwarded-* headers are accepted, such as the pods of your
   # ingress controller.
   trustedProxies: []
+kcp:
+  # Serve the workspaces of a kcp.
+  enabled: false
+  # Secret that contains provider.kubeconfig, server.kubeconfig and client-ca.crt, the CA of the
+  # shards' client certificates. It is mounted in /etc/kcp.
+  secretName: kcp
+  # Common names of the shards' client certificates. Each has full access to every workspace.
+  shardAllowedNames: ["system:kcp:shard:*"]
+  # Namespace that contains account credentials in each workspace.
+  credentialsNamespace: default
+  # Also serve the Secret's tls.crt and tls.key, for the host name that the shards use.
+  sniCertificate: false
 networkPolicy:
   # Create NetworkPolicies that restrict traffic to and from the pods.
   enabled: true

@@ -1,6 +1,7 @@
 {{- /* helm upgrade --reuse-values omits the defaults that an earlier release did not have. */}}
 {{- $backups := .Values.backups | default dict }}
 {{- $gateway := .Values.gateway | default dict }}
+{{- $kcp := .Values.kcp | default dict }}
 {{- if .Values.controller.enabled }}
 ---
 # The controller reconciles contracts. One replica is the leader and the other is on standby. It
@@ -54,12 +55,17 @@ spec:
         - "--gateway-trusted-proxies={{ join "," . }}"
 {{- end }}
 {{- end }}
+{{- if $kcp.enabled }}
+        - --workspaces
+        - --server-kubeconfig=/etc/kcp/server.kubeconfig
+        - --kcp-kubeconfig=/etc/kcp/provider.kubeconfig
+{{- end }}
 {{- with .Values.controller.extraArgs }}
         {{- toYaml . | nindent 8 }}
 {{- end }}
         command:
         - /infra-controller
-        image: {{ required `set image to the name that make push prints` .Values.image | quote }}
+        image: {{ include "infra-apiserver.image" . }}
         livenessProbe:
           failureThreshold: 3
           httpGet:
@@ -100,12 +106,17 @@ spec:
             drop:
             - ALL
           readOnlyRootFilesystem: true
-{{- if or $backups.enabled .Values.controller.extraVolumeMounts }}
+{{- if or $backups.enabled $kcp.enabled .Values.controller.extraVolumeMounts }}
         volumeMounts:
 {{- end }}
 {{- if $backups.enabled }}
         - mountPath: /var/lib/infra-backups
           name: infra-backups
+{{- end }}
+{{- if $kcp.enabled }}
+        - mountPath: /etc/kcp
+          name: kcp
+          readOnly: true
 {{- end }}
 {{- with .Values.controller.extraVolumeMounts }}
         {{- toYaml . | nindent 8 }}
@@ -157,13 +168,25 @@ spec:
         maxSkew: 1
         topologyKey: topology.kubernetes.io/zone
         whenUnsatisfiable: ScheduleAnyway
-{{- if or $backups.enabled .Values.controller.extraVolumes }}
+{{- if or $backups.enabled $kcp.enabled .Values.controller.extraVolumes }}
       volumes:
 {{- end }}
 {{- if $backups.enabled }}
       - name: infra-backups
         persistentVolumeClaim:
           claimName: {{ $backups.existingClaim | default "infra-backups" | quote }}
+{{- end }}
+{{- if $kcp.enabled }}
+      - name: kcp
+        projected:
+          sources:
+          - secret:
+              name: {{ $kcp.secretName | default "kcp" | quote }}
+          - secret:
+              items:
+              - key: ca.crt
+                path: serving-ca.crt
+              name: infra-apiserver-serving
 {{- end }}
 {{- with .Values.controller.extraVolumes }}
       {{- toYaml . | nindent 6 }}

@@ -1,3 +1,7 @@
+{{- $kcp := .Values.kcp | default dict }}
+{{- if and $kcp.enabled (has "--kcp-kubeconfig=/etc/kcp/provider.kubeconfig" (.Values.extraArgs | default list)) }}
+{{- fail "kcp.enabled true: extraArgs also configures kcp; remove kcp's flags, volume and mount from the extra values of the server and the controller, or upgrade without --reuse-values" }}
+{{- end }}
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -51,6 +55,16 @@ spec:
         - "--serving-cert-secret={{ .Release.Namespace }}/infra-apiserver-serving"
         - --serving-cert-apiservice=v1alpha1.socialweb.computer,v1alpha1.hosting.socialweb.computer
 {{- end }}
+{{- if $kcp.enabled }}
+        - --workspaces
+        - --kcp-kubeconfig=/etc/kcp/provider.kubeconfig
+        - --kcp-shard-client-ca-file=/etc/kcp/client-ca.crt
+        - "--kcp-shard-allowed-names={{ $kcp.shardAllowedNames | default (list "system:kcp:shard:*") | join "," }}"
+        - "--credentials-kcp-namespace={{ $kcp.credentialsNamespace | default "default" }}"
+{{- if $kcp.sniCertificate }}
+        - --tls-sni-cert-key=/etc/kcp/tls.crt,/etc/kcp/tls.key
+{{- end }}
+{{- end }}
 {{- with .Values.extraArgs }}
         {{- toYaml . | nindent 8 }}
 {{- end }}
@@ -63,7 +77,7 @@ spec:
           value: "{{ required `set externalEtcd.servers, database.secretName, or etcd.enabled` .Values.externalEtcd.servers }}"
 {{- end }}
 {{- end }}
-        image: {{ required `set image to the name that make push prints` .Values.image | quote }}
+        image: {{ include "infra-apiserver.image" . }}
         # The liveness probe excludes etcd, because restarting the server does not fix an etcd outage.
         livenessProbe:
           failureThreshold: 3
@@ -119,6 +133,11 @@ spec:
 {{- if .Values.certManager.enabled }}
         - mountPath: /etc/infra-apiserver/serving
           name: serving-certificate
+          readOnly: true
+{{- end }}
+{{- if $kcp.enabled }}
+        - mountPath: /etc/kcp
+          name: kcp
           readOnly: true
 {{- end }}
 {{- with .Values.extraVolumeMounts }}
@@ -199,6 +218,11 @@ spec:
           - key: tls.key
             path: tls.key
           secretName: infra-apiserver-serving
+{{- end }}
+{{- if $kcp.enabled }}
+      - name: kcp
+        secret:
+          secretName: {{ $kcp.secretName | default "kcp" | quote }}
 {{- end }}
 {{- with .Values.extraVolumes }}
       {{- toYaml . | nindent 6 }}

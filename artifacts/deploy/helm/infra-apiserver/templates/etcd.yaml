@@ -181,6 +181,31 @@ spec:
           readOnly: true
         - mountPath: /var/lib/etcd
           name: data
+      # Refills the two Secrets if a tool replaces them with their empty manifests.
+      - args:
+        - etcd-certificates
+        - --keep
+        - "--namespace={{ .Release.Namespace }}"
+        - --server-secret=infra-apiserver-etcd-server
+        - --client-secret=infra-apiserver-etcd-client
+        image: {{ include "infra-apiserver.image" . }}
+        name: keep-certificates
+        resources:
+          limits:
+            memory: 128Mi
+          requests:
+            cpu: 10m
+            memory: 64Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        volumeMounts:
+        - mountPath: /var/run/secrets/kubernetes.io/serviceaccount
+          name: token
+          readOnly: true
 {{- with .Values.imagePullSecrets }}
       imagePullSecrets:
         {{- toYaml . | nindent 8 }}
@@ -195,7 +220,7 @@ spec:
         - --client-secret=infra-apiserver-etcd-client
         - "--names=infra-apiserver-etcd.{{ .Release.Namespace }}.svc,infra-apiserver-etcd"
         - --dir=/certificates
-        image: {{ required `set image to the name that make push prints` .Values.image | quote }}
+        image: {{ include "infra-apiserver.image" . }}
         name: certificates
         resources:
           limits:
@@ -244,7 +269,7 @@ spec:
           medium: Memory
           sizeLimit: 1Mi
         name: certificates
-      # The init container uses this token to read the CA key, which etcd does not need.
+      # The other containers use this token to read the CA key, which etcd does not need.
       - name: token
         projected:
           sources:

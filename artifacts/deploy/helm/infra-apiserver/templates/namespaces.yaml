@@ -6,7 +6,7 @@ apiVersion: v1
 kind: Namespace
 metadata:
   annotations:
-    helm.sh/resource-policy: keep
+    {{- include "infra-apiserver.keep" . | nindent 4 }}
   labels:
     app.kubernetes.io/name: infra-apiserver
   name: "{{ .Values.credentials.namespace }}"

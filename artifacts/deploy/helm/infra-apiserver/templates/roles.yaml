@@ -1,14 +1,5 @@
----
-# Aggregated to the view, edit and admin roles.
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
-metadata:
-  labels:
-    app.kubernetes.io/component: apiserver
-    app.kubernetes.io/name: infra-apiserver
-    rbac.authorization.k8s.io/aggregate-to-view: "true"
-  name: infra-apiserver:view
-rules:
+{{- /* Each role can read, so that it also works if it is bound by itself. */}}
+{{- define "infra-apiserver.readRules" -}}
 - apiGroups:
   - socialweb.computer
   resources:
@@ -39,6 +30,19 @@ rules:
   - computecontracts/log
   verbs:
   - get
+{{- end }}
+---
+# Aggregated to the view, edit and admin roles.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  labels:
+    app.kubernetes.io/component: apiserver
+    app.kubernetes.io/name: infra-apiserver
+    rbac.authorization.k8s.io/aggregate-to-view: "true"
+  name: infra-apiserver:view
+rules:
+{{ include "infra-apiserver.readRules" . }}
 ---
 # Aggregated to the edit and admin roles. Users who can write a deployment can also log in to its guests.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -50,6 +54,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
   name: infra-apiserver:edit
 rules:
+{{ include "infra-apiserver.readRules" . }}
 - apiGroups:
   - socialweb.computer
   resources:
@@ -83,6 +88,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
   name: infra-apiserver:admin
 rules:
+{{ include "infra-apiserver.readRules" . }}
 - apiGroups:
   - socialweb.computer
   resources:

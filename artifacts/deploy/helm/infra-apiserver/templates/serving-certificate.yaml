@@ -75,6 +75,7 @@ rules:
   verbs:
   - get
   - patch
+  - watch
 {{- end }}
 {{- if not .Values.certManager.enabled }}
 ---
