@@ -224,8 +224,8 @@ e2e-control-planes: $(CONTROL_PLANE) ## Run the other tests on real control plan
 	$(E2E_TEST) ./test/cases $$($(GO) list -tags e2e ./test/e2e/... | grep -vE '/(guests|recovery|backups)$$') ./test/kubectl
 
 .PHONY: e2e-helm
-e2e-helm: bin/helm $(CONTROL_PLANE) ## Install, upgrade and roll back real guests with Helm
-	$(E2E_TEST) -tags e2e,helm -run '^TestHelm' ./test/e2e/guests
+e2e-helm: bin/helm bin/oldest-etcd $(CONTROL_PLANE) ## Upgrade and roll back the chart and real guests with Helm, stop kube-apiserver, and run on the oldest etcd
+	$(E2E_TEST) -tags e2e,helm -run '^Test(Helm|Cluster)' ./test/e2e/guests ./test/e2e/deploy
 
 .PHONY: e2e-backups
 e2e-backups: needs-test needs-postgres user-namespaces bin/weed $(CONTROL_PLANE) ## Back up, move and recover real guests, and test S3 with SeaweedFS (requires micromamba)
@@ -362,8 +362,14 @@ bin/govulncheck:
 HELM_VERSION := 4.2.0
 bin/helm:
 	@command -v micromamba >/dev/null || { echo "Install micromamba, or copy Helm $(HELM_VERSION) to bin/helm." >&2; exit 1; }
-	micromamba create --yes --quiet --prefix $(CURDIR)/.cache/helm --channel conda-forge kubernetes-helm=$(HELM_VERSION)
+	micromamba create --yes --quiet --prefix $(CURDIR)/.cache/helm --override-channels --channel conda-forge kubernetes-helm=$(HELM_VERSION)
 	install -D .cache/helm/bin/helm $@
+
+OLDEST_ETCD_VERSION := 3.4.16
+bin/oldest-etcd:
+	@command -v micromamba >/dev/null || { echo "Install micromamba, or copy etcd $(OLDEST_ETCD_VERSION) to $@." >&2; exit 1; }
+	micromamba create --yes --quiet --override-channels --channel conda-forge --prefix $(CURDIR)/.cache/etcd etcd==$(OLDEST_ETCD_VERSION)
+	install -D .cache/etcd/bin/etcd $@
 
 # SeaweedFS is the S3 server of the tests.
 SEAWEEDFS_VERSION := 4.18

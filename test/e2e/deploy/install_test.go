@@ -59,7 +59,7 @@ func TestInstall(t *testing.T) {
 	server := startServer(t, address, etcd)
 	endpoints(t)
 	plane.Available(t, true)
-	probes(t, server, address)
+	probes(t, server.container(t, "apiserver"), address)
 	ownCertificate(t, k, dir)
 	name := createFirstInfra(t, k)
 	checkController(t, name)
@@ -155,7 +155,7 @@ func startEtcd(t *testing.T) string {
 }
 
 // startServer runs the Deployment's container.
-func startServer(t *testing.T, address, etcd string) corev1.Container {
+func startServer(t *testing.T, address, etcd string) *kubelet {
 	t.Helper()
 	pod := newKubelet(t, templates(t)[harness.ServiceName].Spec, etcdName+"."+harness.Namespace+".svc:2379", etcd)
 	c := pod.container(t, "apiserver")
@@ -165,7 +165,7 @@ func startServer(t *testing.T, address, etcd string) corev1.Container {
 		"--plc-url="+plane.PDS.PLCURL, "--allow-private-addresses",
 	)
 	plane.Run(t, "server", "infra-apiserver", args...)
-	return c
+	return pod
 }
 
 // checkController runs the container of the controller's Deployment. It checks that a requested

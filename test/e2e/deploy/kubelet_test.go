@@ -29,8 +29,16 @@ func newKubelet(t *testing.T, spec corev1.PodSpec, addresses ...string) *kubelet
 	t.Helper()
 	k := &kubelet{spec: spec, volumes: map[string]string{}, addresses: strings.NewReplacer(addresses...)}
 	for _, v := range spec.Volumes {
-		dir := t.TempDir()
-		k.volumes[v.Name] = dir
+		k.volumes[v.Name] = t.TempDir()
+	}
+	k.syncSecrets(t)
+	return k
+}
+
+// syncSecrets writes the current data of the pod's Secrets to their volumes.
+func (k *kubelet) syncSecrets(t *testing.T) {
+	t.Helper()
+	for _, v := range k.spec.Volumes {
 		if v.Secret == nil {
 			continue
 		}
@@ -42,12 +50,11 @@ func newKubelet(t *testing.T, spec corev1.PodSpec, addresses ...string) *kubelet
 			if s.Data[item.Key] == nil {
 				t.Fatalf("Secret %s lacks %s: the pod would not start", s.Name, item.Key)
 			}
-			if err := os.WriteFile(filepath.Join(dir, item.Path), s.Data[item.Key], 0o600); err != nil {
+			if err := os.WriteFile(filepath.Join(k.volumes[v.Name], item.Path), s.Data[item.Key], 0o600); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
-	return k
 }
 
 func (k *kubelet) container(t *testing.T, name string) corev1.Container {

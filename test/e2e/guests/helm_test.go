@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -148,5 +149,37 @@ func TestHelmWaitsForAJob(t *testing.T) {
 	r.succeeds("install", args...)
 	plane.Kubectl(t).Run(t, "wait", "ephemeralinfra/"+r.name, "--for=jsonpath={.status.endReason}=Complete", "--timeout=3m")
 	r.succeeds("upgrade", args...) // A finished job is healthy.
+	r.succeeds("uninstall")
+}
+
+// One release contains an Infra, the Secret of its backups and the Role for that Secret. Helm deletes
+// the Infra last, but no write may be lost. The test restarts the requester, so it runs alone.
+func TestHelmUninstallKeepsTheLastWrite(t *testing.T) {
+	const chart = "testdata/backups"
+	r, k := newRelease(t), plugin(t, plane.Kubectl(t))
+	r.succeeds("install", chart)
+	r.ssh("mkdir -p /srv/notes; echo first >/srv/notes/log")
+	k.Run(t, "infra", "backup", r.name, "web")
+	r.ssh("echo second >>/srv/notes/log")
+	r.succeeds("uninstall")
+	r.succeeds("install", chart)
+	require.Equal(t, "first\nsecond", r.ssh("cat /srv/notes/log"))
+
+	// After a restart, the deletion reports the Secret, and continues when the Secret is back.
+	r.ssh("echo third >>/srv/notes/log")
+	k.Run(t, "delete", "secret", r.name)
+	installations.requester.Kill(t)
+	k.Run(t, "delete", "infra", r.name, "--wait=false")
+	installations.requester.Start(t)
+	harness.Await(t, plane.Admin().Infra.SocialwebV1alpha1().Infras().Watch, r.name, func(o *v1alpha1.Infra) error {
+		if got := fmt.Sprint(o.Status.Conditions); !strings.Contains(got, "cannot use the Secret "+r.name) {
+			return fmt.Errorf("conditions = %s, want the missing Secret", got)
+		}
+		return nil
+	})
+	k.Run(t, "create", "secret", "generic", r.name, "--from-literal=password=correct horse")
+	k.Run(t, "wait", "--for=delete", "infra/"+r.name, "--timeout=3m")
+	r.succeeds("upgrade", chart)
+	require.Equal(t, "first\nsecond\nthird", r.ssh("cat /srv/notes/log"))
 	r.succeeds("uninstall")
 }

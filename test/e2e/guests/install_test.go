@@ -26,8 +26,8 @@ var installations struct {
 	sync.Once
 	ready               bool
 	requester, provider *harness.Controller
-	// gateway is the address of the requester's gateway.
-	gateway string
+	// gateway and health are the addresses of the requester's gateway and probes.
+	gateway, health string
 }
 
 // install returns once both installations are running and the offer is published.
@@ -39,11 +39,13 @@ func install(t *testing.T) {
 		market := []string{"--plc-url=" + plane.PDS.PLCURL, "--allow-private-pds"} // Every service is on loopback.
 		as("Ask for compute", 2)
 		var err error
+		installations.health, err = testport.Free()
+		require.NoError(t, err)
 		installations.gateway, err = testport.Free()
 		require.NoError(t, errors.Join(err, os.Mkdir(backupDir(), 0o700)))
 		installations.requester = plane.NewController("requester", plane.AccountKubeconfig(t, harness.ControllerAccount), append(market,
 			"--controllers=deployments,requester", "--bidders="+plane.Account(t, bidderAccount).DID, "--allow-private-guests",
-			"--gateway-listen="+installations.gateway, "--backup-dir="+backupDir())...)
+			"--gateway-listen="+installations.gateway, "--health-address="+installations.health, "--backup-dir="+backupDir())...)
 		as("Offer compute", 2)
 		installations.provider = plane.NewController("provider", filepath.Join(plane.Dir(), "provider.kubeconfig"), append(market,
 			"--leader-elect-resource-namespace=infra-hosting", "--controllers=bidder,hosting",

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"testing"
 
 	"k8s.io/apimachinery/pkg/util/version"
 	"k8s.io/client-go/rest"
@@ -72,6 +73,16 @@ func (p *Plane) startAPIServer(ctx context.Context) error {
 	return p.APIServer.await(ctx, func(ctx context.Context) error {
 		return getOK(ctx, client, p.URL()+"/readyz")
 	})
+}
+
+// RestartAPIServer kills kube-apiserver if it is running, starts it again, and waits until it serves this API.
+func (p *Plane) RestartAPIServer(t testing.TB) {
+	t.Helper()
+	p.APIServer.kill()
+	if err := p.startAPIServer(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	p.Available(t, true)
 }
 
 // versionedFlags returns the flags of kube-apiserver that older versions reject.
