@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
@@ -45,6 +46,15 @@ func TestRun(t *testing.T) {
 		require.Equal(t, "prepared\n", r.out, r.err)
 		require.Equal(t, 7, r.code)
 		require.Contains(t, r.err, "The guest is ready")
+		released(t)
+	})
+	t.Run("gets a guest from an offer with a region", func(t *testing.T) {
+		offers, err := p.Hosting.ComputeOffers().List(t.Context(), metav1.ListOptions{})
+		require.NoError(t, err)
+		patch := []byte(`{"spec":{"region":"berlin"}}`)
+		_, err = p.Hosting.ComputeOffers().Patch(t.Context(), offers.Items[0].Name, types.MergePatchType, patch, metav1.PatchOptions{})
+		require.NoError(t, err)
+		require.Equal(t, "running\n", p.run(t, "run", "--", "echo running"))
 		released(t)
 	})
 	t.Run("is private, has a deadline and releases on an interrupt", func(t *testing.T) {

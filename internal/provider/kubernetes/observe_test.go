@@ -272,9 +272,8 @@ func TestPlan(t *testing.T) {
 		t.Fatal(err)
 	}
 	for want, change := range map[string]func(*provider.Deployment){
-		"":                         func(*provider.Deployment) {},
+		"":                         func(d *provider.Deployment) { d.Region = "berlin" },
 		provider.CodeTenantRefused: func(d *provider.Deployment) { d.Tenant = "did:web:b.example.com" },
-		provider.CodeRegionUnknown: func(d *provider.Deployment) { d.Region = "north" },
 		provider.CodeNoRoom: func(d *provider.Deployment) {
 			w := v1alpha1.Workload{Image: strings.Repeat("i", 2048), Replicas: ptr.To[int32](256)}
 			d.Spec.Workloads = []v1alpha1.Workload{w, w}

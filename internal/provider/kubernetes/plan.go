@@ -19,9 +19,6 @@ func (p *Provider) Plan(d *provider.Deployment) (*provider.Plan, error) {
 	if !slices.Contains(p.config.Tenants, d.Tenant) && !slices.Contains(p.config.Tenants, AnyTenant) {
 		return nil, provider.Refuse(provider.CodeTenantRefused, fmt.Errorf("account %s is not allowed to run guests on this provider", d.Tenant))
 	}
-	if d.Region != "" {
-		return nil, provider.Refuse(provider.CodeRegionUnknown, fmt.Errorf("region %q: this provider has no regions", d.Region))
-	}
 	for i := range d.Spec.Workloads {
 		for _, s := range d.Spec.Workloads[i].SecretReferences {
 			if s.Store != secretStore {

@@ -47,9 +47,6 @@ func (s *sandbox) Plan(d *provider.Deployment) (*provider.Plan, error) {
 	if !slices.Contains(s.tenants, d.Tenant) {
 		return nil, provider.Refuse(provider.CodeTenantRefused, fmt.Errorf("account %s is not allowed to run guests on this provider", d.Tenant))
 	}
-	if d.Region != "" {
-		return nil, provider.Refuse(provider.CodeRegionUnknown, fmt.Errorf("region %q: this provider has no regions", d.Region))
-	}
 	for i := range d.Spec.Workloads {
 		w := &d.Spec.Workloads[i]
 		if w.Image != "" && w.Image != Image {

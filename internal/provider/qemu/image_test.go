@@ -5,6 +5,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // TestParseImage checks that an image file requires a checksum, and that errors do not reveal the
@@ -32,4 +37,9 @@ func TestParseImage(t *testing.T) {
 			t.Errorf("the error shows a password: %v", err)
 		}
 	}
+}
+
+func TestPlanAcceptsAnyRegion(t *testing.T) {
+	_, err := new(kind).Plan(&provider.Deployment{Ref: provider.Ref{Region: "berlin"}, Spec: &v1alpha1.ManagedDeploymentSpec{}})
+	require.NoError(t, err)
 }

@@ -141,9 +141,6 @@ func (k *kind) image(source string) (*image, error) {
 
 // Plan implements supervisor.Kind.
 func (k *kind) Plan(d *provider.Deployment) (*provider.Plan, error) {
-	if d.Region != "" {
-		return nil, provider.Refuse(provider.CodeRegionUnknown, fmt.Errorf("region %q: this provider has no regions", d.Region))
-	}
 	for i := range d.Spec.Workloads {
 		w := &d.Spec.Workloads[i]
 		if _, err := k.image(w.Image); err != nil && d.Spec.KeptDisk == "" { // see setImage

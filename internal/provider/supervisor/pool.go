@@ -90,8 +90,6 @@ func (p *Provider) checkPool(ctx context.Context, pool *provider.Pool) error {
 		return nil
 	case !ok:
 		return provider.ErrPoolUnsupported
-	case pool.Region != "":
-		return provider.Refuse(provider.CodeRegionUnknown, fmt.Errorf("region %q: this provider has no regions", pool.Region))
 	}
 	return p.check(ctx)
 }

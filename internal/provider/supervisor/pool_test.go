@@ -54,7 +54,7 @@ func (w world) pids() (pids []string) {
 	return pids
 }
 
-var onePooled = &provider.Pool{PoolRef: provider.PoolRef{Workspace: "default", Name: "offer"}, Guests: []provider.PooledGuest{{}}}
+var onePooled = &provider.Pool{PoolRef: provider.PoolRef{Workspace: "default", Name: "offer"}, Region: "berlin", Guests: []provider.PooledGuest{{}}}
 
 func (w world) setPool(p *Provider) provider.PoolStatus {
 	w.Helper()

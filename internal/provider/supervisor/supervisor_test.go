@@ -232,7 +232,6 @@ func TestPlanRefuses(t *testing.T) {
 	p := newWorld(t).provider()
 	defer p.Close() //nolint:errcheck // the provider has no guests
 	for code, change := range map[string]func(*provider.Deployment){
-		provider.CodeRegionUnknown:      func(d *provider.Deployment) { d.Region = "moon" },
 		provider.CodeTenantRefused:      func(d *provider.Deployment) { d.Tenant = "did:web:c.example.com" },
 		provider.CodeImageUnknown:       func(d *provider.Deployment) { d.Spec.Workloads[0].Image = "debian" },
 		provider.CodeSecretsUnsupported: func(d *provider.Deployment) { d.Spec.Workloads[0].SecretReferences = []v1alpha1.SecretReference{{}} },

@@ -49,8 +49,8 @@ type ComputeOfferSpec struct {
 	RepoRef RepoReference
 	// provider is the name of the provider that runs the guests, a DNS-1123 label.
 	Provider string
-	// region is the provider's region, a DNS-1123 label. Leave it empty if the provider has only one
-	// region.
+	// region is the provider's region, a DNS-1123 label. If the provider has no regions, as with the
+	// built-in providers, it only describes the location.
 	Region string
 	// images lists the available guest images, 1 to 64, with unique names. The first is the default.
 	Images []OfferedImage

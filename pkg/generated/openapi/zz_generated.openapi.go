@@ -2966,7 +2966,7 @@ func schema_pkg_apis_hosting_v1alpha1_ComputeOfferSpec(ref common.ReferenceCallb
 					},
 					"region": {
 						SchemaProps: spec.SchemaProps{
-							Description: "region is the provider's region, a DNS-1123 label. Leave it empty if the provider has only one region.",
+							Description: "region is the provider's region, a DNS-1123 label. If the provider has no regions, as with the built-in providers, it only describes the location.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -3789,7 +3789,7 @@ func schema_pkg_apis_hosting_v1alpha1_ManagedDeploymentSpec(ref common.Reference
 					},
 					"region": {
 						SchemaProps: spec.SchemaProps{
-							Description: "region is the provider's region, a DNS-1123 label. Leave it empty if the provider has only one region. It is immutable.",
+							Description: "region is the provider's region, a DNS-1123 label. If the provider has no regions, as with the built-in providers, it only describes the location. It is immutable.",
 							Type:        []string{"string"},
 							Format:      "",
 						},

@@ -58,8 +58,8 @@ type ComputeOfferSpec struct {
 	// provider is the name of the provider that runs the guests, a DNS-1123 label.
 	// +required
 	Provider string `json:"provider"`
-	// region is the provider's region, a DNS-1123 label. Leave it empty if the provider has only one
-	// region.
+	// region is the provider's region, a DNS-1123 label. If the provider has no regions, as with the
+	// built-in providers, it only describes the location.
 	// +optional
 	Region string `json:"region,omitempty"`
 	// images lists the available guest images, 1 to 64, with unique names. The first is the default.

@@ -85,8 +85,8 @@ type ManagedDeploymentSpec struct {
 	// provider is the name of the provider that runs the guests, a DNS-1123 label. It is immutable.
 	// +required
 	Provider string `json:"provider"`
-	// region is the provider's region, a DNS-1123 label. Leave it empty if the provider has only one
-	// region. It is immutable.
+	// region is the provider's region, a DNS-1123 label. If the provider has no regions, as with the
+	// built-in providers, it only describes the location. It is immutable.
 	// +optional
 	Region string `json:"region,omitempty"`
 	// identity identifies the guests to the provider and is the prefix of their names. It is a

@@ -11,8 +11,8 @@ type ComputeOfferSpecApplyConfiguration struct {
 	RepoRef *RepoReferenceApplyConfiguration `json:"repoRef,omitempty"`
 	// provider is the name of the provider that runs the guests, a DNS-1123 label.
 	Provider *string `json:"provider,omitempty"`
-	// region is the provider's region, a DNS-1123 label. Leave it empty if the provider has only one
-	// region.
+	// region is the provider's region, a DNS-1123 label. If the provider has no regions, as with the
+	// built-in providers, it only describes the location.
 	Region *string `json:"region,omitempty"`
 	// images lists the available guest images, 1 to 64, with unique names. The first is the default.
 	Images []OfferedImageApplyConfiguration `json:"images,omitempty"`

@@ -15,8 +15,8 @@ type ManagedDeploymentSpecApplyConfiguration struct {
 	Tenant *string `json:"tenant,omitempty"`
 	// provider is the name of the provider that runs the guests, a DNS-1123 label. It is immutable.
 	Provider *string `json:"provider,omitempty"`
-	// region is the provider's region, a DNS-1123 label. Leave it empty if the provider has only one
-	// region. It is immutable.
+	// region is the provider's region, a DNS-1123 label. If the provider has no regions, as with the
+	// built-in providers, it only describes the location. It is immutable.
 	Region *string `json:"region,omitempty"`
 	// identity identifies the guests to the provider and is the prefix of their names. It is a
 	// DNS-1123 label of at most 40 characters. It is immutable, and cannot be reused after the
