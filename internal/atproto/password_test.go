@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
 	testclock "k8s.io/utils/clock/testing"
 
@@ -281,4 +282,31 @@ func TestCredentialsPrintWithoutPassword(t *testing.T) {
 			t.Errorf("%s printed %s, want the identifier without the password", verb, got)
 		}
 	}
+}
+
+// rsky refuses a refresh token with InvalidRequest.
+func TestAnyRefusalOfCredentialsLeadsToALoginWithBackoff(t *testing.T) {
+	s := newSessionPDS(t)
+	clk := testclock.NewFakeClock(start)
+	c := s.client(t, &testsleep.Clock{WithTicker: clk})
+	require.NoError(t, put(c))
+
+	s.set(func() { s.access = "expired" })
+	s.respond("com.atproto.server.refreshSession", 503, nil)
+	require.ErrorIs(t, put(c), ErrUnavailable)
+	require.Equal(t, 1, s.logins(), "logins during an outage")
+
+	s.respond("com.atproto.server.refreshSession", 400, xrpcError("InvalidRequest", "bad token"))
+	require.NoError(t, put(c))
+	require.Equal(t, 2, s.logins())
+
+	s.set(func() { s.access = "expired" })
+	s.respond("com.atproto.server.createSession", 400, xrpcError("InvalidRequest", "bad password"))
+	for range 3 {
+		require.ErrorIs(t, put(c), ErrUnauthorized)
+	}
+	require.Equal(t, 3, s.logins(), "logins before the backoff ends")
+	clk.Step(loginHoldOff + time.Second)
+	require.ErrorIs(t, put(c), ErrUnauthorized)
+	require.Equal(t, 4, s.logins())
 }

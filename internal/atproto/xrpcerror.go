@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -73,6 +74,9 @@ var namedErrors = map[string]error{
 	"PayloadTooLargeError":    ErrTooLarge,
 }
 
+// sessionMethods are the calls that exchange credentials for tokens.
+var sessionMethods = []string{"com.atproto.server.createSession", "com.atproto.server.refreshSession"}
+
 // classify maps an error response to a sentinel error or a *RateLimitError. write is true if the
 // call changes a repository.
 func classify(e *XRPCError, write bool, h http.Header, now time.Time) error {
@@ -106,6 +110,11 @@ func classify(e *XRPCError, write bool, h http.Header, now time.Time) error {
 		}
 		if write {
 			return ErrInvalidRecord
+		}
+		// These calls contain only credentials, and each PDS has its own name for refusing them.
+		// A response without a name can come from a proxy.
+		if e.Name != "" && slices.Contains(sessionMethods, e.Method) {
+			return ErrUnauthorized
 		}
 	}
 	// The remaining cases include redirects, a 404 from a server that is not a PDS, and
