@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"path"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -118,4 +119,45 @@ func createRecords(t *testing.T, account *testpds.Client, first, n int) {
 		})
 	}
 	require.NoError(t, account.Procedure(t.Context(), "com.atproto.repo.applyWrites", map[string]any{"repo": account.DID, "writes": writes}, nil))
+}
+
+// failingMethods is a transport that answers the given XRPC methods with 500.
+type failingMethods map[string]bool
+
+func (f failingMethods) RoundTrip(r *http.Request) (*http.Response, error) {
+	if f[path.Base(r.URL.Path)] {
+		return &http.Response{StatusCode: http.StatusInternalServerError, Body: http.NoBody, Request: r}, nil
+	}
+	return http.DefaultTransport.RoundTrip(r)
+}
+
+// cocoon answers the request for the proof of an absent record with 500.
+func TestAPDSThatFailsToProveAbsence(t *testing.T) {
+	t.Cleanup(http.DefaultClient.CloseIdleConnections)
+	pds, failing := testpds.StartDev(t, testpds.Options{}), failingMethods{"com.atproto.sync.getRecord": true}
+	alice := pds.Clients()["alice"]
+	createRecords(t, alice, 0, 3)
+	client, err := atproto.NewClient(atproto.Config{PDS: pds.URL, PLCURL: pds.PLCURL, DID: alice.DID, HTTP: &http.Client{Transport: failing}})
+	require.NoError(t, err)
+
+	records, head, err := client.Export(t.Context(), []string{lexicons.Infra})
+	require.NoError(t, err)
+	require.Len(t, records, 3)
+
+	absent := atproto.Key{Collection: lexicons.Infra, RKey: "absent"}
+	record, at, err := client.ProveRecord(t.Context(), absent)
+	require.NoError(t, err)
+	require.Nil(t, record)
+	require.Equal(t, head.Rev, at.Rev)
+
+	_, _, err = client.ProveRecord(t.Context(), atproto.Key{Collection: lexicons.Infra, RKey: "r0"})
+	require.ErrorIs(t, err, atproto.ErrUnavailable, "an existing record still requires its proof")
+
+	failing["com.atproto.sync.getBlocks"] = true
+	_, _, err = client.Export(t.Context(), []string{lexicons.Infra})
+	require.ErrorIs(t, err, atproto.ErrIncomplete, "the caller must list the records")
+
+	failing["com.atproto.repo.getRecord"] = true
+	_, _, err = client.ProveRecord(t.Context(), absent)
+	require.ErrorIs(t, err, atproto.ErrUnavailable, "an outage is not an absence")
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"net/url"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/carproof"
@@ -36,6 +37,12 @@ func (c *Client) ProveRecord(ctx context.Context, key Key) (*Record, Commit, err
 	if errors.Is(err, ErrRecordNotFound) {
 		return c.proveMissing(ctx, key)
 	}
+	if isInternalError(err) {
+		// The error itself shows nothing. It stands unless the PDS also states that the record is absent.
+		if found, head, err := c.proveMissing(ctx, key); err == nil && found == nil {
+			return nil, head, nil
+		}
+	}
 	if err != nil {
 		if errors.Is(err, ErrIncomplete) {
 			err = fmt.Errorf("%w: %w", ErrBadData, err)
@@ -45,7 +52,13 @@ func (c *Client) ProveRecord(ctx context.Context, key Key) (*Record, Commit, err
 	return rec, at, nil
 }
 
-// proveMissing handles a PDS that returns RecordNotFound instead of a proof of absence. The caller
+// isInternalError reports whether the PDS answered 500, as cocoon does for the proof of an absent record.
+func isInternalError(err error) bool {
+	response, ok := errors.AsType[*XRPCError](err)
+	return ok && response.Status == http.StatusInternalServerError
+}
+
+// proveMissing handles a PDS that returns an error instead of a proof of absence. The caller
 // needs a commit at which the record is absent, but the error names no commit. This method
 // therefore reads the latest commit. It then reads the record again, because the record may have
 // been created between the error and that commit.

@@ -149,7 +149,7 @@ func (t *tree) readHead(ctx context.Context) error {
 	params := url.Values{"did": {c.cfg.DID}, "collection": {first}, "rkey": {"-"}}
 	err := c.fetchCAR(ctx, &call{method: "com.atproto.sync.getRecord", params: params, did: c.cfg.DID, limit: maxProofBytes},
 		func(b *carproof.Blocks) error { return t.advance(ctx, b) })
-	if !errors.Is(err, ErrRecordNotFound) {
+	if !errors.Is(err, ErrRecordNotFound) && !isInternalError(err) {
 		return err
 	}
 	// This PDS does not prove that a record is absent, so it did not return the nodes on the path.
