@@ -61,8 +61,8 @@ func newSCP(f *factory, s Streams) *cobra.Command {
 				for i, arg := range args {
 					if path, ok := strings.CutPrefix(arg, guestMark); ok {
 						args[i] = bracketed(l.Address) + ":" + path
-					} else if strings.Contains(arg, ":") && !strings.HasPrefix(arg, "/") {
-						args[i] = "./" + arg // Otherwise scp treats the text before the colon as a host.
+					} else {
+						args[i] = localOperand(arg, filepath.VolumeName(arg))
 					}
 				}
 				return s.raw().run(cmd.Context(), "scp", slices.Concat(options, []string{"--"}, args))
@@ -72,6 +72,15 @@ func newSCP(f *factory, s Streams) *cobra.Command {
 	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "Copy directories recursively.")
 	cmd.Flags().BoolVarP(&preserve, "preserve", "p", false, "Preserve file times and modes.")
 	return cmd
+}
+
+// localOperand returns a local path in a form that scp does not read as HOST:PATH. The volume is
+// the path's drive or share on Windows, which scp recognizes by itself.
+func localOperand(path, volume string) string {
+	if volume != "" || strings.HasPrefix(path, "/") || !strings.Contains(path, ":") {
+		return path
+	}
+	return "./" + path
 }
 
 // guestMark is a prefix that marks an argument as a path in the guest. No file name can contain it.
