@@ -4,6 +4,9 @@ import (
 	"bytes"
 	"context"
 	"flag"
+	"os"
+	"os/signal"
+	"syscall"
 	"testing"
 	"time"
 
@@ -20,6 +23,10 @@ import (
 func TestMain(m *testing.M) {
 	testguest.RunAgent()
 	runPlugin()
+	// Under nohup, the plugin's processes would inherit the ignored SIGHUP. They do not inherit a handler.
+	if signal.Ignored(syscall.SIGHUP) {
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
+	}
 	// Run more tests in parallel than there are cores, because most tests spend their time waiting
 	// for a server or a guest. The -parallel flag overrides this value.
 	if err := flag.Set("test.parallel", "8"); err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/term"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/util/wait"
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
@@ -61,6 +62,11 @@ const (
 // only an interactive shell is reconnected.
 func (r *runSession) run(ctx context.Context, d *client.Deployment) error {
 	interactive := len(r.command) == 0 && r.atTerminal()
+	if interactive {
+		var stop func()
+		ctx, stop = r.watchTerminal(ctx)
+		defer stop()
+	}
 	deadline, delay := time.Now().Add(r.options.timeout), firstRetryDelay
 	for {
 		started := time.Now()
@@ -112,6 +118,18 @@ func (r *runSession) run(ctx context.Context, d *client.Deployment) error {
 func (r *runSession) atTerminal() bool {
 	f, ok := r.In.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
+}
+
+// watchTerminal returns a context that ends as after SIGHUP when the terminal is closed. The signal
+// itself is not enough, because this process and ssh ignore it if their parent did.
+func (r *runSession) watchTerminal(ctx context.Context) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	go wait.Until(func() {
+		if !r.atTerminal() {
+			cancel(signalError{syscall.SIGHUP})
+		}
+	}, time.Second, ctx.Done())
+	return ctx, func() { cancel(nil) }
 }
 
 // connect runs ssh once. It requests a new certificate each time, because a certificate expires after minutes.

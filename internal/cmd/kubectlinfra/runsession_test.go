@@ -95,6 +95,8 @@ func (r *runProcess) enter(t *testing.T, after, line string) {
 
 func (r *runProcess) exits(t *testing.T, code int) {
 	t.Helper()
+	timeout := time.AfterFunc(testwait.Timeout, func() { _ = r.Process.Kill() })
+	defer timeout.Stop()
 	_ = r.Wait() // the exit code is checked
 	require.Equal(t, code, r.ProcessState.ExitCode(), r.out.String())
 }
@@ -193,6 +195,14 @@ func TestRunOutlivesItsConnection(t *testing.T) {
 		run, err := p.Client.SocialwebV1alpha1().EphemeralInfras().Get(t.Context(), strings.TrimPrefix(name(t, r), "einf/"), metav1.GetOptions{})
 		require.NoError(t, err)
 		require.Nil(t, run.DeletionTimestamp)
+	})
+	t.Run("a shell ends with its terminal even if SIGHUP is ignored", func(t *testing.T) {
+		r := p.startRun(t, "trap '' HUP")
+		r.enter(t, "is ready", "echo wrote $((1+1)); sleep 600")
+		r.shows(t, "wrote 2")
+		require.NoError(t, r.terminal.Close())
+		r.exits(t, sshFailed)
+		require.Equal(t, "kept\n", p.run(t, "ssh", name(t, r), "--", "echo kept"))
 	})
 	t.Run("a shell does not reconnect to a guest that has ended", func(t *testing.T) {
 		r := p.startRun(t, "")
