@@ -20,11 +20,16 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/util/retry"
 
+	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // NoGateway explains why no route of an installation works.
 const NoGateway = "the installation runs no gateway: set --gateway-listen on the controller, or gateway.listen in the standalone configuration"
+
+// noWorkspaceRoutes explains why no route of a kcp workspace works.
+const noWorkspaceRoutes = "kcp workspaces get no routes, because the gateway serves only the default workspace: " +
+	"forward the port with `kubectl infra ssh -L`, or publish it in the contract's ports"
 
 // routeBackoff allows about three seconds for conflicts and for a deployment's first status.
 var routeBackoff = wait.Backoff{Duration: 20 * time.Millisecond, Factor: 2, Jitter: 0.1, Steps: 8}
@@ -97,8 +102,8 @@ func (t *RouteTable) Describe(d *Deployment, r v1alpha1.Route) Route {
 		out.URL = "http://" + r.Host + port + "/"
 	}
 	add := func(format string, args ...any) { out.Problems = append(out.Problems, fmt.Sprintf(format, args...)) }
-	if d.Status.GatewayURL == "" {
-		add(NoGateway)
+	if err := d.CheckGateway(); err != nil {
+		add("%v", err)
 	}
 	for _, other := range t.deployments {
 		if other.Target != d.Target && slices.ContainsFunc(other.Spec.Routes, func(o v1alpha1.Route) bool { return o.Host == r.Host }) {
@@ -120,6 +125,29 @@ func (t *RouteTable) Describe(d *Deployment, r v1alpha1.Route) Route {
 	return out
 }
 
+// CheckGateway returns an error if no gateway serves the deployment's routes.
+func (d *Deployment) CheckGateway() error {
+	switch {
+	case d.inKCPWorkspace():
+		return errors.New(noWorkspaceRoutes)
+	case d.Status.GatewayURL == "":
+		return errors.New(NoGateway)
+	}
+	return nil
+}
+
+func (d *Deployment) inKCPWorkspace() bool {
+	return cmp.Or(d.Meta.Annotations[workspaces.Annotation], workspaces.Default) != workspaces.Default
+}
+
+// Advice returns the next step for a user who has no routes.
+func (t *RouteTable) Advice() string {
+	if slices.ContainsFunc(t.deployments, (*Deployment).inKCPWorkspace) {
+		return noWorkspaceRoutes
+	}
+	return "To add one, run: kubectl infra expose NAME PORT"
+}
+
 // localGateway reports whether the gateway serves names below localhost. The port includes its colon.
 func (d *Deployment) localGateway() (port string, ok bool) {
 	return strings.CutPrefix(d.Status.GatewayURL, "http://*.localhost")
@@ -127,8 +155,8 @@ func (d *Deployment) localGateway() (port string, ok bool) {
 
 // DefaultHost returns the host of a route whose user has chosen none.
 func (d *Deployment) DefaultHost() (string, error) {
-	if d.Status.GatewayURL == "" {
-		return "", errors.New(NoGateway)
+	if err := d.CheckGateway(); err != nil {
+		return "", err
 	}
 	if _, local := d.localGateway(); !local {
 		return "", errors.New("--host is required: specify a name whose DNS record points to the gateway's proxy, such as app.example.net")

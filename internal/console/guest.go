@@ -266,7 +266,7 @@ func routeLinks(g *guest) (links []Link) {
 		}
 		route := new(client.RouteTable).Describe(g.d, r)
 		link := Link{Text: text(fmt.Sprintf("%s (port %d, %s)", r.Host, r.Port, strings.ToLower(string(r.Access))))}
-		if len(validation.IsDNS1123Subdomain(r.Host)) == 0 && g.d.Status.GatewayURL != "" {
+		if len(validation.IsDNS1123Subdomain(r.Host)) == 0 && g.d.CheckGateway() == nil {
 			link.URL = route.URL
 		}
 		links = append(links, link)

@@ -218,7 +218,7 @@ func (o *exposeOptions) list(ctx context.Context, c *client.Client) error {
 	case o.output != "":
 		return o.encode(map[string]any{"items": routes}, o.output)
 	case len(routes) == 0:
-		fmt.Fprintln(o.Err, "No routes found. To add one, run: kubectl infra expose NAME PORT")
+		fmt.Fprintln(o.Err, "No routes found.", t.Advice())
 		return nil
 	}
 	rows := [][]string{{"URL", "GUEST", "PORT", "ACCESS", "LINKS", "PROBLEMS"}}

@@ -16,11 +16,13 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
 
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 )
 
 // TestRouteCommands runs expose and share against a server without controllers.
@@ -214,4 +216,21 @@ func TestExposedPageOpens(t *testing.T) {
 	status := p.get(t, "web").Status
 	require.Equal(t, before, status.Requests)
 	require.Empty(t, status.Replacements)
+}
+
+func TestExposeSaysThatWorkspacesGetNoRoutes(t *testing.T) {
+	t.Parallel()
+	p := plugin{testdev.Start(t, testdev.Options{Workspaces: true})}
+	config := rest.CopyConfig(p.Config)
+	config.Host += "/clusters/team"
+	p.Client = versioned.NewForConfigOrDie(config)
+	web := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "web"}, Spec: v1alpha1.InfraSpec{Private: new(true), Contracts: contracts("front")}}
+	_, err := p.Client.SocialwebV1alpha1().Infras().Create(t.Context(), web, metav1.CreateOptions{})
+	require.NoError(t, err)
+	p.observe(t, "web", func(s *v1alpha1.InfraStatus) { s.ObservedGeneration, s.GatewayURL = 1, "http://*.localhost:7480" })
+
+	for _, command := range []string{"expose", "expose web 80", "expose web 80 --host app.example.net", "expose web"} {
+		r := p.do(t.Context(), append(strings.Fields(command), "--server", config.Host)...)
+		assert.Contains(t, r.out+r.err, "kcp workspaces get no routes", command)
+	}
 }
