@@ -49,9 +49,9 @@ var (
 // BenchmarkMachines compares the qemu provider with bare QEMU.
 func BenchmarkMachines(b *testing.B) {
 	build(b)
-	var err error
-	accelerator, err = vm.Accelerator(b.Context(), 0)
+	support, err := vm.Probe(b.Context(), vm.Config{})
 	require.NoError(b, err)
+	accelerator = support.Accelerator
 	for _, c := range []struct {
 		name    string
 		measure func(*testing.B) []measure.Row

@@ -39,9 +39,9 @@ type Config struct {
 	Clock clock.WithTicker
 	// Workers is the number of workers. It defaults to framework.DefaultWorkers.
 	Workers int
-	// Warnings maps the name of each provider in this process to its warning. The warnings become
-	// conditions of the offers.
-	Warnings map[string]Warning
+	// Warning returns the current warning of a provider in this process, or the zero value. The
+	// warning becomes the Isolated condition of the provider's offers. The function may be nil.
+	Warning func(provider string) Warning
 	// Unreachable is optional. It returns a warning if requesters cannot reach this host's guests,
 	// and nil otherwise. While it returns a warning, no offer places bids. Call Controller.Refresh
 	// when the result changes.
@@ -91,7 +91,7 @@ func New(c Config) (*Controller, error) {
 	ctrl.vouches = market.NewVouches(c.Network, ctrl.Refresh)
 	ctrl.reconciler = NewReconciler(&Environment{
 		API: ctrl.api, Remote: c.Network, Clock: c.Clock, Enqueue: func(k Key) { ctrl.runner.Queue.Add(k) }, Follow: ctrl.follow,
-		NamedOnly: c.Network.Jetstream == "", Warnings: c.Warnings, Vouches: ctrl.vouches.Of, Unreachable: c.Unreachable,
+		NamedOnly: c.Network.Jetstream == "", Warning: c.Warning, Vouches: ctrl.vouches.Of, Unreachable: c.Unreachable,
 		Poller: &market.Poller[Key]{}, Parallel: parallel, AwakeSince: ctrl.runner.Awake.Since, AccountInterval: accountInterval,
 	})
 	return ctrl, nil

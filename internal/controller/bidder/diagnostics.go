@@ -111,7 +111,10 @@ func isolationOf(d *v1alpha1.ManagedDeployment) Warning {
 // bidder cannot get the provider's warning directly. It then reads the warning from the status of
 // the offer's guests.
 func (r *Environment) setIsolated(k Key, o *v1alpha1.ComputeOffer, s *v1alpha1.ComputeOfferStatus) {
-	w, from := r.Warnings[o.Spec.Provider], ""
+	w, from := Warning{}, ""
+	if r.Warning != nil {
+		w = r.Warning(o.Spec.Provider)
+	}
 	if w.Reason == "" {
 		for _, d := range r.API.Guests(k) {
 			if found := isolationOf(d); found.Reason != "" && (from == "" || d.Name < from) { // the smallest name keeps the message stable

@@ -47,7 +47,7 @@ func TestAnOfferShowsTheWarningOfItsProvider(t *testing.T) {
 		{nil, []*v1alpha1.ManagedDeployment{{}, guest}, "Remote"},
 		{map[string]Warning{"other": {Reason: "Here"}}, nil, ""},
 	} {
-		r := &Environment{Warnings: c.warnings, API: &provider{guests: map[string][]*v1alpha1.ManagedDeployment{"offer": c.guests}}}
+		r := &Environment{Warning: func(name string) Warning { return c.warnings[name] }, API: &provider{guests: map[string][]*v1alpha1.ManagedDeployment{"offer": c.guests}}}
 		r.setIsolated(Key{Offer: "offer"}, anOffer(), &status)
 		if got := meta.FindStatusCondition(status.Conditions, v1alpha1.ConditionIsolated); (got == nil) != (c.want == "") || got != nil && got.Reason != c.want {
 			t.Errorf("got %+v, want %q", got, c.want)

@@ -104,8 +104,8 @@ type Environment struct {
 	Follow func(offer Key, dids []string)
 	// NamedOnly is true if events arrive only from the requesters that an offer lists by DID.
 	NamedOnly bool
-	// Warnings has the same meaning as Config.Warnings.
-	Warnings map[string]Warning
+	// Warning has the same meaning as Config.Warning.
+	Warning func(provider string) Warning
 	// Vouches returns the accounts for which the given account has vouched. It is required if an
 	// offer admits vouched accounts.
 	Vouches func(did string) (subjects []string, known bool)

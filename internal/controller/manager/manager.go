@@ -124,10 +124,10 @@ func New(ctx context.Context, c Config) (*Manager, error) {
 			Directory: c.Backups.Dir, AllowPrivateStorage: c.Backups.AllowPrivate, AllowPrivateGuests: c.Requester.AllowPrivate,
 		}))
 	}
-	warnings := c.Providers.warnings(ctx)
+	c.Providers.logWarnings(ctx)
 	if c.Bidder {
 		m.Bidder, err = bidder.New(bidder.Config{
-			Server: c.Server, Workspaces: c.Workspaces, Workers: c.Workers, Network: m.network, Warnings: warnings, Unreachable: c.unreachable,
+			Server: c.Server, Workspaces: c.Workspaces, Workers: c.Workers, Network: m.network, Warning: c.Providers.warning, Unreachable: c.unreachable,
 		})
 		m.relay = c.Relay
 		add(m.Bidder, err)

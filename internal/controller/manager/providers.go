@@ -26,11 +26,11 @@ func (providers Providers) Close() error {
 	return errors.Join(errs...)
 }
 
-// warnings finds the providers that do not fully isolate their guests. It logs and
-// returns a warning for each one. It does not fail if a provider cannot start guests, because the
+// logWarnings finds the providers that do not fully isolate their guests. It logs
+// a warning for each one. It does not fail if a provider cannot start guests, because the
 // running guests still need the controllers and the relay.
-func (providers Providers) warnings(ctx context.Context) map[string]bidder.Warning {
-	log, warnings := klog.FromContext(ctx), map[string]bidder.Warning{}
+func (providers Providers) logWarnings(ctx context.Context) {
+	log := klog.FromContext(ctx)
 	for name, p := range providers {
 		guests, ok := p.(*supervisor.Provider)
 		if !ok {
@@ -41,8 +41,16 @@ func (providers Providers) warnings(ctx context.Context) map[string]bidder.Warni
 			log.Error(err, "New guests cannot start", "provider", name)
 		case w != nil:
 			log.Info("Warning: guests are not isolated from this host", "provider", name, "reason", w.Reason, "message", w.Message)
-			warnings[name] = bidder.Warning(*w)
 		}
 	}
-	return warnings
+}
+
+// warning implements bidder.Config.Warning.
+func (providers Providers) warning(name string) bidder.Warning {
+	if guests, ok := providers[name].(*supervisor.Provider); ok {
+		if w := guests.KnownWarning(); w != nil {
+			return bidder.Warning(*w)
+		}
+	}
+	return bidder.Warning{}
 }

@@ -9,7 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/klog/v2"
+
 	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
@@ -30,24 +33,31 @@ const (
 	exitTimeout         = emulatedStopTimeout + 10*time.Second
 )
 
+const (
+	// kvmRetryInterval is the time between two probes on a host that emulates its machines.
+	kvmRetryInterval = time.Minute
+	// maxKVMError limits the length of QEMU's message in the warning.
+	maxKVMError = 300
+)
+
 // host describes how this host can confine machines.
 type host struct {
-	accelerator string
+	vm.Support
 	// The users field is true if each machine gets its own user ID. The scopes field is true if
 	// each machine gets its own systemd scope.
 	users, scopes bool
 }
 
 // probeHost tests which isolation features work on this host.
-func probeHost(ctx context.Context, firstUID int) (*host, error) {
+func (k *kind) probeHost(ctx context.Context) (*host, error) {
 	h, root := &host{}, os.Geteuid() == 0
 	var err error
-	if root && firstUID != 0 {
-		h.accelerator, err = vm.Accelerator(ctx, firstUID)
+	if root && k.FirstUID != 0 {
+		h.Support, err = k.probeAccelerator(ctx, true)
 		h.users = err == nil
 	}
 	if !h.users {
-		if h.accelerator, err = vm.Accelerator(ctx, 0); err != nil {
+		if h.Support, err = k.probeAccelerator(ctx, false); err != nil {
 			return nil, err
 		}
 	}
@@ -58,14 +68,40 @@ func probeHost(ctx context.Context, firstUID int) (*host, error) {
 	return h, ctx.Err()
 }
 
+// probeAccelerator boots a test machine with the options of a real one.
+func (k *kind) probeAccelerator(ctx context.Context, ownUser bool) (vm.Support, error) {
+	c := vm.Config{NestedVirtualization: k.NestedVirtualization}
+	if ownUser {
+		c.User = k.FirstUID
+	}
+	return vm.Probe(ctx, c)
+}
+
+func (k *kind) usesKVM() bool {
+	h := k.host.Load()
+	return h != nil && h.Accelerator == vm.KVM
+}
+
+// retryKVM switches from emulation to KVM if KVM works now. It never removes an isolation feature.
+func (k *kind) retryKVM(ctx context.Context) {
+	h := k.host.Load()
+	if h == nil || h.Accelerator == vm.KVM {
+		return
+	}
+	if support, err := k.probeAccelerator(ctx, h.users); err == nil && support.Accelerator == vm.KVM {
+		k.host.Store(&host{Support: support, users: h.users, scopes: h.scopes})
+		klog.FromContext(ctx).Info("KVM has become available, and each machine uses it from its next start")
+	}
+}
+
 // warning describes the isolation features that the host lacks, or returns nil.
 func (h *host) warning() *provider.Warning {
 	reason := ReasonUnconfined
 	var problems []string
-	if h.accelerator != vm.KVM {
+	if h.Accelerator != vm.KVM {
 		reason = ReasonEmulated
 		problems = append(problems, "KVM is unavailable, so machines are emulated, which is slow and does not isolate untrusted guests: "+
-			"enable virtualization, and allow the group of /dev/kvm to use it")
+			"enable virtualization, and allow the group of /dev/kvm to use it ("+printable.Truncate(printable.Line(h.KVMError.Error()), maxKVMError)+")")
 	}
 	if !h.users {
 		problems = append(problems, "machines run as the controller's user and can access its files: run the controller as root, "+

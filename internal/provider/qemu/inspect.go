@@ -18,11 +18,17 @@ const maxExcerpt = 600
 var outdated = provider.Warning{Reason: ReasonOutdated, Message: "an earlier release has started a guest, so it can use nested virtualization, " +
 	"ignores the denied addresses and sees every client as a private address: restart the guest"}
 
+// emulated is the warning for a machine that started before KVM became available.
+var emulated = provider.Warning{Reason: ReasonOutdated, Message: "a guest started while KVM was unavailable, so it is emulated: restart the guest"}
+
 // Inspect implements supervisor.Inspector.
-func (*kind) Inspect(dir string) supervisor.Report {
+func (k *kind) Inspect(dir string) supervisor.Report {
 	r := supervisor.Report{PowerCut: vm.PowerWasCut(dir)}
 	if vm.Paused(dir) {
 		r.Paused = provider.CodeHostDiskFull
+	}
+	if k.usesKVM() && vm.Emulated(dir) {
+		r.Warning = emulated
 	}
 	if vm.Outdated(dir) {
 		r.Warning = outdated

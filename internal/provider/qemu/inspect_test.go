@@ -1,6 +1,7 @@
 package qemu
 
 import (
+	"os"
 	"strings"
 	"testing"
 
@@ -23,13 +24,14 @@ func TestExcerptIsOneShortLineOfText(t *testing.T) {
 }
 
 func TestWarningNamesWhatTheHostLacks(t *testing.T) {
-	if w := (&host{vm.KVM, true, true}).warning(); w != nil {
+	kvm, emulation := vm.Support{Accelerator: vm.KVM}, vm.Support{Accelerator: vm.Emulation, KVMError: os.ErrPermission}
+	if w := (&host{kvm, true, true}).warning(); w != nil {
 		t.Errorf("warning = %+v for a host with all features, want nil", w)
 	}
 	for h, want := range map[host][2]string{
-		{vm.Emulation, true, true}:  {ReasonEmulated, "/dev/kvm"},
-		{vm.Emulation, true, false}: {ReasonEmulated, "systemd"},
-		{vm.KVM, false, true}:       {ReasonUnconfined, "--qemu-guests-first-uid"},
+		{emulation, true, true}:  {ReasonEmulated, "/dev/kvm"},
+		{emulation, true, false}: {ReasonEmulated, "systemd"},
+		{kvm, false, true}:       {ReasonUnconfined, "--qemu-guests-first-uid"},
 	} {
 		if w := h.warning(); w == nil || w.Reason != want[0] || !strings.Contains(w.Message, want[1]) {
 			t.Errorf("%+v: got %+v, want %q", h, w, want)

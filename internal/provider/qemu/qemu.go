@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"time"
 
+	"k8s.io/apimachinery/pkg/util/wait"
+
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm"
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
@@ -158,7 +160,7 @@ func (k *kind) Check(ctx context.Context) error {
 	if err := vm.CheckPrograms(); err != nil { //nolint:contextcheck // the result is shared with other callers
 		return hypervisorProblem(err)
 	}
-	h, err := probeHost(ctx, k.FirstUID)
+	h, err := k.probeHost(ctx)
 	switch {
 	case err == nil:
 		k.host.Store(h)
@@ -184,6 +186,7 @@ func (k *kind) Prepare(_ context.Context, source string) error {
 func (k *kind) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	running.Go(func() { k.denied.run(ctx) })
+	running.Go(func() { wait.UntilWithContext(ctx, k.retryKVM, kvmRetryInterval) })
 	k.images.run(ctx)
 	running.Wait()
 }
@@ -212,7 +215,7 @@ func (k *kind) Files(g *supervisor.Guest) (map[string][]byte, error) {
 	machine, err := json.Marshal(m)
 	files := map[string][]byte{"seed/meta-data": meta, vm.File: machine}
 	if g.Pooled { // A tenant must not get a machine with outdated limits, so a change replaces the machine.
-		files["pooled-limits"] = fmt.Appendln(nil, k.limits, k.FirstUID, k.NestedVirtualization)
+		files["pooled-limits"] = fmt.Appendln(nil, k.limits, k.FirstUID, k.NestedVirtualization, k.usesKVM())
 	}
 	return files, err
 }
@@ -261,7 +264,7 @@ func (k *kind) setImage(m *vm.Machine, g *supervisor.Guest) error {
 // Command implements supervisor.Kind.
 func (k *kind) Command(g *supervisor.Guest) []string {
 	h, timeout := k.host.Load(), stopTimeout
-	if h.accelerator == vm.Emulation {
+	if h.Accelerator == vm.Emulation {
 		timeout = emulatedStopTimeout
 	}
 	if k.ShutdownTimeout != 0 {
@@ -269,7 +272,7 @@ func (k *kind) Command(g *supervisor.Guest) []string {
 	}
 	_ = k.denied.publish() // Run logs the error, and infra-vm does not start without the file
 	command := []string{
-		k.Program, "--dir", g.Dir, "--agent", k.Agent, "--accelerator", h.accelerator, "--denied", k.denied.dir,
+		k.Program, "--dir", g.Dir, "--agent", k.Agent, "--accelerator", h.Accelerator, "--denied", k.denied.dir,
 		"--published", filepath.Join(k.Dir, "ports"), "--stop-timeout", timeout.String(), "--limits", k.limits,
 	}
 	if k.NestedVirtualization {

@@ -50,6 +50,14 @@ func (p *Provider) Warning(ctx context.Context) (*provider.Warning, error) {
 	return k.Warning(), nil
 }
 
+// KnownWarning is like Warning, but does not wait for a check of the host.
+func (p *Provider) KnownWarning() *provider.Warning {
+	if k, ok := p.kind.(Inspector); ok {
+		return k.Warning()
+	}
+	return nil
+}
+
 // inspect adds the Kind's reports to an observation.
 func (p *Provider) inspect(at deploymentDir, o *provider.Observed) {
 	k, ok := p.kind.(Inspector)

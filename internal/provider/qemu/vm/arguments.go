@@ -107,11 +107,8 @@ func nestingCPUModel(accelerator string) string {
 	return "max"
 }
 
-// command returns the command line of QEMU. QEMU exits when the machine reboots, and the provider
-// then restarts the machine as it does after a crash.
-func (m *Machine) command(config *Config) *command {
-	c := &command{user: config.User}
-	path := func(name string) string { return filepath.Join(config.Dir, name) }
+// platformArguments returns the arguments that real machines share with the probe's machine.
+func platformArguments(config *Config) []string {
 	accelerator := config.Accelerator
 	if accelerator == Emulation {
 		accelerator += ",tb-size=256" // the default cache of 1 GiB exceeds the memory limit
@@ -120,10 +117,20 @@ func (m *Machine) command(config *Config) *command {
 	if config.NestedVirtualization {
 		cpu = nestingCPUModel(config.Accelerator)
 	}
-	c.add(
-		"-name", m.Name, "-nodefaults", "-no-user-config", "-display", "none", "-no-reboot",
-		"-machine", "q35", "-accel", accelerator, "-cpu", cpu, "-smp", fmt.Sprint(m.CPUs), "-m", fmt.Sprint(m.Memory>>20),
+	return []string{
+		"-nodefaults", "-no-user-config", "-display", "none", "-no-reboot", "-machine", "q35", "-accel", accelerator, "-cpu", cpu,
 		"-sandbox", "on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny",
+	}
+}
+
+// command returns the command line of QEMU. QEMU exits when the machine reboots, and the provider
+// then restarts the machine as it does after a crash.
+func (m *Machine) command(config *Config) *command {
+	c := &command{user: config.User}
+	path := func(name string) string { return filepath.Join(config.Dir, name) }
+	c.add(platformArguments(config)...)
+	c.add(
+		"-name", m.Name, "-smp", fmt.Sprint(m.CPUs), "-m", fmt.Sprint(m.Memory>>20),
 		"-chardev", fmt.Sprintf("socket,id=monitor,fd=%d", monitorFD), "-mon", "chardev=monitor,mode=control",
 		"-chardev", fmt.Sprintf("socket,id=console,fd=%d", consoleFD), "-serial", "chardev:console",
 		"-chardev", fmt.Sprintf("socket,id=line,fd=%d", lineFD), "-device", "virtio-serial-pci", "-device", "virtserialport,chardev=line,name="+guest.MachineLine,

@@ -31,7 +31,7 @@ func TestAMachineOfAnEarlierReleaseReceivesOnlyTheClientsData(t *testing.T) {
 func TestAMachineOfAnEarlierReleaseIsOutdated(t *testing.T) {
 	dir := t.TempDir()
 	require.True(t, Outdated(dir))
-	mark, err := markIsolated(dir)
+	mark, err := markIsolated(dir, KVM)
 	require.NoError(t, err)
 	require.False(t, Outdated(dir))
 	require.NoError(t, mark.Close())

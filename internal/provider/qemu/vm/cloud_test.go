@@ -133,7 +133,7 @@ func TestQEMUIsFoundUnderRedHatsName(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", dir)
-	if _, err := Accelerator(t.Context(), 0); err != nil {
+	if _, err := Probe(t.Context(), Config{}); err != nil {
 		t.Error(err)
 	}
 }

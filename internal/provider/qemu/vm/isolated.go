@@ -13,8 +13,11 @@ import (
 // addresses of clients. Earlier versions of infra-vm lack these features and do not lock the file.
 const isolatedFile = "isolated"
 
-// markIsolated locks isolatedFile until the result is closed.
-func markIsolated(dir string) (*os.File, error) {
+// markIsolated locks isolatedFile until the result is closed. It also records whether the machine is emulated.
+func markIsolated(dir, accelerator string) (*os.File, error) {
+	if err := markAccelerator(dir, accelerator); err != nil {
+		return nil, err
+	}
 	f, err := os.OpenFile(filepath.Join(dir, isolatedFile), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, err
@@ -34,4 +37,20 @@ func Outdated(dir string) bool {
 	}
 	defer f.Close() //nolint:errcheck // only locked
 	return unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB) == nil
+}
+
+// emulatedFile exists if the machine last started without KVM.
+const emulatedFile = "emulated"
+
+func markAccelerator(dir, accelerator string) error {
+	if accelerator == Emulation {
+		return os.WriteFile(filepath.Join(dir, emulatedFile), nil, 0o600)
+	}
+	return os.RemoveAll(filepath.Join(dir, emulatedFile))
+}
+
+// Emulated reports whether the guest's machine last started without KVM.
+func Emulated(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, emulatedFile))
+	return err == nil
 }

@@ -70,7 +70,7 @@ func Run(ctx context.Context, c Config) error {
 		return err
 	}
 	defer paused.Close() //nolint:errcheck // nothing was written
-	isolated, err := markIsolated(c.Dir)
+	isolated, err := markIsolated(c.Dir, c.Accelerator)
 	if err != nil {
 		return err
 	}
