@@ -131,7 +131,8 @@ verify cross test test-integration test-postgres test-console race fuzz e2e e2e-
 # `make lint` runs go vet, so the tests do not run it again.
 GO_TEST = $(GO) test -count=1 -vet=off
 
-GATE := verify test test-postgres test-console e2e-guests
+# verify mostly computes, so it runs beside the targets that mostly wait.
+GATE := gate-tools +verify e2e-guests test-console test-postgres test
 SLOW := test-integration verify-monitoring simulation cross race fuzz e2e-console e2e-control-planes e2e-oldest-kubernetes e2e-helm e2e-backups e2e-tools e2e-qemu e2e-debian e2e-standalone node
 
 # `make test` leaves out the tests that the machine cannot run. In these targets, such tests fail.
@@ -140,6 +141,11 @@ gate test-all test-integration: export STRICT := 1
 .PHONY: gate
 gate: needs-gate user-namespaces ## Run what every change must pass: verify, test, test-postgres, test-console and e2e-guests
 	@hack/run-targets.sh $(GATE)
+
+# Builds the files that the gate's concurrent targets share. npm waits for the disk while Go compiles.
+.PHONY: gate-tools
+gate-tools: $(XTERM)
+	@$(MAKE) --no-print-directory --jobs=2 $(REFERENCE_PDS) build $(WEB_TOOLS)
 
 .PHONY: test-all
 test-all: needs-all ## Run the gate and all slow suites, and continue after a failure (requires root)
@@ -156,8 +162,12 @@ user-namespaces:
 ON_POSTGRES := $(filter postgres,$(STORE))
 
 # These packages each start their own reference PDS and take minutes, so they are not part of the gate.
-INTEGRATION_PKGS := ./test/kcp ./test/kubectl ./test/cases ./test/ratelimit ./internal/atproto/contracttest ./internal/testutil/testpds
-GATE_PKGS = $$($(GO) list ./... | grep -vxFf <($(GO) list $(INTEGRATION_PKGS)))
+INTEGRATION_PKGS := ./test/cases ./test/ratelimit ./internal/atproto/contracttest ./internal/testutil/testpds
+# The gate runs every kubectl case on the embedded PDS. test-integration repeats them on the reference PDS.
+INTEGRATION_TESTS := '^TestKubectl$$/^reference_PDS$$'
+# Go starts the packages in the given order. The longest come first, so that none runs alone at the end.
+LONG_PKGS := ./internal/cmd/standalone ./test/api ./internal/storage/repostore ./internal/cmd/kubectlinfra ./test/kcp ./test/kubectl ./test/simulation
+GATE_PKGS = $(LONG_PKGS) $$($(GO) list ./... | grep -vxFf <($(GO) list $(LONG_PKGS) $(INTEGRATION_PKGS)))
 
 # The tests start every service that they need, on loopback.
 .PHONY: test
@@ -166,15 +176,16 @@ test: ## Run the unit and integration tests that this machine allows (PKGS=…, 
 	@test -e bin/kubectl || echo "The first run builds kubectl, which takes several minutes."
 	@$(MAKE) --no-print-directory --silent bin/kubectl
 	@if command -v npm >/dev/null; then $(MAKE) --no-print-directory --silent $(REFERENCE_PDS) $(XTERM) || test "$(STRICT)" != 1; fi
-	hack/report-left-out.sh $(GO_TEST) $(if $(ON_POSTGRES),-tags postgres) -p $(PACKAGES) -timeout 25m $(ARGS) $(if $(filter ./...,$(PKGS)),$(GATE_PKGS),$(PKGS))
+	hack/report-left-out.sh $(GO_TEST) $(if $(ON_POSTGRES),-tags postgres) -p $(PACKAGES) -timeout 25m \
+	  $(if $(filter ./...,$(PKGS)),-skip $(INTEGRATION_TESTS) $(ARGS) $(GATE_PKGS),$(ARGS) $(PKGS))
 
 .PHONY: reference-pds
 reference-pds: ## Install the reference PDS again (requires npm)
 	@$(MAKE) --no-print-directory --always-make $(REFERENCE_PDS)
 
 .PHONY: test-integration
-test-integration: needs-test user-namespaces ## Run the slow integration tests: kcp, kubectl, rate limits and the PDS client's contract
-	@$(MAKE) --no-print-directory test PKGS="$(INTEGRATION_PKGS)"
+test-integration: needs-test user-namespaces ## Run the slow integration tests: known bugs of other servers, rate limits and the PDS client's contract
+	@$(MAKE) --no-print-directory test PKGS="./test/kubectl $(INTEGRATION_PKGS)"
 
 .PHONY: test-postgres
 test-postgres: needs-postgres user-namespaces $(REFERENCE_PDS) ## Run the tests that require PostgreSQL, and the storage tests on PostgreSQL
