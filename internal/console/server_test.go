@@ -52,7 +52,7 @@ func newMockAPI(t *testing.T) *mockAPI {
 			var request v1alpha1.SSHCertificateRequest
 			_ = json.NewDecoder(r.Body).Decode(&request)
 			key, _, _, _, _ := ssh.ParseAuthorizedKey([]byte(request.Spec.PublicKey))
-			certificate, authority := &ssh.Certificate{Key: key}, testguest.NewKey(t)
+			certificate, authority := &ssh.Certificate{Key: key, ValidPrincipals: []string{testguest.Principal}}, testguest.NewKey(t)
 			_ = certificate.SignCert(rand.Reader, authority)
 			fmt.Fprintf(w, `{"status":{"user":"root","endpoint":%s,"certificate":%q,"sshHostKeys":[%q]}}`, items, ssh.MarshalAuthorizedKey(certificate), testguest.Line(authority))
 		case r.URL.Query().Has("watch"):

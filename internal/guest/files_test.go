@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -24,7 +25,7 @@ func TestHostKeyRejectsUnsafeFiles(t *testing.T) {
 	if err := os.WriteFile(secret, []byte(key), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	long := &ssh.Certificate{Key: testguest.NewKey(t).PublicKey(), ValidPrincipals: make([]string, 5000)}
+	long := &ssh.Certificate{Key: testguest.NewKey(t).PublicKey(), ValidPrincipals: slices.Repeat([]string{"p"}, 5000)}
 	if err := long.SignCert(rand.Reader, testguest.NewKey(t)); err != nil {
 		t.Fatal(err)
 	}

@@ -152,6 +152,9 @@ func Check(lines []Line, user string, key ssh.PublicKey, now time.Time) (*Permis
 // forceCommand is the certificate option that corresponds to the command option of authorized_keys.
 const forceCommand = "force-command"
 
+// sourceAddress is the certificate option that limits the client's address. The SSH server enforces it.
+const sourceAddress = "source-address"
+
 // certified validates a certificate that the line's authority has signed, and returns the
 // permissions that it grants.
 func (l *Line) certified(user string, c *ssh.Certificate, now time.Time) (*Permissions, error) {
@@ -163,7 +166,7 @@ func (l *Line) certified(user string, c *ssh.Certificate, now time.Time) (*Permi
 	if c.CertType != ssh.UserCert || at < 0 {
 		return nil, errors.New("not a user certificate for an allowed principal")
 	}
-	checker := ssh.CertChecker{SupportedCriticalOptions: []string{forceCommand}, Clock: func() time.Time { return now }}
+	checker := ssh.CertChecker{SupportedCriticalOptions: []string{forceCommand, sourceAddress}, Clock: func() time.Time { return now }}
 	if err := checker.CheckCert(principals[at], c); err != nil {
 		checker.Clock = func() time.Time { return time.Unix(int64(c.ValidAfter), 0) }
 		if checker.CheckCert(principals[at], c) == nil {

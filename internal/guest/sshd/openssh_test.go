@@ -140,6 +140,7 @@ func TestCertificates(t *testing.T) {
 		"not yet valid":        {change: func(c *ssh.Certificate) { c.ValidAfter = c.ValidBefore - 1 }, command: []string{"guest", "true"}, code: 255},
 		"host certificate":     {change: func(c *ssh.Certificate) { c.CertType = ssh.HostCert }, command: []string{"guest", "true"}, code: 255},
 		"unknown option":       {change: func(c *ssh.Certificate) { c.CriticalOptions = map[string]string{"x": ""} }, command: []string{"guest", "true"}, code: 255},
+		"right source address": {change: func(c *ssh.Certificate) { c.CriticalOptions = map[string]string{"source-address": "127.0.0.0/8"} }, command: []string{"guest", "true"}},
 		"wrong source address": {change: func(c *ssh.Certificate) { c.CriticalOptions = map[string]string{"source-address": "192.0.2.1/32"} }, command: []string{"guest", "true"}, code: 255},
 		"another user":         {user: "nobody", command: []string{"guest", "true"}, code: 255},
 		"no such user":         {user: "somebody", command: []string{"guest", "true"}, code: 255},

@@ -241,9 +241,15 @@ func (g *Guest) Certify(t testing.TB, key ssh.Signer, change func(*ssh.Certifica
 	if change != nil {
 		change(c)
 	}
-	if err := c.SignCert(rand.Reader, g.Authority); err != nil {
+	// SignCert refuses some of the invalid certificates that tests require. The signature covers
+	// everything before its own field, which has four bytes while it is empty.
+	c.Nonce, c.SignatureKey = []byte(rand.Text()), g.Authority.PublicKey()
+	unsigned := c.Marshal()
+	signature, err := g.Authority.Sign(rand.Reader, unsigned[:len(unsigned)-4])
+	if err != nil {
 		t.Fatal(err)
 	}
+	c.Signature = signature
 	signer, err := ssh.NewCertSigner(c, key)
 	if err != nil {
 		t.Fatal(err)
