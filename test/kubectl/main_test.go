@@ -5,12 +5,14 @@ import (
 	"testing"
 
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
+	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 )
 
 // run runs the tests. The e2e build tag replaces it with a function that starts a control plane.
 var run = func(m *testing.M) { testdev.Main(m) }
 
 func TestMain(m *testing.M) {
+	testguest.RunAgent()
 	if code, called := plugin(); called {
 		os.Exit(code)
 	}
