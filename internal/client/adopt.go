@@ -15,6 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -122,7 +123,7 @@ func awaitAdopted(ctx context.Context, c *Client, t Target, contract, award stri
 		switch {
 		case apierrors.IsNotFound(err):
 			return false, nil
-		case err != nil || cc.Status.AuthorityID == "" || recovery.KeyOf(cc.Status.Attempt) != award:
+		case err != nil || !compute.Adopted(cc) || recovery.KeyOf(cc.Status.Attempt) != award:
 			return false, err
 		case cc.Status.Phase.Finished():
 			return false, errors.New(cc.Status.Message)

@@ -11,6 +11,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -53,7 +54,7 @@ func (d *Deployment) backupsMissing(contract string) error {
 // backups returns the backups that the status of the contract's objects lists, newest first.
 func (p *guestPair) backups() []v1alpha1.Backup {
 	for _, cc := range []*v1alpha1.ComputeContract{p.next, p.current} {
-		if data := dataOf(cc); len(data.Backups) > 0 && cc.Spec.DataRole != v1alpha1.DataStandby && !cc.Status.Phase.Finished() {
+		if data := compute.Data(cc); len(data.Backups) > 0 && cc.Spec.DataRole != v1alpha1.DataStandby && !cc.Status.Phase.Finished() {
 			return data.Backups
 		}
 	}
@@ -143,7 +144,7 @@ func (c *Client) Backup(ctx context.Context, g DeclaredGuest, claim bool, o *Dat
 			return Progress{}, errors.New("the guest has ended")
 		}
 		// A later request replaces this one, and its backup is at least as recent.
-		if r := dataOf(p.current).LastRequest; r != nil && (r.Token == token || r.Token == p.current.Annotations[key]) {
+		if r := compute.Data(p.current).LastRequest; r != nil && (r.Token == token || r.Token == p.current.Annotations[key]) {
 			if r.Error != "" {
 				return Progress{}, errors.New(printable.Line(r.Error))
 			}
@@ -157,7 +158,7 @@ func (c *Client) Backup(ctx context.Context, g DeclaredGuest, claim bool, o *Dat
 	if err != nil {
 		return nil, fmt.Errorf("the backup of %s is not complete: %w", g, err)
 	}
-	data := dataOf(p.current)
+	data := compute.Data(p.current)
 	backup := first(data.Backups, func(b v1alpha1.Backup) bool { return b.ID == data.LastRequest.BackupID })
 	backup.ID = data.LastRequest.BackupID
 	if c := dataFailure(p.current.Status.Conditions, v1alpha1.ConditionBackedUp); c != nil {
@@ -240,7 +241,7 @@ func FollowFinalBackups(ctx context.Context, x *Deletion, o *DataOptions) (obsta
 			case c != nil && c.Reason == v1alpha1.ReasonFinalBackupFailed:
 				o.Warn(g.String() + ": " + printable.Line(c.Message))
 				return true, nil
-			case dataOf(cc).Finished || cc.Status.Phase.Finished():
+			case compute.Data(cc).Finished || cc.Status.Phase.Finished():
 				return true, nil
 			case c != nil && cc.Annotations[v1alpha1.AnnotationSkipFinalBackup] == "":
 				obstacle = fmt.Sprintf("%s waits for its final backup, and reports %s; to give up the changes since the last backup, "+

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -96,7 +97,7 @@ func (c *Client) cachedPair(ctx context.Context, g DeclaredGuest, contracts *Cli
 
 // transferOf describes the transfer that is running for a guest. The boolean is false if there is none.
 func transferOf(cc *v1alpha1.ComputeContract) (Progress, bool) {
-	t := dataOf(cc).Progress
+	t := compute.Data(cc).Progress
 	if t == nil {
 		return Progress{}, false
 	}
@@ -129,7 +130,7 @@ func (g DeclaredGuest) unavailable(cc *v1alpha1.ComputeContract) error {
 		cause, _, _ := strings.Cut(err.Error(), "; start it with") // The condition's remedy lacks the guest's name.
 		return fmt.Errorf("only a running guest can be backed up, so run `kubectl infra start %s` first: %s", g.args(), cause)
 	}
-	if meta.IsStatusConditionFalse(cc.Status.Conditions, v1alpha1.ConditionGuestReachable) {
+	if compute.Unreachable(cc) {
 		return fmt.Errorf("the guest does not answer SSH, so it cannot be backed up: run `kubectl infra restart %s`; to give up the changes "+
 			"since the last backup, run `kubectl infra stage %[1]s --skip-backup`, and request the contract again", g.args())
 	}
@@ -146,7 +147,7 @@ func guestExists(cc *v1alpha1.ComputeContract) bool {
 func startOf(cc *v1alpha1.ComputeContract) (Progress, error) {
 	conditions := cc.Status.Conditions
 	configured := meta.FindStatusCondition(conditions, v1alpha1.ConditionConfigured)
-	exists, lacksData := guestExists(cc), cc.Spec.Data != nil && dataOf(cc).Generation == 0
+	exists, lacksData := guestExists(cc), cc.Spec.Data != nil && !compute.Claimed(cc)
 	transfer, transferring := transferOf(cc)
 	switch failure := dataFailure(conditions, v1alpha1.ConditionRestored); {
 	case configured != nil && configured.Status == metav1.ConditionFalse && cc.Status.HeldAt != nil:
@@ -202,7 +203,7 @@ func replacementOf(p *guestPair, wanted func(*v1alpha1.ComputeContract) bool) (P
 		return handoverOf(p)
 	case p.running() && wanted(p.current):
 		return Progress{ready: true}, nil
-	case p.current != nil && !p.current.Spec.Release && (p.current.Status.HeldAt == nil || p.current.Spec.Data != nil && dataOf(p.current).Generation == 0):
+	case p.current != nil && !p.current.Spec.Release && (p.current.Status.HeldAt == nil || p.current.Spec.Data != nil && !compute.Claimed(p.current)):
 		return startOf(p.current) // The contract has no old guest.
 	case d.EndedError(p.Contract) != nil:
 		return blocked(d.EndedError(p.Contract).Error()), nil //nolint:nilerr // the error is the reason for the wait
@@ -254,7 +255,7 @@ func handoverOf(p *guestPair) (Progress, error) {
 	if err := p.unavailable(p.current); err != nil {
 		return blocked(err.Error()), nil
 	}
-	old := dataOf(p.current)
+	old := compute.Data(p.current)
 	pending := old.FinalBackup == "" && (p.current.Spec.DataRole == v1alpha1.DataFenced || old.ObservedRequest != string(p.next.UID))
 	// A rollback does not require a backup of a guest that has lost a declared directory.
 	if c := dataFailure(p.current.Status.Conditions, v1alpha1.ConditionBackedUp); c != nil && pending && c.Reason != v1alpha1.ReasonOverdue &&
@@ -269,7 +270,7 @@ func handoverOf(p *guestPair) (Progress, error) {
 func (c *Client) AwaitData(ctx context.Context, g DeclaredGuest, o *DataOptions) (id string, err error) {
 	p, err := c.follow(ctx, g, o, func(p *guestPair) (Progress, error) {
 		switch request, err := progressOf(p.Deployment); {
-		case dataOf(p.current).Generation > 0:
+		case compute.Claimed(p.current):
 			return Progress{ready: true}, nil
 		case err != nil:
 			return request, err
@@ -279,12 +280,12 @@ func (c *Client) AwaitData(ctx context.Context, g DeclaredGuest, o *DataOptions)
 		}
 		return startOf(p.current)
 	})
-	if err != nil || dataOf(p.current).Restored == v1alpha1.FromNone {
+	if err != nil || compute.Data(p.current).Restored == v1alpha1.FromNone {
 		return "", err
 	}
 	if r := meta.FindStatusCondition(p.current.Status.Conditions, v1alpha1.ConditionRestored); r != nil &&
 		(r.Reason == v1alpha1.ReasonPathNotDeclared || r.Reason == v1alpha1.ReasonPredecessorLost) {
 		o.Warn(printable.Line(r.Message))
 	}
-	return dataOf(p.current).Restored, nil
+	return compute.Data(p.current).Restored, nil
 }

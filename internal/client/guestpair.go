@@ -83,14 +83,6 @@ func (p *guestPair) wantsGuest() bool {
 		p.Deployment.PhaseOf(p.Contract) != v1alpha1.ContractPhaseReleased && !HasEnded(p.Deployment)
 }
 
-// dataOf returns the data status of a ComputeContract. It returns an empty status if there is none.
-func dataOf(cc *v1alpha1.ComputeContract) *v1alpha1.GuestDataStatus {
-	if cc == nil || cc.Status.Data == nil {
-		return &v1alpha1.GuestDataStatus{}
-	}
-	return cc.Status.Data
-}
-
 // remembered returns what the deployment's status remembers of the contract's backups.
 func (g DeclaredGuest) remembered() v1alpha1.ContractDataStatus {
 	return first(g.Deployment.Status.Data, func(s v1alpha1.ContractDataStatus) bool { return s.Contract == g.Contract })

@@ -9,6 +9,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/equality"
 
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -179,10 +180,10 @@ func abortOf(p, before *guestPair) (Progress, error) {
 		return Progress{Step: "Waiting for the controller"}, nil
 	case p.next != nil || old.Spec.DataRole == v1alpha1.DataFenced:
 		return Progress{Step: "Stopping the new guest"}, nil
-	case dataOf(old).FinalBackup == "" && dataOf(old).FenceID == "":
+	case compute.Data(old).FinalBackup == "" && !compute.MayBeFenced(old):
 		return Progress{ready: true}, nil
 	}
-	if c := dataProblem(old.Status.Conditions); c != nil && dataOf(old).Progress == nil {
+	if c := dataProblem(old.Status.Conditions); c != nil && compute.Data(old).Progress == nil {
 		return blocked(c.Message), nil
 	}
 	return Progress{Step: "Continuing the old guest"}, nil
@@ -199,7 +200,7 @@ func (p *guestPair) reverted() (c *v1alpha1.Contract, fields []string) {
 	if len(c.BidderDIDs) > 0 && !slices.Contains(c.BidderDIDs, host) {
 		revert(&fields, "bidderDids", &c.BidderDIDs, slices.DeleteFunc(old.BidderDIDs, func(did string) bool { return slices.Contains(c.DenyBidderDIDs, did) }))
 	}
-	if c.Data != nil && c.Data.From != "" && (dataOf(p.current).PendingFrom == c.Data.From || !slices.Contains(dataOf(p.current).AppliedFrom, c.Data.From)) {
+	if c.Data != nil && c.Data.From != "" && (compute.Data(p.current).PendingFrom == c.Data.From || !slices.Contains(compute.Data(p.current).AppliedFrom, c.Data.From)) {
 		revert(&fields, "data.from", &c.Data.From, "")
 	}
 	now := &v1alpha1.ComputeContractSpec{
@@ -211,7 +212,7 @@ func (p *guestPair) reverted() (c *v1alpha1.Contract, fields []string) {
 	revert(&fields, "resources", &c.Resources, old.Resources)
 	revert(&fields, "image", &c.Image, old.Image)
 	revert(&fields, "ports", &c.Ports, old.Ports)
-	if p.current.Status.AuthorityID == "" { // The ComputeContract of an adopted guest may lack these fields.
+	if !compute.Adopted(p.current) { // The ComputeContract of an adopted guest may lack these fields.
 		revert(&fields, "vmName", &c.VMName, old.VMName)
 		revert(&fields, "sshAuthorizedKeys", &c.SSHAuthorizedKeys, old.SSHAuthorizedKeys)
 		revert(&fields, "userData", &c.UserData, old.UserData)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -144,7 +145,7 @@ func (c *Client) Restore(ctx context.Context, g DeclaredGuest, from string, o *D
 		return nil, err
 	}
 	value := edited.Data.From
-	if value != p.spec.Data.From && p.running() && dataOf(p.current).Generation > 0 {
+	if value != p.spec.Data.From && p.running() && compute.Claimed(p.current) {
 		if err := p.confirmRestore(ctx, r, o); err != nil {
 			return nil, err
 		}
@@ -183,9 +184,9 @@ func (p *guestPair) confirmRestore(ctx context.Context, r *BackupRef, o *DataOpt
 // unusedValue returns a value of data.from that names the backup and that the repository has not
 // applied yet. Each value applies only once, so a repeated restore uses another prefix of the ID.
 func (p *guestPair) unusedValue(r *BackupRef) (string, error) {
-	id, applied := cmp.Or(r.Backup.ID, r.ID), append([]string{p.remembered().AppliedFrom}, dataOf(p.current).AppliedFrom...)
+	id, applied := cmp.Or(r.Backup.ID, r.ID), append([]string{p.remembered().AppliedFrom}, compute.Data(p.current).AppliedFrom...)
 	lengths, start := len(id)-shortIDLength+1, len(r.ID)-shortIDLength
-	known := p.running() && dataOf(p.current).Generation > 0
+	known := p.running() && compute.Claimed(p.current)
 	if r.None {
 		lengths, start = 1, 0
 	} else if !known {
@@ -227,12 +228,12 @@ func restoreOf(p *guestPair, value string) (Progress, error) {
 			}
 		}
 	}
-	applied := slices.Contains(dataOf(p.current).AppliedFrom, value) && dataOf(p.current).PendingFrom != value
+	applied := slices.Contains(compute.Data(p.current).AppliedFrom, value) && compute.Data(p.current).PendingFrom != value
 	progress, err := replacementOf(p, func(*v1alpha1.ComputeContract) bool { return applied })
 	if progress.ready {
 		return startOf(p.current)
 	}
-	if err != nil || p.next != nil || !p.running() || progress.Obstacle != "" || dataOf(p.current).Progress != nil || dataOf(p.current).PendingFrom == value {
+	if err != nil || p.next != nil || !p.running() || progress.Obstacle != "" || compute.Data(p.current).Progress != nil || compute.Data(p.current).PendingFrom == value {
 		return progress, err
 	}
 	// The controller has not found the backup yet.

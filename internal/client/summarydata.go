@@ -6,6 +6,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -66,7 +67,7 @@ func (v *guestView) dataState() (state GuestState, message string) {
 		return StateMoving, cmp.Or(progress.Obstacle, progress.Step)
 	case v.cc.Spec.DataRole == v1alpha1.DataFenced:
 		return StateMoving, "the guest's processes are stopped for a move"
-	case v.cc.Status.Phase == v1alpha1.ComputeHeld || dataOf(v.cc).Generation > 0 || v.cc.Status.AuthorityID != "":
+	case compute.OwnsData(v.cc):
 		return "", ""
 	}
 	if c := dataFailure(v.cc.Status.Conditions, v1alpha1.ConditionRestored); c != nil {

@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/internal/util/origin"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -78,7 +79,7 @@ func adoptedSpec(d *Deployment, c *v1alpha1.Contract) *v1alpha1.ComputeContractS
 
 // adoptedGuest reports whether a ComputeContract manages an adopted guest that is still wanted.
 func adoptedGuest(cc *v1alpha1.ComputeContract) bool {
-	return cc.Status.AuthorityID != "" && !Finished(cc) && !cc.Spec.Release
+	return compute.Adopted(cc) && !Finished(cc) && !cc.Spec.Release
 }
 
 // makeRoomForAdopted lets a requested contract start tracking a guest that was adopted for it. It

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -85,7 +86,7 @@ func (o *Observed) conditions(m mode, results []result, next *Decision) []metav1
 // setSecretsAgreed reports the contracts that wait for `kubectl infra agree`.
 func (o *Observed) setSecretsAgreed(out *[]metav1.Condition, set func(kind string, is bool, reason, message string), results []result) {
 	d, what := o.Deployment, "Secrets"
-	backups := func(r result) bool { return (r.withheld || r.live != nil) && d.backupsWithheld(r.name) }
+	backups := func(r result) bool { return (r.withheld || r.current != nil) && d.backupsWithheld(r.name) }
 	if slices.ContainsFunc(results, backups) {
 		what = "Secrets or backups"
 	}
@@ -106,8 +107,8 @@ func outdated(results []result) (reason, message string) {
 		reason, follows string
 		is              func(result) bool
 	}{
-		{"Changed", "; stage and request them again to apply the changes, which gives them new, empty disks", func(r result) bool { return !r.replaced && roleOf(r.live) == "" }},
-		{"Changed", "; set replace to OnChange, or stage and request them again, to apply the changes. Only their data reaches the new guests", func(r result) bool { return !r.replaced && roleOf(r.live) != "" }},
+		{"Changed", "; stage and request them again to apply the changes, which gives them new, empty disks", func(r result) bool { return !r.replaced && compute.Role(r.current) == "" }},
+		{"Changed", "; set replace to OnChange, or stage and request them again, to apply the changes. Only their data reaches the new guests", func(r result) bool { return !r.replaced && compute.Role(r.current) != "" }},
 		{"ReplacementFailed", "; the new guest failed, so the old guest is kept. The replacement is retried 10 minutes after the last request, or when the contract changes", func(r result) bool { return r.replaced && r.replacementFailure != "" }},
 		{"Replacing", "; the old guest is deleted when the new one is ready", func(r result) bool { return r.replaced && r.replacementFailure == "" && r.move == nil }},
 		{"Replacing", "; see condition Moving", func(r result) bool { return r.replaced && r.replacementFailure == "" && r.move != nil }},
@@ -140,7 +141,7 @@ func (o *Observed) ready(m mode, results []result, status *v1alpha1.EphemeralInf
 		return false, "Expired", messageExpired
 	}
 	other := namesOf(results, func(r result) bool { return !o.asAsked(m, r) })
-	unreachable := explained(results, result.unreachable, func(r result) string { return r.live.Status.Endpoint })
+	unreachable := explained(results, result.unreachable, func(r result) string { return r.current.Status.Endpoint })
 	powerReason, powerMessage := describeProblems(results, result.powerProblem)
 	bootReason, bootMessage := notBooted.describe(results)
 	unavailable := worst(results, result.dataUnavailable)
@@ -194,8 +195,7 @@ func (o *Observed) renewed(r result) bool {
 
 // over reports whether a contract is still requested but has reached a terminal phase.
 func (o *Observed) over(m mode, r result) bool {
-	return r.status != nil && m.want(o.Deployment.contract(r.name)) == wantRequested &&
-		(r.status.Phase == v1alpha1.ContractPhaseReleased || r.status.Phase == v1alpha1.ContractPhaseFailed)
+	return r.status != nil && m.want(o.Deployment.contract(r.name)) == wantRequested && terminal(r.status.Phase)
 }
 
 func (o *Observed) asAsked(m mode, r result) bool {
@@ -204,7 +204,7 @@ func (o *Observed) asAsked(m mode, r result) bool {
 		phase = r.status.Phase
 	}
 	want := m.want(o.Deployment.contract(r.name))
-	if want != wantRequested && r.other != nil {
+	if want != wantRequested && r.replacementEntry != nil {
 		return false
 	}
 	switch want {

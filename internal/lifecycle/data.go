@@ -5,10 +5,9 @@ import (
 	"slices"
 
 	"k8s.io/apimachinery/pkg/api/equality"
-	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -42,61 +41,35 @@ func (d *Deployment) agreedData(contract string) *v1alpha1.ContractData {
 	return c.Data
 }
 
-// dataOf returns a ComputeContract's status.data, or the zero value.
-func dataOf(cc *v1alpha1.ComputeContract) v1alpha1.GuestDataStatus {
-	if cc == nil || cc.Status.Data == nil {
-		return v1alpha1.GuestDataStatus{}
-	}
-	return *cc.Status.Data
-}
-
-// roleOf returns a ComputeContract's dataRole. It returns "" if cc is nil or has no data.
-func roleOf(cc *v1alpha1.ComputeContract) v1alpha1.DataRole {
-	if cc == nil || cc.Spec.Data == nil || cc.Spec.Backup == nil {
-		return ""
-	}
-	return cc.Spec.DataRole
-}
-
-// awaitsRestore reports whether a guest still waits for its data. The guest's user data has not
-// run, so the guest has nothing to lose.
-func awaitsRestore(cc *v1alpha1.ComputeContract) bool {
-	return roleOf(cc) != "" && cc.Annotations[v1alpha1.AnnotationCreatedWithData] != "" && dataOf(cc).Generation == 0 &&
-		!meta.IsStatusConditionTrue(cc.Status.Conditions, v1alpha1.ConditionConfigured)
-}
-
-// departing reports whether a guest has ended or is certain to end.
-func departing(cc *v1alpha1.ComputeContract) bool {
-	return Finished(cc) || cc.Spec.Release || cc.DeletionTimestamp != nil || cc.Status.Phase == v1alpha1.ComputeReleasing
-}
-
-// silenced reports whether a guest can add no more backups. Another guest may then become Active.
-func silenced(cc *v1alpha1.ComputeContract) bool {
-	return roleOf(cc) == "" || Finished(cc) ||
-		departing(cc) && (roleOf(cc) == v1alpha1.DataStandby || roleOf(cc) == v1alpha1.DataFenced && (dataOf(cc).Finished || cc.Status.Phase == v1alpha1.ComputeReleasing))
-}
-
 // needsRollback reports whether data.from names a backup that only a new guest can receive.
 func (s step) needsRollback(cc *v1alpha1.ComputeContract) bool {
 	data := s.Deployment.agreedData(s.name)
-	return data != nil && data.From != "" && dataOf(cc).PendingFrom == data.From && !awaitsRestore(cc)
+	if data == nil || data.From == "" {
+		return false
+	}
+	return compute.Data(cc).PendingFrom == data.From && !compute.AwaitsRestore(cc)
 }
 
 // outdatedEmpty reports whether a guest that still waits for its data is due for replacement. Such a
 // guest has nothing to move.
 func (s step) outdatedEmpty() bool {
-	if s.want != wantRequested || s.entry == nil || !s.matches(s.entry, s.found) || !awaitsRestore(s.found) || departing(s.found) {
+	c := s.Deployment.contract(s.name)
+	switch {
+	case !s.runnable() || s.Deployment.withheld(s.name):
+		return false
+	case s.entry == nil || !s.matches(s.entry, s.current) || s.replacementEntry != nil:
+		return false
+	case !compute.AwaitsRestore(s.current) || compute.Departing(s.current):
 		return false
 	}
-	d := s.Deployment
-	c := d.contract(s.name)
-	return c.Replace == v1alpha1.ReplaceOnChange && !current(d, c, s.found) && s.other == nil && !d.withheld(s.name) && d.unrunnable(s.name) == ""
+	return c.Replace == v1alpha1.ReplaceOnChange && !upToDate(s.Deployment, c, s.current)
 }
 
 // replacesEmpty reports whether to release such a guest now. The guest is fenced first, which fails
 // with a Conflict if the guest has claimed its data in the meantime.
 func (s step) replacesEmpty() bool {
-	return s.outdatedEmpty() && roleOf(s.found) == v1alpha1.DataFenced && !s.paused && s.Gate.Allowed
+	mayRequest := s.Gate.Allowed && !s.paused
+	return mayRequest && s.outdatedEmpty() && compute.Role(s.current) == v1alpha1.DataFenced
 }
 
 // addData adds the agreed data to a spec that has none.
@@ -130,17 +103,17 @@ func (r *result) edit(cc *v1alpha1.ComputeContract) *v1alpha1.ComputeContract {
 // syncData adds the SetData actions for a contract. They precede the other actions, because they
 // require the observed resourceVersion.
 func (s step) syncData(r *result) {
-	if s.want == wantRequested && r.live != nil && !r.entry.Superseded && !departing(r.live) {
-		s.syncSettings(r, r.live)
+	if s.keepsGuest(r) && !compute.Departing(r.current) {
+		s.syncSettings(r, r.current)
 		switch {
-		case s.outdatedEmpty() && roleOf(r.edit(r.live)) != "":
-			r.edit(r.live).Spec.DataRole = v1alpha1.DataFenced
-		case roleOf(r.live) != "" && !s.moves():
+		case s.outdatedEmpty() && compute.Role(r.edit(r.current)) != "":
+			r.edit(r.current).Spec.DataRole = v1alpha1.DataFenced
+		case compute.Role(r.current) != "" && !s.moves():
 			s.activate(r)
 		}
 		s.backUpOnNotice(r)
 	}
-	if s.moves() && roleOf(r.replacement) != "" && !r.other.Superseded && !departing(r.replacement) {
+	if s.moves() && inEffect(r.replacementEntry) && staysWithData(r.replacement) {
 		s.syncSettings(r, r.replacement)
 	}
 	changed := slices.DeleteFunc(r.edits, func(a Action) bool {
@@ -149,10 +122,15 @@ func (s step) syncData(r *result) {
 	r.edits, r.acts = nil, slices.Concat(changed, r.acts)
 }
 
+// staysWithData reports whether a ComputeContract exists, has data, and is not departing.
+func staysWithData(cc *v1alpha1.ComputeContract) bool {
+	return compute.Role(cc) != "" && !compute.Departing(cc)
+}
+
 // unapproved reports whether a guest could still receive a backup, but is not the recipient that a user
 // has approved. Whoever can write the record may have requested that guest before the approval.
 func (s step) unapproved(cc *v1alpha1.ComputeContract) bool {
-	if cc.Status.Phase == v1alpha1.ComputeHeld || cc.Status.AuthorityID != "" || dataOf(cc).Generation > 0 {
+	if compute.OwnsData(cc) {
 		return false
 	}
 	approved := contractSpec(s.Deployment, s.Deployment.contract(s.name))
@@ -173,7 +151,7 @@ func (s step) syncSettings(r *result, cc *v1alpha1.ComputeContract) {
 	d := s.Deployment
 	data := d.agreedData(s.name)
 	unapproved := data != nil && s.unapproved(cc)
-	if roleOf(cc) == "" {
+	if compute.Role(cc) == "" {
 		if data != nil && !unapproved {
 			s.addData(&r.edit(cc).Spec, v1alpha1.DataActive)
 		}
@@ -186,7 +164,7 @@ func (s step) syncSettings(r *result, cc *v1alpha1.ComputeContract) {
 		next.Spec.Data, next.Spec.Backup.SecretRef = data.DeepCopy(), d.Spec.BackupOf(s.name).SecretRef.DeepCopy()
 		next.Spec.Backup.FromApplied = data.From != "" && data.From == s.data.AppliedFrom
 	case d.backupsWithheld(s.name), d.lacksBackups(s.name), s.moves(): // Only the removal of data stops backups.
-	case roleOf(cc) == v1alpha1.DataActive && dataOf(cc).FenceID == "":
+	case compute.Role(cc) == v1alpha1.DataActive && !compute.MayBeFenced(cc):
 		next.Spec.Data, next.Spec.Backup, next.Spec.DataRole = nil, nil, ""
 		delete(next.Annotations, v1alpha1.AnnotationCreatedWithData)
 		delete(next.Annotations, v1alpha1.AnnotationAbortedMove)
@@ -197,7 +175,7 @@ func (s step) syncSettings(r *result, cc *v1alpha1.ComputeContract) {
 	}
 	// A guest that has claimed the repository knows its own backups. Each change to its spec would
 	// also make its conditions outdated for a moment.
-	if latest := newest(s.data.Backups).ID; latest != "" && dataOf(cc).Generation == 0 {
+	if latest := newest(s.data.Backups).ID; latest != "" && !compute.Claimed(cc) {
 		next.Spec.Backup.Latest = latest
 	}
 }
@@ -205,52 +183,48 @@ func (s step) syncSettings(r *result, cc *v1alpha1.ComputeContract) {
 // activate makes the contract's guest Active if no move is in progress. The guest has another role
 // if it has taken over from a guest that ended in the middle of a move.
 func (s step) activate(r *result) {
-	cc := r.live
+	cc := r.current
 	forced := cc.Annotations[v1alpha1.AnnotationAbortMove] != ""
-	if roleOf(cc) == v1alpha1.DataActive {
+	if compute.Role(cc) == v1alpha1.DataActive {
 		// The annotation permits the guest's claim until the fence has ended. It must then be removed,
 		// because the next move can reuse the name in it.
-		if dataOf(cc).FenceID == "" {
+		if !compute.MayBeFenced(cc) {
 			delete(r.edit(cc).Annotations, v1alpha1.AnnotationAbortMove)
 		}
 		return
 	}
 	rivals := slices.DeleteFunc(append([]*v1alpha1.ComputeContract{r.replacement}, s.Untracked...), func(other *v1alpha1.ComputeContract) bool {
-		return silenced(other) || other.UID == cc.UID || other.Labels[v1alpha1.LabelContract] != s.name
+		return !compute.MayBackUp(other) || other.UID == cc.UID || other.Labels[v1alpha1.LabelContract] != s.name
 	})
+	overtaken := !compute.AwaitsRestore(cc) && newest(s.data.Backups).Generation > compute.Data(cc).Generation
 	switch {
 	case s.paused:
 		r.move = blockedMove(s.pausedMessage() + "; the guest continues afterwards")
 	case len(rivals) > 0:
 		for _, other := range rivals {
-			if roleOf(other) == v1alpha1.DataActive {
+			if compute.Role(other) == v1alpha1.DataActive {
 				r.edit(other).Spec.DataRole = v1alpha1.DataFenced
 			}
 		}
 		r.move = moveAt(v1alpha1.ReasonFinalBackup, "waiting for the release of "+rivals[0].Name)
-	case roleOf(cc) == v1alpha1.DataFenced && !forced && !awaitsRestore(cc) && newest(s.data.Backups).Generation > dataOf(cc).Generation:
+	case compute.Role(cc) == v1alpha1.DataFenced && !forced && overtaken:
 		r.move = blockedMove("the guest stays fenced, because a later guest has changed the data; stage and request the contract to continue from the newest backup")
 	default:
 		next := r.edit(cc)
 		next.Spec.DataRole, next.Spec.Backup.Predecessor = v1alpha1.DataActive, ""
-		if roleOf(cc) == v1alpha1.DataStandby && r.other != nil {
-			next.Spec.Backup.Predecessor = r.other.ComputeContract
+		if compute.Role(cc) == v1alpha1.DataStandby && r.replacementEntry != nil {
+			next.Spec.Backup.Predecessor = r.replacementEntry.ComputeContract
 		}
 	}
 }
 
-// notice returns the condition in which the host announces the end of a guest, or nil.
-func notice(cc *v1alpha1.ComputeContract) *metav1.Condition {
-	return result{live: cc}.condition(v1alpha1.ConditionEnding, metav1.ConditionTrue)
-}
-
 // backUpOnNotice requests a backup after a drain or eviction notice, unless a move requests one.
 func (s step) backUpOnNotice(r *result) {
-	announced := notice(r.live)
-	if announced == nil || roleOf(r.live) != v1alpha1.DataActive {
+	announced := compute.Notice(r.current)
+	if announced == nil || compute.Role(r.current) != v1alpha1.DataActive {
 		return
 	}
-	if backup := r.edit(r.live).Spec.Backup; backup != nil && (r.replacement == nil || backup.Request != string(r.replacement.UID)) {
+	if backup := r.edit(r.current).Spec.Backup; backup != nil && (r.replacement == nil || backup.Request != string(r.replacement.UID)) {
 		backup.Request = fmt.Sprint("notice-", announced.LastTransitionTime.Unix())
 	}
 }

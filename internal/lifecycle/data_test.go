@@ -13,14 +13,14 @@ import (
 func TestNoGuestWithoutAgreedBackups(t *testing.T) {
 	w := newDataWorld(t)
 	w.d.Spec.Backups = nil
-	w.expect("")
+	w.expect("guests: none")
 	w.expectCondition("Stalled", metav1.ConditionTrue, v1alpha1.ReasonBackupsMissing, "spec.backups")
 	w.agree()
 	w.contract().Data.From = v1alpha1.FromNone
-	w.expect("")
+	w.expect("guests: none")
 	w.expectCondition(v1alpha1.ConditionSecretsAgreed, metav1.ConditionFalse, v1alpha1.ReasonRecordChanged, "kubectl infra agree")
 	w.agree()
-	w.expect("Active")
+	w.expect("guests: Active")
 	w.expectCondition(v1alpha1.ConditionRestored, metav1.ConditionFalse, v1alpha1.ReasonRestoring, "")
 }
 
@@ -52,18 +52,18 @@ func TestRunningGuestGainsDataBeforeItMoves(t *testing.T) {
 	w.contract().Data = data
 	w.agree()
 	w.configure(w.guests[1], metav1.ConditionTrue)
-	w.expect("Active !")
+	w.expect("guests: Active, released")
 	w.guests[1].Status.Phase = v1alpha1.ComputeReleased
-	w.expect("Active - WaitingForHost")
+	w.expect("guests: Active, deleted; move: WaitingForHost")
 	w.claim(w.guests[0])
-	w.expect("Active - Standby WaitingForHost")
+	w.expect("guests: Active, deleted, Standby; move: WaitingForHost")
 }
 
 func TestMissingEntryDoesNotStopBackups(t *testing.T) {
 	for _, w := range []*dataWorld{newDataWorld(t), servingWorld(t)} {
 		w.settle()
 		w.d.Spec.Backups = nil
-		w.expect("Active")
+		w.expect("guests: Active")
 		w.expectCondition(v1alpha1.ConditionBackedUp, metav1.ConditionFalse, v1alpha1.ReasonBackupsMissing, "")
 	}
 }
@@ -99,9 +99,9 @@ func TestWaitingGuestThatExcludesAHostFollowsItsData(t *testing.T) {
 	w := servingWorld(t)
 	w.contract().Replace = v1alpha1.ReplaceOnFailure
 	w.set(w.guests[0], v1alpha1.ConditionEnding, metav1.ConditionTrue, v1alpha1.ReasonNotice)
-	old, next := w.advance(0)
+	old, next := w.moveUntil(waitingForHost)
 	old.Status.Phase = v1alpha1.ComputeFailed
-	w.expect("- Active")
+	w.expect("guests: deleted, Active")
 	w.edit("larger")
 	w.contract().Data.From = "0123abcd"
 	w.agree()
@@ -116,10 +116,10 @@ func TestNoticeDoesNotApplyForgottenFrom(t *testing.T) {
 	w.agree()
 	w.guests[0].Status.Data.PendingFrom = v1alpha1.FromNone
 	w.set(w.guests[0], v1alpha1.ConditionEnding, metav1.ConditionTrue, v1alpha1.ReasonNotice)
-	w.expect("Active MoveBlocked")
+	w.expect("guests: Active; move: MoveBlocked")
 	w.contract().Data.From = ""
 	w.agree()
-	w.expect("Active Standby WaitingForHost")
+	w.expect("guests: Active, Standby; move: WaitingForHost")
 }
 
 func TestEditReplacesGuestThatWaitsForItsData(t *testing.T) {
@@ -130,9 +130,9 @@ func TestEditReplacesGuestThatWaitsForItsData(t *testing.T) {
 	w.expectCondition("Stalled", metav1.ConditionTrue, v1alpha1.ReasonNoSpace, "about NoSpace")
 	w.expectCondition(v1alpha1.ConditionReady, metav1.ConditionFalse, "InProgress", "about NoSpace")
 	w.edit("larger")
-	w.expect("Fenced!")
+	w.expect("guests: released Fenced")
 	w.guests[0].Status.Phase = v1alpha1.ComputeReleased
-	w.expect("- Active")
+	w.expect("guests: deleted, Active")
 }
 
 func TestFromStartsMoveOnlyIfItsBackupExists(t *testing.T) {
@@ -140,15 +140,15 @@ func TestFromStartsMoveOnlyIfItsBackupExists(t *testing.T) {
 	old := w.guests[0]
 	w.contract().Data.From = "0123abcd"
 	w.agree()
-	w.expect("Active")
+	w.expect("guests: Active")
 	old.Status.Data.PendingFrom = "0123abcd"
-	_, next := w.advance(1)
+	_, next := w.moveUntil(backingUp)
 	// The user has deleted the directory, so no backup of the old guest succeeds.
 	w.set(old, v1alpha1.ConditionBackedUp, metav1.ConditionFalse, v1alpha1.ReasonPathMissing)
 	next.Status.Data.Restored = "0123abcd"
-	w.expect("Fenced Standby FinalBackup")
+	w.expect("guests: Fenced, Standby; move: FinalBackup")
 	old.Status.Data.FenceID = "f"
-	w.expect("Fenced Active Restoring")
+	w.expect("guests: Fenced, Active; move: Restoring")
 	w.claim(next)
 	next.Status.Data.AppliedFrom = []string{"0123abcd"}
 	if w.settle(); !next.Spec.Backup.FromApplied || next.Spec.Backup.Predecessor != "" {
@@ -161,13 +161,13 @@ func TestStatusRemembersBackupsAndLossOfRemovedContract(t *testing.T) {
 	cc, declared := w.guests[0], w.d.Spec.Contracts
 	id := w.backUp(cc, v1alpha1.BackupScheduled)
 	w.d.Spec.Contracts = nil
-	w.expect("Active!")
+	w.expect("guests: released Active")
 	w.set(cc, v1alpha1.ConditionBackedUp, metav1.ConditionFalse, v1alpha1.ReasonFinalBackupFailed)
 	cc.Status.Phase = v1alpha1.ComputeReleased
-	w.expect("-")
+	w.expect("guests: deleted")
 	w.expectCondition(v1alpha1.ConditionBackedUp, metav1.ConditionFalse, v1alpha1.ReasonFinalBackupFailed, "about FinalBackupFailed")
 	w.d.Spec.Contracts = declared
-	w.expect("- Active")
+	w.expect("guests: deleted, Active")
 	if cc = w.guests[1]; cc.Spec.Backup.Latest != id {
 		t.Fatalf("latest = %q, want %q", cc.Spec.Backup.Latest, id)
 	}

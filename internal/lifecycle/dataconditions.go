@@ -1,31 +1,22 @@
 package lifecycle
 
 import (
-	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/internal/util/health"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // This file computes the conditions BackedUp, Restored and Moving.
 
-const messageStartFirst = "a stopped guest cannot be backed up; run `kubectl infra start` to let the move proceed"
-
 // lossRetention is how long BackedUp reports the failed final backup of a removed contract. No host
 // keeps a disk for longer.
 const lossRetention = 30 * 24 * time.Hour
-
-// moveSteps numbers the steps of a move for users.
-var moveSteps = map[string]int{
-	v1alpha1.ReasonWaitingForHost: 1, v1alpha1.ReasonCopyingData: 1, v1alpha1.ReasonFinalBackup: 2,
-	v1alpha1.ReasonRestoring: 3, v1alpha1.ReasonStarting: 4, v1alpha1.ReasonReleasingOldGuest: 5,
-}
 
 // dataReasons lists the reasons that a deployment copies from BackedUp and Restored. A value is true
 // if the problem persists until a user acts.
@@ -41,37 +32,13 @@ var dataReasons = map[string]bool{
 	v1alpha1.ReasonPredecessorLost: false, v1alpha1.ReasonPathNotDeclared: false, v1alpha1.ReasonStopped: false,
 }
 
-// moveState describes the move of one contract.
-type moveState struct {
-	// proceeds is false if the move waits for a user.
-	proceeds        bool
-	reason, message string
-}
-
-func moveAt(reason, message string) *moveState {
-	return &moveState{true, reason, fmt.Sprintf("step %d of 5: %s", moveSteps[reason], message)}
-}
-
-func abortingMove() *moveState {
-	return &moveState{true, v1alpha1.ReasonAborting, "the new guest is released, and the old guest continues"}
-}
-
-func blockedMove(message string) *moveState {
-	return &moveState{reason: v1alpha1.ReasonMoveBlocked, message: message}
-}
-
-func failedMove(why string) *moveState {
-	return &moveState{reason: v1alpha1.ReasonMoveFailed, message: "both guests are kept and neither serves; run `kubectl infra move --abort` to continue with the old guest, " +
-		"which lacks the new guest's writes. The new guest failed: " + cmp.Or(why, "it was fenced or released")}
-}
-
 // dataProblem describes what keeps a guest from making progress, in the form ": reason". It returns
 // "" if the given condition reports no problem.
 func dataProblem(cc *v1alpha1.ComputeContract, kind string) string {
 	switch c := meta.FindStatusCondition(cc.Status.Conditions, kind); {
-	case result{live: cc}.unreachable():
+	case compute.Unreachable(cc):
 		return ": the guest does not answer SSH"
-	case stopped(cc):
+	case compute.StoppedOrStopping(cc):
 		return ": the guest is stopped"
 	case c != nil && c.Status != metav1.ConditionTrue && c.Message != "":
 		return ": " + c.Message
@@ -98,15 +65,15 @@ func dataCondition(cc *v1alpha1.ComputeContract, kind, fallback string) *metav1.
 // restored returns the contract's part of the condition Restored, or nil. During a move, it describes
 // the new guest.
 func (r result) restored() *metav1.Condition {
-	cc := r.live
-	if r.move != nil && roleOf(r.replacement) != "" && !departing(r.replacement) {
+	cc := r.current
+	if r.move != nil && staysWithData(r.replacement) {
 		cc = r.replacement
 	}
-	if roleOf(cc) == "" || departing(cc) {
+	if !staysWithData(cc) {
 		return nil
 	}
 	c := dataCondition(cc, v1alpha1.ConditionRestored, v1alpha1.ReasonRestoreFailed)
-	if awaitsRestore(cc) && (c == nil || c.Status == metav1.ConditionTrue) {
+	if compute.AwaitsRestore(cc) && (c == nil || c.Status == metav1.ConditionTrue) {
 		return &metav1.Condition{Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonRestoring, Message: "the guest waits for its data"}
 	}
 	return c
@@ -115,33 +82,35 @@ func (r result) restored() *metav1.Condition {
 // dataOwner returns the ComputeContract whose guest is backed up, or nil. During a move, the new guest
 // owns the data after its claim.
 func (r result) dataOwner() *v1alpha1.ComputeContract {
-	if next := r.replacement; roleOf(next) == v1alpha1.DataActive && dataOf(next).Generation > dataOf(r.live).Generation && !Finished(next) {
+	if next := r.replacement; compute.Role(next) == v1alpha1.DataActive && compute.Data(next).Generation > compute.Data(r.current).Generation && !Finished(next) {
 		return next
 	}
-	return r.live
+	return r.current
 }
 
 // backedUp returns the contract's part of the condition BackedUp, or nil.
 func (o *Observed) backedUp(r result) *metav1.Condition {
 	d, cc := o.Deployment, r.dataOwner()
 	var reported *metav1.Condition
-	if roleOf(cc) != "" {
+	if compute.Role(cc) != "" {
 		reported = dataCondition(cc, v1alpha1.ConditionBackedUp, v1alpha1.ReasonBackupFailed)
 	}
 	loss := r.data.FinalBackupFailure
 	if d.contract(r.name) == nil && r.entry == nil && o.Now.Sub(newest(r.data.Backups).Time.Time) > lossRetention {
 		loss = ""
 	}
+	needsBackups := cc != nil || r.withheld
 	switch {
-	case d.lacksBackups(r.name) && !o.observer() && (cc != nil || r.withheld):
+	case needsBackups && d.lacksBackups(r.name) && !o.observer():
 		return &metav1.Condition{Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonBackupsMissing, Message: messageNoBackups}
-	case loss != "" && (reported == nil || awaitsRestore(cc)):
+	case loss != "" && (reported == nil || compute.AwaitsRestore(cc)):
 		return &metav1.Condition{Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonFinalBackupFailed, Message: loss}
 	case loss != "" && reported.Status == metav1.ConditionTrue:
 		reported.Message = "for an earlier guest: " + loss
-	case reported == nil && cc != nil && d.backupsWithheld(r.name) && roleOf(cc) == "" && d.contract(r.name).Data != nil:
+	case reported != nil || cc == nil:
+	case d.backupsWithheld(r.name) && compute.Role(cc) == "" && d.contract(r.name).Data != nil:
 		return &metav1.Condition{Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonRecordChanged, Message: messageBackupsWithheld}
-	case reported == nil && cc != nil && (roleOf(cc) != "" || d.agreedData(r.name) != nil):
+	case compute.Role(cc) != "" || d.agreedData(r.name) != nil:
 		return &metav1.Condition{Status: metav1.ConditionUnknown, Reason: v1alpha1.ReasonNoBackupYet}
 	}
 	return reported
@@ -150,8 +119,7 @@ func (o *Observed) backedUp(r result) *metav1.Condition {
 // moving returns the contract's part of the condition Moving, or nil.
 func (r result) moving() *metav1.Condition {
 	move := r.move
-	if move == nil && roleOf(r.live) == v1alpha1.DataActive && roleOf(r.replacement) == v1alpha1.DataFenced &&
-		!Finished(r.replacement) && r.live.Annotations[v1alpha1.AnnotationAbortedMove] == "" {
+	if move == nil && r.releasesOldGuest() {
 		move = moveAt(v1alpha1.ReasonReleasingOldGuest, "the new guest has taken over, and the old guest is being released")
 	}
 	if move == nil {
@@ -159,6 +127,12 @@ func (r result) moving() *metav1.Condition {
 	}
 	c := condition(v1alpha1.ConditionMoving, move.proceeds, move.reason, move.message, 0, time.Time{})
 	return &c
+}
+
+// releasesOldGuest reports whether a move has completed, and its old guest has not ended yet.
+func (r result) releasesOldGuest() bool {
+	exchanged := compute.Role(r.current) == v1alpha1.DataActive && compute.Role(r.replacement) == v1alpha1.DataFenced
+	return exchanged && !Finished(r.replacement) && r.current.Annotations[v1alpha1.AnnotationAbortedMove] == ""
 }
 
 // setDataConditions sets BackedUp, Restored and Moving. Each condition describes the contracts with
@@ -200,22 +174,22 @@ func worst(results []result, of func(result) *metav1.Condition) *metav1.Conditio
 // dataUnavailable returns why a contract's guest does not serve its data, or nil. A failed backup
 // does not keep a guest from serving.
 func (r result) dataUnavailable() *metav1.Condition {
-	role := roleOf(r.live)
+	role := compute.Role(r.current)
 	switch {
-	case role == "" || departing(r.live):
+	case role == "" || compute.Departing(r.current):
 		return nil
-	case awaitsRestore(r.live):
-		c := result{live: r.live}.restored()
+	case compute.AwaitsRestore(r.current):
+		c := result{current: r.current}.restored()
 		c.Status = metav1.ConditionFalse
 		return c
-	case role == v1alpha1.DataActive && dataOf(r.live).FenceID == "":
+	case role == v1alpha1.DataActive && !compute.MayBeFenced(r.current):
 		return nil
 	case r.move != nil && !r.move.proceeds:
 		return &metav1.Condition{Status: metav1.ConditionFalse, Reason: r.move.reason, Message: r.move.message}
 	case r.move != nil:
 		return &metav1.Condition{Status: metav1.ConditionFalse, Reason: v1alpha1.ConditionMoving, Message: r.move.message}
 	}
-	return &metav1.Condition{Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonFenced, Message: "the guest is fenced" + dataProblem(r.live, v1alpha1.ConditionBackedUp)}
+	return &metav1.Condition{Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonFenced, Message: "the guest is fenced" + dataProblem(r.current, v1alpha1.ConditionBackedUp)}
 }
 
 // dataHealth returns the health of a running contract's data. The verdict is empty if the data needs
@@ -223,7 +197,7 @@ func (r result) dataUnavailable() *metav1.Condition {
 func (o *Observed) dataHealth(r result) health.Verdict {
 	restored, unavailable := r.restored(), r.dataUnavailable()
 	switch d := o.Deployment; {
-	case r.live == nil:
+	case r.current == nil:
 	case d.lacksBackups(r.name):
 		return health.Stalled(v1alpha1.ReasonBackupsMissing, messageNoBackups)
 	case r.move != nil && !r.move.proceeds:
@@ -234,7 +208,7 @@ func (o *Observed) dataHealth(r result) health.Verdict {
 		return health.Reconciling(v1alpha1.ConditionMoving, r.move.message)
 	case d.backupsWithheld(r.name):
 		return health.Stalled(v1alpha1.ReasonRecordChanged, messageBackupsWithheld)
-	case unavailable != nil && r.live.Status.Receipt != nil && !r.stale:
+	case unavailable != nil && r.current.Status.Receipt != nil && !r.stale:
 		return health.Reconciling(unavailable.Reason, unavailable.Message)
 	}
 	return health.Verdict{}

@@ -8,6 +8,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -30,25 +31,25 @@ func (s step) rememberData() v1alpha1.ContractDataStatus {
 		out = s.Deployment.Status.Data[i]
 	}
 	var guests []*v1alpha1.ComputeContract
-	if s.other != nil && s.matches(s.other, s.replacement) {
+	if s.replacementEntry != nil && s.matches(s.replacementEntry, s.replacement) {
 		guests = append(guests, s.replacement)
 	}
-	if s.entry != nil && s.matches(s.entry, s.found) {
-		guests = append(guests, s.found)
+	if s.entry != nil && s.matches(s.entry, s.current) {
+		guests = append(guests, s.current)
 	}
-	guests = slices.DeleteFunc(guests, func(cc *v1alpha1.ComputeContract) bool { return roleOf(cc) == "" })
+	guests = slices.DeleteFunc(guests, func(cc *v1alpha1.ComputeContract) bool { return compute.Role(cc) == "" })
 	out.Backups, out.AppliedFrom = currentBackups(out.Backups, guests), s.appliedFrom(out.AppliedFrom, guests)
 	last := newest(out.Backups)
 	for _, cc := range guests {
-		if last.Kind != v1alpha1.BackupClaim && last.Generation == dataOf(cc).Generation && last.Generation > 0 {
+		if last.Kind != v1alpha1.BackupClaim && last.Generation == compute.Data(cc).Generation && last.Generation > 0 {
 			out.FinalBackupFailure = ""
 		}
 	}
 	for _, cc := range guests {
 		overtaken := slices.ContainsFunc(out.Backups, func(b v1alpha1.Backup) bool {
-			return b.Kind != v1alpha1.BackupClaim && b.Generation > dataOf(cc).Generation
+			return b.Kind != v1alpha1.BackupClaim && b.Generation > compute.Data(cc).Generation
 		})
-		if loss := finalBackupFailure(cc); loss != "" && (!overtaken || dataOf(cc).Generation == 0) {
+		if loss := finalBackupFailure(cc); loss != "" && (!overtaken || !compute.Claimed(cc)) {
 			out.FinalBackupFailure = truncateMessage(loss)
 		}
 	}
@@ -61,18 +62,21 @@ func (s step) rememberData() v1alpha1.ContractDataStatus {
 func currentBackups(remembered []v1alpha1.Backup, guests []*v1alpha1.ComputeContract) []v1alpha1.Backup {
 	var owner *v1alpha1.ComputeContract
 	for _, cc := range guests {
-		if len(dataOf(cc).Backups) > 0 && dataOf(cc).Generation >= dataOf(owner).Generation {
+		if len(compute.Data(cc).Backups) > 0 && compute.Data(cc).Generation >= compute.Data(owner).Generation {
 			owner = cc
 		}
 	}
-	list := admissibleBackups(dataOf(owner).Backups)
+	list := admissibleBackups(compute.Data(owner).Backups)
 	if len(list) == 0 {
 		return remembered
 	}
 	was, is := newest(remembered), list[0]
 	later := !is.Time.Before(&was.Time)
-	running := dataOf(owner).Generation > 0 && !Finished(owner)
-	if is.Generation > was.Generation || is.Generation == was.Generation && (later || running) || later && running {
+	running := compute.Claimed(owner) && !Finished(owner)
+	switch {
+	case is.Generation > was.Generation, later && running:
+		return list
+	case is.Generation == was.Generation && (later || running):
 		return list
 	}
 	return remembered
@@ -86,7 +90,7 @@ func (s step) appliedFrom(remembered string, guests []*v1alpha1.ComputeContract)
 	case data == nil || data.From == remembered:
 		return remembered
 	case slices.ContainsFunc(guests, func(cc *v1alpha1.ComputeContract) bool {
-		return cc.Spec.Data.From == data.From && slices.Contains(dataOf(cc).AppliedFrom, data.From)
+		return cc.Spec.Data.From == data.From && slices.Contains(compute.Data(cc).AppliedFrom, data.From)
 	}):
 		return data.From
 	}
@@ -96,11 +100,12 @@ func (s step) appliedFrom(remembered string, guests []*v1alpha1.ComputeContract)
 // finalBackupFailure explains which changes a departing guest has not backed up. It returns "" if
 // nothing is lost, or if a user has skipped the final backup.
 func finalBackupFailure(cc *v1alpha1.ComputeContract) string {
-	data := dataOf(cc)
-	if c := (result{live: cc}).condition(v1alpha1.ConditionBackedUp, metav1.ConditionFalse); c != nil && c.Reason == v1alpha1.ReasonFinalBackupFailed && departing(cc) {
+	data := compute.Data(cc)
+	if c := compute.Condition(cc, v1alpha1.ConditionBackedUp, metav1.ConditionFalse); c != nil && c.Reason == v1alpha1.ReasonFinalBackupFailed && compute.Departing(cc) {
 		return cmp.Or(c.Message, "the last changes are not backed up")
 	}
-	if !Finished(cc) || data.Generation == 0 || data.FinalBackup != "" || cc.Annotations[v1alpha1.AnnotationSkipFinalBackup] != "" {
+	accountedFor := data.FinalBackup != "" || cc.Annotations[v1alpha1.AnnotationSkipFinalBackup] != ""
+	if !Finished(cc) || !compute.Claimed(cc) || accountedFor {
 		return ""
 	}
 	what := "its last changes"

@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -40,7 +42,7 @@ func servingWorld(t *testing.T) *dataWorld {
 	w.place(w.guests[0], hostA)
 	w.claim(w.guests[0])
 	w.configure(w.guests[0], metav1.ConditionTrue)
-	w.expect("Active")
+	w.expect("guests: Active")
 	return w
 }
 
@@ -81,7 +83,7 @@ func (w *dataWorld) settle() {
 		for i := range decision.Actions {
 			w.apply(&decision.Actions[i])
 			if active := slices.DeleteFunc(slices.Clone(w.guests), func(cc *v1alpha1.ComputeContract) bool {
-				return roleOf(cc) != v1alpha1.DataActive || Finished(cc)
+				return compute.Role(cc) != v1alpha1.DataActive || Finished(cc)
 			}); len(active) > 1 {
 				w.t.Fatalf("got %d Active guests, want at most 1", len(active))
 			}
@@ -116,21 +118,24 @@ func (w *dataWorld) apply(a *Action) {
 	}
 }
 
-// String lists the roles of all guests in the order of their creation, and the reason of Moving. A
-// "!" marks a released guest, and a "-" a deleted guest.
+// String lists the roles of all guests in the order of their creation, and the reason of Moving.
 func (w *dataWorld) String() string {
-	var words []string
+	var guests []string
 	for _, cc := range w.guests {
 		switch {
 		case cc == nil:
-			words = append(words, "-")
+			guests = append(guests, "deleted")
 		case cc.Spec.Release:
-			words = append(words, string(cc.Spec.DataRole)+"!")
+			guests = append(guests, strings.TrimSpace("released "+string(cc.Spec.DataRole)))
 		default:
-			words = append(words, string(cc.Spec.DataRole))
+			guests = append(guests, string(cc.Spec.DataRole))
 		}
 	}
-	return strings.TrimSpace(strings.Join(words, " ") + " " + w.condition(v1alpha1.ConditionMoving).Reason)
+	text := "guests: " + cmp.Or(strings.Join(guests, ", "), "none")
+	if reason := w.condition(v1alpha1.ConditionMoving).Reason; reason != "" {
+		text += "; move: " + reason
+	}
+	return text
 }
 
 func (w *dataWorld) expect(want string) {
@@ -183,19 +188,29 @@ func (w *dataWorld) configure(cc *v1alpha1.ComputeContract, status metav1.Condit
 	w.set(cc, v1alpha1.ConditionConfigured, status, v1alpha1.ReasonUserDataRuns)
 }
 
-// moveStates lists the states of a move before the exchange.
+// A move waits for another controller in these states. From restoring on, the new guest is Active.
+const (
+	waitingForHost = iota
+	backingUp
+	copyingData
+	finalBackup
+	restoring
+	starting
+)
+
 var moveStates = []string{
-	"Active Standby WaitingForHost", "Active Standby CopyingData", "Active Standby CopyingData",
-	"Fenced Standby FinalBackup", "Fenced Active Restoring", "Fenced Active Starting",
+	waitingForHost: "guests: Active, Standby; move: WaitingForHost",
+	backingUp:      "guests: Active, Standby; move: CopyingData",
+	copyingData:    "guests: Active, Standby; move: CopyingData",
+	finalBackup:    "guests: Fenced, Standby; move: FinalBackup",
+	restoring:      "guests: Fenced, Active; move: Restoring",
+	starting:       "guests: Fenced, Active; move: Starting",
 }
 
-// firstCommitted is the index of the first state in which the new guest is Active.
-const firstCommitted = 4
-
-// advance runs a move that has just become due up to the state with the given index.
-func (w *dataWorld) advance(state int) (old, next *v1alpha1.ComputeContract) {
+// moveUntil runs a move that has just become due up to the given state.
+func (w *dataWorld) moveUntil(state int) (old, next *v1alpha1.ComputeContract) {
 	w.t.Helper()
-	w.expect(moveStates[0])
+	w.expect(moveStates[waitingForHost])
 	old, next = w.guests[0], w.guests[1]
 	for i, do := range []func(){
 		func() { w.place(next, hostB) },
@@ -219,7 +234,7 @@ func atEveryState(t *testing.T, test func(w *dataWorld, old, next *v1alpha1.Comp
 		t.Run(name, func(t *testing.T) {
 			w := servingWorld(t)
 			w.edit("larger")
-			old, next := w.advance(state)
+			old, next := w.moveUntil(state)
 			test(w, old, next, state)
 		})
 	}

@@ -76,8 +76,8 @@ func (o *Observed) decide() Decision {
 		if r.entry != nil {
 			status.Requests = append(status.Requests, *r.entry)
 		}
-		if r.other != nil {
-			status.Replacements = append(status.Replacements, *r.other)
+		if r.replacementEntry != nil {
+			status.Replacements = append(status.Replacements, *r.replacementEntry)
 		}
 		if r.status != nil && validName(r.name) {
 			status.Contracts = append(status.Contracts, admissible(*r.status))
@@ -120,8 +120,9 @@ func (o *Observed) follow(out *Decision, m mode, results []result, unwanted []*v
 	}
 	requests, held := len(out.Status.Requests)+len(out.Status.Replacements), slices.Contains(d.Finalizers, v1alpha1.FinalizerRelease)
 	out.AddFinalizer = !held && m != modeDeleting && requests > 0
+	noneLeft := o.Listed && len(o.Untracked) == 0 && requests == 0
 	switch {
-	case m == modeDeleting && o.Listed && len(o.Untracked) == 0 && requests == 0 && held:
+	case m == modeDeleting && noneLeft && held:
 		out.Actions = append(out.Actions, Action{Do: RemoveFinalizer})
 	case m == modeEnding && !slices.ContainsFunc(results, result.busy):
 		if out.RequeueAt = retainUntil(d, out.Status.EndedAt); !out.RequeueAt.After(o.Now) {
@@ -157,10 +158,10 @@ func (o *Observed) steps(m mode, adopted []v1alpha1.ContractRequest) []result {
 	for _, name := range d.names(entries) {
 		s := step{Observed: o, mode: m, want: m.want(d.contract(name)), name: name, entry: entries[name], last: d.last(name)}
 		s.canRequest = room > 0 || s.entry != nil
-		if s.found, s.known = o.Found[name]; s.entry != nil && d.request(name) == nil {
-			s.found, s.known = o.unnamed(s.entry.UID), true // just adopted
+		if s.current, s.lookedUp = o.Found[name]; s.entry != nil && d.request(name) == nil {
+			s.current, s.lookedUp = o.unnamed(s.entry.UID), true // just adopted
 		}
-		s.other, s.replacement, s.canReplace = d.replacement(name), o.Replacements[name], aside > 0
+		s.replacementEntry, s.replacement, s.canReplace = d.replacement(name), o.Replacements[name], aside > 0
 		s.data = s.rememberData()
 		s = s.exchanged()
 		r := s.decide()
@@ -172,7 +173,7 @@ func (o *Observed) steps(m mode, adopted []v1alpha1.ContractRequest) []result {
 		if s.entry == nil && r.entry != nil {
 			room--
 		}
-		if s.other == nil && r.other != nil {
+		if s.replacementEntry == nil && r.replacementEntry != nil {
 			aside--
 		}
 		out = append(out, r)
@@ -215,7 +216,15 @@ func (o *Observed) unnamed(uid types.UID) *v1alpha1.ComputeContract {
 
 // busy reports whether the contract may have an unfinished ComputeContract.
 func (r result) busy() bool {
-	return r.other != nil || r.entry != nil && (r.entry.Superseded && r.notDeleted() || r.status != nil && !terminal(r.status.Phase))
+	switch {
+	case r.replacementEntry != nil:
+		return true
+	case r.entry == nil:
+		return false
+	case r.entry.Superseded && r.notDeleted():
+		return true
+	}
+	return r.status != nil && !terminal(r.status.Phase)
 }
 
 // notDeleted reports whether the result has no Delete action. For a superseded ComputeContract,

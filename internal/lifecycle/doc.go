@@ -14,7 +14,7 @@
 // finalizer until the deployment has recorded the outcome.
 //
 // A contract that is being replaced has a second entry in status.replacements; see replacement.go.
-// If the contract has data, the replacement is a move; see move.go.
+// If the contract has data, the replacement is a move; see movestate.go.
 //
 // Start reading with deployment.go, observed.go, decide.go and step.go.
 package lifecycle

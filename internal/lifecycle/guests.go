@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -30,14 +31,14 @@ func guestsOf(results []result) []v1alpha1.ContractGuest {
 	var guests []v1alpha1.ContractGuest
 	size := 0
 	for _, r := range results {
-		if r.live == nil || !validName(r.name) {
+		if r.current == nil || !validName(r.name) {
 			continue
 		}
-		g := v1alpha1.ContractGuest{Contract: r.name, StopReason: r.stopReason(), KeepSeconds: r.live.Status.KeepSeconds}
-		if a := r.live.Status.Attempt; a != nil && len(recovery.KeyOf(a)) <= maxAward {
+		g := v1alpha1.ContractGuest{Contract: r.name, StopReason: r.stopReason(), KeepSeconds: r.current.Status.KeepSeconds}
+		if a := r.current.Status.Attempt; a != nil && len(recovery.KeyOf(a)) <= maxAward {
 			g.Award = recovery.KeyOf(a)
 		}
-		for _, e := range r.live.Status.Endpoints {
+		for _, e := range r.current.Status.Endpoints {
 			if !validName(e.Name) || e.Address == "" || len(e.Address) > maxAddress || e.Port < 1 || e.Port > 65535 {
 				continue
 			}
@@ -101,42 +102,39 @@ func (m mirror) describe(results []result) (reason, message string) {
 // the condition has the given status. For RecordsWritable, it also checks the replacement
 // ComputeContract, which has its own records.
 func (r result) condition(kind string, status metav1.ConditionStatus) *metav1.Condition {
-	from := []*v1alpha1.ComputeContract{r.live}
-	if kind == v1alpha1.ConditionRecordsWritable {
-		from = append(from, r.replacement)
+	found := compute.Condition(r.current, kind, status)
+	if found == nil && kind == v1alpha1.ConditionRecordsWritable {
+		return compute.Condition(r.replacement, kind, status)
 	}
-	for _, cc := range from {
-		if cc != nil && meta.IsStatusConditionPresentAndEqual(cc.Status.Conditions, kind, status) {
-			return meta.FindStatusCondition(cc.Status.Conditions, kind)
-		}
-	}
-	return nil
+	return found
 }
 
 // waitsFor explains why the requester is not making progress on the contract, for example because
 // it has found no bidder. It returns "" if the contract is not blocked.
 func (r result) waitsFor() string {
-	if r.live == nil {
+	if r.current == nil {
 		return ""
 	}
 	if c := r.condition(v1alpha1.ConditionRecordsWritable, metav1.ConditionFalse); c != nil {
 		return c.Message
 	}
-	if c := r.condition(v1alpha1.ConditionRestored, metav1.ConditionFalse); c != nil && awaitsRestore(r.live) && !departing(r.live) &&
-		(r.live.Status.Receipt != nil || c.Reason != v1alpha1.ReasonRestoring) {
-		return c.Message
+	if c := r.condition(v1alpha1.ConditionRestored, metav1.ConditionFalse); c != nil && compute.AwaitsRestore(r.current) && !compute.Departing(r.current) {
+		if r.current.Status.Receipt != nil || c.Reason != v1alpha1.ReasonRestoring {
+			return c.Message
+		}
 	}
-	switch phase := r.live.Status.Phase; {
+	needsFinalBackup := compute.Role(r.current) != "" && r.current.Status.Receipt != nil && !compute.Data(r.current).Finished
+	switch phase := r.current.Status.Phase; {
 	case phase == "" || phase == v1alpha1.ComputePending:
 		if c := r.condition(v1alpha1.ConditionBidderFound, metav1.ConditionFalse); c != nil {
 			return c.Message
 		}
-		return cmp.Or(r.live.Status.Message, "no requester has claimed it yet"+requesterRemedy)
+		return cmp.Or(r.current.Status.Message, "no requester has claimed it yet"+requesterRemedy)
 	case phase == v1alpha1.ComputeReleasing:
 		return ""
-	case r.live.Spec.Release && roleOf(r.live) != "" && r.live.Status.Receipt != nil && !dataOf(r.live).Finished:
-		return "waiting for the guest's final backup (`--skip-backup` gives it up)" + dataProblem(r.live, v1alpha1.ConditionBackedUp)
-	case r.live.Spec.Release:
+	case r.current.Spec.Release && needsFinalBackup:
+		return "waiting for the guest's final backup (`--skip-backup` gives it up)" + dataProblem(r.current, v1alpha1.ConditionBackedUp)
+	case r.current.Spec.Release:
 		return "no requester has started to release it yet" + requesterRemedy
 	}
 	if c := r.condition(v1alpha1.ConditionConfigured, metav1.ConditionUnknown); c != nil && c.Reason == v1alpha1.ReasonDeliveryUnconfirmed {

@@ -72,7 +72,7 @@ func (o *Observed) contractHealth(r result) health.Verdict {
 		return health.Verdict{}
 	case !requested:
 		return health.Reconciling("InProgress", cmp.Or(r.why(), "the guest is being released"))
-	case o.observer() && asAsked && r.live == nil:
+	case o.observer() && asAsked && r.current == nil:
 		return health.Verdict{} // The record shows that the executor has already applied the contract.
 	case phase == v1alpha1.ContractPhaseFailed && !o.renewed(r):
 		return health.Stalled(v1alpha1.ReasonFailed, "failed, and is not retried until you stage and request it again: "+r.why())
@@ -107,7 +107,7 @@ func (o *Observed) requestHealth(r result, phase v1alpha1.ContractPhase) health.
 		return health.Reconciling("Replacing", "waiting for the new guest"+progressOf(r.replacement))
 	case r.stale && phase != v1alpha1.ContractPhaseReleasing:
 		return health.Stalled("Changed", "changed after it was requested; set replace to OnChange, or stage and request it again, to get a new guest")
-	case phase != v1alpha1.ContractPhaseDeployed || r.live == nil:
+	case phase != v1alpha1.ContractPhaseDeployed || r.current == nil:
 		return health.Reconciling("InProgress", cmp.Or(r.why(), string(phase)))
 	}
 	return o.guestHealth(r)
@@ -119,7 +119,7 @@ func progressOf(cc *v1alpha1.ComputeContract) string {
 	if cc == nil {
 		return ""
 	}
-	why := cmp.Or(result{live: cc}.waitsFor(), cc.Status.Message)
+	why := cmp.Or(result{current: cc}.waitsFor(), cc.Status.Message)
 	if c := meta.FindStatusCondition(cc.Status.Conditions, v1alpha1.ConditionConfigured); c != nil && c.Status == metav1.ConditionFalse {
 		why = c.Message
 	}
@@ -154,11 +154,12 @@ func (o *Observed) guestHealth(r result) health.Verdict {
 // userDataDeadline returns the time until which the controller waits for a contract's user data to
 // finish. It returns the zero time if no user data is running.
 func (o *Observed) userDataDeadline(r result) time.Time {
-	if r.live == nil || r.configured != metav1.ConditionUnknown || r.live.Spec.UserData == "" || r.live.Status.HeldAt == nil || r.stopReason() != "" {
+	applying := r.current != nil && r.configured == metav1.ConditionUnknown && r.current.Spec.UserData != ""
+	if !applying || r.current.Status.HeldAt == nil || r.stopReason() != "" {
 		return time.Time{}
 	}
-	start := r.live.Status.HeldAt.Time
-	if c := r.condition(v1alpha1.ConditionRestored, metav1.ConditionTrue); c != nil && r.live.Annotations[v1alpha1.AnnotationCreatedWithData] != "" && c.LastTransitionTime.After(start) {
+	start := r.current.Status.HeldAt.Time
+	if c := r.condition(v1alpha1.ConditionRestored, metav1.ConditionTrue); c != nil && r.current.Annotations[v1alpha1.AnnotationCreatedWithData] != "" && c.LastTransitionTime.After(start) {
 		start = c.LastTransitionTime.Time // The user data starts after the restore.
 	}
 	return start.Add(health.UserDataTimeout)

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -74,7 +75,8 @@ func (decision *Decision) starts(d *Deployment) bool {
 // endsStandby reports whether an action releases the new guest of a move. If the store was restored
 // from a backup, that guest may have taken over long ago.
 func (a *Action) endsStandby() bool {
-	return a.Do == SetData && a.Edited.Spec.Release && roleOf(a.Seen) == v1alpha1.DataStandby && a.Seen.Status.Receipt != nil
+	releases := a.Do == SetData && a.Edited.Spec.Release
+	return releases && compute.Role(a.Seen) == v1alpha1.DataStandby && a.Seen.Status.Receipt != nil
 }
 
 func holdReason(conditions []metav1.Condition) string {
@@ -161,11 +163,11 @@ func (o *Observed) reset(contract string, status *v1alpha1.ContractStatus) {
 func (o *Observed) dropDiverged(contract string) {
 	d, cc := o.Deployment, o.Found[contract]
 	entry, reason := d.request(contract), divergence(cc)
-	if entry == nil || entry.Superseded || reason == "" || !d.Owns(cc) {
+	if !inEffect(entry) || reason == "" || !d.Owns(cc) {
 		return
 	}
 	switch next := d.replacement(contract); {
-	case next != nil && !next.Superseded:
+	case inEffect(next):
 		// The store was restored from a backup, and a replacement was in progress at the time of
 		// that backup. The new guest has since taken over from the old one, so track the new guest.
 		o.reset(contract, nil)
@@ -194,7 +196,8 @@ func (o *Observed) unaccounted(contract string) bool {
 func (o *Observed) known() []*v1alpha1.ComputeContract {
 	all := slices.Concat(o.Untracked, slices.Collect(maps.Values(o.Found)), slices.Collect(maps.Values(o.Replacements)))
 	return slices.DeleteFunc(all, func(cc *v1alpha1.ComputeContract) bool {
-		return cc == nil || divergence(cc) != "" || !o.Deployment.Owns(cc) && !o.Deployment.Tracks(cc)
+		ours := cc != nil && (o.Deployment.Owns(cc) || o.Deployment.Tracks(cc))
+		return !ours || divergence(cc) != ""
 	})
 }
 
@@ -246,7 +249,8 @@ func (o *Observed) applyAwards(c *v1alpha1.Contract) {
 
 func (o *Observed) hasUnknownGuest(contract string) bool {
 	unknown, _ := o.awardsOf(contract)
-	return unknown != nil || o.Deployment.request(contract) == nil && active(o.Deployment.lastPhase(contract)) && o.unaccounted(contract)
+	lacksEntry := o.Deployment.request(contract) == nil && active(o.Deployment.lastPhase(contract))
+	return unknown != nil || lacksEntry && o.unaccounted(contract)
 }
 
 // replacementReleased reports whether the repository shows a replacement guest or the old guest of a
@@ -258,13 +262,13 @@ func (o *Observed) replacementReleased() bool {
 	}
 	var guests []*v1alpha1.ComputeContract
 	for contract, next := range o.Replacements {
-		if guests = append(guests, next); roleOf(next) == v1alpha1.DataStandby {
+		if guests = append(guests, next); compute.Role(next) == v1alpha1.DataStandby {
 			guests = append(guests, o.Found[contract])
 		}
 	}
 	for _, cc := range guests {
-		if cc != nil && cc.Status.Phase == v1alpha1.ComputeHeld && cc.Status.Attempt != nil &&
-			slices.ContainsFunc(o.Evidence.Awards, func(a recovery.Award) bool { return a.Released && a.Key == recovery.KeyOf(cc.Status.Attempt) }) {
+		running := cc != nil && compute.Held(cc) && cc.Status.Attempt != nil
+		if running && slices.ContainsFunc(o.Evidence.Awards, func(a recovery.Award) bool { return a.Released && a.Key == recovery.KeyOf(cc.Status.Attempt) }) {
 			return true
 		}
 	}
@@ -275,8 +279,10 @@ func (o *Observed) replacementReleased() bool {
 // another writer has published.
 func (o *Observed) displayOnly() bool {
 	d := o.Deployment
-	return modeOf(d) == modeLive && len(d.Status.Requests)+len(d.Status.Replacements)+len(o.Untracked) == 0 &&
-		(o.observer() || len(o.unknown) > 0 && !overdue(d, o.Now))
+	if modeOf(d) != modeLive || len(d.Status.Requests)+len(d.Status.Replacements)+len(o.Untracked) > 0 {
+		return false
+	}
+	return o.observer() || len(o.unknown) > 0 && !overdue(d, o.Now)
 }
 
 // decideDisplayOnly sets only the conditions, so that the record's status is not overwritten.

@@ -75,7 +75,8 @@ func complete(d *Deployment, results []result) bool {
 		if c == nil || modeLive.want(c) == wantStaged {
 			continue
 		}
-		if !terminal(r.status.Phase) || r.entry != nil && r.entry.Superseded || renews(c, r.status.Phase) {
+		superseded := r.entry != nil && r.entry.Superseded
+		if !terminal(r.status.Phase) || superseded || renews(c, r.status.Phase) {
 			return false
 		}
 		asked = true

@@ -15,22 +15,22 @@ func TestMoveReleasesOldGuestAfterNewGuestServes(t *testing.T) {
 	w := servingWorld(t)
 	w.expectCondition(v1alpha1.ConditionReady, metav1.ConditionTrue, "AsAsked", "")
 	w.edit("larger")
-	old, next := w.advance(5)
+	old, next := w.moveUntil(starting)
 	if next.Spec.Backup.Predecessor != old.Name || next.Spec.OnPowerOff != v1alpha1.PowerOffStop {
 		t.Errorf("spec = %+v, want the predecessor %s and onPowerOff Stop", next.Spec, old.Name)
 	}
 	w.expectCondition(v1alpha1.ConditionReady, metav1.ConditionFalse, v1alpha1.ConditionMoving, "step 4 of 5")
 	w.configure(next, metav1.ConditionTrue)
-	w.expect("Fenced! Active ReleasingOldGuest")
+	w.expect("guests: released Fenced, Active; move: ReleasingOldGuest")
 	old.Status.Phase = v1alpha1.ComputeReleased
-	w.expect("- Active")
+	w.expect("guests: deleted, Active")
 	w.expectCondition(v1alpha1.ConditionReady, metav1.ConditionTrue, "AsAsked", "")
 	w.expectCondition(v1alpha1.ConditionBackedUp, metav1.ConditionTrue, v1alpha1.ReasonBackedUp, "")
 }
 
 func TestTimeAloneNeverAdvancesMove(t *testing.T) {
 	atEveryState(t, func(w *dataWorld, _, next *v1alpha1.ComputeContract, state int) {
-		if state > 0 {
+		if state > waitingForHost {
 			next.Status.Phase, next.Status.HeldAt = v1alpha1.ComputeHeld, at(0)
 		}
 		w.now = w.now.Add(24 * time.Hour)
@@ -41,62 +41,62 @@ func TestTimeAloneNeverAdvancesMove(t *testing.T) {
 func TestUserDataThatKeepsRunningCompletesMove(t *testing.T) {
 	w := servingWorld(t)
 	w.edit("larger")
-	_, next := w.advance(5)
+	_, next := w.moveUntil(starting)
 	w.configure(next, metav1.ConditionUnknown)
-	w.expect("Fenced Active Starting")
+	w.expect("guests: Fenced, Active; move: Starting")
 	w.now = w.now.Add(replaceAfter)
-	w.expect("Fenced! Active ReleasingOldGuest")
+	w.expect("guests: released Fenced, Active; move: ReleasingOldGuest")
 }
 
 func TestRevertedEditEndsMoveOnlyBeforeNewGuestIsActive(t *testing.T) {
 	atEveryState(t, func(w *dataWorld, _, next *v1alpha1.ComputeContract, state int) {
 		w.edit("vm")
-		if state >= firstCommitted {
+		if state >= restoring {
 			w.expect(moveStates[state])
 			return
 		}
-		w.expect("Active Standby!")
+		w.expect("guests: Active, released Standby")
 		next.Status.Phase = v1alpha1.ComputeReleased
-		w.expect("Active -")
+		w.expect("guests: Active, deleted")
 	})
 }
 
 func TestSecondEditRestartsMoveOrWaitsForIt(t *testing.T) {
 	atEveryState(t, func(w *dataWorld, old, next *v1alpha1.ComputeContract, state int) {
 		w.edit("largest")
-		if state < firstCommitted {
-			w.expect("Active Standby!")
+		if state < restoring {
+			w.expect("guests: Active, released Standby")
 			next.Status.Phase = v1alpha1.ComputeReleased
-			w.expect("Active - Standby WaitingForHost")
+			w.expect("guests: Active, deleted, Standby; move: WaitingForHost")
 			return
 		}
 		w.expect(moveStates[state])
 		w.claim(next)
 		w.configure(next, metav1.ConditionTrue)
-		w.expect("Fenced! Active ReleasingOldGuest")
+		w.expect("guests: released Fenced, Active; move: ReleasingOldGuest")
 		old.Status.Phase = v1alpha1.ComputeReleased
-		w.expect("- Active Standby WaitingForHost")
+		w.expect("guests: deleted, Active, Standby; move: WaitingForHost")
 	})
 }
 
 func TestAbortedMoveRestartsOnlyAfterAnEdit(t *testing.T) {
 	atEveryState(t, func(w *dataWorld, old, next *v1alpha1.ComputeContract, state int) {
 		old.Annotations[v1alpha1.AnnotationAbortMove] = next.Name
-		if state >= firstCommitted {
-			w.expect("Fenced Fenced! Aborting")
+		if state >= restoring {
+			w.expect("guests: Fenced, released Fenced; move: Aborting")
 			next.Status.Data.Finished = true
-			w.expect("Active Fenced!")
+			w.expect("guests: Active, released Fenced")
 			if old.Annotations[v1alpha1.AnnotationAbortMove] == "" {
 				w.t.Fatal("the annotation was removed before the old guest has claimed the repository")
 			}
 		} else {
-			w.expect("Active Standby!")
+			w.expect("guests: Active, released Standby")
 		}
 		next.Status.Phase, old.Status.Data.FenceID = v1alpha1.ComputeReleased, ""
 		w.now = w.now.Add(time.Hour)
-		w.expect("Active - MoveAborted")
+		w.expect("guests: Active, deleted; move: MoveAborted")
 		w.edit("largest")
-		w.expect("Active - Standby WaitingForHost")
+		w.expect("guests: Active, deleted, Standby; move: WaitingForHost")
 	})
 }
 
@@ -104,16 +104,16 @@ func TestEndOfNewGuestKeepsOldGuest(t *testing.T) {
 	for _, phase := range []v1alpha1.ComputeContractPhase{v1alpha1.ComputeFailed, v1alpha1.ComputeReleased} {
 		atEveryState(t, func(w *dataWorld, old, next *v1alpha1.ComputeContract, state int) {
 			next.Status.Phase, next.Status.HeldAt = phase, at(0)
-			if state < firstCommitted {
-				w.expect("Active Standby MoveFailed")
+			if state < restoring {
+				w.expect("guests: Active, Standby; move: MoveFailed")
 				w.now = w.now.Add(replaceAfter)
-				w.expect("Active - Standby WaitingForHost")
+				w.expect("guests: Active, deleted, Standby; move: WaitingForHost")
 				return
 			}
 			w.now = w.now.Add(time.Hour)
-			w.expect("Fenced Active MoveFailed")
+			w.expect("guests: Fenced, Active; move: MoveFailed")
 			old.Annotations[v1alpha1.AnnotationAbortMove] = next.Name
-			w.expect("Active - MoveAborted")
+			w.expect("guests: Active, deleted; move: MoveAborted")
 		})
 	}
 }
@@ -121,23 +121,23 @@ func TestEndOfNewGuestKeepsOldGuest(t *testing.T) {
 func TestFailedUserDataFencesNewGuest(t *testing.T) {
 	w := servingWorld(t)
 	w.edit("larger")
-	old, next := w.advance(5)
+	old, next := w.moveUntil(starting)
 	w.configure(next, metav1.ConditionFalse)
 	w.contract().RestartToken = "1"
-	w.expect("Fenced Fenced MoveFailed")
+	w.expect("guests: Fenced, Fenced; move: MoveFailed")
 	w.expectCondition("Stalled", metav1.ConditionTrue, v1alpha1.ReasonMoveFailed, "move --abort")
 	if old.Spec.RestartToken != "" {
 		t.Error("the old guest is restarted, which ends its fence")
 	}
 	old.Status.Phase = v1alpha1.ComputeFailed
-	w.expect("- Active")
+	w.expect("guests: deleted, Active")
 }
 
 func TestNewGuestTakesOverFromEndedGuest(t *testing.T) {
 	atEveryState(t, func(w *dataWorld, old, _ *v1alpha1.ComputeContract, state int) {
 		old.Status.Phase = v1alpha1.ComputeFailed
-		w.expect("- Active")
-		if lost := w.d.Status.Data[0].FinalBackupFailure != ""; lost != (state < firstCommitted) {
+		w.expect("guests: deleted, Active")
+		if lost := w.d.Status.Data[0].FinalBackupFailure != ""; lost != (state < restoring) {
 			w.t.Errorf("status.data = %+v, want a failure only without a final backup", w.d.Status.Data)
 		}
 	})
@@ -148,13 +148,13 @@ func TestFailoverDuringMove(t *testing.T) {
 		w.d.Spec.ReplaceUnreachableAfterSeconds = new(int32(300))
 		w.set(old, v1alpha1.ConditionGuestReachable, metav1.ConditionFalse, v1alpha1.ReasonGuestUnreachable)
 		w.now = w.now.Add(time.Hour)
-		if state >= firstCommitted {
+		if state >= restoring {
 			w.expect(moveStates[state])
 			return
 		}
-		w.expect("Fenced! Standby FinalBackup")
+		w.expect("guests: released Fenced, Standby; move: FinalBackup")
 		old.Status.Data.Finished = true
-		w.expect("Fenced! Active ReleasingOldGuest")
+		w.expect("guests: released Fenced, Active; move: ReleasingOldGuest")
 	})
 }
 
@@ -181,11 +181,12 @@ func TestHoldStopsMoveAndPruning(t *testing.T) {
 		old.Spec.Backup.Request = string(next.UID)
 		next.Status.Data.Restored = w.backUp(old, v1alpha1.BackupFinal)
 		old.Status.Data.FinalBackup = next.Status.Data.Restored
-		if state >= firstCommitted {
+		if state >= restoring {
 			w.claim(next)
 			w.configure(next, metav1.ConditionTrue)
 		}
-		w.expect(strings.Join(strings.Fields(moveStates[state])[:2], " ") + " MoveBlocked")
+		guests, _, _ := strings.Cut(moveStates[state], ";")
+		w.expect(guests + "; move: MoveBlocked")
 		if !old.Spec.Backup.Paused || !next.Spec.Backup.Paused {
 			w.t.Error("a guest may prune during the hold")
 		}
@@ -197,7 +198,7 @@ func TestHoldStopsMoveAndPruning(t *testing.T) {
 func TestRestoredStoreKeepsGuestThatHasTakenOver(t *testing.T) {
 	w := servingWorld(t)
 	w.edit("larger")
-	old, next := w.advance(2)
+	old, next := w.moveUntil(copyingData)
 	w.edit("vm")
 	o := &Observed{
 		Deployment: w.d, Now: w.now, Gate: Verdict{Allowed: true},
@@ -207,7 +208,7 @@ func TestRestoredStoreKeepsGuestThatHasTakenOver(t *testing.T) {
 		t.Errorf("actions = %+v, want a release that requires a check of the awards", decision.Actions)
 	}
 	w.claim(next)
-	w.expect("Fenced Active Starting")
+	w.expect("guests: Fenced, Active; move: Starting")
 }
 
 func TestFailoverCreatesNoSecondActiveGuest(t *testing.T) {
@@ -218,16 +219,16 @@ func TestFailoverCreatesNoSecondActiveGuest(t *testing.T) {
 	w.set(w.guests[0], v1alpha1.ConditionGuestReachable, metav1.ConditionFalse, v1alpha1.ReasonGuestUnreachable)
 	w.now = w.now.Add(time.Hour)
 	w.set(w.guests[0], v1alpha1.ConditionFailureConfirmed, metav1.ConditionTrue, v1alpha1.ReasonProbeFailed)
-	w.expect("Fenced! Standby FinalBackup")
+	w.expect("guests: released Fenced, Standby; move: FinalBackup")
 }
 
 func TestStoppedGuestBlocksMove(t *testing.T) {
 	w := servingWorld(t)
 	w.contract().PowerState = v1alpha1.PowerStopped
 	w.edit("larger")
-	w.expect("Active MoveBlocked")
+	w.expect("guests: Active; move: MoveBlocked")
 	w.contract().PowerState = v1alpha1.PowerRunning
-	old, _ := w.advance(3)
+	old, _ := w.moveUntil(finalBackup)
 	w.set(old, v1alpha1.ConditionGuestStopped, metav1.ConditionTrue, v1alpha1.ReasonPoweredOff)
 	w.expectCondition(v1alpha1.ConditionMoving, metav1.ConditionFalse, v1alpha1.ReasonMoveBlocked, "kubectl infra start")
 }
@@ -238,21 +239,21 @@ func TestNoticeMovesGuestToAnotherHost(t *testing.T) {
 		w.contract().Replace, w.contract().BidderDIDs = v1alpha1.ReplaceOnFailure, bidders
 		w.agree()
 		w.set(w.guests[0], v1alpha1.ConditionEnding, metav1.ConditionTrue, v1alpha1.ReasonNotice)
-		old, next := w.advance(5)
+		old, next := w.moveUntil(starting)
 		if permits(&next.Spec, hostA) || !permits(&next.Spec, hostB) {
 			t.Errorf("spec = %+v, want only the draining host excluded", next.Spec)
 		}
 		w.configure(next, metav1.ConditionTrue)
 		old.Status.Phase = v1alpha1.ComputeReleased
-		w.expect("- Active")
+		w.expect("guests: deleted, Active")
 		w.expectCondition(v1alpha1.ConditionContractsCurrent, metav1.ConditionTrue, "AsRequested", "")
 	}
 }
 
 func TestNoticeWithoutMoveRequestsBackup(t *testing.T) {
 	for want, edit := range map[string]func(*v1alpha1.Contract){
-		"Active":             func(c *v1alpha1.Contract) { c.Replace = "" },
-		"Active MoveBlocked": func(c *v1alpha1.Contract) { c.BidderDIDs = []string{hostA} },
+		"guests: Active":                    func(c *v1alpha1.Contract) { c.Replace = "" },
+		"guests: Active; move: MoveBlocked": func(c *v1alpha1.Contract) { c.BidderDIDs = []string{hostA} },
 	} {
 		w := servingWorld(t)
 		edit(w.contract())
@@ -267,15 +268,15 @@ func TestNoticeWithoutMoveRequestsBackup(t *testing.T) {
 func TestCancelledNoticeEndsMove(t *testing.T) {
 	w := servingWorld(t)
 	w.set(w.guests[0], v1alpha1.ConditionEnding, metav1.ConditionTrue, v1alpha1.ReasonNotice)
-	old, _ := w.advance(3)
+	old, _ := w.moveUntil(finalBackup)
 	meta.RemoveStatusCondition(&old.Status.Conditions, v1alpha1.ConditionEnding)
-	w.expect("Active Standby!")
+	w.expect("guests: Active, released Standby")
 }
 
 func TestNoticeReplacesStandbyThatMayLandOnSameHost(t *testing.T) {
 	w := servingWorld(t)
 	w.edit("larger")
-	old, _ := w.advance(0)
+	old, _ := w.moveUntil(waitingForHost)
 	w.set(old, v1alpha1.ConditionEnding, metav1.ConditionTrue, v1alpha1.ReasonNotice)
-	w.expect("Active Standby!")
+	w.expect("guests: Active, released Standby")
 }

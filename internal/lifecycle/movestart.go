@@ -1,11 +1,13 @@
 package lifecycle
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
 	"slices"
 
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -16,13 +18,18 @@ const maxDenied = 64
 
 // evacuates reports whether a guest with data must leave its host, which has announced the guest's end.
 func (s step) evacuates(old *v1alpha1.ComputeContract) bool {
-	return s.want == wantRequested && s.hasData() && old != nil && notice(old) != nil &&
-		renews(s.Deployment.contract(s.name), v1alpha1.ContractPhaseFailed) && s.Deployment.unrunnable(s.name) == ""
+	movable := s.runnable() && s.hasData() && renews(s.Deployment.contract(s.name), v1alpha1.ContractPhaseFailed)
+	return movable && compute.Notice(old) != nil
 }
 
 // permits reports whether a spec accepts the bids of a host.
 func permits(spec *v1alpha1.ComputeContractSpec, host string) bool {
 	return !slices.Contains(spec.DenyBidderDIDs, host) && (len(spec.BidderDIDs) == 0 || slices.Contains(spec.BidderDIDs, host))
+}
+
+// mayRunOn reports whether a guest is on a host, or may still be placed there.
+func mayRunOn(cc *v1alpha1.ComputeContract, host string) bool {
+	return permits(&cc.Spec, host) && cmp.Or(cc.Status.Winner, host) == host
 }
 
 // exclude changes a spec so that it rejects the bids of a host. It returns false and changes nothing
@@ -59,57 +66,68 @@ func moveKey(requested string, data *v1alpha1.ContractData, evacuation bool) str
 func (s step) aborted(old *v1alpha1.ComputeContract) bool {
 	c := s.Deployment.contract(s.name)
 	key, requested := old.Annotations[v1alpha1.AnnotationAbortedMove], fingerprint(contractSpec(s.Deployment, c))
-	return key == moveKey(requested, c.Data, true) || key == moveKey(requested, c.Data, notice(old) != nil)
+	return key == moveKey(requested, c.Data, true) || key == moveKey(requested, c.Data, compute.Notice(old) != nil)
 }
 
 // sameData reports whether a ComputeContract has the agreed paths and the agreed value of from.
 func (s step) sameData(cc *v1alpha1.ComputeContract) bool {
 	data := s.Deployment.agreedData(s.name)
-	return data != nil && roleOf(cc) != "" && slices.Equal(cc.Spec.Data.Paths, data.Paths) && cc.Spec.Data.From == data.From
+	if data == nil || compute.Role(cc) == "" {
+		return false
+	}
+	return slices.Equal(cc.Spec.Data.Paths, data.Paths) && cc.Spec.Data.From == data.From
 }
 
 // wantsMove reports whether the contract still requires the move that is in progress.
 func (s step) wantsMove(r *result) bool {
-	old, next := r.live, r.replacement
-	evacuates := s.evacuates(old) && s.canLeave(old) && (r.replaced || !s.needsRollback(old))
+	old, next := r.current, r.replacement
+	unwantedRollback := !r.replaced && s.needsRollback(old)
+	evacuates := s.evacuates(old) && s.canLeave(old) && !unwantedRollback
 	switch {
-	case !r.replaced && !evacuates || s.aborted(old) || !s.sameData(old):
+	case !r.replaced && !evacuates:
+		return false
+	case s.aborted(old) || !s.sameData(old):
 		return false
 	case next == nil:
 		return true
-	case evacuates && permits(&next.Spec, old.Status.Winner) && (next.Status.Winner == "" || next.Status.Winner == old.Status.Winner):
+	case evacuates && mayRunOn(next, old.Status.Winner):
 		return false // The new guest was requested before the notice.
 	}
-	return s.sameData(next) && current(s.Deployment, s.Deployment.contract(s.name), next)
+	return s.sameData(next) && upToDate(s.Deployment, s.Deployment.contract(s.name), next)
 }
 
 // readyToMove reports whether a move may start. If a move is due but cannot start, it reports why.
 func (s step) readyToMove(r *result) bool {
-	old := r.live
+	old := r.current
 	switch {
 	case !r.replaced && !s.evacuates(old):
 		if old.Annotations[v1alpha1.AnnotationAbortedMove] != "" && !s.Deployment.withheld(s.name) {
 			delete(r.edit(old).Annotations, v1alpha1.AnnotationAbortedMove)
 		}
-	case awaitsRestore(old): // See replacesEmpty.
+	case compute.AwaitsRestore(old): // See replacesEmpty.
 	case s.aborted(old):
-		r.move = &moveState{reason: v1alpha1.ReasonMoveAborted, message: "the move was aborted; revert or change the contract, or remove the annotation " + v1alpha1.AnnotationAbortedMove + " from " + old.Name + " to try again"}
+		r.move = &moveReport{reason: v1alpha1.ReasonMoveAborted, message: "the move was aborted; revert or change the contract, or remove the annotation " + v1alpha1.AnnotationAbortedMove + " from " + old.Name + " to try again"}
 	case !r.replaced && !s.canLeave(old):
 		r.move = blockedMove("the host will end the guest, and the contract permits no other host; add one to bidderDids")
 	case !r.replaced && s.needsRollback(old):
 		r.move = blockedMove("the host will end the guest, and a new guest would start from data.from instead of the current data; remove data.from, or set replace to OnChange to apply it")
-	case roleOf(old) == "" && s.Deployment.agreedData(s.name) != nil && s.unapproved(old):
+	case compute.Role(old) == "" && s.Deployment.agreedData(s.name) != nil && s.unapproved(old):
 		r.move = blockedMove("the guest was requested for another recipient, so it receives no backup; stage and request the contract")
 	case !s.Gate.Allowed:
 		r.blocked, r.move = true, blockedMove(s.Gate.Message)
 	case s.Deployment.withheld(s.name):
 		r.withheld, r.move = true, blockedMove(s.Deployment.withheldMessage(s.name))
-	case stopped(old) || s.Deployment.contract(s.name).PowerState == v1alpha1.PowerStopped:
+	case s.stopped(old):
 		r.move = blockedMove(messageStartFirst)
-	case !s.sameData(old) || roleOf(old) != v1alpha1.DataActive || dataOf(old).Generation == 0 || dataOf(old).FenceID != "" || old.Annotations[v1alpha1.AnnotationAbortMove] != "":
+	case !s.sameData(old) || !compute.Claimed(old) || !unfenced(old):
 		r.move = moveAt(v1alpha1.ReasonWaitingForHost, "waiting until the old guest can be backed up"+dataProblem(old, v1alpha1.ConditionBackedUp))
 	default:
 		return true
 	}
 	return false
+}
+
+// unfenced reports whether a guest is Active, and nothing remains of an earlier move's fence.
+func unfenced(cc *v1alpha1.ComputeContract) bool {
+	return compute.Role(cc) == v1alpha1.DataActive && !compute.MayBeFenced(cc) && cc.Annotations[v1alpha1.AnnotationAbortMove] == ""
 }

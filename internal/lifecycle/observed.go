@@ -79,7 +79,8 @@ func Lookups(d *Deployment, gate Verdict) []Lookup {
 	}
 	for i := range d.Spec.Contracts {
 		c := &d.Spec.Contracts[i]
-		if d.request(c.Name) == nil && m.want(c) == wantRequested && startable(d.lastPhase(c.Name)) && gate.Allowed && !d.withheld(c.Name) {
+		due := d.request(c.Name) == nil && m.want(c) == wantRequested && startable(d.lastPhase(c.Name))
+		if due && gate.Allowed && !d.withheld(c.Name) {
 			out = append(out, Lookup{Contract: c.Name, Name: ContractName(d, c.Name)})
 		}
 	}
@@ -88,17 +89,19 @@ func Lookups(d *Deployment, gate Verdict) []Lookup {
 
 // mayMove reports whether a contract has a replacement that may take over data.
 func (d *Deployment) mayMove(contract string) bool {
-	next, c := d.replacement(contract), d.contract(contract)
-	return next != nil && !next.Superseded && (c != nil && c.Data != nil ||
-		slices.ContainsFunc(d.Status.Data, func(e v1alpha1.ContractDataStatus) bool { return e.Contract == contract }))
+	c := d.contract(contract)
+	hasData := c != nil && c.Data != nil
+	hadData := slices.ContainsFunc(d.Status.Data, func(e v1alpha1.ContractDataStatus) bool { return e.Contract == contract })
+	return inEffect(d.replacement(contract)) && (hasData || hadData)
 }
 
 // settled reports whether a request's outcome is recorded and can no longer change.
 func settled(d *Deployment, r *v1alpha1.ContractRequest) bool {
-	if next := d.replacement(r.Contract); next != nil && !next.Superseded {
+	if inEffect(d.replacement(r.Contract)) {
 		return false // The guest ended during a hold, and its replacement has yet to take over.
 	}
-	return r.UID != "" && !r.Superseded && terminal(d.lastPhase(r.Contract)) && !d.replaces(r.Contract)
+	final := terminal(d.lastPhase(r.Contract)) && !d.replaces(r.Contract)
+	return final && r.UID != "" && !r.Superseded
 }
 
 // startable reports whether a contract can be requested when it is in the given phase.

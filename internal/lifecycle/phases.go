@@ -29,6 +29,9 @@ func Finished(c *v1alpha1.ComputeContract) bool {
 	return c.Status.Phase.Finished()
 }
 
+// editable reports whether a ComputeContract exists, and a change of its spec can still have an effect.
+func editable(c *v1alpha1.ComputeContract) bool { return c != nil && !Finished(c) && !c.Spec.Release }
+
 // deploymentPhase derives the deployment's phase from its contracts. The first matching rule applies.
 func deploymentPhase(m mode, contracts []v1alpha1.ContractStatus) v1alpha1.DeploymentPhase {
 	switch m {

@@ -6,6 +6,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -19,16 +20,16 @@ func (s step) syncPower(r *result) {
 	if s.want != wantRequested {
 		return
 	}
-	for _, cc := range []*v1alpha1.ComputeContract{r.live, r.replacement} {
-		if s.committed() && roleOf(cc) == v1alpha1.DataFenced && dataOf(s.replacement).Generation > 0 {
+	for _, cc := range []*v1alpha1.ComputeContract{r.current, r.replacement} {
+		if s.committed() && compute.Role(cc) == v1alpha1.DataFenced && compute.Claimed(s.replacement) {
 			continue // A restart would end the fence, and the guest would serve outdated data.
 		}
-		if cc != nil && !Finished(cc) && !cc.Spec.Release && cc.Spec.Power() != c.Power() {
+		if editable(cc) && cc.Spec.Power() != c.Power() {
 			r.acts = append(r.acts, Action{Do: SetPower, Contract: s.name, Name: cc.Name, UID: cc.UID, Power: c.Power(), Confirm: true})
 		}
 	}
-	if r.live != nil && !r.live.Spec.Release && !s.committed() && !awaitsRestore(r.live) {
-		r.power = powerCondition(c, r.live)
+	if editable(r.current) && !s.committed() && !compute.AwaitsRestore(r.current) {
+		r.power = powerCondition(c, r.current)
 	}
 }
 
@@ -51,7 +52,7 @@ func (r result) powerProblem() *metav1.Condition {
 	if r.power != nil && r.power.Status != metav1.ConditionTrue {
 		return r.power
 	}
-	if c := r.condition(v1alpha1.ConditionGuestStopped, metav1.ConditionTrue); c != nil && r.live.Spec.PowerState != v1alpha1.PowerStopped {
+	if c := r.condition(v1alpha1.ConditionGuestStopped, metav1.ConditionTrue); c != nil && r.current.Spec.PowerState != v1alpha1.PowerStopped {
 		return c
 	}
 	return nil

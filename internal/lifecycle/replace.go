@@ -6,6 +6,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -15,7 +16,10 @@ const replaceAfter = 10 * time.Minute
 // renews reports whether a contract in the given phase gets a new guest because of its replace
 // policy.
 func renews(c *v1alpha1.Contract, p v1alpha1.ContractPhase) bool {
-	return c != nil && (c.Replace == v1alpha1.ReplaceOnFailure || c.Replace == v1alpha1.ReplaceOnChange) && p == v1alpha1.ContractPhaseFailed
+	if c == nil || p != v1alpha1.ContractPhaseFailed {
+		return false
+	}
+	return c.Replace == v1alpha1.ReplaceOnFailure || c.Replace == v1alpha1.ReplaceOnChange
 }
 
 // replaces reports whether a failed contract will get a new ComputeContract.
@@ -23,8 +27,7 @@ func (d *Deployment) replaces(contract string) bool {
 	c := d.contract(contract)
 	// Do not replace a ComputeContract that vanished, because its guest may still be running as an
 	// orphan.
-	return renews(c, d.lastPhase(contract)) && d.last(contract).Message != messageVanished &&
-		modeOf(d) == modeLive && modeLive.want(c) == wantRequested
+	return renews(c, d.lastPhase(contract)) && d.last(contract).Message != messageVanished && modeOf(d).want(c) == wantRequested
 }
 
 // replaced reports whether to replace a failed contract now. The failure must already be in the
@@ -33,11 +36,15 @@ func (d *Deployment) replaces(contract string) bool {
 func (s step) replaced() bool {
 	// The field s.last is nil if a replacement guest has just taken over. In that case, the failure
 	// in the status belongs to the previous guest, and is no reason to replace the new one.
-	if !s.known || s.paused || s.last == nil || !s.Deployment.replaces(s.name) {
+	failed := s.last != nil && s.Deployment.replaces(s.name)
+	if !failed || !s.lookedUp || s.paused {
 		return false
 	}
+	if s.current == nil || s.due(s.current) {
+		return true
+	}
 	c := s.Deployment.contract(s.name)
-	return s.found == nil || s.due(s.found) || c.Replace == v1alpha1.ReplaceOnChange && !current(s.Deployment, c, s.found)
+	return c.Replace == v1alpha1.ReplaceOnChange && !upToDate(s.Deployment, c, s.current)
 }
 
 // due reports whether the delay replaceAfter has passed since a ComputeContract was requested. If
@@ -62,8 +69,7 @@ func (s step) ready(cc *v1alpha1.ComputeContract) bool {
 	if cc.Status.Phase != v1alpha1.ComputeHeld {
 		return cc.Status.Phase == v1alpha1.ComputeReleased && held != nil
 	}
-	if meta.IsStatusConditionFalse(cc.Status.Conditions, v1alpha1.ConditionGuestReachable) ||
-		meta.IsStatusConditionFalse(cc.Status.Conditions, v1alpha1.ConditionGuestBooted) {
+	if compute.Unreachable(cc) || compute.BootFailed(cc) {
 		return false
 	}
 	c := meta.FindStatusCondition(cc.Status.Conditions, v1alpha1.ConditionConfigured)
@@ -74,8 +80,8 @@ func (s step) ready(cc *v1alpha1.ComputeContract) bool {
 // configurationFailure explains why a started guest could not be configured. It returns "" if there
 // is no such failure.
 func configurationFailure(cc *v1alpha1.ComputeContract) string {
-	c := meta.FindStatusCondition(cc.Status.Conditions, v1alpha1.ConditionConfigured)
-	if c == nil || c.Status != metav1.ConditionFalse || cc.Status.Phase != v1alpha1.ComputeHeld && cc.Status.HeldAt == nil {
+	c := compute.Condition(cc, v1alpha1.ConditionConfigured, metav1.ConditionFalse)
+	if c == nil || !compute.Held(cc) && cc.Status.HeldAt == nil {
 		return "" // before the guest is held, a missing Secret may still be created
 	}
 	return c.Reason + ": " + c.Message

@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"slices"
 
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -12,60 +13,75 @@ import (
 // status write, and releases the old ComputeContract. No further replacement starts until the old
 // ComputeContract is deleted.
 
-// exchanged swaps the contract's entries in status.requests and status.replacements. It does so if
-// the replacement is ready, or if the current ComputeContract has ended. In the second case, the
-// contract continues with the replacement instead of finishing. That is possible only until the
-// status reports the contract as finished.
+// exchanged swaps the contract's entries in status.requests and status.replacements if the
+// replacement takes over.
 func (s step) exchanged() step {
-	if s.other == nil || s.other.Superseded || s.entry == nil || s.entry.Superseded || s.want != wantRequested || !s.known || s.paused {
-		return s
+	switch {
+	case !inEffect(s.entry) || !inEffect(s.replacementEntry):
+	case s.want != wantRequested || !s.lookedUp || s.paused:
+	case s.moves() && s.moveCompletes(), !s.moves() && s.replacementCompletes():
+		return s.swapped()
 	}
-	if s.moves() {
-		if s.takesOver() {
-			return s.swapped()
-		}
-		return s
+	return s
+}
+
+// replacementCompletes reports whether a replacement without data takes over. It does so if it is
+// ready, or if the current ComputeContract has ended. In the second case, the contract continues with
+// the replacement instead of finishing. That is possible only until the status reports the contract
+// as finished.
+func (s step) replacementCompletes() bool {
+	c, next := s.Deployment.contract(s.name), s.replacement
+	switch {
+	case c.Replace != v1alpha1.ReplaceOnChange || s.hasData(): // This replacement would not receive the data.
+		return false
+	case !s.matches(s.replacementEntry, next):
+		return s.currentEnded() && s.replacementUncreated()
+	case s.ready(next) && upToDate(s.Deployment, c, next):
+		return s.currentEnded() || !upToDate(s.Deployment, c, s.current)
 	}
-	c := s.Deployment.contract(s.name)
-	ended := !s.matches(s.entry, s.found) || Finished(s.found)
-	if c.Replace != v1alpha1.ReplaceOnChange || s.hasData() { // This replacement would not receive the data.
-		return s
-	}
-	switch next := s.replacement; {
-	case !s.matches(s.other, next):
-		if !ended || next != nil || s.other.UID != "" {
-			return s
-		}
-	case s.ready(next) && current(s.Deployment, c, next) && (ended || !current(s.Deployment, c, s.found)):
-	case !ended || next.Spec.Release || next.Status.Phase == v1alpha1.ComputeReleased:
-		return s
-	}
-	return s.swapped()
+	return s.currentEnded() && !releaseUnderway(next)
+}
+
+func (s step) currentEnded() bool { return !s.matches(s.entry, s.current) || Finished(s.current) }
+
+func (s step) replacementUncreated() bool {
+	return s.replacement == nil && s.replacementEntry.UID == ""
+}
+
+// releaseUnderway reports whether a guest ends or has ended for another reason than a failure.
+func releaseUnderway(cc *v1alpha1.ComputeContract) bool {
+	return cc.Spec.Release || cc.Status.Phase == v1alpha1.ComputeReleased
 }
 
 // swapped makes the replacement the contract's guest, and supersedes the previous guest.
 func (s step) swapped() step {
 	before := *s.entry
 	before.Superseded = true
-	s.entry, s.found, s.other, s.replacement = s.other, s.replacement, &before, s.found
+	s.entry, s.current, s.replacementEntry, s.replacement = s.replacementEntry, s.replacement, &before, s.current
 	s.last = nil // the status described the old ComputeContract
 	return s
 }
 
 // matches reports whether a ComputeContract belongs to an entry, even if its owner reference was removed.
 func (s step) matches(r *v1alpha1.ContractRequest, cc *v1alpha1.ComputeContract) bool {
-	return cc != nil && (s.Deployment.Owns(cc) && (r.UID == "" || r.UID == cc.UID) || r.UID == cc.UID && OwnerOf(cc) == nil)
+	switch {
+	case cc == nil:
+		return false
+	case s.Deployment.Owns(cc):
+		return r.UID == "" || r.UID == cc.UID
+	}
+	return r.UID == cc.UID && OwnerOf(cc) == nil
 }
 
 // replace decides what to do with the contract's replacement. It runs after the decision about the
 // current ComputeContract.
 func (s step) replace(r *result) {
 	c := s.Deployment.contract(s.name)
-	r.replaced = r.stale && s.want == wantRequested && c.Replace == v1alpha1.ReplaceOnChange && s.Deployment.unrunnable(s.name) == ""
+	r.replaced = r.stale && s.runnable() && c.Replace == v1alpha1.ReplaceOnChange
 	switch {
-	case s.other == nil:
+	case s.replacementEntry == nil:
 		s.next(r)
-	case s.moves() && s.want == wantRequested && r.live != nil && !r.entry.Superseded:
+	case s.moves() && s.keepsGuest(r):
 		s.move(r)
 	default:
 		s.followReplacement(r)
@@ -75,30 +91,32 @@ func (s step) replace(r *result) {
 // followReplacement creates, keeps or retires a replacement that is not part of a move.
 func (s step) followReplacement(r *result) {
 	c := s.Deployment.contract(s.name)
-	cc, other := s.replacement, *s.other
-	if s.paused && s.want == wantRequested && !other.Superseded {
-		r.other = &other
+	cc, entry := s.replacement, *s.replacementEntry
+	if s.paused && s.want == wantRequested && !entry.Superseded {
+		r.replacementEntry = &entry
 		return
 	}
-	other.Superseded = other.Superseded || !r.replaced || s.hasData()
-	if !s.matches(&other, cc) {
-		if other.UID != "" || other.Superseded {
+	entry.Superseded = entry.Superseded || !r.replaced || s.hasData()
+	if !s.matches(&entry, cc) {
+		if entry.UID != "" || entry.Superseded {
 			return // the replacement was deleted or never created
 		}
-		r.other = &other
+		r.replacementEntry = &entry
 		if cc != nil {
 			r.taken, r.requeue = true, true
 			return
 		}
-		r.acts = append(r.acts, s.create(other.ComputeContract, ""))
+		r.acts = append(r.acts, s.create(entry.ComputeContract, ""))
 		return
 	}
-	other.UID, r.other, r.replacement = cc.UID, &other, cc
+	entry.UID, r.replacementEntry, r.replacement = cc.UID, &entry, cc
 	why := replacementFailure(cc)
-	other.Superseded = other.Superseded || !current(s.Deployment, c, cc) || why != "" && Finished(cc) && s.due(cc)
-	r.requeue = r.requeue || !other.Superseded && (why != "" || cc.Status.Phase == v1alpha1.ComputeHeld) || OwnerOf(cc) == nil
+	retryDue := why != "" && Finished(cc) && s.due(cc)
+	entry.Superseded = entry.Superseded || !upToDate(s.Deployment, c, cc) || retryDue
+	hasTimeout := !entry.Superseded && (why != "" || compute.Held(cc))
+	r.requeue = r.requeue || hasTimeout || OwnerOf(cc) == nil
 	switch {
-	case other.Superseded:
+	case entry.Superseded:
 		r.acts = append(r.acts, s.retire(cc)...)
 	case why != "":
 		r.replacementFailure = why
@@ -116,21 +134,21 @@ func (s step) next(r *result) {
 		return cc.Labels[v1alpha1.LabelContract] == s.name && (r.entry == nil || cc.UID != r.entry.UID)
 	}
 	due := r.replaced
-	if s.want == wantRequested && r.live != nil && !r.entry.Superseded && !departing(r.live) {
+	if s.keepsGuest(r) && !compute.Departing(r.current) {
 		if s.hasData() {
 			due = s.readyToMove(r)
-		} else if roleOf(r.live) != "" && !s.Deployment.withheld(s.name) {
+		} else if compute.Role(r.current) != "" && !s.Deployment.withheld(s.name) {
 			due = false // The guest's data is removed from its ComputeContract first.
 		}
 	}
 	switch {
-	case !due || s.found.Spec.Release || s.found.Status.Phase == v1alpha1.ComputeReleasing:
+	case !due || s.current.Spec.Release || s.current.Status.Phase == v1alpha1.ComputeReleasing:
 	case !s.Gate.Allowed:
 		r.blocked = true
 	case s.Deployment.withheld(s.name):
 		r.withheld = true
 	case s.canReplace && !slices.ContainsFunc(s.Untracked, untracked):
-		r.other = &v1alpha1.ContractRequest{Contract: s.name, ComputeContract: NextName(s.Deployment, s.name, r.entry.ComputeContract)}
+		r.replacementEntry = &v1alpha1.ContractRequest{Contract: s.name, ComputeContract: NextName(s.Deployment, s.name, r.entry.ComputeContract)}
 		if s.hasData() {
 			r.move = moveAt(v1alpha1.ReasonWaitingForHost, "requesting the new guest")
 		}

@@ -8,6 +8,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/equality"
 
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -48,24 +49,23 @@ func fingerprinted(s *v1alpha1.ComputeContractSpec) *v1alpha1.ComputeContractSpe
 
 // comparedSpec returns the spec that a ComputeContract must have to match its contract.
 func comparedSpec(d *Deployment, c *v1alpha1.Contract, cc *v1alpha1.ComputeContract) *v1alpha1.ComputeContractSpec {
-	if cc.Status.AuthorityID != "" {
+	if compute.Adopted(cc) {
 		return adoptedSpec(d, c)
 	}
 	return contractSpec(d, c)
 }
 
-// current reports whether a ComputeContract still satisfies its contract. If the ComputeContract
+// upToDate reports whether a ComputeContract still satisfies its contract. If the ComputeContract
 // has no guest yet, it becomes outdated after any edit to the guest's description or to the choice
 // of host. The edited request may find a host even if the old request found none.
-func current(d *Deployment, c *v1alpha1.Contract, cc *v1alpha1.ComputeContract) bool {
+func upToDate(d *Deployment, c *v1alpha1.Contract, cc *v1alpha1.ComputeContract) bool {
 	now := comparedSpec(d, c, cc)
 	// Compare with the fingerprint of the spec that the controller originally applied. The stored
 	// spec can differ from the applied spec, because a webhook or a schema may have changed it.
 	if cc.Annotations[v1alpha1.AnnotationRequested] == fingerprint(now) || equality.Semantic.DeepEqual(fingerprinted(now), fingerprinted(&cc.Spec)) {
 		return true
 	}
-	hasGuest := cc.Status.Phase == v1alpha1.ComputeHeld || cc.Status.Receipt != nil || cc.Status.AuthorityID != ""
-	if !hasGuest || Finished(cc) {
+	if !compute.Placed(cc) || Finished(cc) {
 		return false
 	}
 	baseline := cmp.Or(cc.Annotations[v1alpha1.AnnotationBaseline], missingBaseline(now, cc), cc.Spec.Baseline())
@@ -112,8 +112,8 @@ func (s step) storeBaselines(r *result) {
 	if s.want != wantRequested {
 		return
 	}
-	for _, cc := range []*v1alpha1.ComputeContract{r.live, r.replacement} {
-		if cc == nil || Finished(cc) || cc.Spec.Release {
+	for _, cc := range []*v1alpha1.ComputeContract{r.current, r.replacement} {
+		if !editable(cc) {
 			continue
 		}
 		c := s.Deployment.contract(s.name)

@@ -6,6 +6,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -32,30 +33,26 @@ type step struct {
 	name  string
 	entry *v1alpha1.ContractRequest
 	last  *v1alpha1.ContractStatus
-	// The field named found holds the ComputeContract to which the contract's entry refers. If
-	// there is no entry, it holds the ComputeContract whose name a new entry would use. The field
-	// named known is true if the caller has looked up that name.
-	found *v1alpha1.ComputeContract
-	known bool
-	// canRequest is false if a new entry would exceed maxRequests.
-	canRequest bool
-	// The field named other is the contract's entry in status.replacements, and the field named
-	// replacement is that entry's ComputeContract. The field canReplace is false if
-	// status.replacements is full.
-	other       *v1alpha1.ContractRequest
-	replacement *v1alpha1.ComputeContract
-	canReplace  bool
+	// current is the ComputeContract of the entry, or the one whose name a new entry would use. It is
+	// valid only if lookedUp is true.
+	current  *v1alpha1.ComputeContract
+	lookedUp bool
+	// replacementEntry is the contract's entry in status.replacements, which refers to replacement.
+	replacementEntry *v1alpha1.ContractRequest
+	replacement      *v1alpha1.ComputeContract
+	// canRequest and canReplace are false if status.requests and status.replacements are full.
+	canRequest, canReplace bool
 	// data is the contract's next entry in status.data.
 	data v1alpha1.ContractDataStatus
 }
 
 // result is the decision about one contract.
 type result struct {
-	name   string
-	entry  *v1alpha1.ContractRequest // entry in status.requests, or nil
-	other  *v1alpha1.ContractRequest // entry in status.replacements, or nil
-	status *v1alpha1.ContractStatus  // nil omits the contract from the status
-	acts   []Action
+	name             string
+	entry            *v1alpha1.ContractRequest // entry in status.requests, or nil
+	replacementEntry *v1alpha1.ContractRequest // entry in status.replacements, or nil
+	status           *v1alpha1.ContractStatus  // nil omits the contract from the status
+	acts             []Action
 	// stale is true if the contract changed after its ComputeContract was created.
 	stale bool
 	// The field named replaced is true if the outdated guest is replaced automatically. If that
@@ -81,14 +78,14 @@ type result struct {
 	configured metav1.ConditionStatus
 	// power is the state of the power request, or nil if the contract never had one.
 	power *metav1.Condition
-	// live is the unfinished ComputeContract from which the contract's status is copied, or nil.
-	live *v1alpha1.ComputeContract
+	// current is the unfinished ComputeContract from which the contract's status is copied, or nil.
+	current *v1alpha1.ComputeContract
 	// replacement is the ComputeContract of the entry in status.replacements, or nil.
 	replacement *v1alpha1.ComputeContract
 	// data is the contract's next entry in status.data.
 	data v1alpha1.ContractDataStatus
 	// move describes the move that is due or in progress, or is nil.
-	move *moveState
+	move *moveReport
 	// edits collects the SetData actions until syncData adds them to acts.
 	edits []Action
 }
@@ -99,18 +96,15 @@ func (s step) decide() result {
 		return s.unrequested()
 	}
 	entry := *s.entry
-	entry.Superseded = entry.Superseded || s.want == wantStaged || s.want == wantDropped || s.replaced() || s.replacesUnreachable() || s.replacesEmpty()
-	// A release also releases the new guest of a move. The old guest must never continue after that,
-	// because it may lack the new guest's writes.
-	entry.Superseded = entry.Superseded || s.want == wantReleased && s.moves() && roleOf(s.found) == v1alpha1.DataFenced
+	entry.Superseded = entry.Superseded || s.supersedes()
 	s.entry = &entry
-	switch cc := s.found; {
-	case !s.known: // The ComputeContract was not looked up, because its outcome is already recorded.
+	switch cc := s.current; {
+	case !s.lookedUp: // The ComputeContract was not looked up, because its outcome is already recorded.
 		return s.keep()
-	case cc != nil && s.Deployment.Owns(cc) && (entry.UID == "" || entry.UID == cc.UID):
+	case s.matches(&entry, cc) && s.Deployment.Owns(cc):
 		entry.UID = cc.UID
 		return s.existing(cc)
-	case cc != nil && entry.UID == cc.UID && OwnerOf(cc) == nil:
+	case s.matches(&entry, cc):
 		// If the deployment is deleted with the Orphan propagation policy, the garbage collector
 		// removes the ComputeContract's owner reference. The guest must still be released. Poll the
 		// ComputeContract, because its changes may no longer trigger a reconcile of the deployment.
@@ -123,13 +117,36 @@ func (s step) decide() result {
 	return s.uncreated()
 }
 
+// supersedes reports whether the contract must give up its current ComputeContract.
+func (s step) supersedes() bool {
+	switch s.want {
+	case wantStaged, wantDropped:
+		return true
+	case wantReleased:
+		// A release also releases the new guest of a move. The old guest must never continue after that,
+		// because it may lack the new guest's writes.
+		return s.moves() && compute.Role(s.current) == v1alpha1.DataFenced
+	}
+	return s.replaced() || s.replacesUnreachable() || s.replacesEmpty()
+}
+
+// keepsGuest reports whether the contract is requested, and continues with an unfinished ComputeContract.
+func (s step) keepsGuest(r *result) bool {
+	return s.want == wantRequested && r.current != nil && !r.entry.Superseded
+}
+
+// inEffect reports whether an entry exists and is not superseded.
+func inEffect(entry *v1alpha1.ContractRequest) bool { return entry != nil && !entry.Superseded }
+
 // unrequested handles a contract that has no entry in status.requests.
 func (s step) unrequested() result {
 	last := s.phase()
+	ending := s.mode == modeEnding || s.mode == modeDeleting
+	declared := s.want == wantRequested || s.want == wantReleased
 	switch {
 	case active(last) && !s.Listed:
 		return s.keep() // the caller did not list, although NeedsList requires it
-	case active(last) && (s.mode == modeLive || s.mode == modeExpired) && (s.want == wantRequested || s.want == wantReleased):
+	case active(last) && !ending && declared:
 		return s.keep() // The guest is unknown; see hold.go.
 	case active(last) && (s.want == wantReleased || s.mode == modeDeleting):
 		return s.show(v1alpha1.ContractPhaseFailed, messageVanished)
@@ -155,7 +172,7 @@ func (s step) unrequested() result {
 		return r
 	case !s.canRequest:
 		return s.show(v1alpha1.ContractPhaseStaged, messageFull)
-	case s.other != nil:
+	case s.replacementEntry != nil:
 		return s.show(v1alpha1.ContractPhaseStaged, messageLeaves)
 	}
 	return s.request()
@@ -165,8 +182,8 @@ func (s step) unrequested() result {
 // ComputeContract is created.
 func (s step) request() result {
 	s.entry = &v1alpha1.ContractRequest{Contract: s.name, ComputeContract: ContractName(s.Deployment, s.name)}
-	switch cc := s.found; {
-	case !s.known: // the name must be looked up before it is used
+	switch cc := s.current; {
+	case !s.lookedUp: // the name must be looked up before it is used
 		return s.show(v1alpha1.ContractPhaseRequesting, "")
 	case cc != nil && s.Deployment.Owns(cc):
 		s.entry.UID = cc.UID
@@ -189,7 +206,7 @@ func (s step) uncreated() result {
 		r.blocked = !s.Gate.Allowed
 		return r
 	}
-	if hashed := HashedName(s.Deployment, s.name); s.found != nil {
+	if hashed := HashedName(s.Deployment, s.name); s.current != nil {
 		if s.entry.ComputeContract == hashed {
 			r := s.show(v1alpha1.ContractPhaseRequesting, messageTaken)
 			r.taken, r.requeue = true, true
@@ -200,7 +217,7 @@ func (s step) uncreated() result {
 	}
 	r := s.show(v1alpha1.ContractPhaseRequesting, "")
 	role := v1alpha1.DataActive
-	if s.other != nil {
+	if s.replacementEntry != nil {
 		role = v1alpha1.DataStandby // The previous guest is still being released.
 	}
 	r.acts = []Action{s.create(s.entry.ComputeContract, role)}
@@ -244,7 +261,7 @@ func (s step) existing(cc *v1alpha1.ComputeContract) result {
 	}
 	c := s.Deployment.contract(s.name)
 	r.requeue, r.acts = !s.unreachableDeadline().IsZero(), s.requestProbe(cc)
-	r.stale = c != nil && (!current(s.Deployment, c, cc) || s.needsRollback(cc))
+	r.stale = c != nil && (!upToDate(s.Deployment, c, cc) || s.needsRollback(cc))
 	if s.want == wantReleased && !cc.Spec.Release {
 		// Set Confirm, because a user may have requested the contract again since the deployment
 		// was read. A deployment that has ended needs no confirmation, because its end cannot be
@@ -304,7 +321,7 @@ func (s step) over(at v1alpha1.ContractPhase) result {
 	if s.mode == modeDeleting {
 		return s.show(at, "")
 	}
-	s.last, s.found, s.known = nil, nil, false
+	s.last, s.current, s.lookedUp = nil, nil, false
 	return s.unrequested()
 }
 
@@ -323,7 +340,8 @@ func (s step) keep() result {
 // show returns a result with the given phase. It preserves the winner and the receipt of the current request.
 func (s step) show(p v1alpha1.ContractPhase, message string) result {
 	next := &v1alpha1.ContractStatus{Name: s.name, Phase: p, Message: truncateMessage(message)}
-	if s.last != nil && (terminal(p) || active(p)) && s.phase() != v1alpha1.ContractPhaseStaged {
+	wasRequested := s.last != nil && s.phase() != v1alpha1.ContractPhaseStaged
+	if wasRequested && (terminal(p) || active(p)) {
 		next.Winner, next.Receipt = s.last.Winner, s.last.Receipt
 		if message == "" && terminal(p) {
 			next.Message = s.last.Message
@@ -340,7 +358,7 @@ func (s step) mirror(cc *v1alpha1.ComputeContract, p v1alpha1.ContractPhase) res
 	}
 	r := result{name: s.name, entry: s.entry, status: next}
 	if !Finished(cc) {
-		r.live = cc
+		r.current = cc
 	}
 	return r
 }

@@ -7,6 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -22,14 +23,18 @@ func (r result) unreachable() bool {
 // returns zero unless both the deployment and the contract have opted in.
 func (s step) unreachableDeadline() time.Time {
 	after := s.Deployment.Spec.ReplaceUnreachableAfterSeconds
-	if after == nil || s.want != wantRequested || !renews(s.Deployment.contract(s.name), v1alpha1.ContractPhaseFailed) ||
-		terminal(s.phase()) || !s.matches(s.entry, s.found) || contractPhases[s.found.Status.Phase] == v1alpha1.ContractPhaseReleasing || Finished(s.found) {
+	switch {
+	case after == nil || !renews(s.Deployment.contract(s.name), v1alpha1.ContractPhaseFailed):
+		return time.Time{}
+	case s.want != wantRequested || terminal(s.phase()):
+		return time.Time{}
+	case s.currentEnded() || s.current.Status.Phase == v1alpha1.ComputeReleasing:
 		return time.Time{}
 	}
-	if power := s.Deployment.contract(s.name).Power(); power.PowerState == v1alpha1.PowerStopped || power != s.found.Spec.Power() {
+	if power := s.Deployment.contract(s.name).Power(); power.PowerState == v1alpha1.PowerStopped || power != s.current.Spec.Power() {
 		return time.Time{} // a power request never triggers a replacement
 	}
-	c := meta.FindStatusCondition(s.found.Status.Conditions, v1alpha1.ConditionGuestReachable)
+	c := meta.FindStatusCondition(s.current.Status.Conditions, v1alpha1.ConditionGuestReachable)
 	if c == nil || c.Status != metav1.ConditionFalse {
 		return time.Time{}
 	}
@@ -40,10 +45,15 @@ func (s step) unreachableDeadline() time.Time {
 // enough to be replaced. It returns false if no new guest can be requested at the moment, or if a
 // replacement is already in progress. A move is an exception, because it waits for the old guest.
 func (s step) unreachableTooLong() bool {
-	deadline := s.unreachableDeadline()
-	free := s.other == nil || s.moves() && !s.committed()
-	return !deadline.IsZero() && !s.Now.Before(deadline) && free && s.Gate.Allowed && !s.Deployment.withheld(s.name) &&
-		!meta.IsStatusConditionFalse(s.found.Status.Conditions, v1alpha1.ConditionRecordsWritable)
+	switch deadline := s.unreachableDeadline(); {
+	case deadline.IsZero() || s.Now.Before(deadline):
+		return false
+	case !s.Gate.Allowed || s.Deployment.withheld(s.name):
+		return false
+	case meta.IsStatusConditionFalse(s.current.Status.Conditions, v1alpha1.ConditionRecordsWritable):
+		return false
+	}
+	return s.replacementEntry == nil || s.moves() && !s.committed()
 }
 
 // replacesUnreachable reports whether to replace an unreachable guest now. The requester must have
@@ -53,9 +63,11 @@ func (s step) replacesUnreachable() bool {
 	if !s.unreachableTooLong() {
 		return false
 	}
-	c := meta.FindStatusCondition(s.found.Status.Conditions, v1alpha1.ConditionFailureConfirmed)
-	return c != nil && c.Status == metav1.ConditionTrue && c.ObservedGeneration == s.found.Generation &&
-		!c.LastTransitionTime.Time.Before(s.unreachableDeadline()) && s.Now.Sub(c.LastTransitionTime.Time).Abs() <= confirmationTerm
+	c := compute.Condition(s.current, v1alpha1.ConditionFailureConfirmed, metav1.ConditionTrue)
+	if c == nil || c.ObservedGeneration != s.current.Generation {
+		return false
+	}
+	return !c.LastTransitionTime.Time.Before(s.unreachableDeadline()) && s.Now.Sub(c.LastTransitionTime.Time).Abs() <= confirmationTerm
 }
 
 // requestProbe returns a RequestProbe action, which asks the requester to confirm that the guest is

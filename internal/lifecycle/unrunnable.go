@@ -77,3 +77,8 @@ func (o *Observed) setContractsSupported(conditions *[]metav1.Condition, m mode)
 	meta.SetStatusCondition(conditions,
 		condition(v1alpha1.ConditionContractsSupported, false, v1alpha1.ReasonUnsupportedComputeKind, message, d.Generation, o.Now))
 }
+
+// runnable reports whether the contract is requested and this installation can run it.
+func (s step) runnable() bool {
+	return s.want == wantRequested && s.Deployment.unrunnable(s.name) == ""
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -24,7 +25,7 @@ func adopt(o *Observed, m mode) (adopted []v1alpha1.ContractRequest, unwanted []
 		switch {
 		case runs(a) == runs(b):
 			// After a move, the guest with the highest generation has the data.
-			return cmp.Or(cmp.Compare(dataOf(b).Generation, dataOf(a).Generation), cmp.Compare(roleOf(a), roleOf(b)))
+			return cmp.Or(cmp.Compare(compute.Data(b).Generation, compute.Data(a).Generation), cmp.Compare(compute.Role(a), compute.Role(b)))
 		case runs(a):
 			return -1
 		}
@@ -38,10 +39,13 @@ func adopt(o *Observed, m mode) (adopted []v1alpha1.ContractRequest, unwanted []
 		// deployment.
 		late := terminal(d.lastPhase(name))
 		w := m.want(d.contract(name))
-		if adoptedGuest(cc) && m == modeLive && w != wantDropped && (taken || w != wantRequested) {
+		declared := m == modeLive && w != wantDropped
+		vacant := w == wantRequested && !taken
+		if adoptedGuest(cc) && declared && !vacant {
 			continue // An adopted guest waits until its contract is requested and has no other guest.
 		}
-		if !validName(name) || taken || late || divergence(cc) != "" {
+		usable := validName(name) && divergence(cc) == ""
+		if !usable || taken || late {
 			unwanted = append(unwanted, cc)
 			continue
 		}

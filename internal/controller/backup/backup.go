@@ -13,6 +13,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/backup/repository"
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -54,7 +55,7 @@ func (p *pass) generation(ctx context.Context) (int64, error) {
 // abortsMove reports whether the user has told a fenced guest to continue. A change of the role is not
 // enough, because a restored store may not know that a successor has taken over.
 func (p *pass) abortsMove() bool {
-	return dataOf(p.c).FenceID != "" && p.c.Annotations[v1alpha1.AnnotationAbortMove] != ""
+	return compute.MayBeFenced(p.c) && p.c.Annotations[v1alpha1.AnnotationAbortMove] != ""
 }
 
 // backUp takes a backup of an Active guest, and answers the request that asked for it.
@@ -245,7 +246,7 @@ func (p *pass) reportBackup(s repository.Snapshot, result transfer.BackupResult)
 
 // forget removes this controller's part of the status from a contract that no longer has data.
 func (p *pass) forget(ctx context.Context) error {
-	if p.data().FenceID != "" && hasGuest(p.c) && !stopped(p.c) {
+	if p.data().FenceID != "" && compute.HasGuest(p.c) && !compute.Stopped(p.c) {
 		if err := p.unfence(ctx); err != nil {
 			return err
 		}

@@ -19,6 +19,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/backup/repository"
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
 	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -253,7 +254,7 @@ func TestContractWithoutDataLosesItsStatusAndItsFence(t *testing.T) {
 	w.change("a", role(v1alpha1.DataFenced))
 	w.change("a", func(c *v1alpha1.ComputeContract) { c.Spec.Data, c.Spec.Backup, c.Spec.DataRole = nil, nil, "" })
 	c := w.get("a")
-	w.equal("status.data, BackedUp and running", []any{c.Status.Data, reasonOf(c, backedUp), a.Running()}, []any{nil, "", true})
+	w.equal("status.data, BackedUp and running", []any{c.Status.Data, compute.Reason(c, backedUp), a.Running()}, []any{nil, "", true})
 }
 
 func TestListKeepsOldDailyAndManualBackups(t *testing.T) {

@@ -19,6 +19,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/generated/informers/externalversions"
 )
@@ -122,9 +123,9 @@ func (c *Controller) changed(old, current any) {
 	k := Key{framework.WorkspaceOf(cc), cc.Name}
 	c.reconciler.Changed(k, was, is)
 	c.runner.Queue.Add(k)
-	if hasData(cc) {
+	if compute.DeclaresData(cc) {
 		for _, other := range c.api.Sharing(k.Workspace, cc.Spec.Backup.Repository) {
-			if other.Name != k.Name && !ended(other) {
+			if other.Name != k.Name && !compute.Ended(other) {
 				c.runner.Queue.Add(Key{k.Workspace, other.Name})
 			}
 		}
@@ -132,7 +133,7 @@ func (c *Controller) changed(old, current any) {
 }
 
 func relevant(c *v1alpha1.ComputeContract) bool {
-	return c != nil && (hasData(c) || c.Status.Data != nil)
+	return c != nil && (compute.DeclaresData(c) || c.Status.Data != nil)
 }
 
 // trim keeps only the identity of a contract without data, so that such a contract costs little memory.
@@ -149,7 +150,7 @@ func trim(o any) (any, error) {
 }
 
 func byRepository(o any) ([]string, error) {
-	if c := o.(*v1alpha1.ComputeContract); hasData(c) {
+	if c := o.(*v1alpha1.ComputeContract); compute.DeclaresData(c) {
 		return []string{framework.WorkspaceOf(c) + "/" + c.Spec.Backup.Repository}, nil
 	}
 	return nil, nil
@@ -176,7 +177,7 @@ func setGauges(contracts []any, now time.Time) {
 		if overdue(c, now) {
 			late++
 		}
-		if reason := reasonOf(c, v1alpha1.ConditionRestored); reason != "" && !slices.Contains(normalReasons, reason) && !holdsData(c) && !ended(c) {
+		if reason := compute.Reason(c, v1alpha1.ConditionRestored); reason != "" && !slices.Contains(normalReasons, reason) && !compute.OwnsData(c) && !compute.Ended(c) {
 			waiting++
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/util/awake"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -93,22 +94,22 @@ func decide(c *v1alpha1.ComputeContract, m *memory, now time.Time) (task, time.D
 }
 
 func nextTask(c *v1alpha1.ComputeContract, m *memory, now time.Time) (task, time.Duration) {
-	data := dataOf(c)
+	data := compute.Data(c)
 	switch {
-	case ended(c) || data.Finished:
-	case !hasData(c):
-		if c.Status.Data != nil && !releasing(c) {
+	case compute.Ended(c) || data.Finished:
+	case !compute.DeclaresData(c):
+		if c.Status.Data != nil && !compute.ReleaseRequested(c) {
 			return taskForget, 0
 		}
-	case releasing(c):
-		if hasGuest(c) {
+	case compute.ReleaseRequested(c):
+		if compute.HasGuest(c) {
 			return taskFinish, 0
 		}
-	case !hasGuest(c):
-		if !adopted(c) && reasonOf(c, v1alpha1.ConditionRestored) != v1alpha1.ReasonRestoring {
+	case !compute.HasGuest(c):
+		if !compute.Adopted(c) && compute.Reason(c, v1alpha1.ConditionRestored) != v1alpha1.ReasonRestoring {
 			return taskCheckStorage, 0
 		}
-	case !holdsData(c) && !m.configured:
+	case !compute.OwnsData(c) && !m.configured:
 		return taskOfNewGuest(c, m), 0
 	case c.Spec.DataRole == v1alpha1.DataActive:
 		return taskOfActiveGuest(c, m, now)
@@ -140,7 +141,7 @@ func taskOfActiveGuest(c *v1alpha1.ComputeContract, m *memory, now time.Time) (t
 	online := offline(c) == nil
 	wait := max(untilBackup(c, m, now), userDataWait(c, now))
 	switch {
-	case online && (manualToken(c) != "" || claimToken(c) != "" || requested(c) || dataOf(c).FenceID != ""):
+	case online && (manualToken(c) != "" || claimToken(c) != "" || requested(c) || compute.MayBeFenced(c)):
 		return taskRequestedBackup, 0
 	case m.maintenanceOwed && remaining(m.maintainedAt, minMaintenanceInterval, now) == 0:
 		return taskMaintain, 0
@@ -158,7 +159,7 @@ var completedReasons = []string{v1alpha1.ReasonBackedUp, v1alpha1.ReasonInconsis
 // untilBackup returns the time until the next scheduled backup. After a failure, a backup is due.
 func untilBackup(c *v1alpha1.ComputeContract, m *memory, now time.Time) time.Duration {
 	last := lastBackup(c)
-	if last.IsZero() || m.repairOwed || !slices.Contains(completedReasons, reasonOf(c, v1alpha1.ConditionBackedUp)) {
+	if last.IsZero() || m.repairOwed || !slices.Contains(completedReasons, compute.Reason(c, v1alpha1.ConditionBackedUp)) {
 		return 0
 	}
 	if !m.backedUpAt.IsZero() { // This time is exact, and a change of the clock does not affect it.

@@ -9,6 +9,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -90,7 +91,7 @@ func explainStorage(c *v1alpha1.ComputeContract, err error) *problem {
 	name := contractName(c)
 	switch {
 	case errors.Is(err, storage.ErrUnavailable), errors.Is(err, storage.ErrInvalidLocation):
-		if !holdsData(c) {
+		if !compute.OwnsData(c) {
 			return problemf(v1alpha1.ReasonStorageUnavailable, "cannot read the backups of %s, so its guest waits; check %s: %v", name, locationName(c), err)
 		}
 		return problemf(v1alpha1.ReasonStorageUnavailable, "cannot store the backups of %s; check %s: %v", name, locationName(c), err)
@@ -105,7 +106,7 @@ func explainStorage(c *v1alpha1.ComputeContract, err error) *problem {
 		return problemf(v1alpha1.ReasonSuperseded, "a newer guest owns the backups of %s; release this guest, or run backup --claim", name)
 	case errors.Is(err, repository.ErrFull):
 		return problemf(v1alpha1.ReasonRepositoryFull, "the backups of %s have reached %s; raise data.maxSize, or lower data.keepDays", name, units.FormatSize(c.Spec.Data.SizeLimit()))
-	case errors.Is(err, repository.ErrDamaged), errors.Is(err, transfer.ErrIncomplete) && !holdsData(c):
+	case errors.Is(err, repository.ErrDamaged), errors.Is(err, transfer.ErrIncomplete) && !compute.OwnsData(c):
 		return problemf(v1alpha1.ReasonRepositoryDamaged, "the backups of %s are damaged; check the storage with `restic check --read-data`, and set data.from to an intact backup if a restore fails: %v", name, err)
 	}
 	return nil
@@ -118,7 +119,7 @@ func (p *pass) repositoryMissing(evidence string) *problem {
 		location = locationName(p.c) + " (or the backup directory, if that Secret has no url)"
 	}
 	switch {
-	case holdsData(p.c): // If the storage returned first, the value none would ask for an empty guest.
+	case compute.OwnsData(p.c): // If the storage returned first, the value none would ask for an empty guest.
 		remedy = "run backup --claim"
 	case p.c.Spec.Data.From == v1alpha1.FromNone:
 		remedy = "remove data.from and then set it to none again, because each value applies once"

@@ -14,6 +14,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/backup/repository"
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -108,7 +109,7 @@ func (p *pass) takeFinalBackup(ctx context.Context) (err error) {
 	}
 	// PathMissing beside a fenceID lets a rollback proceed without a final backup. Only a failure of this
 	// backup may have that effect.
-	if p.memory.failures == 0 && reasonOf(p.c, v1alpha1.ConditionBackedUp) == v1alpha1.ReasonPathMissing {
+	if p.memory.failures == 0 && compute.Reason(p.c, v1alpha1.ConditionBackedUp) == v1alpha1.ReasonPathMissing {
 		p.set(v1alpha1.ConditionBackedUp, metav1.ConditionUnknown, v1alpha1.ReasonFenced, "the final backup is running")
 	}
 	if err := p.announceFence(ctx); err != nil {
@@ -178,14 +179,14 @@ func (p *pass) unfence(ctx context.Context) error {
 
 // finish prepares the release of the guest, and sets status.data.finished when the release may proceed.
 func (p *pass) finish(ctx context.Context) error {
-	if !holdsData(p.c) && p.c.Spec.DataRole != v1alpha1.DataStandby && !skipsFinalBackup(p.c) {
+	if !compute.OwnsData(p.c) && p.c.Spec.DataRole != v1alpha1.DataStandby && !skipsFinalBackup(p.c) {
 		// The repository shows a claim that a restored store lacks. An error must not delay the release,
 		// because a wrong storage is a usual reason to release a guest that has no data.
 		if err := p.open(ctx); err != nil && ctx.Err() != nil {
 			return err
 		}
 	}
-	if !holdsData(p.c) {
+	if !compute.OwnsData(p.c) {
 		p.data().Finished = true
 		return nil
 	}
@@ -242,7 +243,7 @@ func (p *pass) givesUp(err error) bool {
 
 // reportLoss reports a release without a final backup.
 func (p *pass) reportLoss(cause error) {
-	if !errors.Is(cause, errSkipped) && reasonOf(p.stored, v1alpha1.ConditionBackedUp) != v1alpha1.ReasonFinalBackupFailed {
+	if !errors.Is(cause, errSkipped) && compute.Reason(p.stored, v1alpha1.ConditionBackedUp) != v1alpha1.ReasonFinalBackupFailed {
 		abandoned.Inc()
 	}
 	remedy := "run kubectl infra undelete to see whether the host keeps the disk"
@@ -258,7 +259,7 @@ func (p *pass) reportLoss(cause error) {
 			"the rollback has replaced the old guest without a final backup, which matters only if you need that guest's last changes; "+remedy)
 		return
 	}
-	if isUnreachable(cause) && stopped(p.c) {
+	if isUnreachable(cause) && compute.Stopped(p.c) {
 		cause = errStopped
 	}
 	// The remedy of the cause no longer applies, because the guest is about to end.

@@ -19,6 +19,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -94,7 +95,7 @@ func (l *locations) directoryLost(ctx context.Context, workspace string) (bool, 
 func (l *locations) directoryEmptied(workspace string, contracts []any) (bool, error) {
 	if !slices.ContainsFunc(contracts, func(o any) bool {
 		c := o.(*v1alpha1.ComputeContract)
-		return framework.WorkspaceOf(c) == workspace && hasData(c) && c.Spec.Backup.SecretRef == nil && !ended(c) && len(dataOf(c).Backups) > 0
+		return framework.WorkspaceOf(c) == workspace && compute.DeclaresData(c) && c.Spec.Backup.SecretRef == nil && !compute.Ended(c) && len(compute.Data(c).Backups) > 0
 	}) {
 		return false, nil
 	}

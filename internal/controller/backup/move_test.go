@@ -13,6 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/controller/backup/backuptest"
 	"socialweb.computer/infra-apiserver/internal/testutil/testrestic"
 	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -305,7 +306,7 @@ func TestPathThatNeverExistedWaivesNoFinalBackup(t *testing.T) {
 	var during string
 	old.Before = func(_ context.Context, method string) error {
 		if method == "Backup" {
-			during = reasonOf(w.get("old"), backedUp)
+			during = compute.Reason(w.get("old"), backedUp)
 		}
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -23,7 +24,7 @@ type predecessor struct {
 // release. A claim would supersede that guest, and lose its last changes.
 func (p *pass) awaitReleases() error {
 	for _, other := range p.others() {
-		if releasing(other) && hasGuest(other) && holdsData(other) && !dataOf(other).Finished && !skipsFinalBackup(other) {
+		if compute.ReleaseRequested(other) && compute.HasGuest(other) && compute.OwnsData(other) && !compute.Data(other).Finished && !skipsFinalBackup(other) {
 			return errWaiting
 		}
 	}
@@ -47,13 +48,13 @@ func (p *pass) awaitTurn(ctx context.Context) (predecessor, error) {
 	if err != nil {
 		return predecessor{}, err
 	}
-	data := dataOf(c)
+	data := compute.Data(c)
 	switch {
-	case !hasData(c) || c.Spec.Backup.Repository != p.c.Spec.Backup.Repository:
+	case !compute.DeclaresData(c) || c.Spec.Backup.Repository != p.c.Spec.Backup.Repository:
 		return predecessor{}, nil // A contract must not be able to affect the guest of another repository.
-	case ended(c) || data.Finished:
+	case compute.Ended(c) || data.Finished:
 		return predecessor{contract: c, ended: true, finalBackup: data.FinalBackup}, nil
-	case !holdsData(c):
+	case !compute.OwnsData(c):
 		return predecessor{}, nil
 	case c.Spec.DataRole != v1alpha1.DataFenced || data.FinalBackup == "":
 		return predecessor{}, p.waitForFinalBackup()
@@ -87,7 +88,7 @@ func (p *pass) checkFence(ctx context.Context, before predecessor) error {
 		return nil
 	case err != nil:
 		return problemf(v1alpha1.ReasonRestoreFailed, "cannot confirm that the old guest is still stopped; release ComputeContract %s to continue without it: %v", c.Name, err)
-	case fence == dataOf(c).FenceID:
+	case fence == compute.Data(c).FenceID:
 		return nil
 	}
 	withdrawn := &pass{Reconciler: p.Reconciler, key: Key{p.key.Workspace, c.Name}, stored: c, c: c.DeepCopy()}

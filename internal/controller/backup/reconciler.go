@@ -11,6 +11,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/backup/repository"
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -51,7 +52,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, k Key) (time.Time, error) {
 		}
 	}()
 	stored, err := r.API.Contract(ctx, k)
-	if framework.IsGone(err) || err == nil && !hasData(stored) && stored.Status.Data == nil {
+	if framework.IsGone(err) || err == nil && !compute.DeclaresData(stored) && stored.Status.Data == nil {
 		r.memories.Delete(k)
 		return time.Time{}, nil
 	}
@@ -82,7 +83,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, k Key) (time.Time, error) {
 		p.memory.inspected = false
 		return time.Time{}, framework.IgnoreGone(err)
 	}
-	p.memory.inputs, p.memory.status = inputsOf(p.c), dataOf(p.stored) // A claim changes the inputs.
+	p.memory.inputs, p.memory.status = inputsOf(p.c), compute.Data(p.stored) // A claim changes the inputs.
 	return p.requeueAt(err), nil
 }
 
@@ -91,10 +92,10 @@ func (r *Reconciler) recall(k Key, c *v1alpha1.ComputeContract) *memory {
 	found, _ := r.memories.Load(k)
 	m, _ := found.(*memory)
 	if m == nil || m.inputs.uid != c.UID {
-		m = &memory{maintenanceOwed: reasonOf(c, v1alpha1.ConditionBackedUp) == v1alpha1.ReasonRepositoryDamaged}
+		m = &memory{maintenanceOwed: compute.Reason(c, v1alpha1.ConditionBackedUp) == v1alpha1.ReasonRepositoryDamaged}
 		r.memories.Store(k, m)
 	}
-	in, status := inputsOf(c), dataOf(c)
+	in, status := inputsOf(c), compute.Data(c)
 	status.Progress, m.status.Progress = nil, nil
 	if in.data != m.inputs.data || in.isPaused != m.inputs.isPaused {
 		m.maintainedAt = time.Time{}
@@ -199,7 +200,7 @@ func (p *pass) requeueAt(err error) time.Time {
 	var at time.Time
 	if next, wait := decide(p.c, p.memory, now); next != taskNone {
 		at = now.Add(wait)
-	} else if hasData(p.c) && hasGuest(p.c) && stoppedByOwner(p.c) {
+	} else if compute.DeclaresData(p.c) && compute.HasGuest(p.c) && stoppedByOwner(p.c) {
 		if wait := untilBackup(p.c, p.memory, now); wait > 0 {
 			at = now.Add(wait)
 		}
@@ -240,7 +241,7 @@ func (p *pass) logout() {
 // others returns the other contracts that use the repository and have not ended.
 func (p *pass) others() (found []*v1alpha1.ComputeContract) {
 	for _, other := range p.API.Sharing(p.key.Workspace, p.c.Spec.Backup.Repository) {
-		if other.Name != p.c.Name && !ended(other) {
+		if other.Name != p.c.Name && !compute.Ended(other) {
 			found = append(found, other)
 		}
 	}

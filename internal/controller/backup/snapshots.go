@@ -12,6 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/backup/repository"
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -97,7 +98,7 @@ func (p *pass) recordSnapshots() {
 
 // owns reports whether the guest has the repository's highest generation.
 func (p *pass) owns() bool {
-	return hasGuest(p.c) && p.snapshots.Generation() > 0 && p.snapshots[0].AuthorizedKey == p.c.Status.Attempt.AuthorizedKey
+	return compute.HasGuest(p.c) && p.snapshots.Generation() > 0 && p.snapshots[0].AuthorizedKey == p.c.Status.Attempt.AuthorizedKey
 }
 
 func day(t time.Time) string { return t.UTC().Format(time.DateOnly) }
@@ -134,7 +135,7 @@ func listed(snapshots repository.Snapshots) []v1alpha1.Backup {
 // newFrom returns the value of data.from, or "" if that value has been applied.
 func (p *pass) newFrom() string {
 	from := p.c.Spec.Data.From
-	if p.c.Spec.Backup.FromApplied || slices.Contains(dataOf(p.c).AppliedFrom, from) {
+	if p.c.Spec.Backup.FromApplied || slices.Contains(compute.Data(p.c).AppliedFrom, from) {
 		return ""
 	}
 	return from
@@ -147,7 +148,7 @@ func (p *pass) checkEmpty(ctx context.Context) error {
 	switch {
 	case p.newFrom() == v1alpha1.FromNone:
 		return nil
-	case p.c.Spec.Backup.Latest != "" || len(dataOf(p.c).Backups) > 0:
+	case p.c.Spec.Backup.Latest != "" || len(compute.Data(p.c).Backups) > 0:
 		return p.repositoryMissing("had backups")
 	}
 	// A deployment that was created again remembers no backups, but the other guests do.

@@ -17,6 +17,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -85,7 +86,7 @@ func (p *pass) save(ctx context.Context) error {
 		if readErr != nil {
 			return readErr
 		}
-		was, is := dataOf(p.stored), dataOf(latest)
+		was, is := compute.Data(p.stored), compute.Data(latest)
 		was.Progress, is.Progress = nil, nil // A report of progress can succeed after its timeout.
 		if latest.UID != p.stored.UID || !equality.Semantic.DeepEqual(was, is) {
 			return err
@@ -112,7 +113,7 @@ func (p *pass) confirm(ctx context.Context) error {
 func (p *pass) recordEvents(ctx context.Context, written *v1alpha1.ComputeContract) {
 	for _, kind := range ownConditions {
 		c := meta.FindStatusCondition(written.Status.Conditions, kind)
-		if c == nil || c.Reason == reasonOf(p.stored, kind) {
+		if c == nil || c.Reason == compute.Reason(p.stored, kind) {
 			continue
 		}
 		klog.FromContext(ctx).V(1).Info("Condition changed", "type", kind, "reason", c.Reason, "message", c.Message)
@@ -163,22 +164,22 @@ func (p *pass) reportFailure(err error) {
 // outranksOverdue reports whether a reason of BackedUp stays when the backup becomes overdue. The
 // deployment controller needs the reason PathMissing to start a rollback without a final backup.
 func (p *pass) outranksOverdue(reason string) bool {
-	return slices.Contains(lastingReasons, reason) || reason == v1alpha1.ReasonPathMissing && dataOf(p.c).PendingFrom != ""
+	return slices.Contains(lastingReasons, reason) || reason == v1alpha1.ReasonPathMissing && compute.Data(p.c).PendingFrom != ""
 }
 
 // reportAge updates BackedUp for a guest whose backup is due but has not been taken.
 func (p *pass) reportAge() {
 	now := p.Clock.Now()
-	if !hasData(p.c) || !hasGuest(p.c) || releasing(p.c) || p.outranksOverdue(reasonOf(p.c, v1alpha1.ConditionBackedUp)) {
+	if !compute.DeclaresData(p.c) || !compute.HasGuest(p.c) || compute.ReleaseRequested(p.c) || p.outranksOverdue(compute.Reason(p.c, v1alpha1.ConditionBackedUp)) {
 		return
 	}
-	switch reason := reasonOf(p.c, v1alpha1.ConditionBackedUp); {
+	switch reason := compute.Reason(p.c, v1alpha1.ConditionBackedUp); {
 	case stoppedByOwner(p.c):
-		if p.c.Spec.DataRole == v1alpha1.DataActive && holdsData(p.c) && untilBackup(p.c, p.memory, now) == 0 {
+		if p.c.Spec.DataRole == v1alpha1.DataActive && compute.OwnsData(p.c) && untilBackup(p.c, p.memory, now) == 0 {
 			p.set(v1alpha1.ConditionBackedUp, metav1.ConditionUnknown, v1alpha1.ReasonStopped, p.notBackedUp()+" until the guest starts")
 		}
 	case !overdue(p.c, now) || reason == v1alpha1.ReasonOverdue:
-	case stopped(p.c):
+	case compute.Stopped(p.c):
 		p.set(v1alpha1.ConditionBackedUp, metav1.ConditionFalse, v1alpha1.ReasonOverdue, p.notBackedUp()+": the host has suspended the guest; ask the host to resume it")
 	case offline(p.c) != nil:
 		p.set(v1alpha1.ConditionBackedUp, metav1.ConditionFalse, v1alpha1.ReasonOverdue, p.notBackedUp()+": "+errUnreachable.message)
@@ -201,15 +202,15 @@ func (p *pass) notBackedUp() string {
 
 // refuseRequests answers the annotations that ask for a backup which this guest cannot take.
 func (p *pass) refuseRequests() {
-	if !hasData(p.c) {
+	if !compute.DeclaresData(p.c) {
 		return
 	}
 	switch {
-	case ended(p.c) || releasing(p.c):
+	case compute.Ended(p.c) || compute.ReleaseRequested(p.c):
 		p.answer("", "the guest is being released, or has ended")
 	case p.c.Spec.DataRole != v1alpha1.DataActive:
 		p.answer("", "the guest is "+string(p.c.Spec.DataRole)+"; wait for the move to end, or run `kubectl infra move --abort`")
-	case !hasGuest(p.c) || !holdsData(p.c) && !p.memory.configured:
+	case !compute.HasGuest(p.c) || !compute.OwnsData(p.c) && !p.memory.configured:
 		p.answer("", "the guest does not have its data yet; see the condition Restored")
 	case offline(p.c) != nil:
 		p.answer("", offline(p.c).Error())
@@ -246,7 +247,7 @@ func (p *pass) progress(ctx context.Context, operation v1alpha1.DataOperation) f
 			return
 		}
 		p.data().Progress = &v1alpha1.DataProgress{Operation: operation, Bytes: bytes, TotalBytes: total}
-		if overdue(p.c, now) && now.Sub(p.began) >= p.c.Spec.Data.Every() && reasonOf(p.c, v1alpha1.ConditionBackedUp) != v1alpha1.ReasonOverdue {
+		if overdue(p.c, now) && now.Sub(p.began) >= p.c.Spec.Data.Every() && compute.Reason(p.c, v1alpha1.ConditionBackedUp) != v1alpha1.ReasonOverdue {
 			p.set(v1alpha1.ConditionBackedUp, metav1.ConditionFalse, v1alpha1.ReasonOverdue, p.notBackedUp()+": the backup takes longer than its interval; raise data.everySeconds")
 		}
 		ctx, cancel := context.WithTimeout(ctx, progressTimeout)

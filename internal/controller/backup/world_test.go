@@ -27,6 +27,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 	"socialweb.computer/infra-apiserver/internal/testutil/testleak"
 	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -114,7 +115,7 @@ func (w *world) Sharing(_, name string) (found []*v1alpha1.ComputeContract) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, c := range w.contracts {
-		if hasData(c) && c.Spec.Backup.Repository == name {
+		if compute.DeclaresData(c) && c.Spec.Backup.Repository == name {
 			found = append(found, c)
 		}
 	}
@@ -157,7 +158,7 @@ func (w *world) get(name string) *v1alpha1.ComputeContract {
 	return w.contracts[name].DeepCopy()
 }
 
-func (w *world) data(name string) v1alpha1.GuestDataStatus { return dataOf(w.get(name)) }
+func (w *world) data(name string) v1alpha1.GuestDataStatus { return compute.Data(w.get(name)) }
 
 func (w *world) edit(name string, change func(*v1alpha1.ComputeContract)) {
 	was, is := w.get(name), w.get(name)

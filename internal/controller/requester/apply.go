@@ -10,6 +10,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -115,7 +116,7 @@ func (r *contractReconciler) startPolling(k Key, c *v1alpha1.ComputeContract, be
 // it.
 func unlessUnpublished(ctx context.Context, own market.Own, c *v1alpha1.ComputeContract, err error) error {
 	a := c.Status.Attempt
-	if !apierrors.IsTooManyRequests(err) || a.ClosedAt == nil && !releaseRequested(c) || a.Bid != nil {
+	if !apierrors.IsTooManyRequests(err) || a.ClosedAt == nil && !compute.ReleaseRequested(c) || a.Bid != nil {
 		return err
 	}
 	if rfp, getErr := own.Get(ctx, atproto.Key{Collection: lexicons.MarketRFP, RKey: recovery.KeyOf(a)}); getErr != nil || rfp != nil {

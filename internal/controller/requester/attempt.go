@@ -14,6 +14,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/util/authorizedkey"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -34,7 +35,7 @@ const Anybody = market.Everybody
 
 // claim starts the first attempt if this requester can fulfill the contract.
 func (d *decider) claim() {
-	if d.status.Phase != v1alpha1.ComputePending || releaseRequested(d.Contract) {
+	if d.status.Phase != v1alpha1.ComputePending || compute.ReleaseRequested(d.Contract) {
 		return // claimed by another fulfiller, or no longer wanted
 	}
 	switch {

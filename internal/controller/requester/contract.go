@@ -10,6 +10,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -115,7 +116,7 @@ func (r *contractReconciler) nextPoll(k Key, s *Observed, requeueAt time.Time) t
 // statusWritten reports a change of the status in metrics and Events.
 func (r *contractReconciler) statusWritten(ctx context.Context, k Key, was, c *v1alpha1.ComputeContract, diverged bool) {
 	observePhase(was.Status.Phase, c.Status.Phase)
-	if a := c.Status.Attempt; a != nil && (diverged || adopted(c) && was.Status.Phase != c.Status.Phase) {
+	if a := c.Status.Attempt; a != nil && (diverged || compute.Adopted(c) && was.Status.Phase != c.Status.Phase) {
 		r.Enqueue(Key{Workspace: k.Workspace, Repo: a.Repo}) // The set of orphans has changed.
 	}
 	if a := c.Status.Attempt; a != nil && noticeOf(c) != "" && noticeOf(c) != noticeOf(was) {

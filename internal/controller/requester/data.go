@@ -3,9 +3,8 @@ package requester
 import (
 	"time"
 
-	"k8s.io/utils/ptr"
-
 	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -17,26 +16,17 @@ import (
 // backup. After that controller has begun, it applies its own timeout.
 const finalBackupWait = 10 * time.Minute
 
-func dataOf(c *v1alpha1.ComputeContract) v1alpha1.GuestDataStatus {
-	return ptr.Deref(c.Status.Data, v1alpha1.GuestDataStatus{})
-}
-
 // awaitsStorage reports whether the backup controller has yet to find the data for a new guest.
 func awaitsStorage(c *v1alpha1.ComputeContract) bool {
 	restored := condition(c.Status.Conditions, v1alpha1.ConditionRestored)
 	return c.Spec.Data != nil && (restored == nil || restored.Reason != v1alpha1.ReasonRestoring)
 }
 
-// awaitsData reports whether a new guest must not receive its user data yet.
-func awaitsData(c *v1alpha1.ComputeContract) bool {
-	return c.Spec.Data != nil && !adopted(c) && (dataOf(c).Generation == 0 || c.Spec.DataRole != v1alpha1.DataActive)
-}
-
 // awaitsFinalBackup reports whether a guest may have data that its release would lose. A restored
 // store can lack the guest's claim, so only a Standby counts as unused.
 func awaitsFinalBackup(c *v1alpha1.ComputeContract) bool {
-	data := dataOf(c)
-	used := c.Spec.DataRole != v1alpha1.DataStandby || c.Status.Phase == v1alpha1.ComputeHeld || data.Generation > 0 || adopted(c)
+	data := compute.Data(c)
+	used := c.Spec.DataRole != v1alpha1.DataStandby || compute.OwnsData(c)
 	return c.Spec.Data != nil && c.Status.Receipt != nil && used && !data.Finished && c.Annotations[v1alpha1.AnnotationSkipFinalBackup] == ""
 }
 
@@ -45,7 +35,7 @@ func (d *decider) release() {
 	ended := d.Receipt != nil && d.ours(d.Receipt) && market.IsFinal(d.Receipt.Value.State)
 	if awaitsFinalBackup(d.Contract) && !ended {
 		d.setProgress(v1alpha1.ReasonClosing, "waiting for the guest's final backup (`--skip-backup` gives it up)")
-		if dataOf(d.Contract).FenceID != "" {
+		if compute.MayBeFenced(d.Contract) {
 			d.requeueBy(d.Now.Add(finalBackupWait))
 			return
 		}

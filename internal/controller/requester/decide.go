@@ -11,6 +11,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/internal/util/health"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -67,11 +68,11 @@ func Decide(r *Rules, s *Observed) Decision {
 		d.claim()
 	case d.a.ClosedAt != nil:
 		d.closed()
-	case releaseRequested(d.Contract):
+	case compute.ReleaseRequested(d.Contract):
 		d.release()
 	case d.a.Bid == nil:
 		d.choose()
-	case d.status.Receipt == nil && mayHoldData(d.Contract):
+	case d.status.Receipt == nil && compute.MayHaveRun(d.Contract):
 		d.awaitAdopted()
 	case d.status.Receipt == nil:
 		d.awaitGuest()
@@ -158,13 +159,13 @@ const maxFailed = 64
 // without waiting for that guest to end. If the requester did accept the receipt, there is no
 // further attempt. The guest may have run the user data, which must not run twice.
 func (d *decider) closed() {
-	accepted := mayHoldData(d.Contract)
+	accepted := compute.MayHaveRun(d.Contract)
 	ended := d.a.Bid == nil || d.Receipt == nil && d.ReceiptRead && !accepted ||
 		d.Receipt != nil && d.ours(d.Receipt) && market.IsFinal(d.Receipt.Value.State)
-	if releaseRequested(d.Contract) && d.a.Outcome == "" {
+	if compute.ReleaseRequested(d.Contract) && d.a.Outcome == "" {
 		d.a.Outcome = v1alpha1.ComputeReleased
 	}
-	another := !accepted && !undeleting(d.Contract) && d.a.Outcome == "" && d.a.Number < maxAttempts && (len(d.namedBidders()) > 0 || d.admitsAnyBidder() || d.VouchesPending)
+	another := !accepted && !compute.Undeleting(d.Contract) && d.a.Outcome == "" && d.a.Number < maxAttempts && (len(d.namedBidders()) > 0 || d.admitsAnyBidder() || d.VouchesPending)
 	limit := d.timeoutStart(d.a.ClosedAt.Time).Add(releaseWait)
 	why, outcome := d.a.ClosedBecause, d.a.Outcome
 	switch {
@@ -178,7 +179,7 @@ func (d *decider) closed() {
 	case !ended:
 		why = fmt.Sprintf("%s; %s has not confirmed within %s that the guest has ended", why, d.status.Winner, releaseWait)
 	}
-	if undeleting(d.Contract) && !releaseRequested(d.Contract) {
+	if compute.Undeleting(d.Contract) && !compute.ReleaseRequested(d.Contract) {
 		outcome, why = v1alpha1.ComputeReleased, "the disk was not undeleted: "+why
 	}
 	if outcome == "" {
@@ -262,7 +263,7 @@ func (d *decider) recordGuestStatus() {
 	set := func(status metav1.ConditionStatus, reason, message string) {
 		d.setCondition(v1alpha1.ConditionConfigured, status, reason, message)
 	}
-	if adopted(d.Contract) && d.Guest.Phase == guest.Unconfigured {
+	if compute.Adopted(d.Contract) && d.Guest.Phase == guest.Unconfigured {
 		set(metav1.ConditionFalse, v1alpha1.ReasonUserDataFailed, "the guest was adopted before it received its user data; stage and request the contract to get a configured guest")
 		return
 	}

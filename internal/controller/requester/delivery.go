@@ -11,6 +11,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -66,7 +67,7 @@ func (d *decider) configure() {
 	if d.followReceipt(); d.a.ClosedAt != nil {
 		return
 	}
-	if d.Guest == nil && awaitsData(d.Contract) {
+	if d.Guest == nil && !compute.MayReceiveUserData(d.Contract) {
 		d.setProgress(v1alpha1.ReasonAwarded, "the guest is waiting for its data")
 		d.requeueBy(d.Now.Add(heldOutageInterval))
 		return

@@ -17,6 +17,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -38,20 +39,9 @@ func unknownGuest(what string) *Divergence {
 	return &Divergence{v1alpha1.ReasonUnknownGuest, what + "; `kubectl infra orphans` lists any guest that still runs"}
 }
 
-func releaseRequested(c *v1alpha1.ComputeContract) bool {
-	return c.Spec.Release || c.DeletionTimestamp != nil
-}
-
-func adopted(c *v1alpha1.ComputeContract) bool { return c.Status.AuthorityID != "" }
-
 // keyUID returns the UID that is the prefix of the record keys of a contract's awards.
 func keyUID(c *v1alpha1.ComputeContract) types.UID {
 	return cmp.Or(types.UID(c.Status.AuthorityID), c.UID)
-}
-
-// mayHoldData reports whether the contract's guest may have been used.
-func mayHoldData(c *v1alpha1.ComputeContract) bool {
-	return c.Status.Receipt != nil || adopted(c) && !undeleting(c)
 }
 
 // diverge ends the contract and leaves its award as it is.
@@ -76,19 +66,19 @@ func compareAward(ctx context.Context, own market.Own, c *v1alpha1.ComputeContra
 	ourBid := award.Bid == nil || market.Same(award.Bid, refOf(a.Bid))
 	switch {
 	case award.Release != nil:
-		if releaseRequested(c) || a.ClosedAt != nil && ourBid && (award.Release.Outcome == nil || mayHoldData(c)) {
+		if compute.ReleaseRequested(c) || a.ClosedAt != nil && ourBid && (award.Release.Outcome == nil || compute.MayHaveRun(c)) {
 			return nil, nil, nil
 		}
 		return nil, unknownGuest("the award was released without this store's knowledge"), nil
 	case award.Holder != a.Holder:
 		return nil, unknownGuest("another installation holds the award"), nil
-	case (!adopted(c) || undeleting(c)) && award.Subject != nil && a.Subject != nil && !recovery.SameSubject(recovery.SubjectIn(current), a.Subject):
+	case (!compute.Adopted(c) || compute.Undeleting(c)) && award.Subject != nil && a.Subject != nil && !recovery.SameSubject(recovery.SubjectIn(current), a.Subject):
 		// The award's subject differs from the subject in the status. Only an adoption changes an
 		// award's subject, so the guest may now belong to another deployment.
 		return nil, unknownGuest("the guest was adopted without this store's knowledge"), nil
-	case ourBid || mayHoldData(c):
+	case ourBid || compute.MayHaveRun(c):
 		return want, nil, nil
-	case !releaseRequested(c):
+	case !compute.ReleaseRequested(c):
 		return nil, unknownGuest("the repository contains an award that this store does not know"), nil
 	case a.ClosedAt == nil:
 		return nil, nil, nil // The attempt is about to be closed.
@@ -103,7 +93,7 @@ func compareAward(ctx context.Context, own market.Own, c *v1alpha1.ComputeContra
 // may already have been written once, and a rollback of the repository may have lost it.
 func (r *contractReconciler) prepareAward(ctx context.Context, k Key, own market.Own, c *v1alpha1.ComputeContract, want *Record, earlier bool) (*Record, *Divergence, error) {
 	a := c.Status.Attempt
-	if mayHoldData(c) {
+	if compute.MayHaveRun(c) {
 		if _, err := r.API.Evidence(ctx, k.Workspace, a.Repo, recovery.Query{Sync: true}); err != nil {
 			return nil, nil, err
 		}
@@ -201,7 +191,7 @@ func (r *contractReconciler) checkAttempt(ctx context.Context, k Key, c *v1alpha
 			return unknownGuest("the repository shows that this ComputeContract has already been awarded"), nil
 		case uid == c.UID || !award.For(subject.Record, subject.Contract):
 		case award.Live() && recovery.Manager(contracts, award.Key) == nil,
-			!undeleting(c) && award.Outcome != "" && award.Holder != a.Holder && recovery.NeedsClaim(a.Subject, a.DID) && award.Subject.Rev >= subject.Rev:
+			!compute.Undeleting(c) && award.Outcome != "" && award.Holder != a.Holder && recovery.NeedsClaim(a.Subject, a.DID) && award.Subject.Rev >= subject.Rev:
 			return unknownGuest("the contract has an award that this store does not know"), nil
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -54,7 +55,7 @@ func (v sshGuests) Sync(ctx context.Context, k Key, c *v1alpha1.ComputeContract)
 	}
 	defer func() { _ = g.Close() }() // every call has completed
 	var status *guest.Status
-	if adopted(c) {
+	if compute.Adopted(c) {
 		status, err = g.Status(ctx)
 	} else {
 		status, err = g.Configure(ctx, guest.Configuration{
@@ -65,7 +66,7 @@ func (v sshGuests) Sync(ctx context.Context, k Key, c *v1alpha1.ComputeContract)
 	if err != nil {
 		return nil, err
 	}
-	if !status.Finished() || c.Spec.UserData == "" && !adopted(c) {
+	if !status.Finished() || c.Spec.UserData == "" && !compute.Adopted(c) {
 		return status, nil
 	}
 	// Save the log before sending the acknowledgment. If the guest has powered itself off, it is

@@ -13,6 +13,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -91,7 +92,7 @@ func (d *decider) reportHealth() {
 		return
 	}
 	action := "request"
-	if d.status.Receipt != nil || d.a.ClosedAt != nil || releaseRequested(d.Contract) {
+	if d.status.Receipt != nil || d.a.ClosedAt != nil || compute.ReleaseRequested(d.Contract) {
 		action = "release"
 	}
 	d.setCondition(v1alpha1.ConditionRecordsWritable, metav1.ConditionFalse, reason, fmt.Sprintf("cannot %s the guest while AtprotoRepo %q %s", action, d.a.Repo, why))

@@ -8,6 +8,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -76,7 +77,7 @@ func (r *contractReconciler) observe(ctx context.Context, c *v1alpha1.ComputeCon
 // open, and no final backup is pending. The next decision will then close the attempt, regardless of
 // the receipt's content.
 func startsRelease(c *v1alpha1.ComputeContract) bool {
-	return releaseRequested(c) && c.Status.Receipt != nil && c.Status.Attempt != nil && c.Status.Attempt.ClosedAt == nil && !awaitsFinalBackup(c)
+	return compute.ReleaseRequested(c) && c.Status.Receipt != nil && c.Status.Attempt != nil && c.Status.Attempt.ClosedAt == nil && !awaitsFinalBackup(c)
 }
 
 // observeVouches fills in s.Vouched with the bidders that the contract's account has vouched for.

@@ -17,6 +17,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -81,7 +82,7 @@ func peerList(c *v1alpha1.ComputeContract, siblings []*v1alpha1.ComputeContract)
 
 // isPeer reports whether a ComputeContract belongs to a deployment and has a guest that is still wanted.
 func isPeer(c *v1alpha1.ComputeContract) bool {
-	return hasGuest(&c.Status) && !releaseRequested(c) && c.Labels[v1alpha1.LabelContract] != ""
+	return compute.HasGuest(c) && !compute.ReleaseRequested(c) && c.Labels[v1alpha1.LabelContract] != ""
 }
 
 // syncPeers requests a delivery if the guest's list is outdated, and records the result.

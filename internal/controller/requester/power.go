@@ -11,6 +11,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -52,7 +53,7 @@ func (d *decider) requestPower() {
 	want := d.Contract.Spec.Power()
 	configuring := d.status.Phase == v1alpha1.ComputeRequesting || d.a.StopDeferred && !userDataFinished(d.status)
 	d.a.StopDeferred = want.PowerState == v1alpha1.PowerStopped && powerOf(d.a).PowerState == "" &&
-		configuring && !adopted(d.Contract) && !d.guestUnreachable() && !guestStopped(d.status)
+		configuring && !compute.Adopted(d.Contract) && !d.guestUnreachable() && !guestStopped(d.status)
 	if d.a.StopDeferred {
 		want.PowerState = ""
 	}
@@ -128,7 +129,7 @@ func guestStopped(s *v1alpha1.ComputeContractStatus) bool {
 // adoptedAndStopped reports whether the contract adopts a stopped guest. Such an adoption must
 // complete without a login.
 func adoptedAndStopped(c *v1alpha1.ComputeContract, s *v1alpha1.ComputeContractStatus) bool {
-	return adopted(c) && guestStopped(s)
+	return compute.Adopted(c) && guestStopped(s)
 }
 
 // expectedDown reports whether the guest is stopped or is changing its power state. Such a guest is

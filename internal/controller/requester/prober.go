@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
@@ -15,6 +14,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -76,7 +76,7 @@ func newProber(c clock.Clock, dialer pdsnet.Dialer, enqueue func(Key)) *prober {
 // track starts or stops probing a contract's guest, depending on the contract's state. The contract
 // is nil if it was deleted. Probing also stops when ctx ends.
 func (p *prober) track(ctx context.Context, k Key, c *v1alpha1.ComputeContract) {
-	wanted := c != nil && hasGuest(&c.Status) && !expectedDown(&c.Status)
+	wanted := c != nil && compute.HasGuest(c) && !expectedDown(&c.Status)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if t := p.targets[k]; t != nil && (!wanted || !t.matches(c)) {
@@ -92,17 +92,12 @@ func (p *prober) track(ctx context.Context, k Key, c *v1alpha1.ComputeContract) 
 		p.targets[k] = t
 		p.running.Go(func() { p.run(ctx, k, t) })
 	}
-	p.targets[k].reported = !meta.IsStatusConditionFalse(c.Status.Conditions, v1alpha1.ConditionGuestReachable)
+	p.targets[k].reported = !compute.Unreachable(c)
 	p.targets[k].reportedMode = ""
-	if meta.IsStatusConditionFalse(c.Status.Conditions, v1alpha1.ConditionGuestBooted) {
+	if compute.BootFailed(c) {
 		p.targets[k].reportedMode = condition(c.Status.Conditions, v1alpha1.ConditionGuestBooted).Reason
 	}
 	p.targets[k].asked = confirmationRequested(&c.Status)
-}
-
-// hasGuest reports whether this requester has accepted a guest and not released it.
-func hasGuest(s *v1alpha1.ComputeContractStatus) bool {
-	return s.Attempt != nil && s.Attempt.ClosedAt == nil && s.Endpoint != "" && !s.Phase.Finished()
 }
 
 // reachable returns the latest result for the contract's guest, or nil if there is none yet.

@@ -10,6 +10,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -83,9 +84,9 @@ func awardOf(c *v1alpha1.ComputeContract) *socialweb.MarketAward {
 // only if the guest may have run and the user did not request the release.
 func outcomeOf(c *v1alpha1.ComputeContract) string {
 	switch a := c.Status.Attempt; {
-	case !mayHoldData(c) && !undeleting(c) && c.Status.ExitCode == nil || a.ClosedBecause == releasedOnRequest:
+	case !compute.MayHaveRun(c) && !compute.Undeleting(c) && c.Status.ExitCode == nil || a.ClosedBecause == releasedOnRequest:
 		return ""
-	case a.Outcome == v1alpha1.ComputeFailed && !undeleting(c):
+	case a.Outcome == v1alpha1.ComputeFailed && !compute.Undeleting(c):
 		return recovery.OutcomeFailed
 	}
 	return recovery.OutcomeEnded

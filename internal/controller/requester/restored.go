@@ -8,6 +8,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/internal/util/origin"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -24,10 +25,10 @@ func copied(c *v1alpha1.ComputeContract) *Divergence {
 	message := ""
 	if a := c.Status.Attempt; a != nil {
 		key := recovery.KeyOf(a)
-		if uid, _ := recovery.ParseKey(key); uid != "" && !adopted(c) && !strings.HasPrefix(key, string(c.UID)) {
+		if uid, _ := recovery.ParseKey(key); uid != "" && !compute.Adopted(c) && !strings.HasPrefix(key, string(c.UID)) {
 			message = origin.MessageCopy // Acting on this status could release the original's guest.
 		}
-	} else if c.Status.Phase == v1alpha1.ComputePending && v1alpha1.ControllerOf(c) == nil && !releaseRequested(c) {
+	} else if c.Status.Phase == v1alpha1.ComputePending && v1alpha1.ControllerOf(c) == nil && !compute.ReleaseRequested(c) {
 		message = origin.CopiedContract(c)
 	}
 	if message == "" {

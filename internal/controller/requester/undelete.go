@@ -5,15 +5,12 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 	"socialweb.computer/infra-apiserver/internal/market"
-	"socialweb.computer/infra-apiserver/internal/market/recovery"
-	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 )
 
 // A ComputeContract that undeletes a disk has one attempt, with one bidder. It accepts only a guest
 // that has the kept disk. If the attempt fails, the contract ends in the phase Released, because
 // the phase Failed could trigger a replacement.
-
-func undeleting(c *v1alpha1.ComputeContract) bool { return recovery.Undeleting(&c.Status) }
 
 // offersOtherDisk returns the reason for rejecting a bid that does not promise the requested kept
 // disk. It returns "" if the bid does promise that disk. Earlier versions of the bidder ignore the
@@ -27,7 +24,7 @@ func (d *decider) offersOtherDisk(b Bid) string {
 
 // hasOtherDisk reports whether a receipt describes a guest without the kept disk that the attempt asks for.
 func (d *decider) hasOtherDisk(r *socialweb.MarketReceipt) bool {
-	return undeleting(d.Contract) && !slices.Equal(r.SshHostKeys, d.a.Undelete.SSHHostKeys)
+	return compute.Undeleting(d.Contract) && !slices.Equal(r.SshHostKeys, d.a.Undelete.SSHHostKeys)
 }
 
 // recordKeepPeriod copies the disk's retention period from the guest's receipt to the status.

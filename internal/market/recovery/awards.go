@@ -20,6 +20,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -235,7 +236,7 @@ func (a Account) Release(ctx context.Context, rkey, reason string, now time.Time
 func (a Account) AwardLost(ctx context.Context, contracts []v1alpha1.ComputeContract) (bool, error) {
 	for i := range contracts {
 		status := &contracts[i].Status
-		if !hasGuest(status) || status.Attempt.DID != a.DID {
+		if !rents(&contracts[i]) || status.Attempt.DID != a.DID {
 			continue
 		}
 		record, err := a.Records.Get(ctx, AwardKey(KeyOf(status.Attempt)))
@@ -258,7 +259,7 @@ func (a Account) AwardLost(ctx context.Context, contracts []v1alpha1.ComputeCont
 func Unwitnessed(contracts []v1alpha1.ComputeContract, record string, requestedSince map[string]string) bool {
 	guests := false
 	for i := range contracts {
-		if c := &contracts[i]; hasGuest(&c.Status) && !c.Spec.Release {
+		if c := &contracts[i]; rents(c) && !c.Spec.Release {
 			if Witnesses(c.Status.Attempt.Subject, record, requestedSince) {
 				return false
 			}
@@ -268,12 +269,9 @@ func Unwitnessed(contracts []v1alpha1.ComputeContract, record string, requestedS
 	return guests
 }
 
-// hasGuest reports whether a contract has a guest that may contain data. An adopted guest counts
-// even if the requester has not logged in to it yet.
-func hasGuest(status *v1alpha1.ComputeContractStatus) bool {
-	awarded := status.Receipt != nil || status.AuthorityID != "" && !Undeleting(status)
-	return awarded && status.Attempt != nil && status.Attempt.ClosedAt == nil && !status.Phase.Finished()
-}
+// rents reports whether a contract has a guest that may contain data. An adopted guest counts even if
+// the requester has not logged in to it yet.
+func rents(c *v1alpha1.ComputeContract) bool { return compute.MayHaveRun(c) && compute.AttemptOpen(c) }
 
 // Refuse returns a 409 error for a recovery request that the current state does not allow.
 func Refuse(format string, args ...any) error {

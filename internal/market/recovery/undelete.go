@@ -86,13 +86,6 @@ func (a Account) Undeletion(repo string, disk *KeptDisk, object metav1.ObjectMet
 	return c, nil
 }
 
-// Undeleting reports whether a ComputeContract requests a kept disk and has not accepted a guest
-// yet. In that state, the ComputeContract behaves like a new request. However, it inherits its SSH
-// authority, as an adopted ComputeContract does.
-func Undeleting(s *v1alpha1.ComputeContractStatus) bool {
-	return s.Receipt == nil && s.Attempt != nil && s.Attempt.Undelete != nil && len(s.Attempt.Undelete.SSHHostKeys) > 0
-}
-
 // CheckExecutor returns an error if only another installation may request guests for a deployment's record.
 func (a Account) CheckExecutor(ctx context.Context, record string) error {
 	if !NeedsClaim(&v1alpha1.AwardSubject{Record: record}, a.DID) {

@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/registry"
@@ -122,7 +123,7 @@ func (w Warner) replaces(ctx context.Context, old, updated *deployment, status s
 	if !ok || v1alpha1.Convert_socialweb_ComputeContract_To_v1alpha1_ComputeContract(stored, &c, nil) != nil {
 		return edited
 	}
-	if c.Status.AuthorityID != "" {
+	if compute.Adopted(&c) {
 		is.SecretsRef = nil // An adopted guest ignores its Secret.
 	}
 	// An edit that reverts an earlier one cancels the replacement.

@@ -1,0 +1,96 @@
+package lifecycle
+
+import (
+	"cmp"
+	"fmt"
+
+	"socialweb.computer/infra-apiserver/internal/util/compute"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+const messageStartFirst = "a stopped guest cannot be backed up; run `kubectl infra start` to let the move proceed"
+
+// moveSteps numbers the steps of a move for users.
+var moveSteps = map[string]int{
+	v1alpha1.ReasonWaitingForHost: 1, v1alpha1.ReasonCopyingData: 1, v1alpha1.ReasonFinalBackup: 2,
+	v1alpha1.ReasonRestoring: 3, v1alpha1.ReasonStarting: 4, v1alpha1.ReasonReleasingOldGuest: 5,
+}
+
+// moveReport describes the move of one contract.
+type moveReport struct {
+	// proceeds is false if the move waits for a user.
+	proceeds        bool
+	reason, message string
+}
+
+func moveAt(reason, message string) *moveReport {
+	return &moveReport{true, reason, fmt.Sprintf("step %d of 5: %s", moveSteps[reason], message)}
+}
+
+func blockedMove(message string) *moveReport {
+	return &moveReport{reason: v1alpha1.ReasonMoveBlocked, message: message}
+}
+
+func failedMove(why string) *moveReport {
+	return &moveReport{reason: v1alpha1.ReasonMoveFailed, message: "both guests are kept and neither serves; run `kubectl infra move --abort` to continue with the old guest, " +
+		"which lacks the new guest's writes. The new guest failed: " + cmp.Or(why, "it was fenced or released")}
+}
+
+// describeMove returns what the status shows for a state. It returns nil if there is no move to show.
+func (s step) describeMove(r *result, state moveState) *moveReport {
+	const fenced, restoring = "the old guest is fenced, and the move waits for its final backup", "the new guest restores the last changes"
+	old, next := r.current, r.replacement
+	switch state {
+	case moveRequesting:
+		return moveAt(v1alpha1.ReasonWaitingForHost, "requesting the new guest")
+	case moveWaitingForHost:
+		return moveAt(v1alpha1.ReasonWaitingForHost, "waiting for the new guest"+progressOf(next))
+	case moveBackingUp:
+		return moveAt(v1alpha1.ReasonCopyingData, "waiting for a backup of the old guest"+dataProblem(old, v1alpha1.ConditionBackedUp))
+	case moveCopyingData:
+		return moveAt(v1alpha1.ReasonCopyingData, "the old guest serves while the new guest restores a backup"+dataProblem(next, v1alpha1.ConditionRestored))
+	case moveFencing:
+		return moveAt(v1alpha1.ReasonFinalBackup, fenced)
+	case moveFinalBackup:
+		return moveAt(v1alpha1.ReasonFinalBackup, fenced+dataProblem(old, v1alpha1.ConditionBackedUp))
+	case moveOldGuestEnding:
+		return moveAt(v1alpha1.ReasonFinalBackup, "waiting for the release of the old guest")
+	case movePromoting:
+		return moveAt(v1alpha1.ReasonRestoring, restoring)
+	case moveRestoring:
+		return moveAt(v1alpha1.ReasonRestoring, restoring+dataProblem(next, v1alpha1.ConditionRestored))
+	case moveCatchingUp:
+		return moveAt(v1alpha1.ReasonStarting, "the new guest has the data")
+	case moveStarting:
+		return moveAt(v1alpha1.ReasonStarting, "waiting for the user data of the new guest"+dataProblem(next, v1alpha1.ConditionConfigured))
+	case moveGuestStopped:
+		return blockedMove(messageStartFirst)
+	case movePaused:
+		return blockedMove(s.pausedMessage() + afterPause(next))
+	case moveFailed:
+		return failedMove(promotedFailure(next))
+	case moveGuestDeleted:
+		return failedMove("its ComputeContract was deleted")
+	case moveAborting, moveResuming:
+		return &moveReport{true, v1alpha1.ReasonAborting, "the new guest is released, and the old guest continues"}
+	case moveRetrying:
+		return &moveReport{reason: v1alpha1.ReasonMoveFailed, message: "the old guest keeps serving, and the move is retried within 10 minutes; the new guest failed: " + r.replacementFailure}
+	}
+	return nil
+}
+
+// pausedMessage explains why no role may change at present.
+func (s step) pausedMessage() string {
+	return cmp.Or(s.Gate.Message, "the store and the repository disagree")
+}
+
+// afterPause describes how a paused move continues, in the form "; text".
+func afterPause(next *v1alpha1.ComputeContract) string {
+	switch {
+	case next == nil || compute.Departing(next):
+		return ""
+	case compute.Role(next) == v1alpha1.DataStandby:
+		return "; the move continues afterwards, unless you run `kubectl infra move --abort`"
+	}
+	return "; the old guest is released afterwards"
+}

@@ -1,0 +1,199 @@
+package lifecycle
+
+import (
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/util/compute"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// moveState is the situation of a move. It is not stored, but derived from the two ComputeContracts.
+// A state that waits has the name of its reason in the status.
+type moveState int
+
+// A move that succeeds passes these states in order. The comments give the roles of the old and the new guest.
+const (
+	moveRequesting     moveState = iota // Active, none
+	moveWaitingForHost                  // Active, Standby
+	moveBackingUp                       // Active, Standby
+	moveCopyingData                     // Active, Standby
+	moveFencing                         // Active, Standby: the downtime starts
+	moveFinalBackup                     // Fenced, Standby
+	movePromoting                       // Fenced, Standby
+	moveRestoring                       // Fenced, Active
+	moveStarting                        // Fenced, Active: see moveCompletes
+
+	// These states delay a move.
+	moveNameTaken      // Another object has the name of the new ComputeContract.
+	moveGuestStopped   // A stopped guest cannot transfer data.
+	movePaused         // The deployment is on hold, or its awards are unchecked.
+	moveOldGuestEnding // The new guest takes over when the old one has ended.
+	moveCatchingUp     // The store was restored, and the Standby guest has already claimed the data.
+
+	// In these states, each guest may have data that the other lacks. Only an abort ends them.
+	moveFailed
+	moveGuestDeleted
+
+	// These states undo a move, in this order.
+	moveAborting  // The new guest is released.
+	moveResuming  // The new guest can add no backups, so the old guest becomes Active.
+	moveRetrying  // The new guest has failed, and is kept until the next attempt is due.
+	moveAbandoned // The new ComputeContract is deleted.
+	moveDropped   // The entry has no ComputeContract, and is removed.
+)
+
+// moveState returns the state of the contract's move. It changes nothing.
+func (s step) moveState(r *result) moveState {
+	switch next := r.replacement; {
+	case next == nil:
+		return s.stateWithoutGuest(r)
+	case compute.Role(next) != v1alpha1.DataStandby:
+		return s.stateAfterPromotion(r)
+	case compute.Departing(next):
+		return s.stateOfUndo(r)
+	}
+	return s.stateWithStandby(r)
+}
+
+// stateWithoutGuest applies if the new ComputeContract was deleted or has not been created.
+func (s step) stateWithoutGuest(r *result) moveState {
+	deleted := r.replacementEntry.UID != ""
+	switch {
+	case s.aborting() && !s.resumed(r):
+		return moveResuming
+	case deleted && compute.Role(r.current) == v1alpha1.DataFenced:
+		return moveGuestDeleted
+	case s.paused:
+		return movePaused
+	case deleted || s.aborting():
+		return moveDropped
+	case !s.wantsMove(r) || s.Deployment.withheld(s.name):
+		return moveDropped
+	case s.replacement != nil:
+		return moveNameTaken
+	}
+	return moveRequesting
+}
+
+// stateWithStandby applies while the new guest has accepted no writes.
+func (s step) stateWithStandby(r *result) moveState {
+	old, next := r.current, r.replacement
+	overtaken := compute.Data(next).Generation > compute.Data(old).Generation
+	switch {
+	case s.aborting():
+		return moveAborting
+	case s.paused:
+		return movePaused
+	case compute.Departing(old):
+		return moveOldGuestEnding
+	case overtaken && compute.Role(old) == v1alpha1.DataActive:
+		return moveFencing
+	case overtaken:
+		return moveCatchingUp
+	case !s.wantsMove(r) || s.standbyFailure(r) != "":
+		return moveAborting
+	case next.Status.Receipt == nil:
+		return moveWaitingForHost
+	case s.stopped(old) || s.stopped(next):
+		return moveGuestStopped
+	}
+	return s.stateOfTransfer(old, next)
+}
+
+// stateOfTransfer applies while both guests run and the new one is Standby.
+func (s step) stateOfTransfer(old, next *v1alpha1.ComputeContract) moveState {
+	// A rollback must work after a declared directory was deleted, although no backup succeeds then.
+	failure := compute.Condition(old, v1alpha1.ConditionBackedUp, metav1.ConditionFalse)
+	waived := s.needsRollback(old) && failure != nil && failure.Reason == v1alpha1.ReasonPathMissing
+	fenced := compute.Role(old) == v1alpha1.DataFenced
+	switch {
+	case fenced && compute.Data(old).FinalBackup != "":
+		return movePromoting
+	case fenced && waived && compute.MayBeFenced(old):
+		return movePromoting
+	case fenced:
+		return moveFinalBackup
+	case compute.Data(old).ObservedRequest != string(next.UID) && !waived:
+		return moveBackingUp
+	case !s.caughtUp(old, next) || compute.Unreachable(next):
+		return moveCopyingData
+	}
+	return moveFencing
+}
+
+// stateAfterPromotion applies once the new guest has been Active.
+func (s step) stateAfterPromotion(r *result) moveState {
+	next := r.replacement
+	oldIsActive := compute.Role(r.current) == v1alpha1.DataActive
+	switch {
+	case !compute.MayBackUp(next) && (s.aborting() || oldIsActive):
+		return s.stateOfUndo(r)
+	case s.aborting():
+		return moveAborting
+	case oldIsActive:
+		return moveFencing // Someone has edited a role by hand.
+	case promotedFailure(next) != "" || compute.Departing(next) || compute.Role(next) == v1alpha1.DataFenced:
+		return moveFailed
+	case !compute.Claimed(next):
+		return moveRestoring
+	case s.paused:
+		return movePaused
+	}
+	return moveStarting
+}
+
+// stateOfUndo applies if the new guest can no longer take over, and its writes need no protection.
+// The old guest continues before the new guest's entry is superseded.
+func (s step) stateOfUndo(r *result) moveState {
+	next := r.replacement
+	switch {
+	case !compute.Departing(r.current) && !s.resumed(r):
+		return moveResuming
+	case s.paused:
+		return movePaused
+	case s.aborting() || compute.Role(next) != v1alpha1.DataStandby || !s.wantsMove(r):
+		return moveAbandoned
+	case Finished(next) && s.due(next):
+		return moveAbandoned
+	}
+	return moveRetrying
+}
+
+// stopped reports whether a guest of the contract is switched off or is about to be switched off.
+func (s step) stopped(cc *v1alpha1.ComputeContract) bool {
+	return compute.StoppedOrStopping(cc) || s.Deployment.contract(s.name).PowerState == v1alpha1.PowerStopped
+}
+
+// standbyFailure returns why a Standby guest must not take over, or "" if it still can.
+func (s step) standbyFailure(r *result) string {
+	next := r.replacement
+	lost := compute.Condition(next, v1alpha1.ConditionGuestReachable, metav1.ConditionFalse)
+	switch {
+	case compute.Notice(next) != nil:
+		return compute.Notice(next).Message
+	case lost != nil && (compute.Role(r.current) == v1alpha1.DataFenced || s.hasLasted(lost, replaceAfter)):
+		return "it does not answer SSH"
+	}
+	return replacementFailure(next)
+}
+
+// promotedFailure returns why a guest that has been Active can never take over, or "" if it still can.
+func promotedFailure(next *v1alpha1.ComputeContract) string {
+	if !Finished(next) && compute.Reason(next, v1alpha1.ConditionConfigured) == v1alpha1.ReasonSecretMissing {
+		return "" // The user data is delivered as soon as the Secret exists.
+	}
+	return replacementFailure(next)
+}
+
+// caughtUp reports whether a Standby guest has restored a recent backup, or the backup that
+// data.from names. The downtime then covers only the last changes.
+func (s step) caughtUp(old, next *v1alpha1.ComputeContract) bool {
+	restored, backups := compute.Data(next).Restored, compute.Data(old).Backups
+	if restored == "" {
+		return false
+	}
+	recent := func(b v1alpha1.Backup) bool { return b.ID == restored && next.CreationTimestamp.Before(&b.Time) }
+	return s.needsRollback(old) || restored == newest(backups).ID || slices.ContainsFunc(backups, recent)
+}
