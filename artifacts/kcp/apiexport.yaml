@@ -31,7 +31,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: computecontracts
-    schema: v1alpha1-6173734e.computecontracts.socialweb.computer
+    schema: v1alpha1-0821f097.computecontracts.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -51,7 +51,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: ephemeralinfras
-    schema: v1alpha1-bef8abb8.ephemeralinfras.socialweb.computer
+    schema: v1alpha1-f2dfde26.ephemeralinfras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -71,7 +71,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: infras
-    schema: v1alpha1-92074c64.infras.socialweb.computer
+    schema: v1alpha1-565cee61.infras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver

@@ -161,7 +161,7 @@ func (c *Client) Backup(ctx context.Context, g DeclaredGuest, claim bool, o *Dat
 	data := compute.Data(p.current)
 	backup := first(data.Backups, func(b v1alpha1.Backup) bool { return b.ID == data.LastRequest.BackupID })
 	backup.ID = data.LastRequest.BackupID
-	if c := dataFailure(p.current.Status.Conditions, v1alpha1.ConditionBackedUp); c != nil {
+	if c := compute.DataFailure(p.current.Status.Conditions, v1alpha1.ConditionBackedUp); c != nil {
 		o.Warn(printable.Line(c.Message))
 	}
 	return &backup, nil
@@ -237,7 +237,7 @@ func FollowFinalBackups(ctx context.Context, x *Deletion, o *DataOptions) (obsta
 				return true, err
 			}
 			obstacle = ""
-			switch c := dataFailure(cc.Status.Conditions, v1alpha1.ConditionBackedUp); {
+			switch c := compute.DataFailure(cc.Status.Conditions, v1alpha1.ConditionBackedUp); {
 			case c != nil && c.Reason == v1alpha1.ReasonFinalBackupFailed:
 				o.Warn(g.String() + ": " + printable.Line(c.Message))
 				return true, nil

@@ -4,6 +4,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -45,7 +46,7 @@ func Problems(conditions []metav1.Condition) []metav1.Condition {
 		if c.Type == v1alpha1.ConditionBidderFound && meta.IsStatusConditionFalse(conditions, v1alpha1.ConditionRecordsWritable) {
 			continue // The contract is waiting for the requester's own repository, not for a bidder.
 		}
-		if (c.Type == v1alpha1.ConditionBackedUp || c.Type == v1alpha1.ConditionRestored) && dataFailure(conditions, c.Type) == nil {
+		if (c.Type == v1alpha1.ConditionBackedUp || c.Type == v1alpha1.ConditionRestored) && compute.DataFailure(conditions, c.Type) == nil {
 			continue // A backup, a restore or a move is in progress.
 		}
 		found = append(found, c)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -113,24 +112,14 @@ func transferOf(cc *v1alpha1.ComputeContract) (Progress, bool) {
 	return Progress{Step: step, Bytes: t.Bytes, TotalBytes: t.TotalBytes}, true
 }
 
-// harmlessReasons lists the reasons for which BackedUp or Restored is not True although nothing has failed.
-var harmlessReasons = []string{v1alpha1.ReasonNoBackupYet, v1alpha1.ReasonRestoring, v1alpha1.ReasonStandby, v1alpha1.ReasonFenced}
-
-// dataFailure returns the condition BackedUp or Restored if it reports a problem.
-func dataFailure(conditions []metav1.Condition, kind string) *metav1.Condition {
-	if c := meta.FindStatusCondition(conditions, kind); c != nil && c.Status == metav1.ConditionFalse && !slices.Contains(harmlessReasons, c.Reason) {
-		return c
-	}
-	return nil
-}
-
 // unavailable returns an error if the requester cannot reach a guest to back it up.
 func (g DeclaredGuest) unavailable(cc *v1alpha1.ComputeContract) error {
-	if err := StoppedError(cc); err != nil {
-		cause, _, _ := strings.Cut(err.Error(), "; start it with") // The condition's remedy lacks the guest's name.
-		return fmt.Errorf("only a running guest can be backed up, so run `kubectl infra start %s` first: %s", g.args(), cause)
-	}
-	if compute.Unreachable(cc) {
+	switch {
+	case compute.Stopped(cc) && compute.Reason(cc, v1alpha1.ConditionGuestStopped) == v1alpha1.ReasonSuspended:
+		return fmt.Errorf("only a running guest can be backed up: %w", StoppedError(cc))
+	case compute.Stopped(cc):
+		return fmt.Errorf("only a running guest can be backed up, so run `kubectl infra start %s` first: the guest is stopped", g.args())
+	case compute.Unreachable(cc):
 		return fmt.Errorf("the guest does not answer SSH, so it cannot be backed up: run `kubectl infra restart %s`; to give up the changes "+
 			"since the last backup, run `kubectl infra stage %[1]s --skip-backup`, and request the contract again", g.args())
 	}
@@ -143,13 +132,13 @@ func guestExists(cc *v1alpha1.ComputeContract) bool {
 	return cc.Status.Phase == v1alpha1.ComputeHeld || cc.Spec.Data != nil && cc.Status.Receipt != nil
 }
 
-// startOf describes a new guest until it has its data and has applied its user data.
+// startOf describes a new guest until it has its data, has applied its user data and passes its checks.
 func startOf(cc *v1alpha1.ComputeContract) (Progress, error) {
 	conditions := cc.Status.Conditions
 	configured := meta.FindStatusCondition(conditions, v1alpha1.ConditionConfigured)
 	exists, lacksData := guestExists(cc), cc.Spec.Data != nil && !compute.Claimed(cc)
 	transfer, transferring := transferOf(cc)
-	switch failure := dataFailure(conditions, v1alpha1.ConditionRestored); {
+	switch failure := compute.DataFailure(conditions, v1alpha1.ConditionRestored); {
 	case configured != nil && configured.Status == metav1.ConditionFalse && cc.Status.HeldAt != nil:
 		return Progress{}, fmt.Errorf("the new guest's user data failed: %s", printable.Line(configured.Message))
 	case cc.Status.Phase.Finished() || cc.Spec.Release:
@@ -169,15 +158,16 @@ func startOf(cc *v1alpha1.ComputeContract) (Progress, error) {
 	case cc.Status.Phase != v1alpha1.ComputeHeld, configured != nil && configured.Status == metav1.ConditionUnknown:
 		return Progress{Step: "Applying the user data"}, nil
 	}
+	if c := compute.Health(cc); c != nil && c.Status != metav1.ConditionTrue && !compute.StoppedOrStopping(cc) {
+		return awaitingChecks(c.Message), nil
+	}
 	return Progress{ready: true}, nil
 }
 
 // biddingOf describes a request that no bidder has won.
 func biddingOf(cc *v1alpha1.ComputeContract) Progress {
 	conditions := cc.Status.Conditions
-	// Other causes of a missing bid can pass, such as a host that answers late.
-	if c := meta.FindStatusCondition(conditions, v1alpha1.ConditionBidderFound); c != nil &&
-		(c.Reason == v1alpha1.ReasonNobodyAsked || len(cc.Spec.BidderDIDs) == 1 && strings.HasSuffix(c.Message, "it has no offering")) {
+	if c := meta.FindStatusCondition(conditions, v1alpha1.ConditionBidderFound); c != nil && (compute.NobodyCanBid(cc) || legacyNoOffering(cc, c)) {
 		return blocked(c.Message)
 	}
 	if problems := Problems(conditions); len(problems) > 0 && problems[0].Message != "" {
@@ -227,12 +217,11 @@ func replacementOf(p *guestPair, wanted func(*v1alpha1.ComputeContract) bool) (P
 // moveProblem returns the reason why the contract's move requires the user's attention, or an empty
 // string if the deployment reports none.
 func (g DeclaredGuest) moveProblem() string {
-	c := meta.FindStatusCondition(g.Deployment.Status.Conditions, v1alpha1.ConditionMoving)
-	if c == nil || c.Status != metav1.ConditionFalse {
-		return ""
-	}
-	if contract, text := firstEntry(c.Message); contract == g.Contract {
-		return cmp.Or(text, c.Message)
+	switch status := g.Deployment.Status.StateOf(g.Contract); {
+	case status == nil:
+		return g.legacyMoveProblem()
+	case status.Move != nil && status.Move.Blocked:
+		return status.Move.Message
 	}
 	return ""
 }
@@ -258,7 +247,7 @@ func handoverOf(p *guestPair) (Progress, error) {
 	old := compute.Data(p.current)
 	pending := old.FinalBackup == "" && (p.current.Spec.DataRole == v1alpha1.DataFenced || old.ObservedRequest != string(p.next.UID))
 	// A rollback does not require a backup of a guest that has lost a declared directory.
-	if c := dataFailure(p.current.Status.Conditions, v1alpha1.ConditionBackedUp); c != nil && pending && c.Reason != v1alpha1.ReasonOverdue &&
+	if c := compute.DataFailure(p.current.Status.Conditions, v1alpha1.ConditionBackedUp); c != nil && pending && c.Reason != v1alpha1.ReasonOverdue &&
 		(c.Reason != v1alpha1.ReasonPathMissing || old.PendingFrom == "") {
 		return blocked("the old guest cannot be backed up: " + c.Message), nil
 	}
@@ -274,7 +263,7 @@ func (c *Client) AwaitData(ctx context.Context, g DeclaredGuest, o *DataOptions)
 			return Progress{ready: true}, nil
 		case err != nil:
 			return request, err
-		case p.current == nil || !guestExists(p.current) && dataFailure(p.current.Status.Conditions, v1alpha1.ConditionRestored) == nil:
+		case p.current == nil || !guestExists(p.current) && compute.DataFailure(p.current.Status.Conditions, v1alpha1.ConditionRestored) == nil:
 			request.ready = false
 			return request, nil
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -32,7 +31,10 @@ func progressOf(d *Deployment) (Progress, error) {
 	if len(d.Status.Contracts) > 0 {
 		status = d.Status.Contracts[0]
 	}
-	_, obstacle, _ := strings.Cut(conditionMessage(d, v1alpha1.ConditionReady), GuestContract+" (")
+	state := d.Status.StateOf(status.Name)
+	if state == nil {
+		state = legacyRequest(d)
+	}
 	switch configured := meta.FindStatusCondition(d.Status.Conditions, v1alpha1.ConditionContractsConfigured); {
 	case status.Phase == v1alpha1.ContractPhaseFailed:
 		return Progress{}, fmt.Errorf("no guest was provided: %s", printable.Line(status.Message))
@@ -46,18 +48,24 @@ func progressOf(d *Deployment) (Progress, error) {
 		return Progress{}, errors.New(printable.Line(conditionMessage(d, v1alpha1.ConditionGuestStopped)))
 	case status.Phase == v1alpha1.ContractPhaseDeployed && configured == nil && d.Spec.Contracts[0].UserData != "":
 		return Progress{Step: "Applying the user data"}, nil
+	case state.Reason == v1alpha1.ReasonChecksPending || state.Reason == v1alpha1.ReasonCheckFailed:
+		return awaitingChecks(state.Message), nil
 	case status.Phase == v1alpha1.ContractPhaseDeployed:
 		return Progress{Step: "The guest is ready", ready: true}, nil
-	case strings.HasPrefix(obstacle, "no bidders are allowed"):
+	case state.Reason == v1alpha1.ReasonNobodyAsked && len(d.Spec.Contracts[0].BidderDIDs) == 0:
 		return Progress{}, errors.New("no bidders are allowed: specify --bidder HANDLE, or allow a host with infra-apiserver standalone request-from " +
 			"(the key request.bidders) or with the --bidders flag of infra-controller")
-	case obstacle != "":
-		return Progress{Obstacle: strings.TrimSuffix(obstacle, ")")}, nil
+	case state.Message != "":
+		return Progress{Obstacle: state.Message}, nil
 	case status.Winner != "":
 		return Progress{Step: "A bidder is starting the guest"}, nil
 	default:
 		return Progress{Step: "Waiting for bids"}, nil
 	}
+}
+
+func awaitingChecks(result string) Progress {
+	return Progress{Obstacle: "the guest does not pass its checks yet: " + printable.Line(result)}
 }
 
 // AwaitReady waits until the only guest of a deployment is ready, and returns the deployment.

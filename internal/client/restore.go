@@ -223,7 +223,8 @@ func restoreOf(p *guestPair, value string) (Progress, error) {
 			continue
 		}
 		for _, c := range cc.Status.Conditions {
-			if c.Reason == v1alpha1.ReasonBackupNotFound && c.ObservedGeneration == cc.Generation && strings.Contains(c.Message, value) {
+			missing := cmp.Or(compute.Data(cc).MissingFrom, legacyMissingFrom(cc, &c))
+			if c.Reason == v1alpha1.ReasonBackupNotFound && c.ObservedGeneration == cc.Generation && missing == value {
 				return Progress{}, fmt.Errorf("%w: %s", errNoSuchBackup, printable.Line(c.Message))
 			}
 		}
@@ -238,7 +239,7 @@ func restoreOf(p *guestPair, value string) (Progress, error) {
 	}
 	// The controller has not found the backup yet.
 	conditions := p.current.Status.Conditions
-	if c := dataFailure(conditions, v1alpha1.ConditionRestored); c != nil {
+	if c := compute.DataFailure(conditions, v1alpha1.ConditionRestored); c != nil {
 		return blocked(c.Message), nil
 	}
 	if c := dataProblem(conditions); c != nil && (c.Reason == v1alpha1.ReasonStorageUnavailable || c.Reason == v1alpha1.ReasonWrongPassword) {

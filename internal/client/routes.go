@@ -115,8 +115,8 @@ func (t *RouteTable) Describe(d *Deployment, r v1alpha1.Route) Route {
 		add("there is no contract %s: declare it, or remove the route", r.Contract)
 		return out
 	}
-	serving := []GuestState{StateRunning, StateChanged, StateMoving, StateMoveBlocked, StateUserDataFailed, StateOnHold}
-	if g := first(Summarize(d, shadowed, nil), func(g GuestSummary) bool { return g.Contract == r.Contract }); !slices.Contains(serving, g.State) {
+	serving := []GuestState{StateRunning, StateUnhealthy, StateChanged, StateMoving, StateMoveBlocked, StateUserDataFailed, StateOnHold}
+	if g := first(Summarize(d, shadowed, nil), func(g GuestSummary) bool { return g.Contract == r.Contract }); !slices.Contains(serving, g.State) && g.Status.Reason != v1alpha1.ReasonChecksPending {
 		add("the guest is in the state %s: see kubectl infra list %s", g.State, out.Guest)
 	}
 	if r.Access != v1alpha1.RoutePublic && slices.ContainsFunc(contract.Ports, func(p v1alpha1.ContractPort) bool { return p.Port == r.Port }) {

@@ -2,10 +2,8 @@ package client
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -22,6 +20,7 @@ const (
 	StateRequesting     GuestState = "Requesting"
 	StateStarting       GuestState = "Starting"
 	StateRunning        GuestState = "Running"
+	StateUnhealthy      GuestState = "Unhealthy"
 	StateChanged        GuestState = "Changed"
 	StateRestoring      GuestState = "Restoring"
 	StateRestoreFailed  GuestState = "Restore failed"
@@ -41,6 +40,12 @@ const (
 	// StateDeleted appears only in a watch.
 	StateDeleted GuestState = "Deleted"
 )
+
+// stateWords lists the states that are shown with another name than they have in the API.
+var stateWords = map[v1alpha1.GuestState]GuestState{
+	v1alpha1.GuestRestoreFailed: StateRestoreFailed, v1alpha1.GuestMoveBlocked: StateMoveBlocked, v1alpha1.GuestBootFailed: StateBootFailed,
+	v1alpha1.GuestUserDataFailed: StateUserDataFailed, v1alpha1.GuestOnHold: StateOnHold, v1alpha1.GuestManagedElsewhere: StateElsewhere,
+}
 
 // GuestSummary describes the guest of one contract. Its text can come from other accounts.
 type GuestSummary struct {
@@ -68,6 +73,11 @@ type GuestSummary struct {
 	Private   bool         `json:"private"`
 	// Backup is nil if the contract declares no data.
 	Backup *BackupSummary `json:"backup,omitempty"`
+
+	// Status is the contract's entry in status.states.
+	Status v1alpha1.GuestStatus `json:"-"`
+	// Current and Replacement are the contract's ComputeContracts. They are nil if they do not exist or were not read.
+	Current, Replacement *v1alpha1.ComputeContract `json:"-"`
 }
 
 // guestView contains what is known about the guest of one contract.
@@ -128,8 +138,9 @@ func (v *guestView) summary() GuestSummary {
 	s := GuestSummary{
 		Kind: v.d.Kind.Name, Deployment: v.d.Name, Host: v.status.Winner, Image: v.contract.Image,
 		CreatedAt: v.d.Meta.CreationTimestamp, Private: v.d.Spec.Record == nil, Backup: v.backup(),
+		Status: v.guestStatus(), Current: v.cc, Replacement: v.next,
 	}
-	s.State, s.Message = v.state()
+	s.State, s.Message = cmp.Or(stateWords[s.Status.State], GuestState(s.Status.State)), s.Status.Message
 	if s.Backup != nil && s.Message == "" {
 		s.Message = s.Backup.Message
 	}
@@ -143,176 +154,28 @@ func (v *guestView) summary() GuestSummary {
 	if isFinal(v.status.Phase) {
 		return s
 	}
-	s.Endpoints, s.Price, s.EndsAt = v.guest.Endpoints, v.price(), v.endsAt()
+	s.Endpoints, s.Price, s.EndsAt = v.guest.Endpoints, s.Status.Price, s.Status.EndsAt
+	if s.Price == "0" {
+		s.Price = "free"
+	}
 	return s
 }
 
-// condition returns a condition of the guest if it has the given status. Without a ComputeContract,
-// it uses the deployment's copy of the condition.
-func (v *guestView) condition(kind string, status metav1.ConditionStatus) *metav1.Condition {
-	conditions := v.d.Status.Conditions
-	if v.cc != nil {
-		conditions = v.cc.Status.Conditions
+// guestStatus returns the contract's entry in status.states. It anticipates a deletion, a hold or a
+// request that the controller has not seen yet.
+func (v *guestView) guestStatus() v1alpha1.GuestStatus {
+	stored := v.d.Status.StateOf(cmp.Or(v.contract.Name, v.status.Name))
+	if stored == nil {
+		return v.legacyStatus()
 	}
-	c := meta.FindStatusCondition(conditions, kind)
-	switch {
-	case c == nil || c.Status != status:
-		return nil
-	case v.cc != nil || len(v.d.Status.Contracts) <= 1:
-		return c
+	status := *stored
+	switch deleted := v.d.Meta.DeletionTimestamp; {
+	case deleted != nil && status.State != v1alpha1.GuestEnding:
+		status.State, status.Reason, status.Message, status.Since = v1alpha1.GuestEnding, v1alpha1.ReasonDeleting, "the deployment is being deleted", *deleted
+	case deleted == nil && meta.IsStatusConditionTrue(v.d.Status.Conditions, v1alpha1.ConditionOnHold):
+		status.State, status.Message = v1alpha1.GuestOnHold, conditionMessage(v.d, v1alpha1.ConditionOnHold)
+	case status.State == v1alpha1.GuestStaged && v.contract.State == v1alpha1.ContractRequested:
+		status.State = v1alpha1.GuestRequesting
 	}
-	own := *c
-	name, message := firstEntry(c.Message)
-	switch {
-	case name == v.status.Name:
-		own.Message = message
-	case kind == v1alpha1.ConditionGuestStopped && v.guest.StopReason != "":
-		own.Message = ""
-	default:
-		return nil
-	}
-	return &own
-}
-
-// firstEntry returns the first contract in a message of the form "a (text), b (text)", and that
-// contract's text. The later entries are unreliable, because a host's text can imitate them.
-func firstEntry(joined string) (contract, text string) {
-	entry, _, _ := strings.Cut(strings.TrimPrefix(joined, "the user data was not applied: "), "), ")
-	names, text, _ := strings.Cut(entry, " (")
-	contract, _, several := strings.Cut(names, ", ")
-	if several {
-		return contract, ""
-	}
-	return contract, strings.TrimSuffix(text, ")")
-}
-
-func (v *guestView) state() (state GuestState, message string) {
-	phase, wanted := v.status.Phase, v.contract.State == v1alpha1.ContractRequested
-	elsewhere := v.d.managedElsewhere()
-	switch {
-	case v.d.Meta.DeletionTimestamp != nil:
-		return StateEnding, "the deployment is being deleted"
-	case meta.IsStatusConditionTrue(v.d.Status.Conditions, v1alpha1.ConditionOnHold):
-		return StateOnHold, conditionMessage(v.d, v1alpha1.ConditionOnHold)
-	case phase == v1alpha1.ContractPhaseFailed:
-		return StateFailed, v.status.Message
-	case phase == v1alpha1.ContractPhaseReleased:
-		return StateEnded, v.status.Message
-	case phase == v1alpha1.ContractPhaseReleasing:
-		return StateEnding, v.status.Message
-	case wanted && elsewhere != nil && v.cc == nil:
-		return StateElsewhere, elsewhere.Error()
-	case phase == v1alpha1.ContractPhaseDeployed:
-		return v.deployedState()
-	case HasEnded(v.d):
-		return StateEnded, v.status.Message
-	case !wanted:
-		return StateStaged, ""
-	}
-	if state, message := v.dataState(); state != "" {
-		return state, message
-	}
-	if v.status.Winner != "" {
-		return StateStarting, ""
-	}
-	return StateRequesting, cmp.Or(v.status.Message, conditionMessage(v.d, v1alpha1.ConditionReady))
-}
-
-// deployedState returns the state of a guest whose contract is Deployed. The host's notice comes
-// first, because the user must act before the announced time. Only a move precedes the notice.
-func (v *guestView) deployedState() (state GuestState, message string) {
-	dataState, dataMessage := v.dataState()
-	if dataState == StateMoving || dataState == StateMoveBlocked && v.next != nil {
-		return dataState, dataMessage
-	}
-	if c := v.condition(v1alpha1.ConditionEnding, metav1.ConditionTrue); c != nil {
-		if v.condition(v1alpha1.ConditionGuestStopped, metav1.ConditionTrue) != nil {
-			return StateEnding, "the guest is stopped, and " + c.Message
-		}
-		if dataState == StateMoveBlocked {
-			return StateEnding, c.Message + "; " + dataMessage
-		}
-		return StateEnding, c.Message
-	}
-	if c := v.condition(v1alpha1.ConditionGuestStopped, metav1.ConditionTrue); c != nil {
-		if cmp.Or(v.guest.StopReason, c.Reason) == v1alpha1.ReasonSuspended {
-			return StateSuspended, c.Message
-		}
-		// Start reads the stop reason from the deployment, whose status follows the ComputeContract's.
-		if v.guest.Contract != "" && v.guest.StopReason == "" && v.contract.PowerState != v1alpha1.PowerStopped {
-			return StateStopping, c.Message
-		}
-		return StateStopped, c.Message
-	}
-	if c := v.condition(v1alpha1.ConditionGuestReachable, metav1.ConditionFalse); c != nil {
-		return StateUnreachable, c.Message
-	}
-	if c := v.condition(v1alpha1.ConditionGuestBooted, metav1.ConditionFalse); c != nil {
-		return StateBootFailed, c.Message
-	}
-	if c := v.condition(v1alpha1.ConditionPowerApplied, metav1.ConditionFalse); c != nil &&
-		c.Reason != v1alpha1.ReasonPowerUnsupported && v.contract.PowerState == v1alpha1.PowerStopped {
-		return StateStopping, c.Message
-	}
-	if dataState != "" {
-		return dataState, dataMessage
-	}
-	configured := v1alpha1.ConditionContractsConfigured
-	if v.cc != nil {
-		configured = v1alpha1.ConditionConfigured
-	}
-	if c := v.condition(configured, metav1.ConditionFalse); c != nil {
-		return StateUserDataFailed, c.Message
-	}
-	if v.changed() && v.contract.Data != nil {
-		return StateChanged, "the contract has changed, but the change applies only to a new guest, which receives only the declared data: " +
-			"to get one, set replace: OnChange, or stage and request the contract"
-	}
-	if v.changed() {
-		return StateChanged, "the contract has changed, but the change applies only to a new guest with a new disk: to get one, stage and request the contract"
-	}
-	if v.cc == nil && len(v.d.Status.Contracts) > 1 {
-		return StateRunning, "the state may be incomplete: see the conditions of the deployment"
-	}
-	return StateRunning, ""
-}
-
-// changed reports whether the contract has changed in a way that requires a new guest. With the
-// reason Changed, the first part of the condition's message contains only names of contracts.
-func (v *guestView) changed() bool {
-	c := meta.FindStatusCondition(v.d.Status.Conditions, v1alpha1.ConditionContractsCurrent)
-	if c == nil || c.Reason != "Changed" {
-		return false
-	}
-	part, _, _ := strings.Cut(c.Message, "; ")
-	_, names, _ := strings.Cut(part, ": ")
-	return slices.Contains(strings.Split(names, ", "), v.status.Name)
-}
-
-func (v *guestView) price() string {
-	if v.cc == nil || v.cc.Status.Attempt == nil {
-		return ""
-	}
-	accepted := first(v.cc.Status.Attempt.Bids, func(b v1alpha1.ConsideredBid) bool { return b.Bidder == v.status.Winner && b.Lost == "" })
-	if accepted.Price == "0" {
-		return "free"
-	}
-	return accepted.Price
-}
-
-// announcedEnd matches the time in the message of the condition Ending.
-var announcedEnd = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:\d\d)`)
-
-func (v *guestView) endsAt() *metav1.Time {
-	var end *metav1.Time
-	if job, ok := v.d.Object.(*v1alpha1.EphemeralInfra); ok {
-		end = job.Status.ExpiresAt
-	}
-	if c := v.condition(v1alpha1.ConditionEnding, metav1.ConditionTrue); c != nil {
-		at, err := time.Parse(time.RFC3339, announcedEnd.FindString(c.Message))
-		if err == nil && (end == nil || at.Before(end.Time)) {
-			end = &metav1.Time{Time: at}
-		}
-	}
-	return end
+	return status
 }

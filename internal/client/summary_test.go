@@ -72,6 +72,7 @@ func TestAStoppedGuestCanBeStarted(t *testing.T) {
 func TestSummaryHasTheAcceptedPriceAndTheEarliestEnd(t *testing.T) {
 	job, contracts := deployedPair()
 	job.Status.ExpiresAt = new(metav1.Date(2030, 1, 2, 0, 0, 0, 0, time.UTC))
+	contracts["a"].Status.Winner = "did:plc:host"
 	contracts["a"].Status.Attempt = &v1alpha1.ContractAttempt{Bids: []v1alpha1.ConsideredBid{
 		{Bidder: "did:plc:other", Price: "9 EUR/hour", Lost: "too expensive"}, {Bidder: "did:plc:host", Price: "0.05 EUR/hour"},
 	}}
@@ -120,4 +121,18 @@ func TestSummaryShowsAnEditAndAStoppedGuestThatEnds(t *testing.T) {
 		{Type: v1alpha1.ConditionGuestStopped, Status: metav1.ConditionTrue},
 	}
 	assert.Equal(t, "the guest is stopped, and it ends soon", Summarize(AsDeployment(job), false, contracts)[0].Message)
+}
+
+// The conditions name only the first of two blocked moves, and the user cannot read ComputeContracts.
+func TestSummaryShowsTheTypedStateOfEachGuest(t *testing.T) {
+	job, _ := deployedPair()
+	end := new(metav1.Date(2030, 1, 2, 0, 0, 0, 0, time.UTC))
+	job.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionMoving, Status: metav1.ConditionFalse, Message: "a (first)"}}
+	job.Status.States = []v1alpha1.GuestStatus{
+		{Contract: "a", State: v1alpha1.GuestMoveBlocked, Message: "first", Price: "0"},
+		{Contract: "b", State: v1alpha1.GuestMoveBlocked, Message: "second", EndsAt: end},
+	}
+	guests := Summarize(AsDeployment(job), false, nil)
+	assert.Equal(t, []any{StateMoveBlocked, "first", "free"}, []any{guests[0].State, guests[0].Message, guests[0].Price})
+	assert.Equal(t, []any{StateMoveBlocked, "second", end}, []any{guests[1].State, guests[1].Message, guests[1].EndsAt})
 }

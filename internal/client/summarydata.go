@@ -2,7 +2,6 @@ package client
 
 import (
 	"cmp"
-	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -22,7 +21,7 @@ type BackupSummary struct {
 
 // dataProblem returns the condition that reports a problem with a guest's data, or nil if there is none.
 func dataProblem(conditions []metav1.Condition) *metav1.Condition {
-	return cmp.Or(dataFailure(conditions, v1alpha1.ConditionBackedUp), dataFailure(conditions, v1alpha1.ConditionRestored))
+	return cmp.Or(compute.DataFailure(conditions, v1alpha1.ConditionBackedUp), compute.DataFailure(conditions, v1alpha1.ConditionRestored))
 }
 
 func (v *guestView) pair() *guestPair {
@@ -42,39 +41,8 @@ func (v *guestView) backup() *BackupSummary {
 	if failure := p.remembered().FinalBackupFailure; failure != "" && !p.running() {
 		s.Reason, s.Message = v1alpha1.ReasonFinalBackupFailed, failure
 	}
-	if c := v.condition(v1alpha1.ConditionBackedUp, metav1.ConditionFalse); c != nil && !slices.Contains(harmlessReasons, c.Reason) {
+	if c := v.condition(v1alpha1.ConditionBackedUp, metav1.ConditionFalse); c != nil && dataProblem([]metav1.Condition{*c}) != nil {
 		s.Reason, s.Message = c.Reason, c.Message
 	}
 	return s
-}
-
-// dataState returns the state of a guest whose data is being moved or restored. The state
-// is empty for any other guest.
-func (v *guestView) dataState() (state GuestState, message string) {
-	switch {
-	case v.contract.Data == nil || v.cc == nil:
-		return "", ""
-	case v.pair().moveProblem() != "":
-		return StateMoveBlocked, v.pair().moveProblem()
-	case v.next != nil:
-		progress, err := handoverOf(v.pair())
-		switch {
-		case err != nil:
-			return StateMoveBlocked, err.Error()
-		case progress.blocked:
-			return StateMoveBlocked, progress.Obstacle
-		}
-		return StateMoving, cmp.Or(progress.Obstacle, progress.Step)
-	case v.cc.Spec.DataRole == v1alpha1.DataFenced:
-		return StateMoving, "the guest's processes are stopped for a move"
-	case compute.OwnsData(v.cc):
-		return "", ""
-	}
-	if c := dataFailure(v.cc.Status.Conditions, v1alpha1.ConditionRestored); c != nil {
-		return StateRestoreFailed, c.Message
-	}
-	if !guestExists(v.cc) {
-		return "", ""
-	}
-	return StateRestoring, "the user data runs after the restore"
 }

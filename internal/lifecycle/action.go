@@ -21,7 +21,7 @@ const (
 	// SetBaseline sets AnnotationBaseline on a ComputeContract.
 	SetBaseline Verb = "SetBaseline"
 	// SetData applies the difference between Seen and Edited to a ComputeContract, if its
-	// resourceVersion is unchanged. The difference covers data, backup, dataRole, release and annotations.
+	// resourceVersion is unchanged. The difference covers data, backup, dataRole, checks, release and annotations.
 	SetData Verb = "SetData"
 	// RequestProbe sets a condition on the ComputeContract. That condition asks the requester to
 	// confirm that the guest is unreachable.

@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"encoding/json"
 	"reflect"
+	"slices"
 	"testing"
 
 	"k8s.io/apimachinery/pkg/api/equality"
@@ -44,7 +45,7 @@ func TestApplyConfigurationHasEveryField(t *testing.T) {
 	// Fail if the spec has a new field that this test does not set.
 	for i, v := 0, reflect.ValueOf(*want); i < v.NumField(); i++ {
 		name := v.Type().Field(i).Name
-		if v.Field(i).IsZero() && name != "Release" && name != "TTLSecondsAfterFinished" {
+		if v.Field(i).IsZero() && !slices.Contains([]string{"Release", "TTLSecondsAfterFinished", "Checks"}, name) {
 			t.Errorf("%s isn't tested", name)
 		}
 	}

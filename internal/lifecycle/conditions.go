@@ -109,9 +109,9 @@ func outdated(results []result) (reason, message string) {
 	}{
 		{"Changed", "; stage and request them again to apply the changes, which gives them new, empty disks", func(r result) bool { return !r.replaced && compute.Role(r.current) == "" }},
 		{"Changed", "; set replace to OnChange, or stage and request them again, to apply the changes. Only their data reaches the new guests", func(r result) bool { return !r.replaced && compute.Role(r.current) != "" }},
-		{"ReplacementFailed", "; the new guest failed, so the old guest is kept. The replacement is retried 10 minutes after the last request, or when the contract changes", func(r result) bool { return r.replaced && r.replacementFailure != "" }},
-		{"Replacing", "; the old guest is deleted when the new one is ready", func(r result) bool { return r.replaced && r.replacementFailure == "" && r.move == nil }},
-		{"Replacing", "; see condition Moving", func(r result) bool { return r.replaced && r.replacementFailure == "" && r.move != nil }},
+		{v1alpha1.ReasonReplacementFailed, "; the new guest failed, so the old guest is kept. The replacement is retried 10 minutes after the last request, or when the contract changes", func(r result) bool { return r.replaced && r.replacementFailure != "" }},
+		{v1alpha1.ReasonReplacing, "; the old guest is deleted when the new one is ready", func(r result) bool { return r.replaced && r.replacementFailure == "" && r.move == nil }},
+		{v1alpha1.ReasonReplacing, "; see condition Moving", func(r result) bool { return r.replaced && r.replacementFailure == "" && r.move != nil }},
 	} {
 		names := explained(results, func(r result) bool { return r.stale && of.is(r) }, func(r result) string { return r.replacementFailure })
 		if len(names) == 0 {
@@ -126,7 +126,7 @@ func outdated(results []result) (reason, message string) {
 }
 
 // ready computes the Ready condition. A deployment is Ready if every contract is in its desired
-// phase and the record is valid. A deployment that has ended is Ready if it succeeded.
+// phase, every running guest works, and the record is valid. A deployment that has ended is Ready if it succeeded.
 func (o *Observed) ready(m mode, results []result, status *v1alpha1.EphemeralInfraStatus) (is bool, reason, message string) {
 	switch m {
 	case modeDeleting:
@@ -145,24 +145,27 @@ func (o *Observed) ready(m mode, results []result, status *v1alpha1.EphemeralInf
 	powerReason, powerMessage := describeProblems(results, result.powerProblem)
 	bootReason, bootMessage := notBooted.describe(results)
 	unavailable := worst(results, result.dataUnavailable)
+	unmet := worst(results, func(r result) *metav1.Condition { return r.unmetChecks })
 	switch {
 	case o.onHold():
 		return false, v1alpha1.ConditionOnHold, "the store and the repository disagree: see condition OnHold"
-	case other == "" && len(unreachable) > 0:
+	case other != "":
+		reason, message = o.notAsAsked(m, results)
+		return false, reason, message
+	case len(unreachable) > 0:
 		return false, v1alpha1.ReasonGuestUnreachable, "these guests do not answer SSH: " + joinNames(unreachable)
-	case other == "" && bootReason != "":
+	case bootReason != "":
 		return false, bootReason, "these guests have not finished booting: " + bootMessage
-	case other == "" && unavailable != nil:
+	case unavailable != nil:
 		return false, unavailable.Reason, "these guests do not serve their data: " + unavailable.Message
-	case other == "" && powerReason != "":
+	case powerReason != "":
 		return false, powerReason, "these guests are not in the requested power state: " + powerMessage
-	case other == "" && meta.IsStatusConditionFalse(o.Deployment.Status.Conditions, v1alpha1.ConditionRecordValid):
+	case unmet != nil:
+		return false, unmet.Reason, "these guests do not pass their checks: " + unmet.Message
+	case meta.IsStatusConditionFalse(o.Deployment.Status.Conditions, v1alpha1.ConditionRecordValid):
 		return false, "RecordInvalid", "the deployment uses the last valid version of its record: see condition RecordValid"
-	case other == "":
-		return true, "AsAsked", ""
 	}
-	reason, message = o.notAsAsked(m, results)
-	return false, reason, message
+	return true, "AsAsked", ""
 }
 
 // notAsAsked explains which contracts are not in their desired phase.
@@ -190,7 +193,7 @@ func (o *Observed) notAsAsked(m mode, results []result) (reason, message string)
 
 // renewed reports whether a contract will be requested again automatically.
 func (o *Observed) renewed(r result) bool {
-	return renews(o.Deployment.contract(r.name), r.status.Phase) && r.status.Message != messageVanished
+	return renews(o.Deployment.contract(r.name), r.status.Phase) && r.doubt == ""
 }
 
 // over reports whether a contract is still requested but has reached a terminal phase.
@@ -199,10 +202,7 @@ func (o *Observed) over(m mode, r result) bool {
 }
 
 func (o *Observed) asAsked(m mode, r result) bool {
-	phase := v1alpha1.ContractPhase("")
-	if r.status != nil {
-		phase = r.status.Phase
-	}
+	phase := r.phase()
 	want := m.want(o.Deployment.contract(r.name))
 	if want != wantRequested && r.replacementEntry != nil {
 		return false

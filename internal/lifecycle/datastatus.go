@@ -109,8 +109,8 @@ func finalBackupFailure(cc *v1alpha1.ComputeContract) string {
 		return ""
 	}
 	what := "its last changes"
-	if i := slices.IndexFunc(data.Backups, func(b v1alpha1.Backup) bool { return b.Generation == data.Generation }); i >= 0 {
-		what = "changes since " + data.Backups[i].Time.UTC().Format(time.RFC3339)
+	if last := compute.LastBackup(cc); !last.IsZero() {
+		what = "changes since " + last.UTC().Format(time.RFC3339)
 	}
 	return fmt.Sprintf("the guest has ended, and %s are not backed up; if the host has kept the disk, `kubectl infra undelete` gets it back", what)
 }

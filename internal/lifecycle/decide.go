@@ -36,6 +36,8 @@ type Decision struct {
 	// The health field is the deployment's health, judged only by its contracts. The reported
 	// health can differ if the deployment is on hold or the API server has refused an action.
 	health health.Verdict
+	// results contains the decision about each contract.
+	results []result
 }
 
 // Decide returns the next status and the actions for a deployment.
@@ -52,6 +54,7 @@ func Decide(o *Observed) Decision {
 	out := decide()
 	o.reportHold(&out)
 	o.reportHealth(&out)
+	o.reportStates(&out)
 	out.Changed = !equality.Semantic.DeepEqual(out.Status, d.Status)
 	return out
 }
@@ -86,8 +89,9 @@ func (o *Observed) decide() Decision {
 	fit(status.Contracts)
 	status.Guests, status.Data = guestsOf(results), d.dataStatus(results)
 	status.Phase = deploymentPhase(m, status.Contracts)
+	status.Losses = o.nextLosses(results)
 
-	out := Decision{Status: status}
+	out := Decision{Status: status, results: results}
 	o.follow(&out, m, results, unwanted)
 	out.Status.Conditions = o.conditions(m, results, &out)
 	o.setContractsSupported(&out.Status.Conditions, m)
@@ -163,10 +167,12 @@ func (o *Observed) steps(m mode, adopted []v1alpha1.ContractRequest) []result {
 		}
 		s.replacementEntry, s.replacement, s.canReplace = d.replacement(name), o.Replacements[name], aside > 0
 		s.data = s.rememberData()
+		losses := s.losses()
 		s = s.exchanged()
 		r := s.decide()
-		r.data = s.data
+		r.data, r.losses = s.data, losses
 		s.replace(&r)
+		s.syncChecks(&r)
 		s.syncData(&r)
 		s.syncPower(&r)
 		s.storeBaselines(&r)

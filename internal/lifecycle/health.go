@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/internal/util/health"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -63,10 +64,7 @@ func (d *Deployment) outcome(status *v1alpha1.EphemeralInfraStatus) health.Verdi
 func (o *Observed) contractHealth(r result) health.Verdict {
 	c := o.Deployment.contract(r.name)
 	requested, asAsked := modeLive.want(c) == wantRequested, o.asAsked(modeLive, r)
-	phase := v1alpha1.ContractPhase("")
-	if r.status != nil {
-		phase = r.status.Phase
-	}
+	phase := r.phase()
 	switch {
 	case !requested && asAsked:
 		return health.Verdict{}
@@ -102,9 +100,9 @@ func (o *Observed) requestHealth(r result, phase v1alpha1.ContractPhase) health.
 	case (r.entry == nil || r.stale) && o.Deployment.unrunnable(r.name) != "":
 		return health.Stalled("NotRunnable", o.Deployment.unrunnable(r.name))
 	case r.replacementFailure != "":
-		return health.Stalled("ReplacementFailed", "the new guest failed, so the old guest is kept: "+r.replacementFailure)
+		return health.Stalled(v1alpha1.ReasonReplacementFailed, "the new guest failed, so the old guest is kept: "+r.replacementFailure)
 	case r.replaced:
-		return health.Reconciling("Replacing", "waiting for the new guest"+progressOf(r.replacement))
+		return health.Reconciling(v1alpha1.ReasonReplacing, "waiting for the new guest"+progressOf(r.replacement))
 	case r.stale && phase != v1alpha1.ContractPhaseReleasing:
 		return health.Stalled("Changed", "changed after it was requested; set replace to OnChange, or stage and request it again, to get a new guest")
 	case phase != v1alpha1.ContractPhaseDeployed || r.current == nil:
@@ -122,6 +120,9 @@ func progressOf(cc *v1alpha1.ComputeContract) string {
 	why := cmp.Or(result{current: cc}.waitsFor(), cc.Status.Message)
 	if c := meta.FindStatusCondition(cc.Status.Conditions, v1alpha1.ConditionConfigured); c != nil && c.Status == metav1.ConditionFalse {
 		why = c.Message
+	}
+	if c := compute.Health(cc); c != nil && compute.Held(cc) {
+		why = cmp.Or(why, c.Message)
 	}
 	if why == "" {
 		return ""
@@ -145,6 +146,8 @@ func (o *Observed) guestHealth(r result) health.Verdict {
 		return health.Reconciling(v1alpha1.ReasonGuestUnreachable, "the guest does not answer SSH")
 	case bootReason != "":
 		return health.Stalled(bootReason, r.condition(notBooted.kind, notBooted.status).Message)
+	case r.unmetChecks != nil:
+		return health.Reconciling(r.unmetChecks.Reason, r.unmetChecks.Message)
 	case o.userDataDeadline(r).After(o.Now):
 		return health.Reconciling(v1alpha1.ReasonUserDataRuns, "the user data is running")
 	}

@@ -155,6 +155,7 @@ func (o *Observed) reset(contract string, status *v1alpha1.ContractStatus) {
 		s.Contracts = append(s.Contracts, admissible(*status))
 	}
 	s.Phase = deploymentPhase(modeLive, s.Contracts)
+	o.Deployment.setDoubt(contract, "")
 	delete(o.Found, contract)
 }
 
@@ -180,6 +181,9 @@ func (o *Observed) dropDiverged(contract string) {
 		o.reset(contract, nil)
 	default:
 		o.reset(contract, divergedStatus(contract, reason))
+		if reason == recovery.ReasonRecordHidden {
+			d.setDoubt(contract, v1alpha1.DoubtRecordHidden)
+		}
 	}
 }
 
@@ -288,12 +292,8 @@ func (o *Observed) displayOnly() bool {
 // decideDisplayOnly sets only the conditions, so that the record's status is not overwritten.
 func (o *Observed) decideDisplayOnly() Decision {
 	d := o.Deployment
-	out := Decision{Status: d.Status}
-	var results []result
-	for i := range d.Spec.Contracts {
-		c := &d.Spec.Contracts[i]
-		results = append(results, result{name: c.Name, status: d.last(c.Name), blocked: modeLive.want(c) == wantRequested})
-	}
+	results := o.displayedResults()
+	out := Decision{Status: d.Status, results: results}
 	out.Status.ObservedGeneration, out.Status.Guests = d.Generation, nil
 	out.Status.Conditions = o.conditions(modeLive, results, &out)
 	out.health = o.health(modeLive, results, &out.Status)
@@ -301,6 +301,20 @@ func (o *Observed) decideDisplayOnly() Decision {
 		out.RequeueAt = d.Status.ExpiresAt.Time
 	}
 	return out
+}
+
+// displayedResults returns the results of a deployment whose contracts keep their status.
+func (o *Observed) displayedResults() (results []result) {
+	d := o.Deployment
+	for i := range d.Spec.Contracts {
+		c := &d.Spec.Contracts[i]
+		r := result{name: c.Name, status: d.last(c.Name), blocked: modeLive.want(c) == wantRequested, doubt: d.doubt(c.Name)}
+		if o.observer() { // The status comes from the record.
+			r.doubt = legacyDoubt(r.status)
+		}
+		results = append(results, r)
+	}
+	return results
 }
 
 // reportHold sets or removes the condition OnHold, unless the storage layer has set it.

@@ -65,15 +65,15 @@ func (s step) moveCompletes() bool {
 	return retries || compute.Role(next) != v1alpha1.DataStandby
 }
 
-// serves reports whether a new guest has claimed the data and has applied its user data. User data
-// that never exits counts as applied once it has run for replaceAfter.
+// serves reports whether a new guest has claimed the data, has applied its user data and passes its
+// checks. User data that never exits counts as applied once it has run for replaceAfter.
 func (s step) serves(cc *v1alpha1.ComputeContract) bool {
 	switch {
 	case compute.Role(cc) != v1alpha1.DataActive || !compute.Claimed(cc):
 		return false
 	case !compute.Held(cc) || compute.Departing(cc):
 		return false
-	case compute.Unreachable(cc) || compute.BootFailed(cc):
+	case compute.Unreachable(cc) || compute.BootFailed(cc) || s.unmetChecks(cc) != nil:
 		return false
 	case compute.Configured(cc):
 		return true
@@ -98,7 +98,9 @@ func (s step) move(r *result) {
 	}
 	state := s.moveState(r)
 	s.advanceMove(r, state)
-	r.move = s.describeMove(r, state)
+	if r.move = s.describeMove(r, state); r.move != nil {
+		r.move.stuck = stuck(r, state)
+	}
 }
 
 // advanceMove takes the action of a state. The other states only wait.

@@ -19,12 +19,14 @@ var moveSteps = map[string]int{
 // moveReport describes the move of one contract.
 type moveReport struct {
 	// proceeds is false if the move waits for a user.
-	proceeds        bool
+	proceeds bool
+	// stuck is true if the move is retried, but its current step keeps failing.
+	stuck           bool
 	reason, message string
 }
 
 func moveAt(reason, message string) *moveReport {
-	return &moveReport{true, reason, fmt.Sprintf("step %d of 5: %s", moveSteps[reason], message)}
+	return &moveReport{proceeds: true, reason: reason, message: fmt.Sprintf("step %d of 5: %s", moveSteps[reason], message)}
 }
 
 func blockedMove(message string) *moveReport {
@@ -62,6 +64,9 @@ func (s step) describeMove(r *result, state moveState) *moveReport {
 	case moveCatchingUp:
 		return moveAt(v1alpha1.ReasonStarting, "the new guest has the data")
 	case moveStarting:
+		if unmet := s.unmetChecks(next); unmet != nil && compute.Configured(next) {
+			return moveAt(v1alpha1.ReasonStarting, "waiting for the checks of the new guest: "+unmet.Message)
+		}
 		return moveAt(v1alpha1.ReasonStarting, "waiting for the user data of the new guest"+dataProblem(next, v1alpha1.ConditionConfigured))
 	case moveGuestStopped:
 		return blockedMove(messageStartFirst)
@@ -72,11 +77,24 @@ func (s step) describeMove(r *result, state moveState) *moveReport {
 	case moveGuestDeleted:
 		return failedMove("its ComputeContract was deleted")
 	case moveAborting, moveResuming:
-		return &moveReport{true, v1alpha1.ReasonAborting, "the new guest is released, and the old guest continues"}
+		return &moveReport{proceeds: true, reason: v1alpha1.ReasonAborting, message: "the new guest is released, and the old guest continues"}
 	case moveRetrying:
 		return &moveReport{reason: v1alpha1.ReasonMoveFailed, message: "the old guest keeps serving, and the move is retried within 10 minutes; the new guest failed: " + r.replacementFailure}
 	}
 	return nil
+}
+
+// stuck reports whether the guest for which a state waits reports a failure.
+func stuck(r *result, state moveState) bool {
+	old, next := r.current, r.replacement
+	switch state {
+	case moveWaitingForHost, moveCopyingData, moveRestoring:
+		return compute.NobodyCanBid(next) || compute.DataFailure(next.Status.Conditions, v1alpha1.ConditionRestored) != nil
+	case moveBackingUp, moveFinalBackup:
+		failure := compute.DataFailure(old.Status.Conditions, v1alpha1.ConditionBackedUp)
+		return compute.Unreachable(old) || failure != nil && failure.Reason != v1alpha1.ReasonOverdue
+	}
+	return false
 }
 
 // pausedMessage explains why no role may change at present.

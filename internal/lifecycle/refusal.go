@@ -34,8 +34,7 @@ const refusalUpdateInterval = 30 * time.Second
 // messageNames reports a name collision.
 const messageNames = "the names for its ComputeContract belong to other objects; rename it, or delete them"
 
-// refused returns the prefix of a refusal's message. Do not reword the prefixes: later reconciles
-// read the message from the status, and use its prefix to tell which action was refused.
+// refused returns the prefix of a refusal's message.
 func (v Verb) refused() string {
 	what := map[Verb]string{
 		Create: "creation", Release: "release", SetPower: "power request", SetBaseline: "annotation", SetData: "change of the data settings", RequestProbe: "probe request",
@@ -64,7 +63,7 @@ func Refuse(d *Deployment, refusals []Refusal, now time.Time) (status v1alpha1.E
 		ours += joinNames(names) + ": "
 	}
 	next := condition(v1alpha1.ConditionContractsAdmitted, false, first.Reason, truncateMessage(ours+d.hideSecrets(first.Text)), d.Generation, now)
-	if last := meta.FindStatusCondition(status.Conditions, next.Type); last != nil && last.ObservedGeneration == next.ObservedGeneration {
+	if last := meta.FindStatusCondition(status.Conditions, next.Type); last != nil && last.ObservedGeneration == next.ObservedGeneration && status.RefusedAction != "" {
 		same := last.Reason == next.Reason && strings.HasPrefix(last.Message, ours) && shape(last.Message) == shape(next.Message)
 		if same || now.Before(last.LastTransitionTime.Add(refusalUpdateInterval)) {
 			return status, false
@@ -77,7 +76,7 @@ func Refuse(d *Deployment, refusals []Refusal, now time.Time) (status v1alpha1.E
 	if c := meta.FindStatusCondition(status.Conditions, health.ConditionStalled); c != nil {
 		was = health.Stalled(c.Reason, c.Message)
 	}
-	status.ObservedGeneration = d.Generation
+	status.ObservedGeneration, status.RefusedAction = d.Generation, string(first.Do)
 	health.Set(&status.Conditions, d.withObstacles(was, status.Conditions), d.Generation, now)
 	return status, true
 }
@@ -88,19 +87,19 @@ func (o *Observed) admittedCondition(conditions *[]metav1.Condition, set func(ki
 	const kind = v1alpha1.ConditionContractsAdmitted
 	taken := namesOf(results, func(r result) bool { return r.taken })
 	switch c := meta.FindStatusCondition(*conditions, kind); {
-	case c != nil && next.asks(c.Message):
+	case c != nil && next.asks(Verb(next.Status.RefusedAction)):
 	case taken != "":
 		set(kind, false, v1alpha1.ReasonNameTaken, Create.refused()+taken+": "+messageNames)
+		next.Status.RefusedAction = string(Create)
 	default:
 		meta.RemoveStatusCondition(conditions, kind)
+		next.Status.RefusedAction = ""
 	}
 }
 
-// asks reports whether the decision still contains the refused action that the given message
-// describes.
-func (d *Decision) asks(message string) bool {
-	return d.AddFinalizer && strings.HasPrefix(message, AddFinalizer.refused()) ||
-		slices.ContainsFunc(d.Actions, func(a Action) bool { return strings.HasPrefix(message, a.Do.refused()) })
+// asks reports whether the decision contains an action with the given verb.
+func (d *Decision) asks(verb Verb) bool {
+	return d.AddFinalizer && verb == AddFinalizer || slices.ContainsFunc(d.Actions, func(a Action) bool { return a.Do == verb })
 }
 
 var (

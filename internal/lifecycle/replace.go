@@ -27,7 +27,7 @@ func (d *Deployment) replaces(contract string) bool {
 	c := d.contract(contract)
 	// Do not replace a ComputeContract that vanished, because its guest may still be running as an
 	// orphan.
-	return renews(c, d.lastPhase(contract)) && d.last(contract).Message != messageVanished && modeOf(d).want(c) == wantRequested
+	return renews(c, d.lastPhase(contract)) && d.doubt(contract) == "" && modeOf(d).want(c) == wantRequested
 }
 
 // replaced reports whether to replace a failed contract now. The failure must already be in the
@@ -60,9 +60,13 @@ func (s step) due(cc *v1alpha1.ComputeContract) bool {
 // ready reports whether a new guest can take over from the old one. The new guest is ready once it
 // has applied its user data. It is also ready once it has been in the phase Held for replaceAfter.
 // That period excludes any time during which the controller was stopped or the controller's machine
-// was asleep. Finally, a guest is ready if it has started and then powered itself off.
+// was asleep. Finally, a guest is ready if it has started and then powered itself off. In each case,
+// the guest must also pass its checks, unless the user has stopped it.
 func (s step) ready(cc *v1alpha1.ComputeContract) bool {
 	if cc.Spec.Release || configurationFailure(cc) != "" {
+		return false
+	}
+	if s.unmetChecks(cc) != nil && s.Deployment.contract(s.name).PowerState != v1alpha1.PowerStopped {
 		return false
 	}
 	held := cc.Status.HeldAt

@@ -17,8 +17,6 @@ import (
 // export. Such a copy fails, and the delay lets users read the reason.
 const copyRetention = 10 * time.Minute
 
-// messageRecordHidden is a contract's status message. Do not reword it: hiddenRecordRemedy searches
-// stored statuses for this text to choose the message of the OnHold condition.
 const messageRecordHidden = "the account has a guest or a finished job for a record with the same name"
 
 // checkAnnotations returns an annotation that lists safety checks for a contract. The checks must
@@ -66,7 +64,7 @@ func divergedStatus(contract, reason string) *v1alpha1.ContractStatus {
 // hiddenRecordRemedy returns advice for one kind of hold: the deployment is private, but the
 // account has a record with the same name. It returns "" for any other deployment.
 func hiddenRecordRemedy(d *Deployment) string {
-	if d.Spec.Record != nil || !slices.ContainsFunc(d.Status.Contracts, func(c v1alpha1.ContractStatus) bool { return c.Message == messageRecordHidden }) {
+	if d.Spec.Record != nil || !slices.ContainsFunc(d.Status.Contracts, func(c v1alpha1.ContractStatus) bool { return d.doubt(c.Name) == v1alpha1.DoubtRecordHidden }) {
 		return ""
 	}
 	object := strings.ToLower(d.Kind) + "/" + d.Name

@@ -5,14 +5,13 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// These messages appear in a contract's status, and are published in the record. Do not reword
-// messageVanished, because the controller looks for that text in stored statuses. If a contract has
-// that message, the controller does not request a second guest.
+// These messages appear in a contract's status, and are published in the record.
 const (
 	messageVanished = "its ComputeContract vanished before it was Released or Failed; stage the contract to be able to request it again"
 	messageTaken    = "the names for its ComputeContract belong to other objects"
@@ -86,6 +85,12 @@ type result struct {
 	data v1alpha1.ContractDataStatus
 	// move describes the move that is due or in progress, or is nil.
 	move *moveReport
+	// unmetChecks explains why a running guest does not pass its checks, or is nil.
+	unmetChecks *metav1.Condition
+	// doubt is the next value of GuestStatus.Doubt.
+	doubt string
+	// losses lists the contract's guests that are observed to be lost.
+	losses []v1alpha1.GuestLoss
 	// edits collects the SetData actions until syncData adds them to acts.
 	edits []Action
 }
@@ -149,7 +154,7 @@ func (s step) unrequested() result {
 	case active(last) && !ending && declared:
 		return s.keep() // The guest is unknown; see hold.go.
 	case active(last) && (s.want == wantReleased || s.mode == modeDeleting):
-		return s.show(v1alpha1.ContractPhaseFailed, messageVanished)
+		return s.vanished()
 	case s.want == wantDropped && s.mode != modeDeleting:
 		return result{name: s.name}
 	case s.want == wantStaged:
@@ -302,13 +307,13 @@ func (s step) gone() result {
 	case !s.entry.Superseded && terminal(s.phase()):
 		return s.keep()
 	case !s.entry.Superseded:
-		return s.show(v1alpha1.ContractPhaseFailed, messageVanished)
+		return s.vanished()
 	case s.mode != modeDeleting || terminal(s.phase()):
 		return s.over(s.phase())
 	case s.phase() != v1alpha1.ContractPhaseReleasing:
 		// The ComputeContract disappeared while the contract was active, so the outcome is unknown.
 		s.entry = nil
-		return s.show(v1alpha1.ContractPhaseFailed, messageVanished)
+		return s.vanished()
 	}
 	return s.over(v1alpha1.ContractPhaseReleased)
 }
@@ -332,9 +337,24 @@ func (s step) phase() v1alpha1.ContractPhase {
 	return s.last.Phase
 }
 
+func (r result) phase() v1alpha1.ContractPhase {
+	return ptr.Deref(r.status, v1alpha1.ContractStatus{}).Phase
+}
+
 // keep leaves the status as it is.
 func (s step) keep() result {
-	return result{name: s.name, entry: s.entry, status: s.last}
+	r := result{name: s.name, entry: s.entry, status: s.last}
+	if s.last != nil {
+		r.doubt = s.Deployment.doubt(s.name)
+	}
+	return r
+}
+
+// vanished fails a contract whose guest may still be running as an orphan.
+func (s step) vanished() result {
+	r := s.show(v1alpha1.ContractPhaseFailed, messageVanished)
+	r.doubt = v1alpha1.DoubtVanished
+	return r
 }
 
 // show returns a result with the given phase. It preserves the winner and the receipt of the current request.
@@ -363,10 +383,9 @@ func (s step) mirror(cc *v1alpha1.ComputeContract, p v1alpha1.ContractPhase) res
 	return r
 }
 
-// truncateMessage shortens a message to maxMessage bytes of valid UTF-8.
-func truncateMessage(message string) string {
-	if len(message) > maxMessage {
-		message = message[:maxMessage]
-	}
-	return strings.ToValidUTF8(message, "")
+func truncateMessage(message string) string { return truncate(message, maxMessage) }
+
+// truncate shortens a text to a number of bytes of valid UTF-8.
+func truncate(text string, limit int) string {
+	return strings.ToValidUTF8(text[:min(len(text), limit)], "")
 }

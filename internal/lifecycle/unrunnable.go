@@ -57,7 +57,10 @@ func (o *Observed) decideEnded() Decision {
 	for _, obsolete := range []string{v1alpha1.ConditionExecuting, v1alpha1.ConditionContractsSupported} {
 		meta.RemoveStatusCondition(&status.Conditions, obsolete)
 	}
-	return Decision{Status: status, Changed: !equality.Semantic.DeepEqual(status, d.Status)}
+	out := Decision{Status: status, results: o.displayedResults()}
+	o.reportStates(&out)
+	out.Changed = !equality.Semantic.DeepEqual(out.Status, d.Status)
+	return out
 }
 
 // setContractsSupported reports requested contracts that have an unsupported computeKind.

@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-6173734e.computecontracts.socialweb.computer
+  name: v1alpha1-0821f097.computecontracts.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -40,7 +40,8 @@ spec:
           type: object
         spec:
           description: spec describes the requested guest. It is immutable, except
-            for release, powerState, restartToken, onPowerOff, data, backup and dataRole.
+            for release, powerState, restartToken, onPowerOff, data, backup, dataRole
+            and checks.
           properties:
             backup:
               description: backup is the location of the backups. It is set only together
@@ -95,6 +96,111 @@ spec:
                 entries are allowed, each at most 2048 bytes.
               items:
                 type: string
+              type: array
+              x-kubernetes-list-type: atomic
+            checks:
+              description: checks lists up to 8 tests of the services in the guest.
+                The condition Healthy has their result.
+              items:
+                description: Check tests whether a service in a guest works. Its fields
+                  have the same meanings as in a Kubernetes readiness probe. Specify
+                  exactly one of exec, httpGet and tcpSocket.
+                properties:
+                  contract:
+                    description: contract names the contract whose guest is checked.
+                      It is required in a deployment, and ignored in a ComputeContract.
+                    type: string
+                  exec:
+                    description: exec runs a command as root. The check passes if
+                      the exit code is 0.
+                    properties:
+                      command:
+                        description: command is the program and its arguments. No
+                          shell interprets them.
+                        items:
+                          type: string
+                        type: array
+                        x-kubernetes-list-type: atomic
+                    required:
+                    - command
+                    type: object
+                  failureThreshold:
+                    description: failureThreshold is the number of consecutive failures
+                      after which the check fails, at most 100. The default is 3.
+                    format: int32
+                    type: integer
+                  httpGet:
+                    description: httpGet sends a request. The check passes if the
+                      status is 200 to 399. Redirects are not followed.
+                    properties:
+                      httpHeaders:
+                        description: httpHeaders lists additional headers, such as
+                          Host.
+                        items:
+                          description: HTTPHeader is a header of an HTTP request.
+                          properties:
+                            name:
+                              description: name of the header.
+                              type: string
+                            value:
+                              description: value of the header.
+                              type: string
+                          required:
+                          - name
+                          - value
+                          type: object
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      path:
+                        description: path is the path and the query of the request.
+                          The default is /.
+                        type: string
+                      port:
+                        description: port is the TCP port, 1 to 65535. It does not
+                          have to be declared in the contract's ports.
+                        format: int32
+                        type: integer
+                      scheme:
+                        description: scheme is HTTP (the default) or HTTPS. The certificate
+                          is not verified.
+                        type: string
+                    required:
+                    - port
+                    type: object
+                  initialDelaySeconds:
+                    description: initialDelaySeconds is how long to wait before the
+                      first attempt, at most 300.
+                    format: int32
+                    type: integer
+                  periodSeconds:
+                    description: periodSeconds is the interval between attempts, at
+                      most 86400. The default is 30. Until the check first passes,
+                      it runs every second.
+                    format: int32
+                    type: integer
+                  successThreshold:
+                    description: successThreshold is the number of consecutive successes
+                      after which the check passes, at most 100. The default is 1.
+                    format: int32
+                    type: integer
+                  tcpSocket:
+                    description: tcpSocket opens a connection. The check passes if
+                      the port accepts it.
+                    properties:
+                      port:
+                        description: port is the TCP port, 1 to 65535. It does not
+                          have to be declared in the contract's ports.
+                        format: int32
+                        type: integer
+                    required:
+                    - port
+                    type: object
+                  timeoutSeconds:
+                    description: timeoutSeconds is how long an attempt may take, at
+                      most 60. The default is 5.
+                    format: int32
+                    type: integer
+                type: object
               type: array
               x-kubernetes-list-type: atomic
             data:
@@ -376,6 +482,10 @@ spec:
                   description: closedBecause is the reason why the attempt was closed,
                     at most 1024 bytes. It is public.
                   type: string
+                closedReason:
+                  description: 'closedReason tells programs why the attempt was closed:
+                    Released (on request), PoweredOff, HostEnded or Failed.'
+                  type: string
                 did:
                   description: did is the DID of the AtprotoRepo's account.
                   type: string
@@ -390,6 +500,10 @@ spec:
                 holder:
                   description: holder is the key of the requester's heartbeat record.
                   type: string
+                noOffering:
+                  description: noOffering is true while none of the bidders that were
+                    asked has published an offering.
+                  type: boolean
                 number:
                   description: number of the attempt, starting at 1.
                   format: int32
@@ -545,6 +659,10 @@ spec:
                 the guest. The guest's SSH certificate authority is derived from that
                 UID. Only the server writes this field, and it is immutable.
               type: string
+            checksDigest:
+              description: checksDigest identifies the checks and the power request
+                to which the condition Healthy applies.
+              type: string
             conditions:
               description: conditions of the contract. The deployment controller sets
                 WorkspaceBound.
@@ -692,6 +810,10 @@ spec:
                   required:
                   - token
                   type: object
+                missingFrom:
+                  description: missingFrom is the last value of spec.data.from that
+                    named no backup.
+                  type: string
                 observedBackup:
                   description: observedBackup is the last handled value of the annotation
                     infra.socialweb.computer/backup.
@@ -778,6 +900,11 @@ spec:
               x-kubernetes-list-map-keys:
               - name
               x-kubernetes-list-type: map
+            endsAt:
+              description: endsAt is when the host will end the guest. It is set together
+                with the condition Ending.
+              format: date-time
+              type: string
             exitCode:
               description: exitCode is the exit code of the user data, set once it
                 has finished.
@@ -797,6 +924,12 @@ spec:
                 at once, and absent if the host's receipt does not state a period.
               format: int32
               type: integer
+            keptUntil:
+              description: keptUntil is when the host deletes the disk of the ended
+                guest. Until the host has confirmed the end, it is derived from keepSeconds.
+                It is absent if the host keeps no disk.
+              format: date-time
+              type: string
             message:
               description: message gives human-readable details about the phase, at
                 most 1024 bytes. It must not contain secrets, because it is published
@@ -851,6 +984,10 @@ spec:
                 type: string
               type: array
               x-kubernetes-list-type: atomic
+            userDataKeepsRunning:
+              description: userDataKeepsRunning is true while user data has run for
+                over ten minutes. It then counts as a service.
+              type: boolean
             winner:
               description: winner is the account (DID) of the bidder that holds the
                 contract.

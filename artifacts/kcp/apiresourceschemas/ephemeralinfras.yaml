@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-bef8abb8.ephemeralinfras.socialweb.computer
+  name: v1alpha1-f2dfde26.ephemeralinfras.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -84,6 +84,114 @@ spec:
               x-kubernetes-list-map-keys:
               - contract
               x-kubernetes-list-type: map
+            checks:
+              description: checks lists up to 128 tests of the services in the guests,
+                at most 8 for each contract. A guest is Ready only while its checks
+                pass, but a failing check never ends, restarts or replaces it. To
+                change a check, you need the verb create on computecontracts/ssh.
+                This field is never published.
+              items:
+                description: Check tests whether a service in a guest works. Its fields
+                  have the same meanings as in a Kubernetes readiness probe. Specify
+                  exactly one of exec, httpGet and tcpSocket.
+                properties:
+                  contract:
+                    description: contract names the contract whose guest is checked.
+                      It is required in a deployment, and ignored in a ComputeContract.
+                    type: string
+                  exec:
+                    description: exec runs a command as root. The check passes if
+                      the exit code is 0.
+                    properties:
+                      command:
+                        description: command is the program and its arguments. No
+                          shell interprets them.
+                        items:
+                          type: string
+                        type: array
+                        x-kubernetes-list-type: atomic
+                    required:
+                    - command
+                    type: object
+                  failureThreshold:
+                    description: failureThreshold is the number of consecutive failures
+                      after which the check fails, at most 100. The default is 3.
+                    format: int32
+                    type: integer
+                  httpGet:
+                    description: httpGet sends a request. The check passes if the
+                      status is 200 to 399. Redirects are not followed.
+                    properties:
+                      httpHeaders:
+                        description: httpHeaders lists additional headers, such as
+                          Host.
+                        items:
+                          description: HTTPHeader is a header of an HTTP request.
+                          properties:
+                            name:
+                              description: name of the header.
+                              type: string
+                            value:
+                              description: value of the header.
+                              type: string
+                          required:
+                          - name
+                          - value
+                          type: object
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      path:
+                        description: path is the path and the query of the request.
+                          The default is /.
+                        type: string
+                      port:
+                        description: port is the TCP port, 1 to 65535. It does not
+                          have to be declared in the contract's ports.
+                        format: int32
+                        type: integer
+                      scheme:
+                        description: scheme is HTTP (the default) or HTTPS. The certificate
+                          is not verified.
+                        type: string
+                    required:
+                    - port
+                    type: object
+                  initialDelaySeconds:
+                    description: initialDelaySeconds is how long to wait before the
+                      first attempt, at most 300.
+                    format: int32
+                    type: integer
+                  periodSeconds:
+                    description: periodSeconds is the interval between attempts, at
+                      most 86400. The default is 30. Until the check first passes,
+                      it runs every second.
+                    format: int32
+                    type: integer
+                  successThreshold:
+                    description: successThreshold is the number of consecutive successes
+                      after which the check passes, at most 100. The default is 1.
+                    format: int32
+                    type: integer
+                  tcpSocket:
+                    description: tcpSocket opens a connection. The check passes if
+                      the port accepts it.
+                    properties:
+                      port:
+                        description: port is the TCP port, 1 to 65535. It does not
+                          have to be declared in the contract's ports.
+                        format: int32
+                        type: integer
+                    required:
+                    - port
+                    type: object
+                  timeoutSeconds:
+                    description: timeoutSeconds is how long an attempt may take, at
+                      most 60. The default is 5.
+                    format: int32
+                    type: integer
+                type: object
+              type: array
+              x-kubernetes-list-type: atomic
             contracts:
               description: contracts lists up to 128 contracts with unique names.
                 The list is published in the record. Server-side apply uses the names
@@ -798,6 +906,47 @@ spec:
                 type: object
               type: array
               x-kubernetes-list-type: atomic
+            losses:
+              description: losses lists up to 128 guests that were lost in the last
+                seven days. Not published.
+              items:
+                description: GuestLoss records a guest that ended against your wishes,
+                  or whose last writes have no backup.
+                properties:
+                  at:
+                    description: at is when the loss was noticed.
+                    format: date-time
+                    type: string
+                  award:
+                    description: award is the record key of the lost guest's award.
+                      You can pass it to `kubectl infra undelete --award`.
+                    type: string
+                  contract:
+                    description: contract is the name of the contract.
+                    type: string
+                  keptUntil:
+                    description: keptUntil is when the host deletes the disk. It is
+                      absent if the host keeps none.
+                    format: date-time
+                    type: string
+                  reason:
+                    description: reason is HostEnded, GuestUnreachable or FinalBackupFailed.
+                    type: string
+                  since:
+                    description: since is the time of the guest's last backup, or
+                      of its start if it has none. Later writes exist only on the
+                      guest's disk.
+                    format: date-time
+                    type: string
+                required:
+                - at
+                - award
+                - contract
+                - reason
+                - since
+                type: object
+              type: array
+              x-kubernetes-list-type: atomic
             observedGeneration:
               description: observedGeneration is the metadata.generation that the
                 controller most recently reconciled.
@@ -867,6 +1016,10 @@ spec:
                   description: uri is the record's at-uri.
                   type: string
               type: object
+            refusedAction:
+              description: refusedAction is the controller's action that the condition
+                ContractsAdmitted describes. Not published.
+              type: string
             replacements:
               description: replacements has an entry for each contract whose guest
                 is being replaced. Such a contract has two ComputeContracts. Until
@@ -944,6 +1097,82 @@ spec:
               x-kubernetes-list-map-keys:
               - contract
               x-kubernetes-list-type: map
+            states:
+              description: states describes the guest of each contract. Not published.
+              items:
+                description: GuestStatus is the state of one contract's guest. It
+                  is never published.
+                properties:
+                  contract:
+                    description: contract is the name of the contract.
+                    type: string
+                  doubt:
+                    description: doubt is set if the contract may have a guest that
+                      this installation does not manage. It is Vanished or RecordHidden.
+                      Such a contract gets no new guest automatically.
+                    type: string
+                  endsAt:
+                    description: endsAt is the deployment's deadline or the end that
+                      the host has announced, whichever is earlier.
+                    format: date-time
+                    type: string
+                  message:
+                    description: message explains the state to people, in at most
+                      1024 bytes. It can quote the host or the guest.
+                    type: string
+                  move:
+                    description: move describes the move that is due or in progress.
+                    properties:
+                      blocked:
+                        description: blocked is true if the move requires your attention.
+                        type: boolean
+                      message:
+                        description: message describes the step or the obstacle, in
+                          at most 1024 bytes.
+                        type: string
+                      reason:
+                        description: reason is a reason of the condition Moving, such
+                          as CopyingData or MoveBlocked.
+                        type: string
+                      step:
+                        description: step is 1 to 5 while the move advances, and absent
+                          otherwise.
+                        format: int32
+                        type: integer
+                    required:
+                    - reason
+                    type: object
+                  price:
+                    description: price is the price of the accepted bid, or 0 for
+                      a free guest.
+                    type: string
+                  reason:
+                    description: reason tells programs why the guest has this state.
+                      It is usually the reason of a condition.
+                    type: string
+                  since:
+                    description: since is when the guest entered this state.
+                    format: date-time
+                    type: string
+                  state:
+                    description: state is Staged, Requesting, Starting, Running, Unhealthy,
+                      Changed, Restoring, RestoreFailed, Moving, MoveBlocked, Stopping,
+                      Stopped, Suspended, Unreachable, BootFailed, UserDataFailed,
+                      Ending, Ended, Failed, OnHold or ManagedElsewhere.
+                    type: string
+                  waitingSince:
+                    description: waitingSince is when the contract began to wait for
+                      a host to start its first guest or a replacement. A retry does
+                      not reset it. It is absent if the contract waits for no host.
+                    format: date-time
+                    type: string
+                required:
+                - contract
+                - since
+                - state
+                type: object
+              type: array
+              x-kubernetes-list-type: atomic
           type: object
       type: object
     served: true

@@ -54,17 +54,6 @@ func skipsFinalBackup(c *v1alpha1.ComputeContract) bool {
 	return compute.ReleaseRequested(c) && c.Annotations[v1alpha1.AnnotationSkipFinalBackup] != ""
 }
 
-// lastBackup returns the time of the newest backup of this guest, or the zero time.
-func lastBackup(c *v1alpha1.ComputeContract) time.Time {
-	data := compute.Data(c)
-	for _, b := range data.Backups {
-		if b.Generation == data.Generation && data.Generation > 0 {
-			return b.Time.Time
-		}
-	}
-	return time.Time{}
-}
-
 // userDataWait returns how much longer scheduled backups wait for the user data. A backup of
 // half-applied user data would become the newest one, which the next guest receives. The wait is
 // limited, because user data can run forever, and a user can repair a guest whose user data failed.
@@ -92,7 +81,7 @@ func overdueAt(c *v1alpha1.ComputeContract, now time.Time) time.Time {
 		compute.Data(c).FinalBackup != "" || userDataWait(c, now) > 0 {
 		return time.Time{}
 	}
-	since := lastBackup(c)
+	since := compute.LastBackup(c)
 	if since.IsZero() || !compute.Adopted(c) && since.Before(c.Status.HeldAt.Time) {
 		since = c.Status.HeldAt.Time
 	}

@@ -158,7 +158,7 @@ var completedReasons = []string{v1alpha1.ReasonBackedUp, v1alpha1.ReasonInconsis
 
 // untilBackup returns the time until the next scheduled backup. After a failure, a backup is due.
 func untilBackup(c *v1alpha1.ComputeContract, m *memory, now time.Time) time.Duration {
-	last := lastBackup(c)
+	last := compute.LastBackup(c)
 	if last.IsZero() || m.repairOwed || !slices.Contains(completedReasons, compute.Reason(c, v1alpha1.ConditionBackedUp)) {
 		return 0
 	}

@@ -228,6 +228,9 @@ func (p *pass) resolve(ctx context.Context, from string) (choice, error) {
 		}
 	}
 	snapshot, err := snapshots.Find(source.ID)
+	if p.data().MissingFrom = ""; err != nil {
+		p.data().MissingFrom = from
+	}
 	switch {
 	case errors.Is(err, repository.ErrAmbiguousID):
 		return found, problemf(v1alpha1.ReasonBackupNotFound, "data.from is %s, which matches several backups of %s; use more digits of the ID", from, name)

@@ -194,7 +194,7 @@ func (p *pass) reportAge() {
 
 // notBackedUp describes the data that the repository lacks.
 func (p *pass) notBackedUp() string {
-	if last := lastBackup(p.c); !last.IsZero() {
+	if last := compute.LastBackup(p.c); !last.IsZero() {
 		return "changes since " + timeText(last) + " are not backed up"
 	}
 	return "the guest's data is not backed up"

@@ -5,6 +5,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -42,7 +43,7 @@ func (d *decider) awaitGuest() {
 			d.fail("provided an unusable guest: " + bad)
 		}
 	case r == nil && d.Withdrawn && d.awardDelayed():
-		d.close("the bid was withdrawn before the award could be published", "")
+		d.close(v1alpha1.ReasonFailed, "the bid was withdrawn before the award could be published", "")
 	case r == nil && d.Withdrawn:
 		d.fail("has withdrawn or changed its bid")
 	case r == nil && late:
@@ -61,7 +62,7 @@ func (d *decider) endedBeforeAcceptance(r *socialweb.MarketReceipt) {
 	case r.State == market.ReceiptEnded && r.ExitCode != nil && d.Contract.Spec.UserData != "":
 		d.followReceipt() // the user data ran, so this status was restored from a backup
 	case d.awardDelayed():
-		d.close("the award was published late, and "+d.status.Winner+" "+why, "")
+		d.close(v1alpha1.ReasonFailed, "the award was published late, and "+d.status.Winner+" "+why, "")
 	default:
 		d.fail(why)
 	}
@@ -136,7 +137,10 @@ func (d *decider) compare() {
 	}
 	if at := d.Receipt.Value.EndsAt; at != nil && d.ours(d.Receipt) {
 		d.setCondition(v1alpha1.ConditionEnding, metav1.ConditionTrue, v1alpha1.ReasonNotice, "the bidder will end the guest at "+clip(*at)+reasonOf(d.Receipt.Value.Reason))
+		end, _ := time.Parse(time.RFC3339, *at) // The lexicon checks the format.
+		d.status.EndsAt = statusTime(end)
 	} else {
+		d.status.EndsAt = nil
 		meta.RemoveStatusCondition(&d.status.Conditions, v1alpha1.ConditionEnding)
 	}
 }

@@ -41,7 +41,7 @@ func (d *decider) choose() {
 	started := d.timeoutStart(d.a.StartedAt.Time)
 	if w := d.pick(open); w != nil {
 		d.a.Bid = &v1alpha1.RecordReference{URI: w.Ref.Uri, CID: w.Ref.Cid}
-		d.a.AwardedAt, d.status.Winner = d.now(), w.DID
+		d.a.AwardedAt, d.a.NoOffering, d.status.Winner = d.now(), false, w.DID
 		for i := range d.a.Bids {
 			if b := &d.a.Bids[i]; b.Bidder != w.DID && b.Lost == "" {
 				b.Lost = "another bid was accepted"
@@ -61,15 +61,16 @@ func (d *decider) choose() {
 	}
 	switch {
 	case !d.Now.Before(limit) && d.Late:
-		d.close("the request could not be published in time", "") // a new attempt follows
+		d.close(v1alpha1.ReasonFailed, "the request could not be published in time", "") // a new attempt follows
 		return
 	case !d.Now.Before(limit):
-		d.close(message, v1alpha1.ComputeFailed)
+		d.close(v1alpha1.ReasonFailed, message, v1alpha1.ComputeFailed)
 		return
 	}
 	d.requeueBy(limit)
 	if !d.Now.Before(started.Add(bidWindow)) {
 		d.setProgress(v1alpha1.ReasonNoBid, message)
+		d.a.NoOffering = !d.admitsAnyBidder() && !slices.ContainsFunc(d.namedBidders(), d.mayHaveOffering)
 		d.requeueBy(d.Now.Add(max(outageWait, d.Now.Sub(started)/8))) // an offer may change, or a PDS may recover
 	} else {
 		d.requeueBy(started.Add(bidWindow))
@@ -168,6 +169,11 @@ func (d *decider) explainNoBid() (message string, hopeless bool) {
 		return "no bids have been received", false
 	}
 	return clip("no acceptable bid was received. " + strings.Join(reasons, "; ")), hopeless
+}
+
+func (d *decider) mayHaveOffering(did string) bool {
+	offering, read := d.Offerings[did]
+	return !read || offering != nil
 }
 
 // unfit returns why an offering does not satisfy the contract, or "".

@@ -1,6 +1,8 @@
 package requester
 
 import (
+	"time"
+
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -42,4 +44,12 @@ func sameStatus(a, b *v1alpha1.ComputeContractStatus) bool {
 		}
 	}
 	return equality.Semantic.DeepEqual(x, y)
+}
+
+// statusTime returns a host's time as the API stores it. It returns nil if the time is zero or cannot be stored.
+func statusTime(t time.Time) *metav1.Time {
+	if t.Unix() <= 0 || t.UTC().Year() > 9999 {
+		return nil
+	}
+	return new(metav1.Unix(t.Unix(), 0))
 }

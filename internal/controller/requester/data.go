@@ -3,7 +3,6 @@ package requester
 import (
 	"time"
 
-	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -32,8 +31,7 @@ func awaitsFinalBackup(c *v1alpha1.ComputeContract) bool {
 
 // release closes the attempt at the user's request, unless the final backup delays the release.
 func (d *decider) release() {
-	ended := d.Receipt != nil && d.ours(d.Receipt) && market.IsFinal(d.Receipt.Value.State)
-	if awaitsFinalBackup(d.Contract) && !ended {
+	if awaitsFinalBackup(d.Contract) && !d.hostConfirmedEnd() {
 		d.setProgress(v1alpha1.ReasonClosing, "waiting for the guest's final backup (`--skip-backup` gives it up)")
 		if compute.MayBeFenced(d.Contract) {
 			d.requeueBy(d.Now.Add(finalBackupWait))
@@ -46,5 +44,5 @@ func (d *decider) release() {
 		}
 	}
 	d.status.Phase = v1alpha1.ComputeReleasing
-	d.close(releasedOnRequest, v1alpha1.ComputeReleased)
+	d.close(v1alpha1.ReasonReleased, "released by its requester", v1alpha1.ComputeReleased)
 }

@@ -32,9 +32,6 @@ const (
 	outageWait = 5 * time.Second
 	// maxAttempts limits the attempts of one contract.
 	maxAttempts = 10
-	// releasedOnRequest is the public reason for a release that the user asked for. Do not reword
-	// it, because outcomeOf compares this text with stored statuses.
-	releasedOnRequest = "released by its requester"
 )
 
 // Decision is the result of Decide.
@@ -131,10 +128,13 @@ func (d *decider) readyTimeout() time.Duration {
 	return defaultReady
 }
 
-// close closes the attempt. If the outcome argument is not empty, the contract ends in that phase.
-func (d *decider) close(why string, outcome v1alpha1.ComputeContractPhase) {
-	d.a.ClosedAt, d.a.ClosedBecause, d.a.Outcome = d.now(), clip(why), outcome
+// close closes the attempt. The reason is for programs, and the explanation is published. If the
+// outcome is not empty, the contract ends in that phase.
+func (d *decider) close(reason, why string, outcome v1alpha1.ComputeContractPhase) {
+	d.a.ClosedAt, d.a.ClosedReason, d.a.ClosedBecause, d.a.Outcome = d.now(), reason, clip(why), outcome
 	d.setProgress(v1alpha1.ReasonClosing, why)
+	d.status.KeptUntil = compute.PromisedKeptUntil(d.Contract, d.a.ClosedAt.Time)
+	d.recordKeptDisk()
 }
 
 // fail closes the attempt and excludes its bidder from later attempts.
@@ -142,7 +142,7 @@ func (d *decider) fail(why string) {
 	if !slices.Contains(d.a.FailedBidders, d.status.Winner) && len(d.a.FailedBidders) < maxFailed {
 		d.a.FailedBidders = append(d.a.FailedBidders, d.status.Winner)
 	}
-	d.close(d.status.Winner+" "+why, "")
+	d.close(v1alpha1.ReasonFailed, d.status.Winner+" "+why, "")
 }
 
 // maxFailed limits the lists of bidders in an attempt.
@@ -160,8 +160,9 @@ const maxFailed = 64
 // further attempt. The guest may have run the user data, which must not run twice.
 func (d *decider) closed() {
 	accepted := compute.MayHaveRun(d.Contract)
-	ended := d.a.Bid == nil || d.Receipt == nil && d.ReceiptRead && !accepted ||
-		d.Receipt != nil && d.ours(d.Receipt) && market.IsFinal(d.Receipt.Value.State)
+	unclaimed := d.Receipt == nil && d.ReceiptRead && !accepted
+	ended := d.a.Bid == nil || unclaimed || d.hostConfirmedEnd()
+	d.recordKeptDisk()
 	if compute.ReleaseRequested(d.Contract) && d.a.Outcome == "" {
 		d.a.Outcome = v1alpha1.ComputeReleased
 	}
@@ -190,7 +191,7 @@ func (d *decider) closed() {
 
 // end moves the contract to a terminal phase.
 func (d *decider) end(phase v1alpha1.ComputeContractPhase, why string) {
-	d.status.Phase = phase
+	d.status.Phase, d.status.EndsAt = phase, nil
 	for _, kind := range []string{v1alpha1.ConditionEnding, v1alpha1.ConditionGuestReachable, v1alpha1.ConditionGuestBooted, v1alpha1.ConditionRecordsWritable, v1alpha1.ConditionPeersCurrent} {
 		meta.RemoveStatusCondition(&d.status.Conditions, kind)
 	}
@@ -231,13 +232,13 @@ func (d *decider) followReceipt() {
 		}
 		d.status.Phase = v1alpha1.ComputeReleasing
 		if code := d.status.ExitCode; code != nil && *code != 0 {
-			d.close(fmt.Sprintf("the guest stopped, and its user data failed with exit code %d", *code), v1alpha1.ComputeFailed)
+			d.close(v1alpha1.ReasonPoweredOff, fmt.Sprintf("the guest stopped, and its user data failed with exit code %d", *code), v1alpha1.ComputeFailed)
 		} else {
-			d.close("the guest powered itself off", v1alpha1.ComputeReleased)
+			d.close(v1alpha1.ReasonPoweredOff, "the guest powered itself off", v1alpha1.ComputeReleased)
 		}
 	case market.ReceiptFailed, market.ReceiptReleased:
 		d.status.Phase = v1alpha1.ComputeReleasing
-		d.close("the bidder has ended the guest"+reasonOf(v.Reason), v1alpha1.ComputeFailed)
+		d.close(v1alpha1.ReasonHostEnded, "the bidder has ended the guest"+reasonOf(v.Reason), v1alpha1.ComputeFailed)
 	default:
 		d.compare()
 	}
@@ -271,6 +272,7 @@ func (d *decider) recordGuestStatus() {
 	if u := d.Guest.Unsupported; len(u) > 0 {
 		ignored = "the guest ignored unsupported user data: " + printable.Quote(strings.Join(u, ", "))
 	}
+	d.status.UserDataKeepsRunning = false
 	switch d.Guest.Phase {
 	case guest.Done:
 		set(metav1.ConditionTrue, v1alpha1.ReasonConfigured, ignored)
@@ -279,7 +281,7 @@ func (d *decider) recordGuestStatus() {
 	default:
 		message := "the user data is being applied"
 		if held := d.status.HeldAt; held != nil && d.Now.Sub(held.Time) >= health.UserDataTimeout {
-			message = health.MessageUserDataKeepsRunning
+			d.status.UserDataKeepsRunning, message = true, "the user data is still running after 10 minutes"
 		}
 		set(metav1.ConditionUnknown, v1alpha1.ReasonUserDataRuns, message)
 		d.requeueBy(d.Now.Add(pollInterval(d.status.HeldAt, d.Now)))

@@ -252,7 +252,7 @@ func (d *decider) awaitAdopted() {
 	case r == nil || !d.ours(r) || d.InvalidReceipt:
 	case market.IsFinal(r.Value.State): // The outcome is not Failed, which could trigger a replacement.
 		d.status.Phase = v1alpha1.ComputeReleasing
-		d.close("the guest had already ended"+reasonOf(r.Value.Reason), v1alpha1.ComputeReleased)
+		d.close(v1alpha1.ReasonFailed, "the guest had already ended"+reasonOf(r.Value.Reason), v1alpha1.ComputeReleased)
 		return
 	case d.LoginErr != nil:
 		why = "waiting to log in to the adopted guest: " + describeGuestError(d.LoginErr)

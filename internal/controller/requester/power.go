@@ -70,8 +70,8 @@ func userDataFinished(s *v1alpha1.ComputeContractStatus) bool {
 // reportStop sets or removes the GuestStopped condition.
 func (d *decider) reportStop(receipt *socialweb.MarketReceipt) {
 	if receipt.Stop == nil {
-		meta.RemoveStatusCondition(&d.status.Conditions, v1alpha1.ConditionGuestStopped)
-		if d.status.Message == messageStopped {
+		wasStopped := meta.RemoveStatusCondition(&d.status.Conditions, v1alpha1.ConditionGuestStopped)
+		if wasStopped && d.status.Phase == v1alpha1.ComputeHeld {
 			d.status.Message = ""
 		}
 		return

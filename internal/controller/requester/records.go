@@ -1,6 +1,7 @@
 package requester
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -84,7 +85,9 @@ func awardOf(c *v1alpha1.ComputeContract) *socialweb.MarketAward {
 // only if the guest may have run and the user did not request the release.
 func outcomeOf(c *v1alpha1.ComputeContract) string {
 	switch a := c.Status.Attempt; {
-	case !compute.MayHaveRun(c) && !compute.Undeleting(c) && c.Status.ExitCode == nil || a.ClosedBecause == releasedOnRequest:
+	case !compute.MayHaveRun(c) && !compute.Undeleting(c) && c.Status.ExitCode == nil:
+		return ""
+	case cmp.Or(a.ClosedReason, legacyClosedReason(a)) == v1alpha1.ReasonReleased:
 		return ""
 	case a.Outcome == v1alpha1.ComputeFailed && !compute.Undeleting(c):
 		return recovery.OutcomeFailed

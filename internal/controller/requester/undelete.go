@@ -33,3 +33,16 @@ func (d *decider) recordKeepPeriod(r *socialweb.MarketReceipt) {
 		d.status.KeepSeconds = new(int32(*r.KeepSeconds))
 	}
 }
+
+// recordKeptDisk copies the time of the disk's deletion from a final receipt to the status.
+func (d *decider) recordKeptDisk() {
+	if d.a.Bid == nil || !d.hostConfirmedEnd() {
+		return
+	}
+	d.status.KeptUntil = statusTime(market.KeptUntil(d.Receipt.Value))
+}
+
+// hostConfirmedEnd reports whether the receipt of the awarded bid is final.
+func (d *decider) hostConfirmedEnd() bool {
+	return d.Receipt != nil && d.ours(d.Receipt) && market.IsFinal(d.Receipt.Value.State)
+}

@@ -11,6 +11,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/util/authorizedkey"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -96,4 +97,14 @@ func (a Account) CheckExecutor(ctx context.Context, record string) error {
 		return Refuse("another installation runs this account's deployments: run the command there, or run `kubectl infra takeover` first")
 	}
 	return err
+}
+
+// HasDiskOf reports whether a ComputeContract runs a guest with the undeleted disk of an earlier
+// award. The ComputeContract may be nil.
+func HasDiskOf(c *v1alpha1.ComputeContract, award string) bool {
+	if c == nil || !compute.Adopted(c) || !compute.HasGuest(c) {
+		return false
+	}
+	creator, _ := ParseKey(award)
+	return string(creator) == c.Status.AuthorityID && KeyOf(c.Status.Attempt) != award
 }

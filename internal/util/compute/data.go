@@ -1,6 +1,10 @@
 package compute
 
-import "socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+import (
+	"time"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
 
 // Data returns status.data. It returns the zero value if that field or the contract is nil.
 func Data(c *v1alpha1.ComputeContract) v1alpha1.GuestDataStatus {
@@ -59,4 +63,14 @@ func MayBackUp(c *v1alpha1.ComputeContract) bool {
 		return false
 	}
 	return !Data(c).Finished && c.Status.Phase != v1alpha1.ComputeReleasing
+}
+
+// LastBackup returns the time of the newest backup of this guest, or the zero time.
+func LastBackup(c *v1alpha1.ComputeContract) time.Time {
+	for _, b := range Data(c).Backups {
+		if Claimed(c) && b.Generation == Data(c).Generation {
+			return b.Time.Time
+		}
+	}
+	return time.Time{}
 }

@@ -11,8 +11,11 @@
 package compute
 
 import (
+	"time"
+
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -111,4 +114,27 @@ func BootFailed(c *v1alpha1.ComputeContract) bool {
 // Configured reports whether the guest has applied its user data.
 func Configured(c *v1alpha1.ComputeContract) bool {
 	return Condition(c, v1alpha1.ConditionConfigured, metav1.ConditionTrue) != nil
+}
+
+// Price returns the price of the accepted bid, or "" if it is unknown. The contract may be nil.
+func Price(c *v1alpha1.ComputeContract) string {
+	if c == nil || c.Status.Attempt == nil {
+		return ""
+	}
+	for _, bid := range c.Status.Attempt.Bids {
+		if bid.Bidder == c.Status.Winner && bid.Lost == "" {
+			return bid.Price
+		}
+	}
+	return ""
+}
+
+// PromisedKeptUntil returns how long the host has promised to keep the disk if the guest ends at the
+// given time. It returns nil if the host keeps no disk.
+func PromisedKeptUntil(c *v1alpha1.ComputeContract, end time.Time) *metav1.Time {
+	seconds := ptr.Deref(c.Status.KeepSeconds, 0)
+	if seconds <= 0 {
+		return nil
+	}
+	return new(metav1.NewTime(end.Add(time.Duration(seconds) * time.Second)))
 }

@@ -27,11 +27,8 @@ const (
 // User data that runs longer is assumed to be a long-running service.
 const UserDataTimeout = 10 * time.Minute
 
-// MessageUserDataKeepsRunning is the message of the condition Configured=Unknown after
-// UserDataTimeout has passed. Do not reword it, because the server compares this text with the
-// messages in stored statuses. The condition's reason stays the same after the timeout, for
-// compatibility with existing clients.
-const MessageUserDataKeepsRunning = "the user data is still running after 10 minutes"
+// LossRetention is how long a lost guest is reported.
+const LossRetention = 7 * 24 * time.Hour
 
 // Verdict is the health of an object. The zero value means that the object is in its desired state.
 type Verdict struct {

@@ -35,7 +35,7 @@ type ComputeContract struct {
 	// Standard object's metadata.
 	metav1.ObjectMeta
 	// spec describes the requested guest. It is immutable, except for release, powerState, restartToken,
-	// onPowerOff, data, backup and dataRole.
+	// onPowerOff, data, backup, dataRole and checks.
 	Spec ComputeContractSpec
 	// status is the observed state of the contract. The fulfiller writes it.
 	Status ComputeContractStatus
@@ -116,6 +116,8 @@ type ComputeContractSpec struct {
 	// dataRole is Standby, Active or Fenced. It is empty without data. The deployment controller
 	// changes it to move the data to a new guest.
 	DataRole DataRole
+	// checks lists up to 8 tests of the services in the guest. The condition Healthy has their result.
+	Checks []Check
 }
 
 // ComputeResources specifies the resources that a guest requires.
@@ -172,6 +174,15 @@ type ComputeContractStatus struct {
 	KeepSeconds *int32
 	// data is the state of the guest's backups and of its restore. The backup controller writes it.
 	Data *GuestDataStatus
+	// checksDigest identifies the checks and the power request to which the condition Healthy applies.
+	ChecksDigest string
+	// userDataKeepsRunning is true while user data has run for over ten minutes. It then counts as a service.
+	UserDataKeepsRunning bool
+	// endsAt is when the host will end the guest. It is set together with the condition Ending.
+	EndsAt *metav1.Time
+	// keptUntil is when the host deletes the disk of the ended guest. Until the host has confirmed the
+	// end, it is derived from keepSeconds. It is absent if the host keeps no disk.
+	KeptUntil *metav1.Time
 }
 
 // ContractReceipt is the record in which a bidder confirms a contract.

@@ -70,6 +70,11 @@ type ContractAttempt struct {
 	PeersDigest string
 	// undelete is set if the rfp asks for the kept disk of an ended guest.
 	Undelete *AttemptUndelete
+	// closedReason tells programs why the attempt was closed: Released (on request), PoweredOff,
+	// HostEnded or Failed.
+	ClosedReason string
+	// noOffering is true while none of the bidders that were asked has published an offering.
+	NoOffering bool
 }
 
 // ConsideredBid is the result of evaluating a bid.

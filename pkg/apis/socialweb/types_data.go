@@ -118,6 +118,8 @@ type GuestDataStatus struct {
 	Progress *DataProgress
 	// backups lists at most 64 of the repository's backups, newest first.
 	Backups []Backup
+	// missingFrom is the last value of spec.data.from that named no backup.
+	MissingFrom string
 }
 
 // BackupRequestResult is the outcome of a backup or claim that an annotation requested.

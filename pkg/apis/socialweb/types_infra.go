@@ -84,6 +84,10 @@ type InfraSpec struct {
 	// the verb create on the ssh subresource of the guest's ComputeContract. This field is never
 	// published, and a change does not affect the guests.
 	Routes []Route
+	// checks lists up to 128 tests of the services in the guests, at most 8 for each contract. A guest
+	// is Ready only while its checks pass, but a failing check never ends, restarts or replaces it. To
+	// change a check, you need the verb create on computecontracts/ssh. This field is never published.
+	Checks []Check
 }
 
 // InfraStatus is the observed state of a deployment.
@@ -119,4 +123,10 @@ type InfraStatus struct {
 	// behind a proxy, and "http://*.localhost:PORT" on a development server. It is empty if the
 	// installation runs no gateway. Not published.
 	GatewayURL string
+	// states describes the guest of each contract. Not published.
+	States []GuestStatus
+	// losses lists up to 128 guests that were lost in the last seven days. Not published.
+	Losses []GuestLoss
+	// refusedAction is the controller's action that the condition ContractsAdmitted describes. Not published.
+	RefusedAction string
 }

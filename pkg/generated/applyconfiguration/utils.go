@@ -34,6 +34,8 @@ func ForKind(kind schema.GroupVersionKind) interface{} {
 		return &socialwebv1alpha1.BackupLocationApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("BackupRequestResult"):
 		return &socialwebv1alpha1.BackupRequestResultApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("Check"):
+		return &socialwebv1alpha1.CheckApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("CollectionChild"):
 		return &socialwebv1alpha1.CollectionChildApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("ComputeContract"):
@@ -82,10 +84,20 @@ func ForKind(kind schema.GroupVersionKind) interface{} {
 		return &socialwebv1alpha1.EphemeralInfraSpecApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("EphemeralInfraStatus"):
 		return &socialwebv1alpha1.EphemeralInfraStatusApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("ExecCheck"):
+		return &socialwebv1alpha1.ExecCheckApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("ExecutorClaim"):
 		return &socialwebv1alpha1.ExecutorClaimApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("GuestDataStatus"):
 		return &socialwebv1alpha1.GuestDataStatusApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("GuestLoss"):
+		return &socialwebv1alpha1.GuestLossApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("GuestStatus"):
+		return &socialwebv1alpha1.GuestStatusApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("HTTPGetCheck"):
+		return &socialwebv1alpha1.HTTPGetCheckApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("HTTPHeader"):
+		return &socialwebv1alpha1.HTTPHeaderApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("Infra"):
 		return &socialwebv1alpha1.InfraApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("InfraCollection"):
@@ -98,6 +110,8 @@ func ForKind(kind schema.GroupVersionKind) interface{} {
 		return &socialwebv1alpha1.InfraSpecApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("InfraStatus"):
 		return &socialwebv1alpha1.InfraStatusApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("MoveStatus"):
+		return &socialwebv1alpha1.MoveStatusApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("RecordBinding"):
 		return &socialwebv1alpha1.RecordBindingApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("RecordReference"):
@@ -112,6 +126,8 @@ func ForKind(kind schema.GroupVersionKind) interface{} {
 		return &socialwebv1alpha1.RouteLinkApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("SecretReference"):
 		return &socialwebv1alpha1.SecretReferenceApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("TCPSocketCheck"):
+		return &socialwebv1alpha1.TCPSocketCheckApplyConfiguration{}
 
 	}
 	return nil

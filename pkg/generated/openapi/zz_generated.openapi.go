@@ -118,6 +118,7 @@ func GetOpenAPIDefinitions(ref common.ReferenceCallback) map[string]common.OpenA
 		socialwebv1alpha1.Backup{}.OpenAPIModelName():                       schema_pkg_apis_socialweb_v1alpha1_Backup(ref),
 		socialwebv1alpha1.BackupLocation{}.OpenAPIModelName():               schema_pkg_apis_socialweb_v1alpha1_BackupLocation(ref),
 		socialwebv1alpha1.BackupRequestResult{}.OpenAPIModelName():          schema_pkg_apis_socialweb_v1alpha1_BackupRequestResult(ref),
+		socialwebv1alpha1.Check{}.OpenAPIModelName():                        schema_pkg_apis_socialweb_v1alpha1_Check(ref),
 		socialwebv1alpha1.CollectionChild{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_CollectionChild(ref),
 		socialwebv1alpha1.ComputeContract{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_ComputeContract(ref),
 		socialwebv1alpha1.ComputeContractList{}.OpenAPIModelName():          schema_pkg_apis_socialweb_v1alpha1_ComputeContractList(ref),
@@ -145,8 +146,13 @@ func GetOpenAPIDefinitions(ref common.ReferenceCallback) map[string]common.OpenA
 		socialwebv1alpha1.EphemeralInfraList{}.OpenAPIModelName():           schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraList(ref),
 		socialwebv1alpha1.EphemeralInfraSpec{}.OpenAPIModelName():           schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraSpec(ref),
 		socialwebv1alpha1.EphemeralInfraStatus{}.OpenAPIModelName():         schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraStatus(ref),
+		socialwebv1alpha1.ExecCheck{}.OpenAPIModelName():                    schema_pkg_apis_socialweb_v1alpha1_ExecCheck(ref),
 		socialwebv1alpha1.ExecutorClaim{}.OpenAPIModelName():                schema_pkg_apis_socialweb_v1alpha1_ExecutorClaim(ref),
 		socialwebv1alpha1.GuestDataStatus{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_GuestDataStatus(ref),
+		socialwebv1alpha1.GuestLoss{}.OpenAPIModelName():                    schema_pkg_apis_socialweb_v1alpha1_GuestLoss(ref),
+		socialwebv1alpha1.GuestStatus{}.OpenAPIModelName():                  schema_pkg_apis_socialweb_v1alpha1_GuestStatus(ref),
+		socialwebv1alpha1.HTTPGetCheck{}.OpenAPIModelName():                 schema_pkg_apis_socialweb_v1alpha1_HTTPGetCheck(ref),
+		socialwebv1alpha1.HTTPHeader{}.OpenAPIModelName():                   schema_pkg_apis_socialweb_v1alpha1_HTTPHeader(ref),
 		socialwebv1alpha1.Infra{}.OpenAPIModelName():                        schema_pkg_apis_socialweb_v1alpha1_Infra(ref),
 		socialwebv1alpha1.InfraCollection{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_InfraCollection(ref),
 		socialwebv1alpha1.InfraCollectionList{}.OpenAPIModelName():          schema_pkg_apis_socialweb_v1alpha1_InfraCollectionList(ref),
@@ -155,6 +161,7 @@ func GetOpenAPIDefinitions(ref common.ReferenceCallback) map[string]common.OpenA
 		socialwebv1alpha1.InfraList{}.OpenAPIModelName():                    schema_pkg_apis_socialweb_v1alpha1_InfraList(ref),
 		socialwebv1alpha1.InfraSpec{}.OpenAPIModelName():                    schema_pkg_apis_socialweb_v1alpha1_InfraSpec(ref),
 		socialwebv1alpha1.InfraStatus{}.OpenAPIModelName():                  schema_pkg_apis_socialweb_v1alpha1_InfraStatus(ref),
+		socialwebv1alpha1.MoveStatus{}.OpenAPIModelName():                   schema_pkg_apis_socialweb_v1alpha1_MoveStatus(ref),
 		socialwebv1alpha1.RecordBinding{}.OpenAPIModelName():                schema_pkg_apis_socialweb_v1alpha1_RecordBinding(ref),
 		socialwebv1alpha1.RecordReference{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_RecordReference(ref),
 		socialwebv1alpha1.RecordStatus{}.OpenAPIModelName():                 schema_pkg_apis_socialweb_v1alpha1_RecordStatus(ref),
@@ -165,6 +172,7 @@ func GetOpenAPIDefinitions(ref common.ReferenceCallback) map[string]common.OpenA
 		socialwebv1alpha1.SSHCertificateRequestSpec{}.OpenAPIModelName():    schema_pkg_apis_socialweb_v1alpha1_SSHCertificateRequestSpec(ref),
 		socialwebv1alpha1.SSHCertificateRequestStatus{}.OpenAPIModelName():  schema_pkg_apis_socialweb_v1alpha1_SSHCertificateRequestStatus(ref),
 		socialwebv1alpha1.SecretReference{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_SecretReference(ref),
+		socialwebv1alpha1.TCPSocketCheck{}.OpenAPIModelName():               schema_pkg_apis_socialweb_v1alpha1_TCPSocketCheck(ref),
 	}
 }
 
@@ -5243,6 +5251,81 @@ func schema_pkg_apis_socialweb_v1alpha1_BackupRequestResult(ref common.Reference
 	}
 }
 
+func schema_pkg_apis_socialweb_v1alpha1_Check(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "Check tests whether a service in a guest works. Its fields have the same meanings as in a Kubernetes readiness probe. Specify exactly one of exec, httpGet and tcpSocket.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"contract": {
+						SchemaProps: spec.SchemaProps{
+							Description: "contract names the contract whose guest is checked. It is required in a deployment, and ignored in a ComputeContract.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"exec": {
+						SchemaProps: spec.SchemaProps{
+							Description: "exec runs a command as root. The check passes if the exit code is 0.",
+							Ref:         ref(socialwebv1alpha1.ExecCheck{}.OpenAPIModelName()),
+						},
+					},
+					"httpGet": {
+						SchemaProps: spec.SchemaProps{
+							Description: "httpGet sends a request. The check passes if the status is 200 to 399. Redirects are not followed.",
+							Ref:         ref(socialwebv1alpha1.HTTPGetCheck{}.OpenAPIModelName()),
+						},
+					},
+					"tcpSocket": {
+						SchemaProps: spec.SchemaProps{
+							Description: "tcpSocket opens a connection. The check passes if the port accepts it.",
+							Ref:         ref(socialwebv1alpha1.TCPSocketCheck{}.OpenAPIModelName()),
+						},
+					},
+					"initialDelaySeconds": {
+						SchemaProps: spec.SchemaProps{
+							Description: "initialDelaySeconds is how long to wait before the first attempt, at most 300.",
+							Type:        []string{"integer"},
+							Format:      "int32",
+						},
+					},
+					"periodSeconds": {
+						SchemaProps: spec.SchemaProps{
+							Description: "periodSeconds is the interval between attempts, at most 86400. The default is 30. Until the check first passes, it runs every second.",
+							Type:        []string{"integer"},
+							Format:      "int32",
+						},
+					},
+					"timeoutSeconds": {
+						SchemaProps: spec.SchemaProps{
+							Description: "timeoutSeconds is how long an attempt may take, at most 60. The default is 5.",
+							Type:        []string{"integer"},
+							Format:      "int32",
+						},
+					},
+					"successThreshold": {
+						SchemaProps: spec.SchemaProps{
+							Description: "successThreshold is the number of consecutive successes after which the check passes, at most 100. The default is 1.",
+							Type:        []string{"integer"},
+							Format:      "int32",
+						},
+					},
+					"failureThreshold": {
+						SchemaProps: spec.SchemaProps{
+							Description: "failureThreshold is the number of consecutive failures after which the check fails, at most 100. The default is 3.",
+							Type:        []string{"integer"},
+							Format:      "int32",
+						},
+					},
+				},
+			},
+		},
+		Dependencies: []string{
+			socialwebv1alpha1.ExecCheck{}.OpenAPIModelName(), socialwebv1alpha1.HTTPGetCheck{}.OpenAPIModelName(), socialwebv1alpha1.TCPSocketCheck{}.OpenAPIModelName()},
+	}
+}
+
 func schema_pkg_apis_socialweb_v1alpha1_CollectionChild(ref common.ReferenceCallback) common.OpenAPIDefinition {
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
@@ -5324,7 +5407,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContract(ref common.ReferenceCall
 					},
 					"spec": {
 						SchemaProps: spec.SchemaProps{
-							Description: "spec describes the requested guest. It is immutable, except for release, powerState, restartToken, onPowerOff, data, backup and dataRole.",
+							Description: "spec describes the requested guest. It is immutable, except for release, powerState, restartToken, onPowerOff, data, backup, dataRole and checks.",
 							Default:     map[string]interface{}{},
 							Ref:         ref(socialwebv1alpha1.ComputeContractSpec{}.OpenAPIModelName()),
 						},
@@ -5609,11 +5692,29 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractSpec(ref common.Reference
 							Enum:        []interface{}{"Active", "Fenced", "Standby"},
 						},
 					},
+					"checks": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "checks lists up to 8 tests of the services in the guest. The condition Healthy has their result.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(socialwebv1alpha1.Check{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
 				},
 			},
 		},
 		Dependencies: []string{
-			socialwebv1alpha1.BackupLocation{}.OpenAPIModelName(), socialwebv1alpha1.ComputeResources{}.OpenAPIModelName(), socialwebv1alpha1.ContractData{}.OpenAPIModelName(), socialwebv1alpha1.ContractPort{}.OpenAPIModelName(), socialwebv1alpha1.SecretReference{}.OpenAPIModelName()},
+			socialwebv1alpha1.BackupLocation{}.OpenAPIModelName(), socialwebv1alpha1.Check{}.OpenAPIModelName(), socialwebv1alpha1.ComputeResources{}.OpenAPIModelName(), socialwebv1alpha1.ContractData{}.OpenAPIModelName(), socialwebv1alpha1.ContractPort{}.OpenAPIModelName(), socialwebv1alpha1.SecretReference{}.OpenAPIModelName()},
 	}
 }
 
@@ -5778,6 +5879,32 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractStatus(ref common.Referen
 						SchemaProps: spec.SchemaProps{
 							Description: "data is the state of the guest's backups and of its restore. The backup controller writes it.",
 							Ref:         ref(socialwebv1alpha1.GuestDataStatus{}.OpenAPIModelName()),
+						},
+					},
+					"checksDigest": {
+						SchemaProps: spec.SchemaProps{
+							Description: "checksDigest identifies the checks and the power request to which the condition Healthy applies.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"userDataKeepsRunning": {
+						SchemaProps: spec.SchemaProps{
+							Description: "userDataKeepsRunning is true while user data has run for over ten minutes. It then counts as a service.",
+							Type:        []string{"boolean"},
+							Format:      "",
+						},
+					},
+					"endsAt": {
+						SchemaProps: spec.SchemaProps{
+							Description: "endsAt is when the host will end the guest. It is set together with the condition Ending.",
+							Ref:         ref(v1.Time{}.OpenAPIModelName()),
+						},
+					},
+					"keptUntil": {
+						SchemaProps: spec.SchemaProps{
+							Description: "keptUntil is when the host deletes the disk of the ended guest. Until the host has confirmed the end, it is derived from keepSeconds. It is absent if the host keeps no disk.",
+							Ref:         ref(v1.Time{}.OpenAPIModelName()),
 						},
 					},
 				},
@@ -6247,6 +6374,20 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractAttempt(ref common.ReferenceCall
 						SchemaProps: spec.SchemaProps{
 							Description: "undelete is set if the rfp asks for the kept disk of an ended guest.",
 							Ref:         ref(socialwebv1alpha1.AttemptUndelete{}.OpenAPIModelName()),
+						},
+					},
+					"closedReason": {
+						SchemaProps: spec.SchemaProps{
+							Description: "closedReason tells programs why the attempt was closed: Released (on request), PoweredOff, HostEnded or Failed.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"noOffering": {
+						SchemaProps: spec.SchemaProps{
+							Description: "noOffering is true while none of the bidders that were asked has published an offering.",
+							Type:        []string{"boolean"},
+							Format:      "",
 						},
 					},
 				},
@@ -7099,6 +7240,24 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraSpec(ref common.ReferenceC
 							},
 						},
 					},
+					"checks": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "checks lists up to 128 tests of the services in the guests, at most 8 for each contract. A guest is Ready only while its checks pass, but a failing check never ends, restarts or replaces it. To change a check, you need the verb create on computecontracts/ssh. This field is never published.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(socialwebv1alpha1.Check{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
 					"ttlSeconds": {
 						SchemaProps: spec.SchemaProps{
 							Description: "ttlSeconds is the maximum lifetime of the deployment, measured from its creation: 60 to 315360000 seconds, 3600 by default. Published in the record.",
@@ -7127,7 +7286,7 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraSpec(ref common.ReferenceC
 			},
 		},
 		Dependencies: []string{
-			socialwebv1alpha1.Contract{}.OpenAPIModelName(), socialwebv1alpha1.ContractBackup{}.OpenAPIModelName(), socialwebv1alpha1.ContractSecret{}.OpenAPIModelName(), socialwebv1alpha1.RecordBinding{}.OpenAPIModelName(), socialwebv1alpha1.Route{}.OpenAPIModelName()},
+			socialwebv1alpha1.Check{}.OpenAPIModelName(), socialwebv1alpha1.Contract{}.OpenAPIModelName(), socialwebv1alpha1.ContractBackup{}.OpenAPIModelName(), socialwebv1alpha1.ContractSecret{}.OpenAPIModelName(), socialwebv1alpha1.RecordBinding{}.OpenAPIModelName(), socialwebv1alpha1.Route{}.OpenAPIModelName()},
 	}
 }
 
@@ -7314,6 +7473,49 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraStatus(ref common.Referenc
 							Format:      "",
 						},
 					},
+					"states": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "states describes the guest of each contract. Not published.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(socialwebv1alpha1.GuestStatus{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
+					"losses": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "losses lists up to 128 guests that were lost in the last seven days. Not published.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(socialwebv1alpha1.GuestLoss{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
+					"refusedAction": {
+						SchemaProps: spec.SchemaProps{
+							Description: "refusedAction is the controller's action that the condition ContractsAdmitted describes. Not published.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
 					"expiresAt": {
 						SchemaProps: spec.SchemaProps{
 							Description: "expiresAt is the deadline: the creation time plus ttlSeconds. It is fixed when the object is first observed. Published in the record.",
@@ -7338,7 +7540,40 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraStatus(ref common.Referenc
 			},
 		},
 		Dependencies: []string{
-			v1.Condition{}.OpenAPIModelName(), v1.Time{}.OpenAPIModelName(), socialwebv1alpha1.ContractDataStatus{}.OpenAPIModelName(), socialwebv1alpha1.ContractGuest{}.OpenAPIModelName(), socialwebv1alpha1.ContractRequest{}.OpenAPIModelName(), socialwebv1alpha1.ContractStatus{}.OpenAPIModelName(), socialwebv1alpha1.RecordStatus{}.OpenAPIModelName()},
+			v1.Condition{}.OpenAPIModelName(), v1.Time{}.OpenAPIModelName(), socialwebv1alpha1.ContractDataStatus{}.OpenAPIModelName(), socialwebv1alpha1.ContractGuest{}.OpenAPIModelName(), socialwebv1alpha1.ContractRequest{}.OpenAPIModelName(), socialwebv1alpha1.ContractStatus{}.OpenAPIModelName(), socialwebv1alpha1.GuestLoss{}.OpenAPIModelName(), socialwebv1alpha1.GuestStatus{}.OpenAPIModelName(), socialwebv1alpha1.RecordStatus{}.OpenAPIModelName()},
+	}
+}
+
+func schema_pkg_apis_socialweb_v1alpha1_ExecCheck(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "ExecCheck is a command that runs in the guest.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"command": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "command is the program and its arguments. No shell interprets them.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Type:   []string{"string"},
+										Format: "",
+									},
+								},
+							},
+						},
+					},
+				},
+				Required: []string{"command"},
+			},
+		},
 	}
 }
 
@@ -7502,11 +7737,246 @@ func schema_pkg_apis_socialweb_v1alpha1_GuestDataStatus(ref common.ReferenceCall
 							},
 						},
 					},
+					"missingFrom": {
+						SchemaProps: spec.SchemaProps{
+							Description: "missingFrom is the last value of spec.data.from that named no backup.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
 				},
 			},
 		},
 		Dependencies: []string{
 			socialwebv1alpha1.Backup{}.OpenAPIModelName(), socialwebv1alpha1.BackupRequestResult{}.OpenAPIModelName(), socialwebv1alpha1.DataProgress{}.OpenAPIModelName()},
+	}
+}
+
+func schema_pkg_apis_socialweb_v1alpha1_GuestLoss(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "GuestLoss records a guest that ended against your wishes, or whose last writes have no backup.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"contract": {
+						SchemaProps: spec.SchemaProps{
+							Description: "contract is the name of the contract.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"award": {
+						SchemaProps: spec.SchemaProps{
+							Description: "award is the record key of the lost guest's award. You can pass it to `kubectl infra undelete --award`.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"reason": {
+						SchemaProps: spec.SchemaProps{
+							Description: "reason is HostEnded, GuestUnreachable or FinalBackupFailed.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"since": {
+						SchemaProps: spec.SchemaProps{
+							Description: "since is the time of the guest's last backup, or of its start if it has none. Later writes exist only on the guest's disk.",
+							Ref:         ref(v1.Time{}.OpenAPIModelName()),
+						},
+					},
+					"at": {
+						SchemaProps: spec.SchemaProps{
+							Description: "at is when the loss was noticed.",
+							Ref:         ref(v1.Time{}.OpenAPIModelName()),
+						},
+					},
+					"keptUntil": {
+						SchemaProps: spec.SchemaProps{
+							Description: "keptUntil is when the host deletes the disk. It is absent if the host keeps none.",
+							Ref:         ref(v1.Time{}.OpenAPIModelName()),
+						},
+					},
+				},
+				Required: []string{"contract", "award", "reason", "since", "at"},
+			},
+		},
+		Dependencies: []string{
+			v1.Time{}.OpenAPIModelName()},
+	}
+}
+
+func schema_pkg_apis_socialweb_v1alpha1_GuestStatus(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "GuestStatus is the state of one contract's guest. It is never published.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"contract": {
+						SchemaProps: spec.SchemaProps{
+							Description: "contract is the name of the contract.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"state": {
+						SchemaProps: spec.SchemaProps{
+							Description: "state is Staged, Requesting, Starting, Running, Unhealthy, Changed, Restoring, RestoreFailed, Moving, MoveBlocked, Stopping, Stopped, Suspended, Unreachable, BootFailed, UserDataFailed, Ending, Ended, Failed, OnHold or ManagedElsewhere.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"reason": {
+						SchemaProps: spec.SchemaProps{
+							Description: "reason tells programs why the guest has this state. It is usually the reason of a condition.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"message": {
+						SchemaProps: spec.SchemaProps{
+							Description: "message explains the state to people, in at most 1024 bytes. It can quote the host or the guest.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"since": {
+						SchemaProps: spec.SchemaProps{
+							Description: "since is when the guest entered this state.",
+							Ref:         ref(v1.Time{}.OpenAPIModelName()),
+						},
+					},
+					"waitingSince": {
+						SchemaProps: spec.SchemaProps{
+							Description: "waitingSince is when the contract began to wait for a host to start its first guest or a replacement. A retry does not reset it. It is absent if the contract waits for no host.",
+							Ref:         ref(v1.Time{}.OpenAPIModelName()),
+						},
+					},
+					"endsAt": {
+						SchemaProps: spec.SchemaProps{
+							Description: "endsAt is the deployment's deadline or the end that the host has announced, whichever is earlier.",
+							Ref:         ref(v1.Time{}.OpenAPIModelName()),
+						},
+					},
+					"price": {
+						SchemaProps: spec.SchemaProps{
+							Description: "price is the price of the accepted bid, or 0 for a free guest.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"move": {
+						SchemaProps: spec.SchemaProps{
+							Description: "move describes the move that is due or in progress.",
+							Ref:         ref(socialwebv1alpha1.MoveStatus{}.OpenAPIModelName()),
+						},
+					},
+					"doubt": {
+						SchemaProps: spec.SchemaProps{
+							Description: "doubt is set if the contract may have a guest that this installation does not manage. It is Vanished or RecordHidden. Such a contract gets no new guest automatically.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+				},
+				Required: []string{"contract", "state", "since"},
+			},
+		},
+		Dependencies: []string{
+			v1.Time{}.OpenAPIModelName(), socialwebv1alpha1.MoveStatus{}.OpenAPIModelName()},
+	}
+}
+
+func schema_pkg_apis_socialweb_v1alpha1_HTTPGetCheck(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "HTTPGetCheck is an HTTP request to the guest's loopback interface.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"port": {
+						SchemaProps: spec.SchemaProps{
+							Description: "port is the TCP port, 1 to 65535. It does not have to be declared in the contract's ports.",
+							Default:     0,
+							Type:        []string{"integer"},
+							Format:      "int32",
+						},
+					},
+					"path": {
+						SchemaProps: spec.SchemaProps{
+							Description: "path is the path and the query of the request. The default is /.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"scheme": {
+						SchemaProps: spec.SchemaProps{
+							Description: "scheme is HTTP (the default) or HTTPS. The certificate is not verified.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"httpHeaders": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "httpHeaders lists additional headers, such as Host.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(socialwebv1alpha1.HTTPHeader{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
+				},
+				Required: []string{"port"},
+			},
+		},
+		Dependencies: []string{
+			socialwebv1alpha1.HTTPHeader{}.OpenAPIModelName()},
+	}
+}
+
+func schema_pkg_apis_socialweb_v1alpha1_HTTPHeader(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "HTTPHeader is a header of an HTTP request.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"name": {
+						SchemaProps: spec.SchemaProps{
+							Description: "name of the header.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"value": {
+						SchemaProps: spec.SchemaProps{
+							Description: "value of the header.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+				},
+				Required: []string{"name", "value"},
+			},
+		},
 	}
 }
 
@@ -7952,11 +8422,29 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraSpec(ref common.ReferenceCallback) 
 							},
 						},
 					},
+					"checks": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "checks lists up to 128 tests of the services in the guests, at most 8 for each contract. A guest is Ready only while its checks pass, but a failing check never ends, restarts or replaces it. To change a check, you need the verb create on computecontracts/ssh. This field is never published.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(socialwebv1alpha1.Check{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
 				},
 			},
 		},
 		Dependencies: []string{
-			socialwebv1alpha1.Contract{}.OpenAPIModelName(), socialwebv1alpha1.ContractBackup{}.OpenAPIModelName(), socialwebv1alpha1.ContractSecret{}.OpenAPIModelName(), socialwebv1alpha1.RecordBinding{}.OpenAPIModelName(), socialwebv1alpha1.Route{}.OpenAPIModelName()},
+			socialwebv1alpha1.Check{}.OpenAPIModelName(), socialwebv1alpha1.Contract{}.OpenAPIModelName(), socialwebv1alpha1.ContractBackup{}.OpenAPIModelName(), socialwebv1alpha1.ContractSecret{}.OpenAPIModelName(), socialwebv1alpha1.RecordBinding{}.OpenAPIModelName(), socialwebv1alpha1.Route{}.OpenAPIModelName()},
 	}
 }
 
@@ -8143,11 +8631,97 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraStatus(ref common.ReferenceCallback
 							Format:      "",
 						},
 					},
+					"states": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "states describes the guest of each contract. Not published.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(socialwebv1alpha1.GuestStatus{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
+					"losses": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "losses lists up to 128 guests that were lost in the last seven days. Not published.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(socialwebv1alpha1.GuestLoss{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
+					"refusedAction": {
+						SchemaProps: spec.SchemaProps{
+							Description: "refusedAction is the controller's action that the condition ContractsAdmitted describes. Not published.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
 				},
 			},
 		},
 		Dependencies: []string{
-			v1.Condition{}.OpenAPIModelName(), socialwebv1alpha1.ContractDataStatus{}.OpenAPIModelName(), socialwebv1alpha1.ContractGuest{}.OpenAPIModelName(), socialwebv1alpha1.ContractRequest{}.OpenAPIModelName(), socialwebv1alpha1.ContractStatus{}.OpenAPIModelName(), socialwebv1alpha1.RecordStatus{}.OpenAPIModelName()},
+			v1.Condition{}.OpenAPIModelName(), socialwebv1alpha1.ContractDataStatus{}.OpenAPIModelName(), socialwebv1alpha1.ContractGuest{}.OpenAPIModelName(), socialwebv1alpha1.ContractRequest{}.OpenAPIModelName(), socialwebv1alpha1.ContractStatus{}.OpenAPIModelName(), socialwebv1alpha1.GuestLoss{}.OpenAPIModelName(), socialwebv1alpha1.GuestStatus{}.OpenAPIModelName(), socialwebv1alpha1.RecordStatus{}.OpenAPIModelName()},
+	}
+}
+
+func schema_pkg_apis_socialweb_v1alpha1_MoveStatus(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "MoveStatus describes how a contract's data moves to a new guest.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"reason": {
+						SchemaProps: spec.SchemaProps{
+							Description: "reason is a reason of the condition Moving, such as CopyingData or MoveBlocked.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"step": {
+						SchemaProps: spec.SchemaProps{
+							Description: "step is 1 to 5 while the move advances, and absent otherwise.",
+							Type:        []string{"integer"},
+							Format:      "int32",
+						},
+					},
+					"blocked": {
+						SchemaProps: spec.SchemaProps{
+							Description: "blocked is true if the move requires your attention.",
+							Type:        []string{"boolean"},
+							Format:      "",
+						},
+					},
+					"message": {
+						SchemaProps: spec.SchemaProps{
+							Description: "message describes the step or the obstacle, in at most 1024 bytes.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+				},
+				Required: []string{"reason"},
+			},
+		},
 	}
 }
 
@@ -8570,6 +9144,28 @@ func schema_pkg_apis_socialweb_v1alpha1_SecretReference(ref common.ReferenceCall
 					},
 				},
 				Required: []string{"name"},
+			},
+		},
+	}
+}
+
+func schema_pkg_apis_socialweb_v1alpha1_TCPSocketCheck(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "TCPSocketCheck is a connection to the guest's loopback interface.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"port": {
+						SchemaProps: spec.SchemaProps{
+							Description: "port is the TCP port, 1 to 65535. It does not have to be declared in the contract's ports.",
+							Default:     0,
+							Type:        []string{"integer"},
+							Format:      "int32",
+						},
+					},
+				},
+				Required: []string{"port"},
 			},
 		},
 	}

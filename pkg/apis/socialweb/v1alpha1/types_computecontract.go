@@ -39,7 +39,7 @@ type ComputeContract struct {
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 	// spec describes the requested guest. It is immutable, except for release, powerState, restartToken,
-	// onPowerOff, data, backup and dataRole.
+	// onPowerOff, data, backup, dataRole and checks.
 	// +optional
 	Spec ComputeContractSpec `json:"spec,omitempty"`
 	// status is the observed state of the contract. The fulfiller writes it.
@@ -150,6 +150,10 @@ type ComputeContractSpec struct {
 	// changes it to move the data to a new guest.
 	// +optional
 	DataRole DataRole `json:"dataRole,omitempty"`
+	// checks lists up to 8 tests of the services in the guest. The condition Healthy has their result.
+	// +optional
+	// +listType=atomic
+	Checks []Check `json:"checks,omitempty"`
 }
 
 // ComputeResources specifies the resources that a guest requires.
@@ -233,6 +237,19 @@ type ComputeContractStatus struct {
 	// data is the state of the guest's backups and of its restore. The backup controller writes it.
 	// +optional
 	Data *GuestDataStatus `json:"data,omitempty"`
+	// checksDigest identifies the checks and the power request to which the condition Healthy applies.
+	// +optional
+	ChecksDigest string `json:"checksDigest,omitempty"`
+	// userDataKeepsRunning is true while user data has run for over ten minutes. It then counts as a service.
+	// +optional
+	UserDataKeepsRunning bool `json:"userDataKeepsRunning,omitempty"`
+	// endsAt is when the host will end the guest. It is set together with the condition Ending.
+	// +optional
+	EndsAt *metav1.Time `json:"endsAt,omitempty"`
+	// keptUntil is when the host deletes the disk of the ended guest. Until the host has confirmed the
+	// end, it is derived from keepSeconds. It is absent if the host keeps no disk.
+	// +optional
+	KeptUntil *metav1.Time `json:"keptUntil,omitempty"`
 }
 
 // ContractReceipt is the record in which a bidder confirms a contract.

@@ -97,6 +97,13 @@ type ContractAttempt struct {
 	// undelete is set if the rfp asks for the kept disk of an ended guest.
 	// +optional
 	Undelete *AttemptUndelete `json:"undelete,omitempty"`
+	// closedReason tells programs why the attempt was closed: Released (on request), PoweredOff,
+	// HostEnded or Failed.
+	// +optional
+	ClosedReason string `json:"closedReason,omitempty"`
+	// noOffering is true while none of the bidders that were asked has published an offering.
+	// +optional
+	NoOffering bool `json:"noOffering,omitempty"`
 }
 
 // ConsideredBid is the result of evaluating a bid.

@@ -152,6 +152,9 @@ type GuestDataStatus struct {
 	// +optional
 	// +listType=atomic
 	Backups []Backup `json:"backups,omitempty"`
+	// missingFrom is the last value of spec.data.from that named no backup.
+	// +optional
+	MissingFrom string `json:"missingFrom,omitempty"`
 }
 
 // BackupRequestResult is the outcome of a backup or claim that an annotation requested.

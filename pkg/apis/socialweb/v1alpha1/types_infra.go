@@ -115,6 +115,12 @@ type InfraSpec struct {
 	// +listType=map
 	// +listMapKey=host
 	Routes []Route `json:"routes,omitempty" patchStrategy:"merge" patchMergeKey:"host"`
+	// checks lists up to 128 tests of the services in the guests, at most 8 for each contract. A guest
+	// is Ready only while its checks pass, but a failing check never ends, restarts or replaces it. To
+	// change a check, you need the verb create on computecontracts/ssh. This field is never published.
+	// +optional
+	// +listType=atomic
+	Checks []Check `json:"checks,omitempty"`
 }
 
 // InfraStatus is the observed state of a deployment.
@@ -182,4 +188,15 @@ type InfraStatus struct {
 	// installation runs no gateway. Not published.
 	// +optional
 	GatewayURL string `json:"gatewayURL,omitempty"`
+	// states describes the guest of each contract. Not published.
+	// +optional
+	// +listType=atomic
+	States []GuestStatus `json:"states,omitempty"`
+	// losses lists up to 128 guests that were lost in the last seven days. Not published.
+	// +optional
+	// +listType=atomic
+	Losses []GuestLoss `json:"losses,omitempty"`
+	// refusedAction is the controller's action that the condition ContractsAdmitted describes. Not published.
+	// +optional
+	RefusedAction string `json:"refusedAction,omitempty"`
 }

@@ -131,6 +131,16 @@ func RegisterConversions(s *runtime.Scheme) error {
 	}); err != nil {
 		return err
 	}
+	if err := s.AddGeneratedConversionFunc((*Check)(nil), (*socialweb.Check)(nil), func(a, b interface{}, scope conversion.Scope) error {
+		return Convert_v1alpha1_Check_To_socialweb_Check(a.(*Check), b.(*socialweb.Check), scope)
+	}); err != nil {
+		return err
+	}
+	if err := s.AddGeneratedConversionFunc((*socialweb.Check)(nil), (*Check)(nil), func(a, b interface{}, scope conversion.Scope) error {
+		return Convert_socialweb_Check_To_v1alpha1_Check(a.(*socialweb.Check), b.(*Check), scope)
+	}); err != nil {
+		return err
+	}
 	if err := s.AddGeneratedConversionFunc((*CollectionChild)(nil), (*socialweb.CollectionChild)(nil), func(a, b interface{}, scope conversion.Scope) error {
 		return Convert_v1alpha1_CollectionChild_To_socialweb_CollectionChild(a.(*CollectionChild), b.(*socialweb.CollectionChild), scope)
 	}); err != nil {
@@ -396,6 +406,16 @@ func RegisterConversions(s *runtime.Scheme) error {
 	}); err != nil {
 		return err
 	}
+	if err := s.AddGeneratedConversionFunc((*ExecCheck)(nil), (*socialweb.ExecCheck)(nil), func(a, b interface{}, scope conversion.Scope) error {
+		return Convert_v1alpha1_ExecCheck_To_socialweb_ExecCheck(a.(*ExecCheck), b.(*socialweb.ExecCheck), scope)
+	}); err != nil {
+		return err
+	}
+	if err := s.AddGeneratedConversionFunc((*socialweb.ExecCheck)(nil), (*ExecCheck)(nil), func(a, b interface{}, scope conversion.Scope) error {
+		return Convert_socialweb_ExecCheck_To_v1alpha1_ExecCheck(a.(*socialweb.ExecCheck), b.(*ExecCheck), scope)
+	}); err != nil {
+		return err
+	}
 	if err := s.AddGeneratedConversionFunc((*ExecutorClaim)(nil), (*socialweb.ExecutorClaim)(nil), func(a, b interface{}, scope conversion.Scope) error {
 		return Convert_v1alpha1_ExecutorClaim_To_socialweb_ExecutorClaim(a.(*ExecutorClaim), b.(*socialweb.ExecutorClaim), scope)
 	}); err != nil {
@@ -413,6 +433,46 @@ func RegisterConversions(s *runtime.Scheme) error {
 	}
 	if err := s.AddGeneratedConversionFunc((*socialweb.GuestDataStatus)(nil), (*GuestDataStatus)(nil), func(a, b interface{}, scope conversion.Scope) error {
 		return Convert_socialweb_GuestDataStatus_To_v1alpha1_GuestDataStatus(a.(*socialweb.GuestDataStatus), b.(*GuestDataStatus), scope)
+	}); err != nil {
+		return err
+	}
+	if err := s.AddGeneratedConversionFunc((*GuestLoss)(nil), (*socialweb.GuestLoss)(nil), func(a, b interface{}, scope conversion.Scope) error {
+		return Convert_v1alpha1_GuestLoss_To_socialweb_GuestLoss(a.(*GuestLoss), b.(*socialweb.GuestLoss), scope)
+	}); err != nil {
+		return err
+	}
+	if err := s.AddGeneratedConversionFunc((*socialweb.GuestLoss)(nil), (*GuestLoss)(nil), func(a, b interface{}, scope conversion.Scope) error {
+		return Convert_socialweb_GuestLoss_To_v1alpha1_GuestLoss(a.(*socialweb.GuestLoss), b.(*GuestLoss), scope)
+	}); err != nil {
+		return err
+	}
+	if err := s.AddGeneratedConversionFunc((*GuestStatus)(nil), (*socialweb.GuestStatus)(nil), func(a, b interface{}, scope conversion.Scope) error {
+		return Convert_v1alpha1_GuestStatus_To_socialweb_GuestStatus(a.(*GuestStatus), b.(*socialweb.GuestStatus), scope)
+	}); err != nil {
+		return err
+	}
+	if err := s.AddGeneratedConversionFunc((*socialweb.GuestStatus)(nil), (*GuestStatus)(nil), func(a, b interface{}, scope conversion.Scope) error {
+		return Convert_socialweb_GuestStatus_To_v1alpha1_GuestStatus(a.(*socialweb.GuestStatus), b.(*GuestStatus), scope)
+	}); err != nil {
+		return err
+	}
+	if err := s.AddGeneratedConversionFunc((*HTTPGetCheck)(nil), (*socialweb.HTTPGetCheck)(nil), func(a, b interface{}, scope conversion.Scope) error {
+		return Convert_v1alpha1_HTTPGetCheck_To_socialweb_HTTPGetCheck(a.(*HTTPGetCheck), b.(*socialweb.HTTPGetCheck), scope)
+	}); err != nil {
+		return err
+	}
+	if err := s.AddGeneratedConversionFunc((*socialweb.HTTPGetCheck)(nil), (*HTTPGetCheck)(nil), func(a, b interface{}, scope conversion.Scope) error {
+		return Convert_socialweb_HTTPGetCheck_To_v1alpha1_HTTPGetCheck(a.(*socialweb.HTTPGetCheck), b.(*HTTPGetCheck), scope)
+	}); err != nil {
+		return err
+	}
+	if err := s.AddGeneratedConversionFunc((*HTTPHeader)(nil), (*socialweb.HTTPHeader)(nil), func(a, b interface{}, scope conversion.Scope) error {
+		return Convert_v1alpha1_HTTPHeader_To_socialweb_HTTPHeader(a.(*HTTPHeader), b.(*socialweb.HTTPHeader), scope)
+	}); err != nil {
+		return err
+	}
+	if err := s.AddGeneratedConversionFunc((*socialweb.HTTPHeader)(nil), (*HTTPHeader)(nil), func(a, b interface{}, scope conversion.Scope) error {
+		return Convert_socialweb_HTTPHeader_To_v1alpha1_HTTPHeader(a.(*socialweb.HTTPHeader), b.(*HTTPHeader), scope)
 	}); err != nil {
 		return err
 	}
@@ -488,6 +548,16 @@ func RegisterConversions(s *runtime.Scheme) error {
 	}
 	if err := s.AddGeneratedConversionFunc((*socialweb.InfraStatus)(nil), (*InfraStatus)(nil), func(a, b interface{}, scope conversion.Scope) error {
 		return Convert_socialweb_InfraStatus_To_v1alpha1_InfraStatus(a.(*socialweb.InfraStatus), b.(*InfraStatus), scope)
+	}); err != nil {
+		return err
+	}
+	if err := s.AddGeneratedConversionFunc((*MoveStatus)(nil), (*socialweb.MoveStatus)(nil), func(a, b interface{}, scope conversion.Scope) error {
+		return Convert_v1alpha1_MoveStatus_To_socialweb_MoveStatus(a.(*MoveStatus), b.(*socialweb.MoveStatus), scope)
+	}); err != nil {
+		return err
+	}
+	if err := s.AddGeneratedConversionFunc((*socialweb.MoveStatus)(nil), (*MoveStatus)(nil), func(a, b interface{}, scope conversion.Scope) error {
+		return Convert_socialweb_MoveStatus_To_v1alpha1_MoveStatus(a.(*socialweb.MoveStatus), b.(*MoveStatus), scope)
 	}); err != nil {
 		return err
 	}
@@ -588,6 +658,16 @@ func RegisterConversions(s *runtime.Scheme) error {
 	}
 	if err := s.AddGeneratedConversionFunc((*socialweb.SecretReference)(nil), (*SecretReference)(nil), func(a, b interface{}, scope conversion.Scope) error {
 		return Convert_socialweb_SecretReference_To_v1alpha1_SecretReference(a.(*socialweb.SecretReference), b.(*SecretReference), scope)
+	}); err != nil {
+		return err
+	}
+	if err := s.AddGeneratedConversionFunc((*TCPSocketCheck)(nil), (*socialweb.TCPSocketCheck)(nil), func(a, b interface{}, scope conversion.Scope) error {
+		return Convert_v1alpha1_TCPSocketCheck_To_socialweb_TCPSocketCheck(a.(*TCPSocketCheck), b.(*socialweb.TCPSocketCheck), scope)
+	}); err != nil {
+		return err
+	}
+	if err := s.AddGeneratedConversionFunc((*socialweb.TCPSocketCheck)(nil), (*TCPSocketCheck)(nil), func(a, b interface{}, scope conversion.Scope) error {
+		return Convert_socialweb_TCPSocketCheck_To_v1alpha1_TCPSocketCheck(a.(*socialweb.TCPSocketCheck), b.(*TCPSocketCheck), scope)
 	}); err != nil {
 		return err
 	}
@@ -859,6 +939,26 @@ func autoConvert_socialweb_BackupRequestResult_To_v1alpha1_BackupRequestResult(i
 // Convert_socialweb_BackupRequestResult_To_v1alpha1_BackupRequestResult is an autogenerated conversion function.
 func Convert_socialweb_BackupRequestResult_To_v1alpha1_BackupRequestResult(in *socialweb.BackupRequestResult, out *BackupRequestResult, s conversion.Scope) error {
 	return autoConvert_socialweb_BackupRequestResult_To_v1alpha1_BackupRequestResult(in, out, s)
+}
+
+func autoConvert_v1alpha1_Check_To_socialweb_Check(in *Check, out *socialweb.Check, s conversion.Scope) error {
+	*out = *(*socialweb.Check)(unsafe.Pointer(in))
+	return nil
+}
+
+// Convert_v1alpha1_Check_To_socialweb_Check is an autogenerated conversion function.
+func Convert_v1alpha1_Check_To_socialweb_Check(in *Check, out *socialweb.Check, s conversion.Scope) error {
+	return autoConvert_v1alpha1_Check_To_socialweb_Check(in, out, s)
+}
+
+func autoConvert_socialweb_Check_To_v1alpha1_Check(in *socialweb.Check, out *Check, s conversion.Scope) error {
+	*out = *(*Check)(unsafe.Pointer(in))
+	return nil
+}
+
+// Convert_socialweb_Check_To_v1alpha1_Check is an autogenerated conversion function.
+func Convert_socialweb_Check_To_v1alpha1_Check(in *socialweb.Check, out *Check, s conversion.Scope) error {
+	return autoConvert_socialweb_Check_To_v1alpha1_Check(in, out, s)
 }
 
 func autoConvert_v1alpha1_CollectionChild_To_socialweb_CollectionChild(in *CollectionChild, out *socialweb.CollectionChild, s conversion.Scope) error {
@@ -1458,6 +1558,26 @@ func Convert_socialweb_EphemeralInfraStatus_To_v1alpha1_EphemeralInfraStatus(in 
 	return autoConvert_socialweb_EphemeralInfraStatus_To_v1alpha1_EphemeralInfraStatus(in, out, s)
 }
 
+func autoConvert_v1alpha1_ExecCheck_To_socialweb_ExecCheck(in *ExecCheck, out *socialweb.ExecCheck, s conversion.Scope) error {
+	*out = *(*socialweb.ExecCheck)(unsafe.Pointer(in))
+	return nil
+}
+
+// Convert_v1alpha1_ExecCheck_To_socialweb_ExecCheck is an autogenerated conversion function.
+func Convert_v1alpha1_ExecCheck_To_socialweb_ExecCheck(in *ExecCheck, out *socialweb.ExecCheck, s conversion.Scope) error {
+	return autoConvert_v1alpha1_ExecCheck_To_socialweb_ExecCheck(in, out, s)
+}
+
+func autoConvert_socialweb_ExecCheck_To_v1alpha1_ExecCheck(in *socialweb.ExecCheck, out *ExecCheck, s conversion.Scope) error {
+	*out = *(*ExecCheck)(unsafe.Pointer(in))
+	return nil
+}
+
+// Convert_socialweb_ExecCheck_To_v1alpha1_ExecCheck is an autogenerated conversion function.
+func Convert_socialweb_ExecCheck_To_v1alpha1_ExecCheck(in *socialweb.ExecCheck, out *ExecCheck, s conversion.Scope) error {
+	return autoConvert_socialweb_ExecCheck_To_v1alpha1_ExecCheck(in, out, s)
+}
+
 func autoConvert_v1alpha1_ExecutorClaim_To_socialweb_ExecutorClaim(in *ExecutorClaim, out *socialweb.ExecutorClaim, s conversion.Scope) error {
 	*out = *(*socialweb.ExecutorClaim)(unsafe.Pointer(in))
 	return nil
@@ -1496,6 +1616,86 @@ func autoConvert_socialweb_GuestDataStatus_To_v1alpha1_GuestDataStatus(in *socia
 // Convert_socialweb_GuestDataStatus_To_v1alpha1_GuestDataStatus is an autogenerated conversion function.
 func Convert_socialweb_GuestDataStatus_To_v1alpha1_GuestDataStatus(in *socialweb.GuestDataStatus, out *GuestDataStatus, s conversion.Scope) error {
 	return autoConvert_socialweb_GuestDataStatus_To_v1alpha1_GuestDataStatus(in, out, s)
+}
+
+func autoConvert_v1alpha1_GuestLoss_To_socialweb_GuestLoss(in *GuestLoss, out *socialweb.GuestLoss, s conversion.Scope) error {
+	*out = *(*socialweb.GuestLoss)(unsafe.Pointer(in))
+	return nil
+}
+
+// Convert_v1alpha1_GuestLoss_To_socialweb_GuestLoss is an autogenerated conversion function.
+func Convert_v1alpha1_GuestLoss_To_socialweb_GuestLoss(in *GuestLoss, out *socialweb.GuestLoss, s conversion.Scope) error {
+	return autoConvert_v1alpha1_GuestLoss_To_socialweb_GuestLoss(in, out, s)
+}
+
+func autoConvert_socialweb_GuestLoss_To_v1alpha1_GuestLoss(in *socialweb.GuestLoss, out *GuestLoss, s conversion.Scope) error {
+	*out = *(*GuestLoss)(unsafe.Pointer(in))
+	return nil
+}
+
+// Convert_socialweb_GuestLoss_To_v1alpha1_GuestLoss is an autogenerated conversion function.
+func Convert_socialweb_GuestLoss_To_v1alpha1_GuestLoss(in *socialweb.GuestLoss, out *GuestLoss, s conversion.Scope) error {
+	return autoConvert_socialweb_GuestLoss_To_v1alpha1_GuestLoss(in, out, s)
+}
+
+func autoConvert_v1alpha1_GuestStatus_To_socialweb_GuestStatus(in *GuestStatus, out *socialweb.GuestStatus, s conversion.Scope) error {
+	*out = *(*socialweb.GuestStatus)(unsafe.Pointer(in))
+	return nil
+}
+
+// Convert_v1alpha1_GuestStatus_To_socialweb_GuestStatus is an autogenerated conversion function.
+func Convert_v1alpha1_GuestStatus_To_socialweb_GuestStatus(in *GuestStatus, out *socialweb.GuestStatus, s conversion.Scope) error {
+	return autoConvert_v1alpha1_GuestStatus_To_socialweb_GuestStatus(in, out, s)
+}
+
+func autoConvert_socialweb_GuestStatus_To_v1alpha1_GuestStatus(in *socialweb.GuestStatus, out *GuestStatus, s conversion.Scope) error {
+	*out = *(*GuestStatus)(unsafe.Pointer(in))
+	return nil
+}
+
+// Convert_socialweb_GuestStatus_To_v1alpha1_GuestStatus is an autogenerated conversion function.
+func Convert_socialweb_GuestStatus_To_v1alpha1_GuestStatus(in *socialweb.GuestStatus, out *GuestStatus, s conversion.Scope) error {
+	return autoConvert_socialweb_GuestStatus_To_v1alpha1_GuestStatus(in, out, s)
+}
+
+func autoConvert_v1alpha1_HTTPGetCheck_To_socialweb_HTTPGetCheck(in *HTTPGetCheck, out *socialweb.HTTPGetCheck, s conversion.Scope) error {
+	*out = *(*socialweb.HTTPGetCheck)(unsafe.Pointer(in))
+	return nil
+}
+
+// Convert_v1alpha1_HTTPGetCheck_To_socialweb_HTTPGetCheck is an autogenerated conversion function.
+func Convert_v1alpha1_HTTPGetCheck_To_socialweb_HTTPGetCheck(in *HTTPGetCheck, out *socialweb.HTTPGetCheck, s conversion.Scope) error {
+	return autoConvert_v1alpha1_HTTPGetCheck_To_socialweb_HTTPGetCheck(in, out, s)
+}
+
+func autoConvert_socialweb_HTTPGetCheck_To_v1alpha1_HTTPGetCheck(in *socialweb.HTTPGetCheck, out *HTTPGetCheck, s conversion.Scope) error {
+	*out = *(*HTTPGetCheck)(unsafe.Pointer(in))
+	return nil
+}
+
+// Convert_socialweb_HTTPGetCheck_To_v1alpha1_HTTPGetCheck is an autogenerated conversion function.
+func Convert_socialweb_HTTPGetCheck_To_v1alpha1_HTTPGetCheck(in *socialweb.HTTPGetCheck, out *HTTPGetCheck, s conversion.Scope) error {
+	return autoConvert_socialweb_HTTPGetCheck_To_v1alpha1_HTTPGetCheck(in, out, s)
+}
+
+func autoConvert_v1alpha1_HTTPHeader_To_socialweb_HTTPHeader(in *HTTPHeader, out *socialweb.HTTPHeader, s conversion.Scope) error {
+	*out = *(*socialweb.HTTPHeader)(unsafe.Pointer(in))
+	return nil
+}
+
+// Convert_v1alpha1_HTTPHeader_To_socialweb_HTTPHeader is an autogenerated conversion function.
+func Convert_v1alpha1_HTTPHeader_To_socialweb_HTTPHeader(in *HTTPHeader, out *socialweb.HTTPHeader, s conversion.Scope) error {
+	return autoConvert_v1alpha1_HTTPHeader_To_socialweb_HTTPHeader(in, out, s)
+}
+
+func autoConvert_socialweb_HTTPHeader_To_v1alpha1_HTTPHeader(in *socialweb.HTTPHeader, out *HTTPHeader, s conversion.Scope) error {
+	*out = *(*HTTPHeader)(unsafe.Pointer(in))
+	return nil
+}
+
+// Convert_socialweb_HTTPHeader_To_v1alpha1_HTTPHeader is an autogenerated conversion function.
+func Convert_socialweb_HTTPHeader_To_v1alpha1_HTTPHeader(in *socialweb.HTTPHeader, out *HTTPHeader, s conversion.Scope) error {
+	return autoConvert_socialweb_HTTPHeader_To_v1alpha1_HTTPHeader(in, out, s)
 }
 
 func autoConvert_v1alpha1_Infra_To_socialweb_Infra(in *Infra, out *socialweb.Infra, s conversion.Scope) error {
@@ -1699,6 +1899,26 @@ func autoConvert_socialweb_InfraStatus_To_v1alpha1_InfraStatus(in *socialweb.Inf
 // Convert_socialweb_InfraStatus_To_v1alpha1_InfraStatus is an autogenerated conversion function.
 func Convert_socialweb_InfraStatus_To_v1alpha1_InfraStatus(in *socialweb.InfraStatus, out *InfraStatus, s conversion.Scope) error {
 	return autoConvert_socialweb_InfraStatus_To_v1alpha1_InfraStatus(in, out, s)
+}
+
+func autoConvert_v1alpha1_MoveStatus_To_socialweb_MoveStatus(in *MoveStatus, out *socialweb.MoveStatus, s conversion.Scope) error {
+	*out = *(*socialweb.MoveStatus)(unsafe.Pointer(in))
+	return nil
+}
+
+// Convert_v1alpha1_MoveStatus_To_socialweb_MoveStatus is an autogenerated conversion function.
+func Convert_v1alpha1_MoveStatus_To_socialweb_MoveStatus(in *MoveStatus, out *socialweb.MoveStatus, s conversion.Scope) error {
+	return autoConvert_v1alpha1_MoveStatus_To_socialweb_MoveStatus(in, out, s)
+}
+
+func autoConvert_socialweb_MoveStatus_To_v1alpha1_MoveStatus(in *socialweb.MoveStatus, out *MoveStatus, s conversion.Scope) error {
+	*out = *(*MoveStatus)(unsafe.Pointer(in))
+	return nil
+}
+
+// Convert_socialweb_MoveStatus_To_v1alpha1_MoveStatus is an autogenerated conversion function.
+func Convert_socialweb_MoveStatus_To_v1alpha1_MoveStatus(in *socialweb.MoveStatus, out *MoveStatus, s conversion.Scope) error {
+	return autoConvert_socialweb_MoveStatus_To_v1alpha1_MoveStatus(in, out, s)
 }
 
 func autoConvert_v1alpha1_RecordBinding_To_socialweb_RecordBinding(in *RecordBinding, out *socialweb.RecordBinding, s conversion.Scope) error {
@@ -1911,4 +2131,24 @@ func autoConvert_socialweb_SecretReference_To_v1alpha1_SecretReference(in *socia
 // Convert_socialweb_SecretReference_To_v1alpha1_SecretReference is an autogenerated conversion function.
 func Convert_socialweb_SecretReference_To_v1alpha1_SecretReference(in *socialweb.SecretReference, out *SecretReference, s conversion.Scope) error {
 	return autoConvert_socialweb_SecretReference_To_v1alpha1_SecretReference(in, out, s)
+}
+
+func autoConvert_v1alpha1_TCPSocketCheck_To_socialweb_TCPSocketCheck(in *TCPSocketCheck, out *socialweb.TCPSocketCheck, s conversion.Scope) error {
+	*out = *(*socialweb.TCPSocketCheck)(unsafe.Pointer(in))
+	return nil
+}
+
+// Convert_v1alpha1_TCPSocketCheck_To_socialweb_TCPSocketCheck is an autogenerated conversion function.
+func Convert_v1alpha1_TCPSocketCheck_To_socialweb_TCPSocketCheck(in *TCPSocketCheck, out *socialweb.TCPSocketCheck, s conversion.Scope) error {
+	return autoConvert_v1alpha1_TCPSocketCheck_To_socialweb_TCPSocketCheck(in, out, s)
+}
+
+func autoConvert_socialweb_TCPSocketCheck_To_v1alpha1_TCPSocketCheck(in *socialweb.TCPSocketCheck, out *TCPSocketCheck, s conversion.Scope) error {
+	*out = *(*TCPSocketCheck)(unsafe.Pointer(in))
+	return nil
+}
+
+// Convert_socialweb_TCPSocketCheck_To_v1alpha1_TCPSocketCheck is an autogenerated conversion function.
+func Convert_socialweb_TCPSocketCheck_To_v1alpha1_TCPSocketCheck(in *socialweb.TCPSocketCheck, out *TCPSocketCheck, s conversion.Scope) error {
+	return autoConvert_socialweb_TCPSocketCheck_To_v1alpha1_TCPSocketCheck(in, out, s)
 }

@@ -66,6 +66,11 @@ func (in BackupSource) OpenAPIModelName() string {
 }
 
 // OpenAPIModelName returns the OpenAPI model name for this type.
+func (in Check) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.Check"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
 func (in CollectionChild) OpenAPIModelName() string {
 	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.CollectionChild"
 }
@@ -201,6 +206,11 @@ func (in EphemeralInfraStatus) OpenAPIModelName() string {
 }
 
 // OpenAPIModelName returns the OpenAPI model name for this type.
+func (in ExecCheck) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ExecCheck"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
 func (in ExecutorClaim) OpenAPIModelName() string {
 	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ExecutorClaim"
 }
@@ -208,6 +218,26 @@ func (in ExecutorClaim) OpenAPIModelName() string {
 // OpenAPIModelName returns the OpenAPI model name for this type.
 func (in GuestDataStatus) OpenAPIModelName() string {
 	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.GuestDataStatus"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
+func (in GuestLoss) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.GuestLoss"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
+func (in GuestStatus) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.GuestStatus"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
+func (in HTTPGetCheck) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.HTTPGetCheck"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
+func (in HTTPHeader) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.HTTPHeader"
 }
 
 // OpenAPIModelName returns the OpenAPI model name for this type.
@@ -248,6 +278,11 @@ func (in InfraSpec) OpenAPIModelName() string {
 // OpenAPIModelName returns the OpenAPI model name for this type.
 func (in InfraStatus) OpenAPIModelName() string {
 	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.InfraStatus"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
+func (in MoveStatus) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.MoveStatus"
 }
 
 // OpenAPIModelName returns the OpenAPI model name for this type.
@@ -298,4 +333,9 @@ func (in SSHCertificateRequestStatus) OpenAPIModelName() string {
 // OpenAPIModelName returns the OpenAPI model name for this type.
 func (in SecretReference) OpenAPIModelName() string {
 	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.SecretReference"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
+func (in TCPSocketCheck) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.TCPSocketCheck"
 }

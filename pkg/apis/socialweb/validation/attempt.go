@@ -27,6 +27,7 @@ func validateAttempt(a, old *socialweb.ContractAttempt, path *field.Path) field.
 	if a.Bid != nil {
 		errs = append(errs, validateRecordReference(*a.Bid, lexicons.MarketBid, path.Child("bid"))...)
 	}
+	errs = append(errs, validateLength(a.ClosedReason, MaxMessage, path.Child("closedReason"))...)
 	errs = append(errs, validateLength(a.ClosedBecause, MaxMessage, path.Child("closedBecause"))...)
 	errs = append(errs, validateDIDs(a.FailedBidders, nil, path.Child("failedBidders"))...)
 	if a.Outcome != "" {

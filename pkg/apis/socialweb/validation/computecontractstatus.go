@@ -29,6 +29,7 @@ func ValidateComputeContractStatusUpdate(c, old *socialweb.ComputeContract) fiel
 	errs = append(errs, validateReceipt(s.Receipt, path.Child("receipt"))...)
 	errs = append(errs, validateLength(s.Endpoint, MaxEndpoint, path.Child("endpoint"))...)
 	errs = append(errs, validateLength(s.Message, MaxMessage, path.Child("message"))...)
+	errs = append(errs, validateLength(s.ChecksDigest, MaxMessage, path.Child("checksDigest"))...)
 	errs = append(errs, validateConditions(s.Conditions, path.Child("conditions"))...)
 	errs = append(errs, validateEndpoints(s.Endpoints, path.Child("endpoints"))...)
 	errs = append(errs, validateHostKeys(s.SSHHostKeys, path.Child("sshHostKeys"))...)

@@ -32,6 +32,7 @@ func validateGuestDataStatus(s *socialweb.GuestDataStatus, path *field.Path) fie
 	errs = append(errs, validateLength(s.ObservedRequest, v1alpha1.MaxBackupTokenBytes, path.Child("observedRequest"))...)
 	errs = append(errs, validateLength(s.ObservedBackup, v1alpha1.MaxBackupTokenBytes, path.Child("observedBackup"))...)
 	errs = append(errs, validateLength(s.ObservedClaim, v1alpha1.MaxBackupTokenBytes, path.Child("observedClaim"))...)
+	errs = append(errs, validateFrom(s.MissingFrom, path.Child("missingFrom"))...)
 	errs = append(errs, validateFrom(s.PendingFrom, path.Child("pendingFrom"))...)
 	if n := len(s.AppliedFrom); n > v1alpha1.MaxAppliedFrom {
 		return append(errs, field.TooMany(path.Child("appliedFrom"), n, v1alpha1.MaxAppliedFrom))

@@ -219,6 +219,36 @@ var schemaYAML = typed.YAMLObject(`types:
       type:
         scalar: string
       default: ""
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.Check
+  map:
+    fields:
+    - name: contract
+      type:
+        scalar: string
+    - name: exec
+      type:
+        namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ExecCheck
+    - name: failureThreshold
+      type:
+        scalar: numeric
+    - name: httpGet
+      type:
+        namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.HTTPGetCheck
+    - name: initialDelaySeconds
+      type:
+        scalar: numeric
+    - name: periodSeconds
+      type:
+        scalar: numeric
+    - name: successThreshold
+      type:
+        scalar: numeric
+    - name: tcpSocket
+      type:
+        namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.TCPSocketCheck
+    - name: timeoutSeconds
+      type:
+        scalar: numeric
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.CollectionChild
   map:
     fields:
@@ -270,6 +300,12 @@ var schemaYAML = typed.YAMLObject(`types:
         list:
           elementType:
             scalar: string
+          elementRelationship: atomic
+    - name: checks
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.Check
           elementRelationship: atomic
     - name: data
       type:
@@ -351,6 +387,9 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: authorityID
       type:
         scalar: string
+    - name: checksDigest
+      type:
+        scalar: string
     - name: conditions
       type:
         list:
@@ -373,6 +412,9 @@ var schemaYAML = typed.YAMLObject(`types:
           elementRelationship: associative
           keys:
           - name
+    - name: endsAt
+      type:
+        namedType: io.k8s.apimachinery.pkg.apis.meta.v1.Time
     - name: exitCode
       type:
         scalar: numeric
@@ -385,6 +427,9 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: keepSeconds
       type:
         scalar: numeric
+    - name: keptUntil
+      type:
+        namedType: io.k8s.apimachinery.pkg.apis.meta.v1.Time
     - name: message
       type:
         scalar: string
@@ -406,6 +451,9 @@ var schemaYAML = typed.YAMLObject(`types:
           elementType:
             scalar: string
           elementRelationship: atomic
+    - name: userDataKeepsRunning
+      type:
+        scalar: boolean
     - name: winner
       type:
         scalar: string
@@ -541,6 +589,9 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: closedBecause
       type:
         scalar: string
+    - name: closedReason
+      type:
+        scalar: string
     - name: did
       type:
         scalar: string
@@ -555,6 +606,9 @@ var schemaYAML = typed.YAMLObject(`types:
       type:
         scalar: string
       default: ""
+    - name: noOffering
+      type:
+        scalar: boolean
     - name: number
       type:
         scalar: numeric
@@ -830,6 +884,12 @@ var schemaYAML = typed.YAMLObject(`types:
           elementRelationship: associative
           keys:
           - contract
+    - name: checks
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.Check
+          elementRelationship: atomic
     - name: contracts
       type:
         list:
@@ -922,6 +982,12 @@ var schemaYAML = typed.YAMLObject(`types:
           elementType:
             namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractGuest
           elementRelationship: atomic
+    - name: losses
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.GuestLoss
+          elementRelationship: atomic
     - name: observedGeneration
       type:
         scalar: numeric
@@ -931,6 +997,9 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: record
       type:
         namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.RecordStatus
+    - name: refusedAction
+      type:
+        scalar: string
     - name: replacements
       type:
         list:
@@ -952,6 +1021,21 @@ var schemaYAML = typed.YAMLObject(`types:
           elementRelationship: associative
           keys:
           - contract
+    - name: states
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.GuestStatus
+          elementRelationship: atomic
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ExecCheck
+  map:
+    fields:
+    - name: command
+      type:
+        list:
+          elementType:
+            scalar: string
+          elementRelationship: atomic
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ExecutorClaim
   map:
     fields:
@@ -994,6 +1078,9 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: lastRequest
       type:
         namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.BackupRequestResult
+    - name: missingFrom
+      type:
+        scalar: string
     - name: observedBackup
       type:
         scalar: string
@@ -1015,6 +1102,95 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: restoring
       type:
         scalar: string
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.GuestLoss
+  map:
+    fields:
+    - name: at
+      type:
+        namedType: io.k8s.apimachinery.pkg.apis.meta.v1.Time
+    - name: award
+      type:
+        scalar: string
+      default: ""
+    - name: contract
+      type:
+        scalar: string
+      default: ""
+    - name: keptUntil
+      type:
+        namedType: io.k8s.apimachinery.pkg.apis.meta.v1.Time
+    - name: reason
+      type:
+        scalar: string
+      default: ""
+    - name: since
+      type:
+        namedType: io.k8s.apimachinery.pkg.apis.meta.v1.Time
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.GuestStatus
+  map:
+    fields:
+    - name: contract
+      type:
+        scalar: string
+      default: ""
+    - name: doubt
+      type:
+        scalar: string
+    - name: endsAt
+      type:
+        namedType: io.k8s.apimachinery.pkg.apis.meta.v1.Time
+    - name: message
+      type:
+        scalar: string
+    - name: move
+      type:
+        namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.MoveStatus
+    - name: price
+      type:
+        scalar: string
+    - name: reason
+      type:
+        scalar: string
+    - name: since
+      type:
+        namedType: io.k8s.apimachinery.pkg.apis.meta.v1.Time
+    - name: state
+      type:
+        scalar: string
+      default: ""
+    - name: waitingSince
+      type:
+        namedType: io.k8s.apimachinery.pkg.apis.meta.v1.Time
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.HTTPGetCheck
+  map:
+    fields:
+    - name: httpHeaders
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.HTTPHeader
+          elementRelationship: atomic
+    - name: path
+      type:
+        scalar: string
+    - name: port
+      type:
+        scalar: numeric
+      default: 0
+    - name: scheme
+      type:
+        scalar: string
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.HTTPHeader
+  map:
+    fields:
+    - name: name
+      type:
+        scalar: string
+      default: ""
+    - name: value
+      type:
+        scalar: string
+      default: ""
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.Infra
   map:
     fields:
@@ -1108,6 +1284,12 @@ var schemaYAML = typed.YAMLObject(`types:
           elementRelationship: associative
           keys:
           - contract
+    - name: checks
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.Check
+          elementRelationship: atomic
     - name: contracts
       type:
         list:
@@ -1180,6 +1362,12 @@ var schemaYAML = typed.YAMLObject(`types:
           elementType:
             namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractGuest
           elementRelationship: atomic
+    - name: losses
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.GuestLoss
+          elementRelationship: atomic
     - name: observedGeneration
       type:
         scalar: numeric
@@ -1189,6 +1377,9 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: record
       type:
         namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.RecordStatus
+    - name: refusedAction
+      type:
+        scalar: string
     - name: replacements
       type:
         list:
@@ -1210,6 +1401,28 @@ var schemaYAML = typed.YAMLObject(`types:
           elementRelationship: associative
           keys:
           - contract
+    - name: states
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.GuestStatus
+          elementRelationship: atomic
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.MoveStatus
+  map:
+    fields:
+    - name: blocked
+      type:
+        scalar: boolean
+    - name: message
+      type:
+        scalar: string
+    - name: reason
+      type:
+        scalar: string
+      default: ""
+    - name: step
+      type:
+        scalar: numeric
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.RecordBinding
   map:
     fields:
@@ -1314,6 +1527,13 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: namespace
       type:
         scalar: string
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.TCPSocketCheck
+  map:
+    fields:
+    - name: port
+      type:
+        scalar: numeric
+      default: 0
 - name: io.k8s.apimachinery.pkg.api.resource.Quantity
   scalar: untyped
 - name: io.k8s.apimachinery.pkg.apis.meta.v1.Condition

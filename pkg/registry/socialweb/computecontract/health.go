@@ -39,7 +39,8 @@ func healthOf(c *socialweb.ComputeContract) health.Verdict {
 		return health.Stalled(power.Reason, power.Message)
 	case power != nil:
 		return health.Reconciling(power.Reason, power.Message)
-	case v.Type == "" && running != nil && running.Message != health.MessageUserDataKeepsRunning && find(v1alpha1.ConditionGuestStopped, metav1.ConditionTrue) == nil:
+	case v.Type != "" || find(v1alpha1.ConditionGuestStopped, metav1.ConditionTrue) != nil:
+	case running != nil && !c.Status.UserDataKeepsRunning && !legacyKeepsRunning(running):
 		return health.Reconciling(running.Reason, running.Message)
 	}
 	return v

@@ -23,7 +23,7 @@ type ComputeContractApplyConfiguration struct {
 	// Standard object's metadata.
 	*v1.ObjectMetaApplyConfiguration `json:"metadata,omitempty"`
 	// spec describes the requested guest. It is immutable, except for release, powerState, restartToken,
-	// onPowerOff, data, backup and dataRole.
+	// onPowerOff, data, backup, dataRole and checks.
 	Spec *ComputeContractSpecApplyConfiguration `json:"spec,omitempty"`
 	// status is the observed state of the contract. The fulfiller writes it.
 	Status *ComputeContractStatusApplyConfiguration `json:"status,omitempty"`

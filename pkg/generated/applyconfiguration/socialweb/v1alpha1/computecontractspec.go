@@ -73,6 +73,8 @@ type ComputeContractSpecApplyConfiguration struct {
 	// dataRole is Standby, Active or Fenced. It is empty without data. The deployment controller
 	// changes it to move the data to a new guest.
 	DataRole *socialwebv1alpha1.DataRole `json:"dataRole,omitempty"`
+	// checks lists up to 8 tests of the services in the guest. The condition Healthy has their result.
+	Checks []CheckApplyConfiguration `json:"checks,omitempty"`
 }
 
 // ComputeContractSpecApplyConfiguration constructs a declarative configuration of the ComputeContractSpec type for use with
@@ -259,5 +261,18 @@ func (b *ComputeContractSpecApplyConfiguration) WithBackup(value *BackupLocation
 // If called multiple times, the DataRole field is set to the value of the last call.
 func (b *ComputeContractSpecApplyConfiguration) WithDataRole(value socialwebv1alpha1.DataRole) *ComputeContractSpecApplyConfiguration {
 	b.DataRole = &value
+	return b
+}
+
+// WithChecks adds the given value to the Checks field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the Checks field.
+func (b *ComputeContractSpecApplyConfiguration) WithChecks(values ...*CheckApplyConfiguration) *ComputeContractSpecApplyConfiguration {
+	for i := range values {
+		if values[i] == nil {
+			panic("nil value passed to WithChecks")
+		}
+		b.Checks = append(b.Checks, *values[i])
+	}
 	return b
 }

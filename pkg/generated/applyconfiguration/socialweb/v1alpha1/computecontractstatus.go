@@ -55,6 +55,15 @@ type ComputeContractStatusApplyConfiguration struct {
 	KeepSeconds *int32 `json:"keepSeconds,omitempty"`
 	// data is the state of the guest's backups and of its restore. The backup controller writes it.
 	Data *GuestDataStatusApplyConfiguration `json:"data,omitempty"`
+	// checksDigest identifies the checks and the power request to which the condition Healthy applies.
+	ChecksDigest *string `json:"checksDigest,omitempty"`
+	// userDataKeepsRunning is true while user data has run for over ten minutes. It then counts as a service.
+	UserDataKeepsRunning *bool `json:"userDataKeepsRunning,omitempty"`
+	// endsAt is when the host will end the guest. It is set together with the condition Ending.
+	EndsAt *v1.Time `json:"endsAt,omitempty"`
+	// keptUntil is when the host deletes the disk of the ended guest. Until the host has confirmed the
+	// end, it is derived from keepSeconds. It is absent if the host keeps no disk.
+	KeptUntil *v1.Time `json:"keptUntil,omitempty"`
 }
 
 // ComputeContractStatusApplyConfiguration constructs a declarative configuration of the ComputeContractStatus type for use with
@@ -208,5 +217,37 @@ func (b *ComputeContractStatusApplyConfiguration) WithKeepSeconds(value int32) *
 // If called multiple times, the Data field is set to the value of the last call.
 func (b *ComputeContractStatusApplyConfiguration) WithData(value *GuestDataStatusApplyConfiguration) *ComputeContractStatusApplyConfiguration {
 	b.Data = value
+	return b
+}
+
+// WithChecksDigest sets the ChecksDigest field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the ChecksDigest field is set to the value of the last call.
+func (b *ComputeContractStatusApplyConfiguration) WithChecksDigest(value string) *ComputeContractStatusApplyConfiguration {
+	b.ChecksDigest = &value
+	return b
+}
+
+// WithUserDataKeepsRunning sets the UserDataKeepsRunning field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the UserDataKeepsRunning field is set to the value of the last call.
+func (b *ComputeContractStatusApplyConfiguration) WithUserDataKeepsRunning(value bool) *ComputeContractStatusApplyConfiguration {
+	b.UserDataKeepsRunning = &value
+	return b
+}
+
+// WithEndsAt sets the EndsAt field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the EndsAt field is set to the value of the last call.
+func (b *ComputeContractStatusApplyConfiguration) WithEndsAt(value v1.Time) *ComputeContractStatusApplyConfiguration {
+	b.EndsAt = &value
+	return b
+}
+
+// WithKeptUntil sets the KeptUntil field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the KeptUntil field is set to the value of the last call.
+func (b *ComputeContractStatusApplyConfiguration) WithKeptUntil(value v1.Time) *ComputeContractStatusApplyConfiguration {
+	b.KeptUntil = &value
 	return b
 }

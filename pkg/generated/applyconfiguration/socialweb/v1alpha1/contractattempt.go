@@ -60,6 +60,11 @@ type ContractAttemptApplyConfiguration struct {
 	PeersDigest *string `json:"peersDigest,omitempty"`
 	// undelete is set if the rfp asks for the kept disk of an ended guest.
 	Undelete *AttemptUndeleteApplyConfiguration `json:"undelete,omitempty"`
+	// closedReason tells programs why the attempt was closed: Released (on request), PoweredOff,
+	// HostEnded or Failed.
+	ClosedReason *string `json:"closedReason,omitempty"`
+	// noOffering is true while none of the bidders that were asked has published an offering.
+	NoOffering *bool `json:"noOffering,omitempty"`
 }
 
 // ContractAttemptApplyConfiguration constructs a declarative configuration of the ContractAttempt type for use with
@@ -232,5 +237,21 @@ func (b *ContractAttemptApplyConfiguration) WithPeersDigest(value string) *Contr
 // If called multiple times, the Undelete field is set to the value of the last call.
 func (b *ContractAttemptApplyConfiguration) WithUndelete(value *AttemptUndeleteApplyConfiguration) *ContractAttemptApplyConfiguration {
 	b.Undelete = value
+	return b
+}
+
+// WithClosedReason sets the ClosedReason field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the ClosedReason field is set to the value of the last call.
+func (b *ContractAttemptApplyConfiguration) WithClosedReason(value string) *ContractAttemptApplyConfiguration {
+	b.ClosedReason = &value
+	return b
+}
+
+// WithNoOffering sets the NoOffering field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the NoOffering field is set to the value of the last call.
+func (b *ContractAttemptApplyConfiguration) WithNoOffering(value bool) *ContractAttemptApplyConfiguration {
+	b.NoOffering = &value
 	return b
 }

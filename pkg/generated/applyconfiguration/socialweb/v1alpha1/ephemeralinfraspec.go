@@ -115,6 +115,19 @@ func (b *EphemeralInfraSpecApplyConfiguration) WithRoutes(values ...*RouteApplyC
 	return b
 }
 
+// WithChecks adds the given value to the Checks field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the Checks field.
+func (b *EphemeralInfraSpecApplyConfiguration) WithChecks(values ...*CheckApplyConfiguration) *EphemeralInfraSpecApplyConfiguration {
+	for i := range values {
+		if values[i] == nil {
+			panic("nil value passed to WithChecks")
+		}
+		b.InfraSpecApplyConfiguration.Checks = append(b.InfraSpecApplyConfiguration.Checks, *values[i])
+	}
+	return b
+}
+
 // WithTTLSeconds sets the TTLSeconds field in the declarative configuration to the given value
 // and returns the receiver, so that objects can be built by chaining "With" function invocations.
 // If called multiple times, the TTLSeconds field is set to the value of the last call.

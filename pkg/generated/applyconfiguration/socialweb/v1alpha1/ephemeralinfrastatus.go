@@ -153,6 +153,40 @@ func (b *EphemeralInfraStatusApplyConfiguration) WithGatewayURL(value string) *E
 	return b
 }
 
+// WithStates adds the given value to the States field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the States field.
+func (b *EphemeralInfraStatusApplyConfiguration) WithStates(values ...*GuestStatusApplyConfiguration) *EphemeralInfraStatusApplyConfiguration {
+	for i := range values {
+		if values[i] == nil {
+			panic("nil value passed to WithStates")
+		}
+		b.InfraStatusApplyConfiguration.States = append(b.InfraStatusApplyConfiguration.States, *values[i])
+	}
+	return b
+}
+
+// WithLosses adds the given value to the Losses field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the Losses field.
+func (b *EphemeralInfraStatusApplyConfiguration) WithLosses(values ...*GuestLossApplyConfiguration) *EphemeralInfraStatusApplyConfiguration {
+	for i := range values {
+		if values[i] == nil {
+			panic("nil value passed to WithLosses")
+		}
+		b.InfraStatusApplyConfiguration.Losses = append(b.InfraStatusApplyConfiguration.Losses, *values[i])
+	}
+	return b
+}
+
+// WithRefusedAction sets the RefusedAction field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the RefusedAction field is set to the value of the last call.
+func (b *EphemeralInfraStatusApplyConfiguration) WithRefusedAction(value string) *EphemeralInfraStatusApplyConfiguration {
+	b.InfraStatusApplyConfiguration.RefusedAction = &value
+	return b
+}
+
 // WithExpiresAt sets the ExpiresAt field in the declarative configuration to the given value
 // and returns the receiver, so that objects can be built by chaining "With" function invocations.
 // If called multiple times, the ExpiresAt field is set to the value of the last call.

@@ -41,6 +41,8 @@ type GuestDataStatusApplyConfiguration struct {
 	Progress *DataProgressApplyConfiguration `json:"progress,omitempty"`
 	// backups lists at most 64 of the repository's backups, newest first.
 	Backups []BackupApplyConfiguration `json:"backups,omitempty"`
+	// missingFrom is the last value of spec.data.from that named no backup.
+	MissingFrom *string `json:"missingFrom,omitempty"`
 }
 
 // GuestDataStatusApplyConfiguration constructs a declarative configuration of the GuestDataStatus type for use with
@@ -165,5 +167,13 @@ func (b *GuestDataStatusApplyConfiguration) WithBackups(values ...*BackupApplyCo
 		}
 		b.Backups = append(b.Backups, *values[i])
 	}
+	return b
+}
+
+// WithMissingFrom sets the MissingFrom field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the MissingFrom field is set to the value of the last call.
+func (b *GuestDataStatusApplyConfiguration) WithMissingFrom(value string) *GuestDataStatusApplyConfiguration {
+	b.MissingFrom = &value
 	return b
 }

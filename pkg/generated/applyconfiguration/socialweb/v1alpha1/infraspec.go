@@ -37,6 +37,10 @@ type InfraSpecApplyConfiguration struct {
 	// the verb create on the ssh subresource of the guest's ComputeContract. This field is never
 	// published, and a change does not affect the guests.
 	Routes []RouteApplyConfiguration `json:"routes,omitempty"`
+	// checks lists up to 128 tests of the services in the guests, at most 8 for each contract. A guest
+	// is Ready only while its checks pass, but a failing check never ends, restarts or replaces it. To
+	// change a check, you need the verb create on computecontracts/ssh. This field is never published.
+	Checks []CheckApplyConfiguration `json:"checks,omitempty"`
 }
 
 // InfraSpecApplyConfiguration constructs a declarative configuration of the InfraSpec type for use with
@@ -125,6 +129,19 @@ func (b *InfraSpecApplyConfiguration) WithRoutes(values ...*RouteApplyConfigurat
 			panic("nil value passed to WithRoutes")
 		}
 		b.Routes = append(b.Routes, *values[i])
+	}
+	return b
+}
+
+// WithChecks adds the given value to the Checks field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the Checks field.
+func (b *InfraSpecApplyConfiguration) WithChecks(values ...*CheckApplyConfiguration) *InfraSpecApplyConfiguration {
+	for i := range values {
+		if values[i] == nil {
+			panic("nil value passed to WithChecks")
+		}
+		b.Checks = append(b.Checks, *values[i])
 	}
 	return b
 }

@@ -43,6 +43,12 @@ type InfraStatusApplyConfiguration struct {
 	// behind a proxy, and "http://*.localhost:PORT" on a development server. It is empty if the
 	// installation runs no gateway. Not published.
 	GatewayURL *string `json:"gatewayURL,omitempty"`
+	// states describes the guest of each contract. Not published.
+	States []GuestStatusApplyConfiguration `json:"states,omitempty"`
+	// losses lists up to 128 guests that were lost in the last seven days. Not published.
+	Losses []GuestLossApplyConfiguration `json:"losses,omitempty"`
+	// refusedAction is the controller's action that the condition ContractsAdmitted describes. Not published.
+	RefusedAction *string `json:"refusedAction,omitempty"`
 }
 
 // InfraStatusApplyConfiguration constructs a declarative configuration of the InfraStatus type for use with
@@ -172,5 +178,39 @@ func (b *InfraStatusApplyConfiguration) WithData(values ...*ContractDataStatusAp
 // If called multiple times, the GatewayURL field is set to the value of the last call.
 func (b *InfraStatusApplyConfiguration) WithGatewayURL(value string) *InfraStatusApplyConfiguration {
 	b.GatewayURL = &value
+	return b
+}
+
+// WithStates adds the given value to the States field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the States field.
+func (b *InfraStatusApplyConfiguration) WithStates(values ...*GuestStatusApplyConfiguration) *InfraStatusApplyConfiguration {
+	for i := range values {
+		if values[i] == nil {
+			panic("nil value passed to WithStates")
+		}
+		b.States = append(b.States, *values[i])
+	}
+	return b
+}
+
+// WithLosses adds the given value to the Losses field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the Losses field.
+func (b *InfraStatusApplyConfiguration) WithLosses(values ...*GuestLossApplyConfiguration) *InfraStatusApplyConfiguration {
+	for i := range values {
+		if values[i] == nil {
+			panic("nil value passed to WithLosses")
+		}
+		b.Losses = append(b.Losses, *values[i])
+	}
+	return b
+}
+
+// WithRefusedAction sets the RefusedAction field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the RefusedAction field is set to the value of the last call.
+func (b *InfraStatusApplyConfiguration) WithRefusedAction(value string) *InfraStatusApplyConfiguration {
+	b.RefusedAction = &value
 	return b
 }

@@ -1,0 +1,61 @@
+package compute
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// ChecksDigest returns the value of status.checksDigest for a result that is current. A stop or a
+// restart changes the digest, so the guest must pass its checks again.
+func ChecksDigest(spec *v1alpha1.ComputeContractSpec) string {
+	power := spec.Power()
+	text, _ := json.Marshal([]any{spec.Checks, power.PowerState, power.RestartToken}) //nolint:errchkjson // API types can be encoded
+	sum := sha256.Sum256(text)
+	return hex.EncodeToString(sum[:16])
+}
+
+// Health returns the result of the contract's current checks, or nil if it has none. If no result has
+// been written for these checks, the status is Unknown and the time of the transition is zero.
+func Health(c *v1alpha1.ComputeContract) *metav1.Condition {
+	if len(c.Spec.Checks) == 0 {
+		return nil
+	}
+	result := meta.FindStatusCondition(c.Status.Conditions, v1alpha1.ConditionHealthy)
+	if result != nil && c.Status.ChecksDigest == ChecksDigest(&c.Spec) {
+		return result
+	}
+	return &metav1.Condition{
+		Type: v1alpha1.ConditionHealthy, Status: metav1.ConditionUnknown, Reason: v1alpha1.ReasonChecksPending, Message: "the checks have not run yet",
+	}
+}
+
+// transferReasons are the reasons for which BackedUp or Restored is False although nothing has failed.
+var transferReasons = []string{v1alpha1.ReasonNoBackupYet, v1alpha1.ReasonRestoring, v1alpha1.ReasonStandby, v1alpha1.ReasonFenced}
+
+// DataFailure returns the condition BackedUp or Restored if it reports a failure, and nil otherwise.
+func DataFailure(conditions []metav1.Condition, kind string) *metav1.Condition {
+	c := meta.FindStatusCondition(conditions, kind)
+	if c == nil || c.Status != metav1.ConditionFalse || slices.Contains(transferReasons, c.Reason) {
+		return nil
+	}
+	return c
+}
+
+// NobodyCanBid reports whether a request names no bidder, or only one that offers no guests. Other
+// causes of a missing bid can pass, such as a host that answers late.
+func NobodyCanBid(c *v1alpha1.ComputeContract) bool {
+	switch Reason(c, v1alpha1.ConditionBidderFound) {
+	case v1alpha1.ReasonNobodyAsked:
+		return true
+	case v1alpha1.ReasonNoBid:
+		return len(c.Spec.BidderDIDs) == 1 && c.Status.Attempt != nil && c.Status.Attempt.NoOffering
+	}
+	return false
+}

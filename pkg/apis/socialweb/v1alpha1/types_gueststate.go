@@ -1,0 +1,83 @@
+package v1alpha1
+
+import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+// GuestState summarizes the situation of a contract's guest. Later versions can add states.
+type GuestState string
+
+// GuestStatus is the state of one contract's guest. It is never published.
+type GuestStatus struct {
+	// contract is the name of the contract.
+	// +required
+	Contract string `json:"contract"`
+	// state is Staged, Requesting, Starting, Running, Unhealthy, Changed, Restoring, RestoreFailed,
+	// Moving, MoveBlocked, Stopping, Stopped, Suspended, Unreachable, BootFailed, UserDataFailed,
+	// Ending, Ended, Failed, OnHold or ManagedElsewhere.
+	// +required
+	State GuestState `json:"state"`
+	// reason tells programs why the guest has this state. It is usually the reason of a condition.
+	// +optional
+	Reason string `json:"reason,omitempty"`
+	// message explains the state to people, in at most 1024 bytes. It can quote the host or the guest.
+	// +optional
+	Message string `json:"message,omitempty"`
+	// since is when the guest entered this state.
+	// +required
+	Since metav1.Time `json:"since"`
+	// waitingSince is when the contract began to wait for a host to start its first guest or a
+	// replacement. A retry does not reset it. It is absent if the contract waits for no host.
+	// +optional
+	WaitingSince *metav1.Time `json:"waitingSince,omitempty"`
+	// endsAt is the deployment's deadline or the end that the host has announced, whichever is earlier.
+	// +optional
+	EndsAt *metav1.Time `json:"endsAt,omitempty"`
+	// price is the price of the accepted bid, or 0 for a free guest.
+	// +optional
+	Price string `json:"price,omitempty"`
+	// move describes the move that is due or in progress.
+	// +optional
+	Move *MoveStatus `json:"move,omitempty"`
+	// doubt is set if the contract may have a guest that this installation does not manage. It is
+	// Vanished or RecordHidden. Such a contract gets no new guest automatically.
+	// +optional
+	Doubt string `json:"doubt,omitempty"`
+}
+
+// MoveStatus describes how a contract's data moves to a new guest.
+type MoveStatus struct {
+	// reason is a reason of the condition Moving, such as CopyingData or MoveBlocked.
+	// +required
+	Reason string `json:"reason"`
+	// step is 1 to 5 while the move advances, and absent otherwise.
+	// +optional
+	Step int32 `json:"step,omitempty"`
+	// blocked is true if the move requires your attention.
+	// +optional
+	Blocked bool `json:"blocked,omitempty"`
+	// message describes the step or the obstacle, in at most 1024 bytes.
+	// +optional
+	Message string `json:"message,omitempty"`
+}
+
+// GuestLoss records a guest that ended against your wishes, or whose last writes have no backup.
+type GuestLoss struct {
+	// contract is the name of the contract.
+	// +required
+	Contract string `json:"contract"`
+	// award is the record key of the lost guest's award. You can pass it to `kubectl infra undelete --award`.
+	// +required
+	Award string `json:"award"`
+	// reason is HostEnded, GuestUnreachable or FinalBackupFailed.
+	// +required
+	Reason string `json:"reason"`
+	// since is the time of the guest's last backup, or of its start if it has none. Later writes exist
+	// only on the guest's disk.
+	// +required
+	Since metav1.Time `json:"since"`
+	// at is when the loss was noticed.
+	// +required
+	At metav1.Time `json:"at"`
+	// keptUntil is when the host deletes the disk. It is absent if the host keeps none.
+	// +optional
+	KeptUntil *metav1.Time `json:"keptUntil,omitempty"`
+}

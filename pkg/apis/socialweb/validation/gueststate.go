@@ -1,0 +1,43 @@
+package validation
+
+import (
+	"k8s.io/apimachinery/pkg/util/validation/field"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
+)
+
+// validateStates checks status.states. It accepts unknown states, which a newer controller can write.
+func validateStates(states []socialweb.GuestStatus, path *field.Path) field.ErrorList {
+	if len(states) > MaxContractStatuses {
+		return field.ErrorList{field.TooMany(path, len(states), MaxContractStatuses)}
+	}
+	var errs field.ErrorList
+	for i, s := range states {
+		at := path.Index(i)
+		errs = append(errs, validateLabel(s.Contract, at.Child("contract"))...)
+		errs = append(errs, validateLength(string(s.State), MaxMessage, at.Child("state"))...)
+		errs = append(errs, validateLength(s.Reason, MaxMessage, at.Child("reason"))...)
+		errs = append(errs, validateLength(s.Message, MaxMessage, at.Child("message"))...)
+		errs = append(errs, validateLength(s.Price, MaxMessage, at.Child("price"))...)
+		errs = append(errs, validateLength(s.Doubt, MaxMessage, at.Child("doubt"))...)
+		if s.Move != nil {
+			errs = append(errs, validateLength(s.Move.Reason, MaxMessage, at.Child("move", "reason"))...)
+			errs = append(errs, validateLength(s.Move.Message, MaxMessage, at.Child("move", "message"))...)
+		}
+	}
+	return errs
+}
+
+func validateLosses(losses []socialweb.GuestLoss, path *field.Path) field.ErrorList {
+	if len(losses) > MaxContracts {
+		return field.ErrorList{field.TooMany(path, len(losses), MaxContracts)}
+	}
+	var errs field.ErrorList
+	for i, loss := range losses {
+		at := path.Index(i)
+		errs = append(errs, validateLabel(loss.Contract, at.Child("contract"))...)
+		errs = append(errs, validateLength(loss.Award, MaxHolder, at.Child("award"))...)
+		errs = append(errs, validateLength(loss.Reason, MaxMessage, at.Child("reason"))...)
+	}
+	return errs
+}
