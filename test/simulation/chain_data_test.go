@@ -381,6 +381,7 @@ func (c *chain) recoverData() {
 	for _, s := range c.sites {
 		s.checkDataServed()
 	}
+	c.checkProblems()
 	c.tearDown()
 	if c.data.owner != nil {
 		c.expect("D3: the newest backup remains", c.snapshots()[0].ID, c.data.newest.ID)

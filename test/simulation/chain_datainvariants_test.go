@@ -125,8 +125,10 @@ func (s *site) snapshotAdded() {
 		s.violate("D1: %s adds a backup to generation %d, which belongs to %s", g, next.Generation, d.owner)
 	case len(lost) > 0 && !instructed:
 		s.violate("D1: the backup of %s lacks the rows %v", g, lost)
-	case g != d.owner && d.owner != nil && !instructed && len(missing(d.owner.rows, rows)) > 0 && !s.mayLoseRows(d.owner, g):
-		s.violate("D4: %s lacks the rows %v of %s", g, missing(d.owner.rows, rows), d.owner)
+	case g != d.owner && d.owner != nil && !instructed && len(missing(d.owner.rows, rows)) > 0:
+		if d.owner.rowsLost = true; !s.mayLoseRows(d.owner, g) {
+			s.violate("D4: %s lacks the rows %v of %s", g, missing(d.owner.rows, rows), d.owner)
+		}
 	}
 	g.mayDiscard = g.mayDiscard && g == d.owner
 	d.newest, d.rows, d.owner, g.claimed = next, rows, g, true
@@ -163,6 +165,9 @@ func (s *site) noteDataStatus(was, is *contract) {
 		if g := s.guestOf(is); g != nil && c.Reason == v1alpha1.ReasonFinalBackupFailed {
 			g.lossReported = true
 		}
+	}
+	if g := s.guestOf(is); g != nil {
+		g.managedBy, g.managedIn, g.managedAt = lifecycle.HolderUID(is), s.incarnation, s.now
 	}
 	if is.Status.Data != nil && len(is.Status.Data.Backups) > 0 && s.backupsKnown[lifecycle.HolderUID(is)] == "" {
 		s.backupsKnown[lifecycle.HolderUID(is)] = is.UID

@@ -35,7 +35,7 @@ import (
 //	   A guest outlives its eviction only if the offer reports a problem.
 //
 // chain_exceptions_test.go lists the exceptions, and chain_datainvariants_test.go the invariants
-// for guests with data.
+// for guests with data. chain_problems_test.go has those for the list of problems.
 type oracle struct {
 	disks []*disk
 	// requests maps each request's unique user data to the request.

@@ -38,6 +38,7 @@ type disk struct {
 	diskFacts
 	evictionFacts
 	dataFacts
+	lossFacts
 }
 
 func (g *disk) String() string {

@@ -36,6 +36,7 @@ func (c *chain) followRecovery(neglect ...time.Duration) {
 	c.takeOverFromLostSites()
 	c.settle(choose(c, neglect...)) // Orphans and holds must survive neglect.
 	c.checkOwnedOrReported()
+	c.checkProblems()
 
 	for _, s := range c.sites {
 		for _, v := range sortedValues(s.views) {
@@ -54,6 +55,7 @@ func (c *chain) recoverAndCheck() {
 	c.note("45 days pass")
 	c.settle(afterRecovery)
 	c.checkOwnedOrReported()
+	c.checkProblems()
 	c.checkUsable()
 	c.checkEvictions()
 	for _, s := range c.sites {

@@ -1,0 +1,87 @@
+package problem
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"socialweb.computer/infra-apiserver/internal/util/compute"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// ofContract returns the problems that the conditions of a ComputeContract show. It may be nil.
+func (s Subject) ofContract(cc *v1alpha1.ComputeContract, now time.Time) []Problem {
+	if cc == nil || cc.Status.Phase.Finished() {
+		return nil
+	}
+	conditions := cc.Status.Conditions
+	data := s.firstMatch(dataRules, conditions, now)
+	switch offline := s.firstMatch(offlineRules, conditions, now); {
+	case compute.Departing(cc) && compute.Unreachable(cc):
+		return nil // The release ends by itself, and status.losses reports the outcome.
+	case compute.Departing(cc):
+		return found(data)
+	case !compute.Placed(cc):
+		return found(data, s.firstMatch(serviceRules, conditions, now))
+	case cc.Spec.PowerState == v1alpha1.PowerStopped:
+		return found(data, s.firstMatch(contractRules, conditions, now))
+	case offline != nil:
+		return found(offline)
+	}
+	service := cmp.Or(s.firstMatch(serviceRules, conditions, now), s.slowStart(cc, now))
+	return found(service, data, s.firstMatch(contractRules, conditions, now))
+}
+
+// slowStart returns a problem if a guest's checks should have passed by now.
+func (s Subject) slowStart(cc *v1alpha1.ComputeContract, now time.Time) *Problem {
+	checks := compute.Health(cc)
+	if checks == nil || checks.Status != isUnknown || cc.Status.HeldAt == nil {
+		return nil
+	}
+	start := latest(cc.Status.HeldAt.Time, checks.LastTransitionTime.Time)
+	due := start.Add(installPatience)
+	if done := compute.Condition(cc, v1alpha1.ConditionConfigured, isTrue); done != nil {
+		due = earliest(due, latest(start, done.LastTransitionTime.Time).Add(patience))
+	}
+	if now.Before(due) || compute.MayBeFenced(cc) {
+		return nil
+	}
+	return &Problem{
+		Subject: s, Reason: v1alpha1.ReasonChecksPending, Severity: Critical, Since: start, Message: "the service has not started: " + checks.Message,
+		Remedy: "Correct the check, or log in and repair the service", Command: s.command("ssh NAME"),
+	}
+}
+
+// notice returns a problem if a host has announced the end of a guest that is still wanted.
+func (s Subject) notice(cc *v1alpha1.ComputeContract) *Problem {
+	announced := compute.Notice(cc)
+	if announced == nil || compute.Departing(cc) {
+		return nil
+	}
+	return &Problem{
+		Subject: s, Reason: announced.Reason, Severity: Critical, Message: announced.Message, Since: announced.LastTransitionTime.Time,
+		Deadline: timeOf(cc.Status.EndsAt), Remedy: "Copy the files that you need", Command: s.command("sftp NAME"),
+	}
+}
+
+// ofUnowned returns the problems of a ComputeContract that belongs to no deployment.
+func (s Subject) ofUnowned(cc *v1alpha1.ComputeContract, now time.Time) []Problem {
+	problems := append(s.ofContract(cc, now), found(s.notice(cc))...)
+	late := !compute.Placed(cc) && !cc.Status.Phase.Finished() && now.Sub(cc.CreationTimestamp.Time) >= patience
+	if (late || cc.Status.Phase == v1alpha1.ComputeFailed) && !compute.ReleaseRequested(cc) {
+		problems = append(problems, Problem{
+			Subject: s, Reason: ReasonNoGuest, Severity: Critical, Message: cmp.Or(cc.Status.Message, "no host has started the guest"),
+			Since: cc.CreationTimestamp.Time, Remedy: "Remove the cause, and create the ComputeContract again",
+		})
+	}
+	return problems
+}
+
+func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
+
+func earliest(times ...time.Time) time.Time { return slices.MinFunc(times, time.Time.Compare) }
+
+func timeOf(t *metav1.Time) time.Time { return ptr.Deref(t, metav1.Time{}).Time }

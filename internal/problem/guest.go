@@ -1,0 +1,216 @@
+package problem
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/utils/ptr"
+
+	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// guest is one contract of a deployment.
+type guest struct {
+	Subject
+	deployment           *client.Deployment
+	status               v1alpha1.GuestStatus
+	current, replacement *v1alpha1.ComputeContract
+	now                  time.Time
+}
+
+// ofGuests returns the problems of the deployments and of the guests that the workspace rents.
+func (w *Workspace) ofGuests(now time.Time) (problems []Problem) {
+	infras := map[string]bool{}
+	for _, d := range w.Deployments {
+		if d.Kind == client.Infras {
+			infras[d.Name] = true
+		}
+	}
+	for _, d := range w.Deployments {
+		shadowed := d.Kind != client.Infras && infras[d.Name]
+		whole := Subject{Object: d.Arg(), Kind: d.Kind.Name, Name: d.Name}
+		losses := w.ofLosses(d, shadowed, now)
+		problems = append(problems, found(whole.firstMatch(deploymentRules, d.Status.Conditions, now))...)
+		problems = append(problems, losses...)
+		for _, summary := range client.Summarize(d, shadowed, w.Contracts) {
+			g := guest{Subject{summary.Name, d.Kind.Name, d.Name, summary.Contract}, d, summary.Status, summary.Current, summary.Replacement, now}
+			if !slices.ContainsFunc(losses, g.isLostBy) {
+				problems = append(problems, g.problems()...)
+			}
+		}
+	}
+	for name, cc := range w.Contracts {
+		if cc.Labels[v1alpha1.LabelKind] == "" {
+			problems = append(problems, Subject{Object: "cc/" + name, Kind: client.ComputeContracts.Name, Name: name}.ofUnowned(cc, now)...)
+		}
+	}
+	return problems
+}
+
+// isLostBy reports whether a loss describes the contract's current guest. It then says all there is to say.
+func (g *guest) isLostBy(loss Problem) bool {
+	return g.current != nil && g.current.Status.Attempt != nil && recovery.KeyOf(g.current.Status.Attempt) == loss.LostAward
+}
+
+func (g *guest) problems() []Problem {
+	problems := g.ofContract(g.current, g.now)
+	if change := cmp.Or(g.announcedEnd(), g.stuckReplacement()); change != nil {
+		problems = append(problems, *change)
+	}
+	if len(problems) > 0 {
+		return problems
+	}
+	return found(cmp.Or(g.missingGuest(), g.slowOperation()))
+}
+
+// problem returns a problem that the guest's state describes.
+func (g *guest) problem(reason string, severity Severity, remedy, command string) *Problem {
+	return &Problem{
+		Subject: g.Subject, Reason: reason, Severity: severity, Message: g.status.Message, Since: g.status.Since.Time,
+		Remedy: remedy, Command: g.command(command),
+	}
+}
+
+// announcedEnd returns the host's notice, with the remedy that fits the contract's data and move.
+func (g *guest) announcedEnd() *Problem {
+	p := g.notice(g.current)
+	if p == nil {
+		return nil
+	}
+	if p.Deadline.IsZero() { // The requester of an earlier release has written the status.
+		p.Deadline = timeOf(g.status.EndsAt)
+	}
+	switch stuck := g.stuckReplacement(); {
+	case !g.deployment.HasData(g.Contract):
+	case stuck != nil && g.inDowntime():
+		p.Message, p.Remedy, p.Command = p.Message+"; "+stuck.Message, stuck.Remedy, stuck.Command
+	case stuck == nil && g.status.Move != nil && !g.status.Move.Blocked:
+		p.Severity, p.Remedy, p.Command = Warning, "The guest is moving to another host. Check that it arrives in time", g.command("list NAME")
+	default:
+		p.Remedy, p.Command = "Move the guest to another host", g.command("move NAME --to HOST")
+		if stuck != nil {
+			p.Message += "; the move is blocked: " + stuck.Message
+		}
+	}
+	return p
+}
+
+func (g *guest) inDowntime() bool { return compute.Role(g.current) == v1alpha1.DataFenced }
+
+// stuckReplacement returns a problem if the contract's guest cannot be moved or replaced.
+func (g *guest) stuckReplacement() *Problem {
+	cause := g.replacementObstacle()
+	if cause == "" {
+		return nil
+	}
+	var p *Problem
+	switch {
+	case g.inDowntime():
+		p = g.problem(v1alpha1.ReasonMoveBlocked, Critical, "Remove the cause, or continue with the old guest", "move NAME --abort")
+	case g.status.Move != nil || g.status.State == v1alpha1.GuestMoveBlocked:
+		p = g.problem(v1alpha1.ReasonMoveBlocked, Warning, "Remove the cause, or revert the edit of the contract", "")
+	default:
+		p = g.problem(ReasonNotApplied, Warning, "Remove the cause, or revert the edit of the contract", "")
+	}
+	p.Message = cause
+	return p
+}
+
+// replacementObstacle returns what keeps a new guest from taking over, or "".
+func (g *guest) replacementObstacle() string {
+	move := ptr.Deref(g.status.Move, v1alpha1.MoveStatus{})
+	switch faults := g.ofContract(g.replacement, g.now); {
+	case move.Reason == v1alpha1.ReasonMoveAborted || g.status.State == v1alpha1.GuestOnHold:
+		return ""
+	case move.Blocked:
+		return move.Message
+	case g.status.State == v1alpha1.GuestMoveBlocked || g.status.State == v1alpha1.GuestChanged:
+		return g.status.Message
+	case len(faults) > 0:
+		return "the new guest has a problem: " + faults[0].Message
+	case g.deployment.PhaseOf(g.Contract) == v1alpha1.ContractPhaseDeployed && g.findsNoHost(g.replacement):
+		return cmp.Or(move.Message, g.status.Message, "no host has started the new guest")
+	}
+	return ""
+}
+
+// searching lists the reasons of BidderFound=False that describe the normal course of a request.
+var searching = []string{v1alpha1.ReasonAsking, v1alpha1.ReasonWaitingForStorage, v1alpha1.ReasonClosing, v1alpha1.ReasonReleased}
+
+// findsNoHost reports whether a request has no bid, or whether the contract has waited too long for a host.
+func (g *guest) findsNoHost(request *v1alpha1.ComputeContract) bool {
+	if c := compute.Condition(request, v1alpha1.ConditionBidderFound, isFalse); c != nil && !slices.Contains(searching, c.Reason) {
+		return true
+	}
+	return g.status.WaitingSince != nil && g.now.Sub(g.status.WaitingSince.Time) >= patience
+}
+
+// missingGuest returns a problem if a requested contract has no guest. A request that fails and is
+// retried remains the same problem.
+func (g *guest) missingGuest() *Problem {
+	d := g.deployment
+	if c := d.Declared(g.Contract); c == nil || c.State != v1alpha1.ContractRequested || !g.runsHere() {
+		return nil
+	}
+	var p *Problem
+	switch state := g.status.State; {
+	case state == v1alpha1.GuestOnHold || d.Meta.DeletionTimestamp != nil:
+		return nil
+	case state == v1alpha1.GuestEnded && d.Kind != client.Infras:
+		return nil // A job is expected to end.
+	case g.status.Doubt != "":
+		p = g.problem(ReasonNoGuest, Critical, "The guest may still run. Adopt it if it is an orphan, and otherwise stage and request the contract", "orphans")
+	case g.current != nil && timeOf(g.current.Status.KeptUntil).After(g.now) && g.hasFinished():
+		p = g.problem(ReasonGuestEnded, Critical, "If you still need the guest, bring it back", "undelete NAME")
+		p.Deadline = g.current.Status.KeptUntil.Time
+	case g.hasFinished():
+		p = g.problem(ReasonNoGuest, Critical, "Remove the cause, and request the contract again after staging it", "stage NAME")
+	case g.findsNoHost(g.current):
+		p = g.problem(ReasonNoGuest, Critical, "Ask the host for the cause, or choose another host", "offers")
+	default:
+		return nil
+	}
+	p.Since = cmp.Or(g.status.WaitingSince, &g.status.Since).Time
+	p.Message = strings.TrimSuffix("the contract has no running guest: "+p.Message, ": ")
+	return p
+}
+
+func (g *guest) hasFinished() bool {
+	return g.status.State == v1alpha1.GuestEnded || g.status.State == v1alpha1.GuestFailed
+}
+
+// runsHere reports whether the contract's state is this installation's concern, unlike that of a record which it only shows.
+func (g *guest) runsHere() bool {
+	status := g.deployment.Status
+	if slices.ContainsFunc(status.Requests, func(r v1alpha1.ContractRequest) bool { return r.Contract == g.Contract }) {
+		return true
+	}
+	return !meta.IsStatusConditionFalse(status.Conditions, v1alpha1.ConditionExecuting) && !meta.IsStatusConditionTrue(status.Conditions, v1alpha1.ConditionRecordEnded)
+}
+
+// usualDurations lists how long a transitional state may last while no data is transferred.
+var usualDurations = map[v1alpha1.GuestState]time.Duration{
+	v1alpha1.GuestEnding: releasePatience, v1alpha1.GuestRestoring: releasePatience,
+	v1alpha1.GuestMoving: installPatience, v1alpha1.GuestStarting: installPatience, v1alpha1.GuestStopping: installPatience,
+}
+
+// slowOperation returns a problem if an operation reports no failure, but does not finish.
+func (g *guest) slowOperation() *Problem {
+	limit, transitional := usualDurations[g.status.State]
+	switch {
+	case !transitional || g.status.Since.IsZero() || g.now.Sub(g.status.Since.Time) < limit:
+		return nil
+	case compute.Data(g.current).Progress != nil || compute.Data(g.replacement).Progress != nil:
+		return nil
+	}
+	p := g.problem(ReasonSlow, Warning, "Check that the controllers run, and read the conditions", "tree "+g.deployment.Arg())
+	p.Message = strings.TrimSuffix(fmt.Sprintf("the guest is still %s: %s", g.status.State, p.Message), ": ")
+	return p
+}

@@ -1,0 +1,90 @@
+package problem
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+var now = time.Date(2030, 1, 10, 12, 0, 0, 0, time.UTC)
+
+func ago(d time.Duration) metav1.Time { return metav1.NewTime(now.Add(-d)) }
+
+// runningGuest returns a workspace whose Infra db has had a healthy guest for two days.
+func runningGuest() (*Workspace, *v1alpha1.Infra, *v1alpha1.ComputeContract) {
+	started := ago(48 * time.Hour)
+	cc := &v1alpha1.ComputeContract{ObjectMeta: metav1.ObjectMeta{Name: "db-main", Labels: map[string]string{v1alpha1.LabelKind: "Infra"}}}
+	cc.Status.Phase, cc.Status.HeldAt = v1alpha1.ComputeHeld, &started
+	infra := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "db"}}
+	infra.Spec.Contracts = []v1alpha1.Contract{{Name: "main", State: v1alpha1.ContractRequested}}
+	infra.Status.Contracts = []v1alpha1.ContractStatus{{Name: "main", Phase: v1alpha1.ContractPhaseDeployed}}
+	infra.Status.Requests = []v1alpha1.ContractRequest{{Contract: "main", ComputeContract: cc.Name}}
+	infra.Status.States = []v1alpha1.GuestStatus{{Contract: "main", State: v1alpha1.GuestRunning, Since: started}}
+	return &Workspace{Deployments: []*client.Deployment{client.AsDeployment(infra)}, Contracts: map[string]*v1alpha1.ComputeContract{cc.Name: cc}}, infra, cc
+}
+
+func addCheck(cc *v1alpha1.ComputeContract) {
+	cc.Spec.Checks = []v1alpha1.Check{{TCPSocket: &v1alpha1.TCPSocketCheck{Port: 80}}}
+	cc.Status.ChecksDigest = compute.ChecksDigest(&cc.Spec)
+}
+
+func only(t *testing.T, w *Workspace, at time.Time) Problem {
+	t.Helper()
+	problems := List(w, at)
+	require.Len(t, problems, 1)
+	return problems[0]
+}
+
+func TestStartBecomesAProblemAfterTheUserDataOrAnHour(t *testing.T) {
+	w, _, cc := runningGuest()
+	addCheck(cc)
+	cc.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionHealthy, Status: isUnknown, LastTransitionTime: ago(30 * time.Minute)}}
+	require.Empty(t, List(w, now.Add(29*time.Minute)))
+	require.Equal(t, v1alpha1.ReasonChecksPending, only(t, w, now.Add(30*time.Minute)).Reason)
+	cc.Status.Conditions = append(cc.Status.Conditions, metav1.Condition{Type: v1alpha1.ConditionConfigured, Status: isTrue, LastTransitionTime: ago(0)})
+	require.Empty(t, List(w, now.Add(4*time.Minute)))
+	require.Equal(t, v1alpha1.ReasonChecksPending, only(t, w, now.Add(5*time.Minute)).Reason)
+}
+
+func TestGuestThatNeverBootsStaysOneProblem(t *testing.T) {
+	w, infra, cc := runningGuest()
+	cc.Status, infra.Status.Contracts[0].Phase = v1alpha1.ComputeContractStatus{}, v1alpha1.ContractPhaseRequesting
+	infra.Status.States[0] = v1alpha1.GuestStatus{Contract: "main", State: v1alpha1.GuestStarting, Since: ago(0), WaitingSince: new(ago(0))}
+	require.Empty(t, List(w, now.Add(4*time.Minute)))
+	for _, state := range []v1alpha1.GuestState{v1alpha1.GuestStarting, v1alpha1.GuestFailed, v1alpha1.GuestEnding, v1alpha1.GuestRequesting} {
+		infra.Status.States[0].State = state
+		p := only(t, w, now.Add(18*time.Minute))
+		require.Equal(t, []any{ReasonNoGuest, now}, []any{p.Reason, p.Since}, state)
+	}
+}
+
+func TestLossLastsUntilItIsDismissedOrAWeekOld(t *testing.T) {
+	w, infra, _ := runningGuest()
+	infra.Spec.Contracts[0].Replace = v1alpha1.ReplaceOnFailure
+	infra.Status.Losses = []v1alpha1.GuestLoss{{Contract: "main", Award: "key", Since: ago(time.Hour), At: ago(0), KeptUntil: new(ago(-24 * time.Hour))}}
+	p := only(t, w, now)
+	require.Contains(t, p.Message, "from 2030-01-10T11:00:00Z to 2030-01-10T12:00:00Z")
+	require.Equal(t, now.Add(24*time.Hour), p.Deadline)
+	require.Equal(t, []string{"undelete", "db-main-old", "--award", "key"}, p.Command)
+	require.Equal(t, []string{"status", "db", "--dismiss"}, only(t, w, now.Add(25*time.Hour)).Command)
+	require.Empty(t, List(w, now.Add(7*24*time.Hour)))
+	infra.Annotations = map[string]string{v1alpha1.AnnotationDismissedLosses: "earlier"}
+	only(t, w, now)
+	infra.Annotations[v1alpha1.AnnotationDismissedLosses] += ",key"
+	require.Empty(t, List(w, now))
+}
+
+func TestUnreadKindIsAProblemWithBoundedText(t *testing.T) {
+	p := only(t, &Workspace{Unread: map[*client.Kind]error{client.Infras: errors.New(strings.Repeat("\x1b[2J\n", 1000))}}, now)
+	require.Equal(t, ReasonUnreadable, p.Reason)
+	require.False(t, strings.ContainsAny(p.Message, "\x1b\n"))
+	require.Less(t, len(p.Message), 2000)
+}

@@ -1,0 +1,81 @@
+package problem
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/util/health"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+var lossCauses = map[string]string{
+	v1alpha1.ReasonHostEnded:         "the host has ended the guest",
+	v1alpha1.ReasonGuestUnreachable:  "the guest was replaced because it was unreachable",
+	v1alpha1.ReasonFinalBackupFailed: "the guest has ended without a final backup",
+}
+
+// ofLosses returns a problem for each loss that has neither expired nor been dismissed.
+func (w *Workspace) ofLosses(d *client.Deployment, shadowed bool, now time.Time) (problems []Problem) {
+	if d.Meta.DeletionTimestamp != nil {
+		return nil
+	}
+	dismissed := strings.Split(d.Meta.Annotations[v1alpha1.AnnotationDismissedLosses], ",")
+	for _, loss := range d.Status.Losses {
+		if slices.Contains(dismissed, loss.Award) || now.Sub(loss.At.Time) >= health.LossRetention {
+			continue
+		}
+		p := Problem{
+			Subject: Subject{d.GuestName(loss.Contract, shadowed), d.Kind.Name, d.Name, loss.Contract},
+			Reason:  ReasonGuestLost, Severity: Critical, Since: loss.At.Time, LostAward: loss.Award,
+			Message: fmt.Sprintf("%s, so its writes from %s to %s are missing", cmp.Or(lossCauses[loss.Reason], "the guest was lost"), timeText(loss.Since), timeText(loss.At)),
+		}
+		switch undeleted := w.undeletedAs(loss.Award); {
+		case undeleted != "":
+			p.Message += "; its disk now runs as " + undeleted
+			p.Remedy, p.Command = "Copy what you need from that guest, and dismiss this problem", p.command("status NAME --dismiss")
+		case !timeOf(loss.KeptUntil).After(now):
+			p.Message += "; the host does not have the disk anymore"
+			p.Remedy, p.Command = "Check the service's data, and dismiss this problem", p.command("status NAME --dismiss")
+		default:
+			p.Message += "; the host keeps the disk until " + timeText(*loss.KeptUntil)
+			p.Deadline = loss.KeptUntil.Time
+			p.Remedy, p.Command = "Bring the guest back", append(p.command("undelete NAME --award"), loss.Award)
+			if getsAnotherGuest(d, loss) {
+				p.Remedy, p.Command[1] = "Start the old disk as a separate guest, and copy the missing data from it", d.Name+"-"+loss.Contract+"-old"
+			}
+		}
+		problems = append(problems, p)
+	}
+	return problems
+}
+
+// undeletedAs returns the name of the deployment that runs the disk of an award, or "".
+func (w *Workspace) undeletedAs(award string) string {
+	for _, cc := range w.Contracts {
+		if recovery.HasDiskOf(cc, award) {
+			return cc.Labels[v1alpha1.LabelName]
+		}
+	}
+	return ""
+}
+
+// getsAnotherGuest reports whether a lost guest's contract has a new guest, or gets one automatically.
+func getsAnotherGuest(d *client.Deployment, loss v1alpha1.GuestLoss) bool {
+	c := d.Declared(loss.Contract)
+	switch {
+	case c == nil || c.State != v1alpha1.ContractRequested:
+		return false
+	case c.Replace == v1alpha1.ReplaceOnFailure || c.Replace == v1alpha1.ReplaceOnChange:
+		return true
+	}
+	return slices.ContainsFunc(d.Status.Guests, func(g v1alpha1.ContractGuest) bool { return g.Contract == loss.Contract && g.Award != loss.Award })
+}
+
+func timeText(t metav1.Time) string { return t.UTC().Format(time.RFC3339) }

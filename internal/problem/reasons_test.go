@@ -1,0 +1,166 @@
+package problem
+
+import (
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+type carrier int
+
+const (
+	onGuest   carrier = iota // the ComputeContract of a running guest
+	onRequest                // a ComputeContract without a guest
+	onDeployment
+	onAccount
+)
+
+// verdicts lists the reasons of each condition. A harmless reason describes a normal course of events,
+// something that the user has asked for, or something that another problem covers.
+var verdicts = []struct {
+	on                            carrier
+	condition, problems, harmless string
+}{
+	{onRequest, "BidderFound=False", "UnknownPolicy NoAccount NobodyAsked NoBid SecretMissing Failed", "Asking Closing Released WaitingForStorage"},
+	{onRequest, "BidderFound=True", "", "Awarded Held"},
+	{onRequest, "Diverged=True", "", "UnknownGuest"}, // The deployment is on hold.
+	{onGuest, "Configured=True", "", "Configured"},
+	{onGuest, "Configured=False", "UserDataFailed SecretMissing", ""},
+	{onGuest, "Configured=Unknown", "DeliveryUnconfirmed", "UserDataRuns"},
+	{onGuest, "Healthy=True", "", "ChecksPassed"},
+	{onGuest, "Healthy=False", "CheckFailed", ""},
+	{onGuest, "Healthy=Unknown", "ChecksPending", ""},
+	{onGuest, "RoutesOpen=False", "PortClosed", ""},
+	{onGuest, "GuestReachable=True", "", "GuestReachable"},
+	{onGuest, "GuestReachable=False", "GuestUnreachable", ""},
+	{onGuest, "FailureConfirmed=True", "", "ProbeRequested ProbeFailed"},
+	{onGuest, "GuestBooted=True", "", "GuestBooted"},
+	{onGuest, "GuestBooted=False", "EmergencyMode RescueMode", ""},
+	{onGuest, "GuestStopped=True", "PoweredOff Suspended", "Stopped"},
+	{onGuest, "PowerApplied=True", "", "PowerApplied"},
+	{onGuest, "PowerApplied=False", "PowerPending PowerUnsupported", "UserDataRuns"},
+	{onGuest, "Ending=True", "Notice", ""},
+	{onGuest, "ReceiptCurrent=True", "", "ReceiptCurrent"},
+	{onGuest, "ReceiptCurrent=False", "ReceiptChanged", ""},
+	{onGuest, "RecordsWritable=True", "", "RecordsWritable"},
+	{onGuest, "RecordsWritable=False", "RateLimited RepoNotWritable RepoUnavailable", ""},
+	{onGuest, "PeersCurrent=False", "PeersNotDelivered", ""},
+	{onGuest, "BackedUp=True", "", "BackedUp"},
+	{onGuest, "BackedUp=False", "StorageUnavailable RepositoryMissing RepositoryDamaged RepositoryFull WrongPassword Inconsistent Superseded " +
+		"BackupFailed PathMissing HookFailed Overdue AgentTooOld AReasonOfALaterRelease", "NoBackupYet Fenced FinalBackupFailed"},
+	{onGuest, "Restored=True", "", "Restored NothingToRestore PredecessorLost PathNotDeclared"},
+	{onGuest, "Restored=False", "NoSpace RestoreFailed BackupNotFound", "Restoring Standby"},
+	{onDeployment, "Moving=True", "", "WaitingForHost CopyingData FinalBackup Restoring Starting ReleasingOldGuest Aborting"},
+	{onDeployment, "Moving=False", "MoveBlocked MoveFailed", "MoveAborted"},
+	{onDeployment, "OnHold=True", "RepositoryRolledBack ChangedWhileObserveOnly UnknownGuest", ""},
+	{onDeployment, "Executing=False", "RepositoryUnchecked RepoMissing CollectionMissing NotGranted", "ObserveOnly NotWritable OtherExecutor"},
+	{onDeployment, "ContractsAdmitted=False", "QuotaExceeded Denied WebhookFailed Forbidden Invalid NameTaken", ""},
+	{onDeployment, "ContractsSupported=False", "UnsupportedComputeKind", ""},
+	{onDeployment, "ContractsConfigured=False", "", "Failed"}, // It repeats Configured.
+	{onDeployment, "ContractsCurrent=False", "Changed ReplacementFailed", "Replacing"},
+	{onDeployment, "SecretsAgreed=False", "RecordChanged", ""},
+	{onDeployment, "BackedUp=False", "BackupsMissing", ""},
+	{onDeployment, "WorkspaceBound=True", "", "Bound"},
+	{onDeployment, "WorkspaceBound=False", "WorkspaceGone", ""},
+	{onDeployment, "RecordValid=True", "", "Valid"},
+	{onDeployment, "RecordValid=False", "InvalidRecord", ""},
+	{onDeployment, "RecordEnded=True", "", "Ended"},
+	{onDeployment, "ExpiredAtFirstSight=True", "", "Expired"},
+	{onDeployment, "SyncConflict=True", "", "RecordWon"}, // The client that lost has received an error.
+	{onDeployment, "SyncConflict=False", "", "NoConflict"},
+	{onDeployment, "StatusContested=True", "ForeignWriter", ""},
+	{onDeployment, "StatusContested=False", "", "Uncontested"},
+	{onDeployment, "Reconciling=True", "NotObserved", "InProgress"},
+	{onAccount, "Ready=True", "", "Serving"},
+	{onAccount, "Ready=False", "NotApplied SwapNotSupported", ""},
+	{onAccount, "Ready=Unknown", "NotReachable", ""},
+	{onAccount, "Reachable=False", "NotResolved", ""},
+	{onAccount, "Authorized=False", "NoCredentials", ""},
+	{onAccount, "SwapSupported=False", "", "Ignored"},  // Ready is also False.
+	{onAccount, "Streaming=False", "", "Disconnected"}, // Reads do not depend on events.
+	{onAccount, "InUse=True", "", "Bound"},
+	{onAccount, "SessionExpiring=True", "ExpiresSoon Expired", ""},
+	{onAccount, "Truncated=True", "WorkspaceFull", ""},
+	{onAccount, "Truncated=False", "", "AllServed"},
+	{onAccount, "Executor=False", "OtherExecutor", ""},
+	{onAccount, "Orphans=True", "UnknownGuest HeartbeatStale", ""},
+}
+
+// A collection only shows records. If it keeps a guest from running, that deployment has a problem.
+const collectionReasons = "AlreadyCollected RepoNotFound RepoNotReady Deleting Orphaning MaxItems"
+
+// withCondition returns a workspace in which one object has had a condition for a day.
+func withCondition(on carrier, condition, reason string) *Workspace {
+	w, infra, cc := runningGuest()
+	kind, status, _ := strings.Cut(condition, "=")
+	c := metav1.Condition{Type: kind, Status: metav1.ConditionStatus(status), Reason: reason, Message: "details", LastTransitionTime: ago(24 * time.Hour)}
+	state := &infra.Status.States[0]
+	switch on {
+	case onRequest:
+		cc.Status = v1alpha1.ComputeContractStatus{Conditions: []metav1.Condition{c}}
+		state.State, infra.Status.Contracts[0].Phase = v1alpha1.GuestRequesting, v1alpha1.ContractPhaseRequesting
+	case onGuest:
+		cc.Status.Conditions = []metav1.Condition{c}
+	case onDeployment:
+		infra.Status.Conditions = []metav1.Condition{c}
+	case onAccount:
+		w.Repos = []v1alpha1.AtprotoRepo{{Status: v1alpha1.AtprotoRepoStatus{Access: v1alpha1.AccessReadWrite, Conditions: []metav1.Condition{c}}}}
+	}
+	switch { // The controllers write these fields together with the condition.
+	case kind == v1alpha1.ConditionHealthy:
+		addCheck(cc)
+	case kind == v1alpha1.ConditionMoving:
+		state.Move = &v1alpha1.MoveStatus{Reason: reason, Blocked: c.Status == isFalse, Message: c.Message}
+	case kind == v1alpha1.ConditionContractsCurrent && reason != v1alpha1.ReasonReplacing:
+		state.State, state.Message = v1alpha1.GuestChanged, c.Message
+	}
+	return w
+}
+
+func TestEveryReasonIsAProblemOrHarmless(t *testing.T) {
+	judged := append(strings.Fields(collectionReasons), slices.Collect(maps.Keys(lossCauses))...)
+	for _, v := range verdicts {
+		for reason := range strings.FieldsSeq(v.problems) {
+			if got := List(withCondition(v.on, v.condition, reason), now); assert.Len(t, got, 1, "%s %s", v.condition, reason) {
+				assert.NotEmpty(t, got[0].Remedy)
+				assert.NotEmpty(t, got[0].Severity)
+			}
+		}
+		for reason := range strings.FieldsSeq(v.harmless) {
+			assert.Empty(t, List(withCondition(v.on, v.condition, reason), now), "%s %s", v.condition, reason)
+		}
+		kind, _, _ := strings.Cut(v.condition, "=")
+		judged = slices.Concat(judged, []string{kind}, strings.Fields(v.problems), strings.Fields(v.harmless))
+	}
+	for _, name := range constantsIn(t, "pkg/apis/socialweb/v1alpha1", "Reason|Condition") {
+		assert.True(t, slices.Contains(judged, name), "%s is neither a problem nor declared harmless: add it to verdicts", name)
+	}
+}
+
+// constantsIn returns the values of a package's string constants whose names have one of the prefixes.
+func constantsIn(t *testing.T, dir, prefixes string) (values []string) {
+	t.Helper()
+	files, err := filepath.Glob("../../" + dir + "/*.go")
+	require.NoError(t, err)
+	declaration := regexp.MustCompile(`\b(?:` + prefixes + `)\w+ += "(\w+)"`)
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		require.NoError(t, err)
+		for _, match := range declaration.FindAllSubmatch(text, -1) {
+			values = append(values, string(match[1]))
+		}
+	}
+	require.NotEmpty(t, values)
+	return values
+}
