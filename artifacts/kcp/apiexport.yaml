@@ -21,7 +21,7 @@ spec:
   resources:
   - group: socialweb.computer
     name: atprotorepos
-    schema: v1alpha1-af4ae229.atprotorepos.socialweb.computer
+    schema: v1alpha1-a703d10d.atprotorepos.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver

@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-af4ae229.atprotorepos.socialweb.computer
+  name: v1alpha1-a703d10d.atprotorepos.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -244,6 +244,11 @@ spec:
             rev:
               description: rev is the latest observed revision of the repository.
               type: string
+            swapMatchesLexicon:
+              description: swapMatchesLexicon is true if the PDS enforces swapRecord
+                without any workaround. The server then does not probe the PDS again
+                after a restart.
+              type: boolean
           type: object
       type: object
     served: true

@@ -151,8 +151,7 @@ func (s *Observed) syncReceipt(endsAt, reason *string) Decision {
 			return s.setState(market.ReceiptFailed, why) // the guest was never handed over, so it has no data
 		}
 		// The guest may still be running, so first publish only the reason. The receipt becomes
-		// final after the guest is deleted. Do not reword the reason, because the code below
-		// compares it with the published text.
+		// final after the guest is deleted.
 		if r.Reason = &why; s.Receipt.Value.Reason != nil && *s.Receipt.Value.Reason == why {
 			return Decision{}
 		}

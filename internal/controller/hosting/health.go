@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/equality"
@@ -47,24 +46,30 @@ func (r *healthReconciler) Reconcile(ctx context.Context, k poolKey) (requeueAt 
 		return time.Time{}, nil
 	}
 	var problems map[string]*provider.Problem
-	p, prefix := r.providers[o.Spec.Provider], ""
+	p, host, prefix := r.providers[o.Spec.Provider], "", ""
 	checker, checks := p.(provider.HealthChecker)
 	if checks {
 		problems, requeueAt = problemsOf(ctx, checker, o), r.clock.Now().Add(healthInterval)
 		if p.OwnDisk() {
-			prefix = fmt.Sprintf("on host %s, ", r.host)
+			host, prefix = r.host, fmt.Sprintf("on host %s, ", r.host)
 		}
 	}
 	next := o.DeepCopy()
+	if next.Status.ReportedBy == nil {
+		next.Status.ReportedBy = map[string]string{}
+	}
 	for _, kind := range []string{v1alpha1.ConditionProviderReady, v1alpha1.ConditionImagesReady} {
 		// Several hosts can run the same provider. As long as the offer's spec is unchanged, only
 		// the host that reported a problem may change that report.
 		was := meta.FindStatusCondition(o.Status.Conditions, kind)
+		current := was != nil && was.ObservedGeneration == o.Generation
 		switch problem := problems[kind]; {
-		case was != nil && was.ObservedGeneration == o.Generation && (!checks || !strings.HasPrefix(was.Message, prefix)):
+		case current && (!checks || reporterOf(o, was) != host):
 		case problem == nil:
 			meta.RemoveStatusCondition(&next.Status.Conditions, kind)
+			delete(next.Status.ReportedBy, kind)
 		default:
+			next.Status.ReportedBy[kind] = host
 			meta.SetStatusCondition(&next.Status.Conditions, metav1.Condition{
 				Type: kind, Status: metav1.ConditionFalse, Reason: problem.Code, ObservedGeneration: o.Generation,
 				Message: prefix + printable.Truncate(printable.Line(problem.Message), maxHealthMessage),
@@ -75,6 +80,14 @@ func (r *healthReconciler) Reconcile(ctx context.Context, k poolKey) (requeueAt 
 		return requeueAt, nil
 	}
 	return requeueAt, framework.IgnoreGone(r.updateStatus(ctx, k, next))
+}
+
+// reporterOf returns the host that has set a condition of an offer.
+func reporterOf(o *v1alpha1.ComputeOffer, c *metav1.Condition) string {
+	if host, recorded := o.Status.ReportedBy[c.Type]; recorded {
+		return host
+	}
+	return legacyReporter(c)
 }
 
 // problemsOf returns the most severe problems of an offer's provider. The result maps a condition

@@ -140,7 +140,8 @@ func savedSwapResult(obj *v1alpha1.AtprotoRepo, rt route) checkResult {
 		return unknown
 	}
 	c := meta.FindStatusCondition(obj.Status.Conditions, v1alpha1.ConditionSwapSupported)
-	if c != nil && c.Status == metav1.ConditionTrue && c.Message != swapAsLexicon && c.Message != legacySwapAsLexicon {
+	supported := c != nil && c.Status == metav1.ConditionTrue
+	if supported && !obj.Status.SwapMatchesLexicon && !legacySwapMatchesLexicon(c) {
 		return unknown // Probe again, because the status does not record which workarounds the client needs.
 	}
 	return verdictOf(obj.Status.Conditions, v1alpha1.ConditionSwapSupported)

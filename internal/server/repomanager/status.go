@@ -68,6 +68,7 @@ func (m *Manager) observe(k key, r *repo, obj *v1alpha1.AtprotoRepo) *v1alpha1.A
 	default:
 		c.set(v1alpha1.ConditionReady, yes, "Serving", handleMismatch(&obj.Spec, st.Handle))
 	}
+	st.SwapMatchesLexicon = r.swapMatchesLexicon()
 	return st
 }
 
@@ -152,18 +153,16 @@ func (c conditions) authorized(r *repo, obj *v1alpha1.AtprotoRepo) checkResult {
 	return v
 }
 
-// legacySwapAsLexicon is the form of swapAsLexicon that older versions store.
-const legacySwapAsLexicon = "also where no record must exist"
-
-// swapAsLexicon is the message of the SwapSupported condition for a PDS that needs no workarounds.
-// After a restart, the manager skips the probe if the stored condition has this message.
-const swapAsLexicon = "the PDS enforces swapRecord, including when a record is created"
+// swapMatchesLexicon reports whether the PDS is known to need no workarounds.
+func (r *repo) swapMatchesLexicon() bool {
+	return r.swap == yes && r.conn != nil && r.conn.client.SwapMatchesLexicon()
+}
 
 func (c conditions) swap(r *repo) checkResult {
 	reason, message := map[checkResult]string{yes: "Honoured", no: "Ignored", unknown: "NotProbed"}[r.swap], ""
 	switch {
-	case r.swap == yes && r.conn != nil && r.conn.client.SwapMatchesLexicon():
-		message = swapAsLexicon
+	case r.swapMatchesLexicon():
+		message = "the PDS enforces swapRecord, including when a record is created"
 	case r.swap == yes:
 		message = "creating a record requires a repository-wide swap or an extra read, because the PDS ignores a null " +
 			"swapRecord or returns no commit"

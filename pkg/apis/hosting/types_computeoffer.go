@@ -165,6 +165,9 @@ type ComputeOfferStatus struct {
 	KeptDisks *KeptDisksStatus
 	// conditions of the offer: Ready, ProviderReady, ImagesReady, RecoveryNeeded, Isolated and WarmPoolReady.
 	Conditions []metav1.Condition
+	// reportedBy maps the conditions ProviderReady and ImagesReady to the host that has set them. The
+	// name is empty if the provider's disks are on no particular host.
+	ReportedBy map[string]string
 }
 
 // RecordReference identifies a specific version of a record.

@@ -165,6 +165,13 @@ func (in *ComputeOfferStatus) DeepCopyInto(out *ComputeOfferStatus) {
 			(*in)[i].DeepCopyInto(&(*out)[i])
 		}
 	}
+	if in.ReportedBy != nil {
+		in, out := &in.ReportedBy, &out.ReportedBy
+		*out = make(map[string]string, len(*in))
+		for key, val := range *in {
+			(*out)[key] = val
+		}
+	}
 	return
 }
 

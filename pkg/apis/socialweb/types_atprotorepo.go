@@ -143,4 +143,7 @@ type AtprotoRepoStatus struct {
 	// Executor identifies the installation that requests guests for the account's records.
 	// It is absent until an installation claims the account.
 	Executor *ExecutorClaim
+	// swapMatchesLexicon is true if the PDS enforces swapRecord without any workaround. The server then
+	// does not probe the PDS again after a restart.
+	SwapMatchesLexicon bool
 }

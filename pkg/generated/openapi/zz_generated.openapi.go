@@ -3172,6 +3172,21 @@ func schema_pkg_apis_hosting_v1alpha1_ComputeOfferStatus(ref common.ReferenceCal
 							},
 						},
 					},
+					"reportedBy": {
+						SchemaProps: spec.SchemaProps{
+							Description: "reportedBy maps the conditions ProviderReady and ImagesReady to the host that has set them. The name is empty if the provider's disks are on no particular host.",
+							Type:        []string{"object"},
+							AdditionalProperties: &spec.SchemaOrBool{
+								Allows: true,
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Type:   []string{"string"},
+										Format: "",
+									},
+								},
+							},
+						},
+					},
 				},
 			},
 		},
@@ -4967,6 +4982,13 @@ func schema_pkg_apis_socialweb_v1alpha1_AtprotoRepoStatus(ref common.ReferenceCa
 						SchemaProps: spec.SchemaProps{
 							Description: "executor identifies the installation that requests guests for the account's records. It is absent until an installation claims the account.",
 							Ref:         ref(socialwebv1alpha1.ExecutorClaim{}.OpenAPIModelName()),
+						},
+					},
+					"swapMatchesLexicon": {
+						SchemaProps: spec.SchemaProps{
+							Description: "swapMatchesLexicon is true if the PDS enforces swapRecord without any workaround. The server then does not probe the PDS again after a restart.",
+							Type:        []string{"boolean"},
+							Format:      "",
 						},
 					},
 				},

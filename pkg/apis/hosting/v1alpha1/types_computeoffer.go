@@ -222,6 +222,10 @@ type ComputeOfferStatus struct {
 	// +listType=map
 	// +listMapKey=type
 	Conditions []metav1.Condition `json:"conditions,omitempty" patchStrategy:"merge" patchMergeKey:"type"`
+	// reportedBy maps the conditions ProviderReady and ImagesReady to the host that has set them. The
+	// name is empty if the provider's disks are on no particular host.
+	// +optional
+	ReportedBy map[string]string `json:"reportedBy,omitempty"`
 }
 
 // RecordReference identifies a specific version of a record.

@@ -182,4 +182,8 @@ type AtprotoRepoStatus struct {
 	// It is absent until an installation claims the account.
 	// +optional
 	Executor *ExecutorClaim `json:"executor,omitempty"`
+	// swapMatchesLexicon is true if the PDS enforces swapRecord without any workaround. The server then
+	// does not probe the PDS again after a restart.
+	// +optional
+	SwapMatchesLexicon bool `json:"swapMatchesLexicon,omitempty"`
 }

@@ -121,6 +121,9 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: rev
       type:
         scalar: string
+    - name: swapMatchesLexicon
+      type:
+        scalar: boolean
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.AttemptUndelete
   map:
     fields:

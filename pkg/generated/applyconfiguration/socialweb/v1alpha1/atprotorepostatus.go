@@ -37,6 +37,9 @@ type AtprotoRepoStatusApplyConfiguration struct {
 	// executor identifies the installation that requests guests for the account's records.
 	// It is absent until an installation claims the account.
 	Executor *ExecutorClaimApplyConfiguration `json:"executor,omitempty"`
+	// swapMatchesLexicon is true if the PDS enforces swapRecord without any workaround. The server then
+	// does not probe the PDS again after a restart.
+	SwapMatchesLexicon *bool `json:"swapMatchesLexicon,omitempty"`
 }
 
 // AtprotoRepoStatusApplyConfiguration constructs a declarative configuration of the AtprotoRepoStatus type for use with
@@ -135,5 +138,13 @@ func (b *AtprotoRepoStatusApplyConfiguration) WithConditions(values ...*v1.Condi
 // If called multiple times, the Executor field is set to the value of the last call.
 func (b *AtprotoRepoStatusApplyConfiguration) WithExecutor(value *ExecutorClaimApplyConfiguration) *AtprotoRepoStatusApplyConfiguration {
 	b.Executor = value
+	return b
+}
+
+// WithSwapMatchesLexicon sets the SwapMatchesLexicon field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the SwapMatchesLexicon field is set to the value of the last call.
+func (b *AtprotoRepoStatusApplyConfiguration) WithSwapMatchesLexicon(value bool) *AtprotoRepoStatusApplyConfiguration {
+	b.SwapMatchesLexicon = &value
 	return b
 }

@@ -131,6 +131,11 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: offering
       type:
         namedType: computer.socialweb.infra-apiserver.pkg.apis.hosting.v1alpha1.RecordReference
+    - name: reportedBy
+      type:
+        map:
+          elementType:
+            scalar: string
     - name: warmPool
       type:
         namedType: computer.socialweb.infra-apiserver.pkg.apis.hosting.v1alpha1.WarmPoolStatus

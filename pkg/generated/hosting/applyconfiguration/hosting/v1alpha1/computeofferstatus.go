@@ -26,6 +26,9 @@ type ComputeOfferStatusApplyConfiguration struct {
 	KeptDisks *KeptDisksStatusApplyConfiguration `json:"keptDisks,omitempty"`
 	// conditions of the offer: Ready, ProviderReady, ImagesReady, RecoveryNeeded, Isolated and WarmPoolReady.
 	Conditions []v1.ConditionApplyConfiguration `json:"conditions,omitempty"`
+	// reportedBy maps the conditions ProviderReady and ImagesReady to the host that has set them. The
+	// name is empty if the provider's disks are on no particular host.
+	ReportedBy map[string]string `json:"reportedBy,omitempty"`
 }
 
 // ComputeOfferStatusApplyConfiguration constructs a declarative configuration of the ComputeOfferStatus type for use with
@@ -91,6 +94,20 @@ func (b *ComputeOfferStatusApplyConfiguration) WithConditions(values ...*v1.Cond
 			panic("nil value passed to WithConditions")
 		}
 		b.Conditions = append(b.Conditions, *values[i])
+	}
+	return b
+}
+
+// WithReportedBy puts the entries into the ReportedBy field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, the entries provided by each call will be put on the ReportedBy field,
+// overwriting an existing map entries in ReportedBy field with the same key.
+func (b *ComputeOfferStatusApplyConfiguration) WithReportedBy(entries map[string]string) *ComputeOfferStatusApplyConfiguration {
+	if b.ReportedBy == nil && len(entries) > 0 {
+		b.ReportedBy = make(map[string]string, len(entries))
+	}
+	for k, v := range entries {
+		b.ReportedBy[k] = v
 	}
 	return b
 }
