@@ -22,6 +22,7 @@ var healthyStatus = map[string]metav1.ConditionStatus{
 	v1alpha1.ConditionReceiptCurrent:      metav1.ConditionTrue,
 	v1alpha1.ConditionGuestReachable:      metav1.ConditionTrue,
 	v1alpha1.ConditionGuestBooted:         metav1.ConditionTrue,
+	v1alpha1.ConditionRoutesOpen:          metav1.ConditionTrue,
 	v1alpha1.ConditionRecordsWritable:     metav1.ConditionTrue,
 	v1alpha1.ConditionContractsSupported:  metav1.ConditionTrue,
 	v1alpha1.ConditionBackedUp:            metav1.ConditionTrue,

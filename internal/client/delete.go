@@ -107,10 +107,10 @@ func (c *Client) Delete(ctx context.Context, x *Deletion, serverDryRun bool) err
 	})
 }
 
-// removeContracts removes contracts from a deployment, together with their entries in spec.secrets
-// and spec.backups.
+// removeContracts removes contracts from a deployment, together with their entries in spec.secrets,
+// spec.backups and spec.checks.
 func (c *Client) removeContracts(ctx context.Context, d *Deployment, names, dryRun []string) error {
-	spec := map[string][]map[string]string{}
+	spec := map[string][]any{}
 	for _, name := range names {
 		spec["contracts"] = append(spec["contracts"], map[string]string{"name": name, "$patch": "delete"})
 		if slices.ContainsFunc(d.Spec.Secrets, func(s v1alpha1.ContractSecret) bool { return s.Contract == name }) {
@@ -119,6 +119,15 @@ func (c *Client) removeContracts(ctx context.Context, d *Deployment, names, dryR
 		if d.Spec.BackupOf(name) != nil {
 			spec["backups"] = append(spec["backups"], map[string]string{"contract": name, "$patch": "delete"})
 		}
+	}
+	var checks []any
+	for _, check := range d.Spec.Checks {
+		if !slices.Contains(names, check.Contract) {
+			checks = append(checks, check)
+		}
+	}
+	if len(checks) < len(d.Spec.Checks) {
+		spec["checks"] = checks // The list has no key, so the patch replaces it.
 	}
 	patch, err := json.Marshal(map[string]any{"metadata": map[string]string{"resourceVersion": d.Meta.ResourceVersion}, "spec": spec})
 	if err == nil {

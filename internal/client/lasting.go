@@ -26,6 +26,8 @@ type LastingOptions struct {
 	// Name is the name of the deployment, and the host name of the guest.
 	Name  string
 	Ports []v1alpha1.ContractPort
+	// Checks must name GuestContract.
+	Checks []v1alpha1.Check
 	// Public publishes the deployment as a record.
 	Public bool
 	// TTL is the guest's lifetime. If it is zero, the guest has no deadline.
@@ -48,7 +50,7 @@ func LastingDeployment(o *LastingOptions) (*Deployment, error) {
 	if len(o.Name) <= validation.DNS1123LabelMaxLength { // Linux limits the length of a host name.
 		contract.VMName = o.Name
 	}
-	spec := v1alpha1.InfraSpec{Contracts: []v1alpha1.Contract{contract}}
+	spec := v1alpha1.InfraSpec{Contracts: []v1alpha1.Contract{contract}, Checks: o.Checks}
 	if err := o.addData(&spec); err != nil {
 		return nil, err
 	}

@@ -75,3 +75,6 @@ const (
 	RunDir      = "/run/infra-guest"
 	BinDir      = RunDir + "/bin" // contains the agent, and the commands that are links to it
 )
+
+// FreezeRecord is the file that exists in a guest while a backup has paused or fenced its processes.
+const FreezeRecord = "/dev/.infra-guest/stopped"

@@ -55,7 +55,7 @@ func writeReport(path string) error {
 	}
 	var errs []error
 	for _, s := range []*measure.Section{
-		marketSection(), accountsSection(), machinesSection(), againstPDS, deploymentsSection(), guestsSection(), hostingSection(),
+		marketSection(), accountsSection(), machinesSection(), againstPDS, deploymentsSection(), guestsSection(), checksSection(), hostingSection(),
 		relaySection(), workspacesSection(), storeSection(), backupsSection(), namesSection(), consoleSection(),
 	} {
 		if len(s.Rows) > 0 {

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
@@ -219,7 +220,18 @@ func contractStates() []state {
 	started, running := then(fresh, userDataRuns), then(fresh, userDataDone)
 	release := edited(func(c *v1alpha1.ComputeContract) { c.Spec.Release = true })
 	keep := edited(func(c *v1alpha1.ComputeContract) { c.Spec.KeepSeconds = new(int32(60)) })
+	addCheck := edited(func(c *v1alpha1.ComputeContract) {
+		c.Spec.Checks = append(c.Spec.Checks, v1alpha1.Check{TCPSocket: &v1alpha1.TCPSocketCheck{Port: 80}})
+	})
+	checked := func(result metav1.ConditionStatus, reason string) step {
+		digest := fulfilled(func(_ *world, c *v1alpha1.ComputeContract) { c.Status.ChecksDigest = compute.ChecksDigest(&c.Spec) })
+		return then(running, addCheck, digest, guestReports(condition(v1alpha1.ConditionHealthy, result, reason, "the result")))
+	}
 	return []state{
+		{name: "checks pass", history: checked(yes, v1alpha1.ReasonChecksPassed), want: current},
+		{name: "checks changed", history: then(checked(yes, v1alpha1.ReasonChecksPassed), addCheck, requesterIdles), want: inProgress, cause: "have not run"},
+		{name: "check fails", history: checked(no, v1alpha1.ReasonCheckFailed), want: inProgress, cause: "the result", column: "Held (unhealthy)"},
+		{name: "route closed", history: then(running, guestReports(condition(v1alpha1.ConditionRoutesOpen, no, v1alpha1.ReasonPortClosed, ""))), want: current},
 		{name: "just created", history: fresh, want: inProgress},
 		{name: "Secret missing", history: then(fresh, secretMissing), want: inProgress, cause: "Secret"},
 		{name: "user data runs", history: then(started, after(9*time.Minute), userDataRuns), want: inProgress},

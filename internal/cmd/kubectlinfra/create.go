@@ -19,6 +19,7 @@ type createOptions struct {
 	guestFlags
 	Streams
 	ports, data  []string
+	checks       []string
 	from         string
 	public, wait bool
 	ttl          time.Duration
@@ -37,9 +38,12 @@ func newCreate(f *factory, s Streams) *cobra.Command {
 			"With --data, the directories are backed up every hour, and restored into each guest that replaces this one. The contract gets " +
 			"replace: OnChange. Your user data must create the directories; without --user-data, they are created empty. If an earlier " +
 			"guest with this name has left backups, the newest one is restored.\n\n" +
+			"With --check, the command also waits until the guest's service works. If a check fails later, the guest is shown as Unhealthy, " +
+			"and keeps running. --from does not copy checks.\n\n" +
 			"If you press Ctrl-C or --timeout expires, the Infra stays and the request continues.",
 		Example: "  kubectl infra create dev\n  kubectl infra create web --cpu 2 --memory 4Gi --port 80 --port admin=8080 --user-data setup.sh\n" +
 			"  kubectl infra create db --data /srv/db\n  kubectl infra create copy --from db@latest\n" +
+			"  kubectl infra create app --user-data setup.sh --check 8080/healthz --check 'pg_isready -q'\n" +
 			"  kubectl infra create web --dry-run -o yaml > web.yaml",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			d, err := o.deployment(cmd, f, args)
@@ -55,6 +59,9 @@ func newCreate(f *factory, s Streams) *cobra.Command {
 	flags.StringSliceVarP(&o.ports, "port", "p", nil, "TCP port of the guest to expose, such as 80 or http=8080. The host chooses the public port. You can repeat the flag.")
 	flags.StringArrayVar(&o.data, "data", nil, "Directory of the guest to back up, such as /var/lib/postgresql. You can repeat the flag.")
 	flags.StringVar(&o.from, "from", "", `Start with the data of a backup: NAME[/CONTRACT]@ID, where ID can be "latest". --data defaults to the paths of that guest.`)
+	flags.StringArrayVar(&o.checks, "check", nil, "Check that must pass for the guest to be ready: a TCP port (8080), a port and an HTTP path (8080/healthz), "+
+		"or a shell command that runs as root. You can repeat the flag.")
+	completeFlag(cmd, "check", cobra.NoFileCompletions)
 	completeFlag(cmd, "data", cobra.NoFileCompletions)
 	completeFlag(cmd, "from", cobra.NoFileCompletions)
 	flags.BoolVar(&o.public, "public", false, "Publish the deployment, including its user data, as a record that anyone can read.")
@@ -91,6 +98,10 @@ func (o *createOptions) deployment(cmd *cobra.Command, f *factory, args []string
 	if err != nil {
 		return nil, usage(cmd, "invalid --port %v", err)
 	}
+	checks, err := client.ParseChecks(o.checks)
+	if err != nil {
+		return nil, usage(cmd, "invalid --check %v", err)
+	}
 	guest, err := o.guest(cmd, f, o.Streams)
 	if err != nil {
 		return nil, err
@@ -107,7 +118,7 @@ func (o *createOptions) deployment(cmd *cobra.Command, f *factory, args []string
 		return nil, fmt.Errorf("--from: %w", err)
 	}
 	lasting := &client.LastingOptions{
-		GuestOptions: guest, Name: args[0], Ports: ports, Public: o.public, TTL: o.ttl, DataPaths: o.data, From: from,
+		GuestOptions: guest, Name: args[0], Ports: ports, Checks: checks, Public: o.public, TTL: o.ttl, DataPaths: o.data, From: from,
 	}
 	for _, warning := range lasting.DataWarnings() {
 		fmt.Fprintln(o.Err, "Warning: "+warning)

@@ -17,6 +17,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/internal/controller/guestlock"
 	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/util/compute"
@@ -47,6 +48,8 @@ type Config struct {
 	Secrets Secrets
 	// AllowPrivateGuests and AllowPrivateStorage allow loopback, link-local and private addresses.
 	AllowPrivateGuests, AllowPrivateStorage bool
+	// Locks must be the table that the check controller uses.
+	Locks *guestlock.Table
 	// Recorder records Events. If it is nil, changes are only logged.
 	Recorder events.EventRecorder
 }
@@ -87,9 +90,10 @@ func New(c Config) (*Controller, error) {
 	places := &locations{
 		directory: c.Directory, secrets: c.Secrets, passwords: api.passwords, dialer: pdsnet.NewDialer(c.AllowPrivateStorage), buckets: lru.New(maxBuckets),
 	}
+	login := guestlogin.Login{Contracts: api.contracts, Dialer: pdsnet.NewDialer(c.AllowPrivateGuests)}
 	ctrl.reconciler = NewReconciler(&Environment{
 		API: api, Clock: clock.RealClock{}, Enqueue: ctrl.runner.Queue.Add, Recorder: c.Recorder,
-		Guests:  SSHGuests(guestlogin.Login{Contracts: api.contracts, Dialer: pdsnet.NewDialer(c.AllowPrivateGuests)}.Dial),
+		Guests:  checkedGuests{SSHGuests(login.Dial), c.Locks},
 		Storage: places, DirectoryLost: places.directoryLost,
 		DirectoryEmptied: func(workspace string) (bool, error) {
 			return places.directoryEmptied(workspace, api.informer.GetStore().List())

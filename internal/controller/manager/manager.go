@@ -4,6 +4,7 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -15,6 +16,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/controller/backup"
 	"socialweb.computer/infra-apiserver/internal/controller/bidder"
+	"socialweb.computer/infra-apiserver/internal/controller/check"
+	"socialweb.computer/infra-apiserver/internal/controller/guestlock"
 	"socialweb.computer/infra-apiserver/internal/controller/hosting"
 	"socialweb.computer/infra-apiserver/internal/controller/infra"
 	"socialweb.computer/infra-apiserver/internal/controller/requester"
@@ -47,7 +50,7 @@ type Config struct {
 	// Clock measures the deadlines of deployments. It defaults to the real clock.
 	Clock clock.WithTicker
 
-	// Requester, if set, enables the requester and the backup controller.
+	// Requester, if set, enables the requester, the check controller and the backup controller.
 	Requester *requester.Rules
 	// Secrets supplies the Secrets that guests receive, and those that describe backup storage.
 	Secrets requester.Secrets
@@ -118,10 +121,12 @@ func New(ctx context.Context, c Config) (*Manager, error) {
 			Network: m.network, Rules: *c.Requester, Secrets: c.Secrets,
 		})
 		add(m.Requester, err)
+		locks := &guestlock.Table{}
+		add(check.New(check.Config{Contracts: cmp.Or(c.Contracts, c.Server), Workspaces: c.Workspaces, AllowPrivate: c.Requester.AllowPrivate, Locks: locks}))
 		// The backup controller keeps its own number of workers, because each worker holds a transfer's buffers.
 		add(backup.New(backup.Config{
 			Server: c.Server, Contracts: c.Contracts, Workspaces: c.Workspaces, Recorder: c.Recorder, Secrets: c.Secrets,
-			Directory: c.Backups.Dir, AllowPrivateStorage: c.Backups.AllowPrivate, AllowPrivateGuests: c.Requester.AllowPrivate,
+			Directory: c.Backups.Dir, AllowPrivateStorage: c.Backups.AllowPrivate, AllowPrivateGuests: c.Requester.AllowPrivate, Locks: locks,
 		}))
 	}
 	c.Providers.logWarnings(ctx)

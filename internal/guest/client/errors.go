@@ -26,6 +26,8 @@ var (
 	ErrRefused = errors.New("guest's agent refused")
 	// ErrPortClosed means that the guest is reachable, but did not accept a connection to a port.
 	ErrPortClosed = errors.New("guest's port is closed")
+	// ErrPaused means that a program was not started, because a backup has stopped the guest's processes.
+	ErrPaused = errors.New("guest is paused")
 )
 
 var errTooMuchOutput = errors.New("guest sent too much output")

@@ -11,6 +11,10 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
+// openTimeout is how long a guest may leave a request for a port unanswered before it loses its
+// connection. It is longer than the connect timeout of Linux.
+const openTimeout = 5 * time.Minute
+
 // DialPort connects to a TCP port on the guest's loopback interface. It tries IPv4 and then IPv6. The
 // context limits only the attempt to connect. The connection does not support deadlines. An error
 // wraps ErrPortClosed or ErrUnreachable.
@@ -27,12 +31,14 @@ func (c *Client) DialPort(ctx context.Context, port int) (net.Conn, error) {
 func (c *Client) forward(ctx context.Context, host string, port int) (net.Conn, error) {
 	opened, failed := make(chan net.Conn), make(chan error, 1)
 	go func() {
+		unanswered := time.AfterFunc(openTimeout, func() { _ = c.ssh.Close() })
 		channel, requests, err := c.ssh.OpenChannel("direct-tcpip", ssh.Marshal(struct {
 			Host       string
 			Port       uint32
 			Originator string
 			OriginPort uint32
 		}{host, uint32(port), "127.0.0.1", 0}))
+		unanswered.Stop()
 		if err != nil {
 			failed <- err
 			return

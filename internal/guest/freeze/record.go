@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
@@ -18,7 +19,7 @@ import (
 const (
 	stateDir   = "/dev/.infra-guest"
 	lockFile   = stateDir + "/lock"
-	recordFile = stateDir + "/stopped"
+	recordFile = guest.FreezeRecord
 )
 
 // record describes a pause or a fence. It exists from before the first process stops until after the

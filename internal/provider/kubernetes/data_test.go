@@ -7,13 +7,14 @@ import (
 	"net"
 	"testing"
 
+	"socialweb.computer/infra-apiserver/internal/controller/check/checktest"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 	"socialweb.computer/infra-apiserver/internal/testutil/testtransfer"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// A guest in a pod must support backups, restores, pauses and fences. After its processes have been
+// A guest in a pod must support checks, backups, restores, pauses and fences. After its processes have been
 // killed, the guest must start again with its files and without the fence.
 func TestData(t *testing.T) {
 	t.Parallel()
@@ -23,6 +24,7 @@ func TestData(t *testing.T) {
 	d.Spec.SSHAuthorizedKeys = []string{string(testguest.Line(key))}
 	g := w.reconcile(p, d, 1, v1alpha1.GuestRunning)
 	config := client.Config{Endpoint: net.JoinHostPort(g.Endpoints[0].Address, fmt.Sprint(g.Endpoints[0].Port)), HostKeys: g.SSHHostKeys, Signer: key}
+	t.Run("checks", func(t *testing.T) { checktest.Run(t, config) })
 	testtransfer.Dial(t, config).CheckAll()
 
 	w.stop(d.Ref, g.Name)

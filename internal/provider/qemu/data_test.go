@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
+	"socialweb.computer/infra-apiserver/internal/controller/check/checktest"
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/testutil/testtransfer"
@@ -18,11 +19,14 @@ func (r *rented) transfers(g *provider.Guest) *testtransfer.Guest {
 	return testtransfer.Dial(r.t, client.Config{Endpoint: address(g, v1alpha1.EndpointSSH), HostKeys: g.SSHHostKeys, Signer: r.key})
 }
 
-// A machine whose agent is the init process must support backups, restores, pauses and fences.
+// A machine whose agent is the init process must support checks, backups, restores, pauses and fences.
 func TestData(t *testing.T) {
 	dir := t.TempDir()
 	r := rent(t, dir, "web", workload(t))
 	g := run(t, start(t, dir), r.Deployment, 1, v1alpha1.GuestRunning)
+	t.Run("checks", func(t *testing.T) {
+		checktest.Run(t, client.Config{Endpoint: address(&g, v1alpha1.EndpointSSH), HostKeys: g.SSHHostKeys, Signer: r.key})
+	})
 	r.transfers(&g).CheckAll()
 }
 

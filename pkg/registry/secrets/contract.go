@@ -31,6 +31,9 @@ func AdmitContract(r Reader, owners map[string]Owner) func(ctx context.Context, 
 		if err := admitGuestData(ctx, r, c, was, owners); err != nil {
 			return err
 		}
+		if err := admitGuestChecks(ctx, r, c, was); err != nil {
+			return err
+		}
 		if old != nil || c.Spec.SecretsRef == nil || approvedByOwner(ctx, c, owners) {
 			return nil // spec.secretsRef is immutable, so updates need no check.
 		}

@@ -1,6 +1,7 @@
 package secrets
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -17,7 +18,7 @@ type Spec func(obj runtime.Object) (name string, spec *socialweb.InfraSpec)
 
 // Admit implements registry.Kind's Admit for deployments. For each entry of spec.secrets and
 // spec.backups, it either writes the approved recipient to the spec or rejects the request. It also
-// authorizes changes to spec.routes.
+// authorizes changes to spec.routes and spec.checks.
 func (s Spec) Admit(r Reader) func(ctx context.Context, obj, old runtime.Object) error {
 	return func(ctx context.Context, obj, old runtime.Object) error {
 		name, now := s(obj)
@@ -25,7 +26,7 @@ func (s Spec) Admit(r Reader) func(ctx context.Context, obj, old runtime.Object)
 		if old != nil {
 			_, was = s(old)
 		}
-		if err := admitRoutes(ctx, r, now, was); err != nil {
+		if err := requireLogin(ctx, r, cmp.Or(routeChange(now, was), checkChange(now, was))); err != nil {
 			resource := "infras"
 			if _, ok := obj.(*socialweb.EphemeralInfra); ok {
 				resource = "ephemeralinfras"

@@ -9,10 +9,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// admitRoutes returns an error if a write changes a route or what it serves, unless the user can log
-// in to every guest.
-func admitRoutes(ctx context.Context, r Reader, now, was *socialweb.InfraSpec) error {
-	change := routeChange(now, was)
+// requireLogin returns an error that describes a change, unless the description is empty or the user
+// can log in to every guest.
+func requireLogin(ctx context.Context, r Reader, change string) error {
 	if change == "" {
 		return nil
 	}

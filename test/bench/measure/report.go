@@ -16,6 +16,7 @@ const (
 	AgainstPDS  = "Against the PDS"
 	Deployments = "Deployments"
 	Guests      = "Guests"
+	Checks      = "Checks"
 	Hosting     = "Hosting"
 	Relay       = "Relay"
 	Workspaces  = "Workspaces"

@@ -183,3 +183,28 @@ func TestHelmUninstallKeepsTheLastWrite(t *testing.T) {
 	require.Equal(t, "first\nsecond\nthird", r.ssh("cat /srv/notes/log"))
 	r.succeeds("uninstall")
 }
+
+func TestHelmWaitsForChecks(t *testing.T) {
+	t.Parallel()
+	r := newRelease(t)
+	installed := make(chan error, 1)
+	go func() { installed <- r.helm("install", chart, "--set=check={test,-e,/root/up}") }()
+	harness.Eventually(t, func(ctx context.Context) error {
+		o, err := plane.Admin().Infra.SocialwebV1alpha1().Infras().Get(ctx, r.name, metav1.GetOptions{})
+		if err == nil && !strings.Contains(fmt.Sprint(o.Status.Conditions), "exit code 1") {
+			return fmt.Errorf("conditions = %v, want the failing check", o.Status.Conditions)
+		}
+		return err
+	})
+	r.ssh("true")
+	select {
+	case err := <-installed:
+		t.Fatalf("helm install returned %v while the check was failing", err)
+	default:
+	}
+	r.ssh("touch /root/up")
+	if err := <-installed; err != nil {
+		t.Fatal(err)
+	}
+	r.succeeds("uninstall")
+}

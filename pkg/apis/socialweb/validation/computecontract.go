@@ -31,6 +31,7 @@ func ValidateComputeContractUpdate(c, old *socialweb.ComputeContract) field.Erro
 	}
 	errs = append(errs, validateBackupTokens(c.Annotations)...)
 	errs = append(errs, validateGuestData(&c.Spec, path)...)
+	errs = append(errs, validateGuestChecks(c.Spec.Checks, path.Child("checks"))...)
 	return append(errs, validateContractPower(requestOf(&c.Spec), path)...)
 }
 
@@ -50,7 +51,7 @@ func (f specField) shown() any {
 }
 
 // computeContractFields returns the immutable fields of the spec. These are all fields except
-// release, powerState, restartToken, onPowerOff, data, backup and dataRole.
+// release, powerState, restartToken, onPowerOff, data, backup, dataRole and checks.
 func computeContractFields(now, was *socialweb.ComputeContractSpec) []specField {
 	return []specField{
 		{name: "vmName", now: now.VMName, was: was.VMName},
@@ -73,6 +74,7 @@ func computeContractFields(now, was *socialweb.ComputeContractSpec) []specField 
 func validateComputeContractSpec(spec *socialweb.ComputeContractSpec, path *field.Path) field.ErrorList {
 	errs := validateRequest(requestOf(spec), path)
 	errs = append(errs, validateGuestData(spec, path)...)
+	errs = append(errs, validateGuestChecks(spec.Checks, path.Child("checks"))...)
 	if ref := spec.SecretsRef; ref != nil {
 		errs = append(errs, validateSecretReference(*ref, path.Child("secretsRef"))...)
 	}

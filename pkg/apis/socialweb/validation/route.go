@@ -36,9 +36,7 @@ func validateRoutes(routes []socialweb.Route, path *field.Path) field.ErrorList 
 			errs = append(errs, field.Duplicate(at.Child("host"), r.Host))
 		}
 		errs = append(errs, validateLabel(r.Contract, at.Child("contract"))...)
-		if r.Port < 1 || r.Port > 65535 {
-			errs = append(errs, field.Invalid(at.Child("port"), r.Port, "specify the port on which the service listens in the guest, 1 to 65535"))
-		}
+		errs = append(errs, validateServicePort(r.Port, at.Child("port"))...)
 		errs = append(errs, validateEnum(r.Access, []socialweb.RouteAccess{socialweb.RoutePrivate, socialweb.RoutePublic}, at.Child("access"))...)
 		errs = append(errs, validateLinks(r.Links, at.Child("links"))...)
 	}

@@ -24,6 +24,9 @@ var columns = registry.Columns{
 			if c := contract(o); !c.Status.Phase.Finished() && (c.Spec.DataRole == socialweb.DataStandby || c.Spec.DataRole == socialweb.DataFenced) {
 				return string(c.Status.Phase) + " (" + strings.ToLower(string(c.Spec.DataRole)) + ")"
 			}
+			if unmet := unmetChecks(contract(o)); unmet != nil && unmet.Reason == v1alpha1.ReasonCheckFailed {
+				return string(socialweb.ComputeHeld) + " (unhealthy)"
+			}
 			return registry.OrNone(string(contract(o).Status.Phase))
 		}},
 		{Name: "Winner", Description: "Handle or DID of the bidder that holds the contract.", Account: true, Cell: func(o runtime.Object) string {

@@ -31,7 +31,7 @@ func columns(p parts) registry.Columns {
 	}
 	return registry.Columns{
 		Narrow: []registry.Column{
-			{Name: "Phase", Description: "Summary of the contracts' phases, followed by OnHold, GuestStopped, Suspended, GuestUnreachable, GuestEnding and NotBackedUp if they apply, and by any other problem that the phase Deployed would hide.", Cell: func(o runtime.Object) string {
+			{Name: "Phase", Description: "Summary of the contracts' phases, followed by OnHold, GuestStopped, Suspended, GuestUnreachable, Unhealthy, ChecksPending, GuestEnding and NotBackedUp if they apply, and by any other problem that the phase Deployed would hide.", Cell: func(o runtime.Object) string {
 				_, status := p(o)
 				phase := []string{registry.OrNone(string(status.Phase))}
 				for _, kind := range []string{v1alpha1.ConditionOnHold, v1alpha1.ConditionGuestStopped} {
@@ -72,6 +72,11 @@ func guestProblems(status *socialweb.InfraStatus) []string {
 	if meta.IsStatusConditionFalse(status.Conditions, v1alpha1.ConditionGuestReachable) {
 		words = append(words, v1alpha1.ReasonGuestUnreachable)
 	}
+	if hasReason(status, v1alpha1.ReasonCheckFailed) {
+		words = append(words, string(v1alpha1.GuestUnhealthy))
+	} else if hasReason(status, v1alpha1.ReasonChecksPending) {
+		words = append(words, v1alpha1.ReasonChecksPending)
+	}
 	if meta.IsStatusConditionTrue(status.Conditions, v1alpha1.ConditionEnding) {
 		words = append(words, "GuestEnding") // Ending is also the name of a phase.
 	}
@@ -80,6 +85,14 @@ func guestProblems(status *socialweb.InfraStatus) []string {
 		words = append(words, "NotBackedUp")
 	}
 	return words
+}
+
+// hasReason reports whether Ready or the state of a guest has the reason. Each shows only its first cause.
+func hasReason(status *socialweb.InfraStatus, reason string) bool {
+	if ready := meta.FindStatusCondition(status.Conditions, socialweb.ConditionReady); ready != nil && ready.Reason == reason {
+		return true
+	}
+	return slices.ContainsFunc(status.States, func(g socialweb.GuestStatus) bool { return g.Reason == reason })
 }
 
 // hiddenProblem returns a problem that the phase Deployed does not reveal, or "" if there is none.

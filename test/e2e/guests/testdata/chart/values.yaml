@@ -1,3 +1,4 @@
 kind: Infra
 image: this-machine
 userData: ""
+check: []

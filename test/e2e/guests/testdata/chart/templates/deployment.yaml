@@ -14,3 +14,9 @@ spec:
     {{- end }}
     image: {{ .Values.image }}
     userData: {{ .Values.userData | quote }}
+  {{- with .Values.check }}
+  checks:
+  - contract: web
+    exec:
+      command: {{ toJson . }}
+  {{- end }}

@@ -1,0 +1,145 @@
+package check
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"time"
+
+	"socialweb.computer/infra-apiserver/internal/guest/client"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+const (
+	defaultTimeoutSeconds = 5
+	maxHeaderBytes        = 64 << 10
+)
+
+// Guest is a connection to a guest. [client.Client] documents its methods.
+type Guest interface {
+	ExitCode(ctx context.Context, args []string) (int, error)
+	DialPort(ctx context.Context, port int) (net.Conn, error)
+	Done() <-chan struct{}
+	Close() error
+}
+
+// Attempt runs a check once, and returns nil if it passes. An error contains no text from the guest.
+func Attempt(ctx context.Context, guest Guest, check *v1alpha1.Check) error {
+	timeout := seconds(cmp.Or(check.TimeoutSeconds, defaultTimeoutSeconds))
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	err := errUnknownKind
+	switch {
+	case check.Exec != nil:
+		err = execute(ctx, guest, check.Exec)
+	case check.HTTPGet != nil:
+		err = get(ctx, guest, check.HTTPGet)
+	case check.TCPSocket != nil:
+		err = connect(ctx, guest, check.TCPSocket)
+	}
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		return fmt.Errorf("%w after %s", errTimeout, timeout)
+	case errors.Is(err, client.ErrUnreachable) || ended(guest):
+		return errDisconnected
+	case errors.Is(err, client.ErrPortClosed):
+		return errRefused
+	case errors.Is(err, client.ErrPaused):
+		return errPaused
+	case errors.Is(err, client.ErrRefused):
+		return errShellOutput
+	}
+	return err
+}
+
+func execute(ctx context.Context, guest Guest, check *v1alpha1.ExecCheck) error {
+	switch code, err := guest.ExitCode(ctx, check.Command); {
+	case err != nil || code == 0:
+		return err
+	case code == 127:
+		return fmt.Errorf("exit code %d (command not found)", code)
+	default:
+		return fmt.Errorf("exit code %d", code)
+	}
+}
+
+func connect(ctx context.Context, guest Guest, check *v1alpha1.TCPSocketCheck) error {
+	conn, err := guest.DialPort(ctx, int(check.Port))
+	if err != nil {
+		return err
+	}
+	return conn.Close()
+}
+
+// get reads only the response's headers.
+func get(ctx context.Context, guest Guest, check *v1alpha1.HTTPGetCheck) error {
+	address := fmt.Sprintf("%s://localhost:%d%s", cmp.Or(check.Scheme, "http"), check.Port, check.Path)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, http.NoBody)
+	if err != nil {
+		return errUnknownKind // The API server has validated the path.
+	}
+	for _, header := range check.HTTPHeaders {
+		request.Header.Add(header.Name, header.Value)
+	}
+	for name, value := range map[string]string{"User-Agent": "infra-check", "Accept": "*/*"} {
+		if request.Header[name] == nil {
+			request.Header.Set(name, value)
+		}
+	}
+	request.Host = cmp.Or(request.Header.Get("Host"), request.Host)
+	conn, err := guest.DialPort(ctx, int(check.Port))
+	if err != nil {
+		return err
+	}
+	defer conn.Close() //nolint:errcheck // the result is known
+	if request.URL.Scheme == "https" {
+		name := (&url.URL{Host: request.Host}).Hostname()
+		conn = tls.Client(conn, &tls.Config{ServerName: name, InsecureSkipVerify: true}) //nolint:gosec // SSH has authenticated the guest
+	}
+	result := make(chan error, 1)
+	go func() { result <- exchange(conn, request) }() // returns when the connection is closed
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// exchange does not use an http.Transport, which logs what a server sends out of turn.
+func exchange(conn net.Conn, request *http.Request) error {
+	request.Close = true
+	_ = request.Write(conn) // a server may answer without reading the request
+	headers := bufio.NewReader(io.LimitReader(conn, maxHeaderBytes))
+	for {
+		response, err := http.ReadResponse(headers, request) //nolint:bodyclose // closing the body would read it
+		switch {
+		case err != nil:
+			return errNoResponse
+		case response.StatusCode >= http.StatusBadRequest:
+			return fmt.Errorf("HTTP status %d", response.StatusCode)
+		case response.StatusCode >= http.StatusOK:
+			return nil
+		}
+	}
+}
+
+func ended(guest Guest) bool {
+	select {
+	case <-guest.Done():
+		return true
+	default:
+		return false
+	}
+}
+
+func seconds(n int32) time.Duration { return time.Duration(n) * time.Second }

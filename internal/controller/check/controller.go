@@ -1,0 +1,143 @@
+// Package check runs the checks of ComputeContracts over SSH, and reports the conditions Healthy and
+// RoutesOpen. It writes nothing else, so a check cannot end a guest.
+//
+// A running guest has a monitor, with one connection and one goroutine for each check and each route's
+// port. The reconciler starts and stops monitors, and stores their results. A new monitor has no results,
+// so the stored conditions stay as they are until it has some.
+package check
+
+import (
+	"context"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/klog/v2"
+	"k8s.io/utils/clock"
+
+	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
+	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/internal/controller/guestlock"
+	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/generated/informers/externalversions"
+)
+
+const (
+	fieldManager = "infra-check"
+	// writeTimeout limits a write of the status, because a fence waits for the next reconcile.
+	writeTimeout = 10 * time.Second
+)
+
+// Config configures a Controller.
+type Config struct {
+	// Contracts is the API server that has the ComputeContracts.
+	Contracts *rest.Config
+	// Workspaces makes the controller manage all workspaces.
+	Workspaces bool
+	// AllowPrivate allows guests at loopback, link-local and private addresses.
+	AllowPrivate bool
+	// Locks must be the table that the backup controller uses.
+	Locks *guestlock.Table
+}
+
+// key identifies a ComputeContract. Its namespace is the workspace.
+type key cache.ObjectName
+
+func (key) GetKind() string        { return "ComputeContract" }
+func (k key) GetNamespace() string { return k.Namespace }
+func (k key) GetName() string      { return k.Name }
+
+// Controller runs the checks of a server's ComputeContracts.
+type Controller struct {
+	login      guestlogin.Login
+	factory    framework.InformerFactory
+	informer   cache.SharedIndexInformer
+	runner     *framework.Runner[key]
+	reconciler *reconciler
+}
+
+// New returns a Controller. It does not contact the server.
+func New(config Config) (*Controller, error) {
+	clients, err := framework.NewClients(config.Contracts, config.Workspaces)
+	if err != nil {
+		return nil, err
+	}
+	seen, err := clients.InformerClient()
+	if err != nil {
+		return nil, err
+	}
+	factory := externalversions.NewSharedInformerFactoryWithOptions(seen, 0, append(framework.InformerOptions(), externalversions.WithTransform(trim))...)
+	c := &Controller{
+		login:   guestlogin.Login{Contracts: clients, Dialer: pdsnet.NewDialer(config.AllowPrivate)},
+		factory: factory, informer: factory.Socialweb().V1alpha1().ComputeContracts().Informer(),
+		runner: framework.NewRunner[key]("infra_check", 0, clock.RealClock{}),
+	}
+	c.reconciler = &reconciler{environment: c, locks: config.Locks, enqueue: c.runner.Queue.Add}
+	return c, nil
+}
+
+// Ready returns a channel that is closed when the cache has synced.
+func (c *Controller) Ready() <-chan struct{} { return c.runner.Ready() }
+
+// Run runs the controller until ctx is canceled, and waits for it to stop. Call it only once.
+func (c *Controller) Run(ctx context.Context) error {
+	defer c.reconciler.stop()
+	return c.runner.Run(klog.NewContext(ctx, klog.FromContext(ctx).WithName(fieldManager)), &framework.Loop[key]{
+		Factories: []framework.InformerFactory{c.factory},
+		Watches:   []framework.Watch{framework.OnChange(c.informer, c.changed)},
+		Reconcile: c.reconciler.reconcile,
+	})
+}
+
+func (c *Controller) changed(old, current any) {
+	for _, o := range []any{old, current} {
+		if cc, ok := o.(*v1alpha1.ComputeContract); ok && relevant(cc) {
+			c.runner.Queue.Add(key(cache.MetaObjectToName(cc)))
+			return
+		}
+	}
+}
+
+// relevant reports whether a contract has something to check, or a result to remove.
+func relevant(c *v1alpha1.ComputeContract) bool {
+	hasResult := c.Status.ChecksDigest != "" || meta.FindStatusCondition(c.Status.Conditions, v1alpha1.ConditionRoutesOpen) != nil
+	return hasResult || len(c.Spec.Checks) > 0 || c.Annotations[v1alpha1.AnnotationRoutePorts] != ""
+}
+
+// trim keeps only the metadata of a contract that is not relevant, so that it costs little memory.
+func trim(o any) (any, error) {
+	if c, ok := o.(*v1alpha1.ComputeContract); ok {
+		c.ManagedFields = nil
+		if !relevant(c) {
+			c.Spec, c.Status = v1alpha1.ComputeContractSpec{}, v1alpha1.ComputeContractStatus{}
+		}
+	}
+	return o, nil
+}
+
+func (c *Controller) contract(k key) *v1alpha1.ComputeContract {
+	return framework.Get[*v1alpha1.ComputeContract](c.informer, cache.ObjectName(k).String())
+}
+
+func (c *Controller) updateStatus(ctx context.Context, cc *v1alpha1.ComputeContract) error {
+	api, err := c.login.Contracts.Socialweb(framework.WorkspaceOf(cc))
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	cc.ObjectMeta = framework.WithoutNamespace(cc.ObjectMeta)
+	_, err = api.ComputeContracts().UpdateStatus(ctx, cc, metav1.UpdateOptions{FieldManager: fieldManager})
+	return err
+}
+
+func (c *Controller) dial(ctx context.Context, cc *v1alpha1.ComputeContract) (Guest, error) {
+	guest, err := c.login.Dial(ctx, cc)
+	if err != nil {
+		return nil, err
+	}
+	return guest, nil
+}

@@ -1,0 +1,182 @@
+package check
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"socialweb.computer/infra-apiserver/internal/controller/guestlock"
+	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+const (
+	defaultPeriodSeconds, defaultFailureThreshold = 30, 3
+	// portFailureThreshold gives the service behind a route two minutes to start or restart.
+	portFailureThreshold = 5
+	// retryInterval is the period of a check that has not passed yet, or whose attempt did not count.
+	retryInterval = time.Second
+	// loginGrace is how long logins may fail before that counts as a failure of the checks.
+	loginGrace = time.Minute
+)
+
+type verdict int
+
+const (
+	undecided verdict = iota
+	passing
+	failing
+)
+
+// result is the state of one check.
+type result struct {
+	verdict verdict
+	// failure describes the last failed attempt. It is empty while the check is passing.
+	failure string
+}
+
+// tally applies a check's thresholds to its attempts.
+type tally struct {
+	result
+	successes, failures int32
+}
+
+func (t *tally) count(check *v1alpha1.Check, err error) {
+	if err == nil {
+		t.successes, t.failures = t.successes+1, 0
+		if t.successes >= check.SuccessThreshold {
+			t.result = result{verdict: passing}
+		}
+		return
+	}
+	t.successes, t.failures = 0, t.failures+1
+	if t.failures >= cmp.Or(check.FailureThreshold, defaultFailureThreshold) {
+		t.verdict = failing
+	}
+	if t.verdict != passing {
+		t.failure = err.Error()
+	}
+}
+
+// monitor runs the checks of one guest.
+type monitor struct {
+	plan       *plan
+	connection connection
+	locks      *guestlock.Table
+	// changed is called after a result has changed.
+	changed func()
+	// stop kills the running commands, logs out and releases the guest's lock.
+	stop func()
+
+	mu            sync.Mutex
+	checks, ports []result
+}
+
+// start starts the goroutines. The argument startingSince is zero if the guest has passed its checks before.
+func (m *monitor) start(ctx context.Context, startingSince time.Time) {
+	ctx, cancel := context.WithCancel(ctx)
+	release := m.locks.HoldForChecks(m.plan.uid)
+	var running sync.WaitGroup
+	m.stop = func() {
+		cancel()
+		running.Wait()
+		m.connection.close()
+		release()
+	}
+	m.checks, m.ports = make([]result, len(m.plan.checks)), make([]result, len(m.plan.ports))
+	for i := range m.plan.checks {
+		running.Go(func() { m.runCheck(ctx, i, startingSince) })
+	}
+	for i := range m.plan.ports {
+		running.Go(func() { m.watchPort(ctx, i) })
+	}
+}
+
+func (m *monitor) runCheck(ctx context.Context, i int, startingSince time.Time) {
+	check, starting := &m.plan.checks[i], !startingSince.IsZero()
+	var t tally
+	var failingSince time.Time
+	for next := startingSince.Add(seconds(check.InitialDelaySeconds)); sleepUntil(ctx, next); {
+		began := time.Now()
+		next = began.Add(retryInterval)
+		err := m.attempt(ctx, check)
+		if ctx.Err() != nil || errors.Is(err, guestlogin.ErrNoCertificate) {
+			continue
+		}
+		grace := m.grace(err, began)
+		if grace == 0 {
+			failingSince = time.Time{}
+		} else if failingSince.IsZero() {
+			failingSince = time.Now()
+		}
+		if grace > 0 && began.Sub(failingSince) < grace {
+			continue
+		}
+		t.count(check, err)
+		m.publish(&m.checks[i], t.result)
+		starting = starting && t.verdict != passing
+		if !starting && !errors.Is(err, errDisconnected) {
+			next = began.Add(seconds(cmp.Or(check.PeriodSeconds, defaultPeriodSeconds)))
+		}
+	}
+}
+
+// grace returns how long a failure must last before it says something about the service.
+func (m *monitor) grace(err error, began time.Time) time.Duration {
+	stalled := errors.Is(err, errTimeout) || errors.Is(err, errPaused)
+	switch {
+	case errors.Is(err, errDisconnected):
+		return loginGrace
+	case stalled && m.locks.BackupRanSince(m.plan.uid, began):
+		return 2 * m.plan.maxPause // A backup that repeats itself pauses twice.
+	}
+	return 0
+}
+
+// watchPort counts only the attempts that the guest has answered.
+func (m *monitor) watchPort(ctx context.Context, i int) {
+	check := &v1alpha1.Check{TCPSocket: &v1alpha1.TCPSocketCheck{Port: m.plan.ports[i]}, FailureThreshold: portFailureThreshold}
+	var t tally
+	for next := time.Now(); sleepUntil(ctx, next); {
+		next = time.Now().Add(seconds(defaultPeriodSeconds))
+		if err := m.attempt(ctx, check); err == nil || errors.Is(err, errRefused) {
+			t.count(check, err)
+			m.publish(&m.ports[i], t.result)
+		}
+	}
+}
+
+func (m *monitor) attempt(ctx context.Context, check *v1alpha1.Check) error {
+	guest, err := m.connection.open(ctx)
+	if err != nil {
+		return err
+	}
+	return Attempt(ctx, guest, check)
+}
+
+func (m *monitor) publish(slot *result, r result) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if *slot != r {
+		*slot = r
+		m.changed()
+	}
+}
+
+func (m *monitor) results() (checks, ports []result) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.Clone(m.checks), slices.Clone(m.ports)
+}
+
+// sleepUntil returns false if ctx has ended.
+func sleepUntil(ctx context.Context, t time.Time) bool {
+	select {
+	case <-ctx.Done():
+	case <-time.After(time.Until(t)):
+	}
+	return ctx.Err() == nil
+}

@@ -1,0 +1,137 @@
+package check
+
+import (
+	"context"
+	"reflect"
+	"sync"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/internal/controller/guestlock"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// The delay between two writes that change only the message of Healthy doubles within these limits.
+const minMessageDelay, maxMessageDelay = time.Second, time.Hour
+
+type environment interface {
+	// contract reads from a cache. It returns nil if the contract does not exist.
+	contract(k key) *v1alpha1.ComputeContract
+	updateStatus(ctx context.Context, c *v1alpha1.ComputeContract) error
+	dial(ctx context.Context, c *v1alpha1.ComputeContract) (Guest, error)
+}
+
+type reconciler struct {
+	environment
+	locks    *guestlock.Table
+	enqueue  func(key)
+	memories sync.Map // key → *memory, which only the key's reconcile uses
+}
+
+// memory is what the controller knows about a guest in addition to its status.
+type memory struct {
+	// monitor is nil while no checks may run.
+	monitor *monitor
+	// interrupted is true from a stop or a fence until the status shows that the checks have started over.
+	interrupted  bool
+	writtenAt    time.Time
+	messageDelay time.Duration
+}
+
+func (m *memory) stopMonitor() {
+	if m.monitor != nil {
+		m.monitor.stop()
+		m.monitor = nil
+	}
+}
+
+// stop stops all monitors. No reconcile may be running.
+func (r *reconciler) stop() {
+	var stopping sync.WaitGroup
+	for _, m := range r.memories.Range {
+		stopping.Go(m.(*memory).stopMonitor)
+	}
+	stopping.Wait()
+}
+
+func (r *reconciler) reconcile(ctx context.Context, k key) (time.Time, error) {
+	found, _ := r.memories.LoadOrStore(k, &memory{})
+	m, c := found.(*memory), r.contract(k)
+	if c == nil || !relevant(c) || !keepsGuest(c) {
+		m.stopMonitor()
+		r.memories.Delete(k)
+		return time.Time{}, nil
+	}
+	p := planFor(c)
+	if m.monitor != nil && !reflect.DeepEqual(m.monitor.plan, p) {
+		m.stopMonitor()
+	}
+	next := c.DeepCopy()
+	resumes := m.interrupted && p != nil
+	startsOver := resumes || c.Status.ChecksDigest != compute.ChecksDigest(&c.Spec)
+	if startsOver || compute.Reason(c, v1alpha1.ConditionHealthy) == "" {
+		startOver(next)
+	}
+	if p == nil {
+		m.interrupted = true
+		reportInterruption(next)
+		return time.Time{}, r.save(ctx, c, next)
+	}
+	if m.monitor == nil {
+		m.monitor = &monitor{plan: p, locks: r.locks, changed: func() { r.enqueue(k) }}
+		m.monitor.connection.dial = func(ctx context.Context) (Guest, error) { return r.dial(ctx, c) }
+		m.monitor.start(context.WithoutCancel(ctx), startingSince(next))
+	}
+	return r.report(ctx, m, c, next)
+}
+
+func keepsGuest(c *v1alpha1.ComputeContract) bool {
+	return compute.Held(c) && compute.HasGuest(c) && !compute.Departing(c)
+}
+
+// startingSince returns when the checks started over, or the zero time if they have passed since.
+func startingSince(c *v1alpha1.ComputeContract) time.Time {
+	if pending := compute.Condition(c, v1alpha1.ConditionHealthy, metav1.ConditionUnknown); pending != nil {
+		return pending.LastTransitionTime.Time
+	}
+	return time.Time{}
+}
+
+// report adds the monitor's results to next, and stores it. It postpones a change of only the message,
+// so that a guest cannot cause a write with each answer.
+func (r *reconciler) report(ctx context.Context, m *memory, stored, next *v1alpha1.ComputeContract) (requeueAt time.Time, err error) {
+	checks, ports := m.monitor.results()
+	reportChecks(next, checks)
+	reportPorts(next, m.monitor.plan.ports, ports)
+	was := meta.FindStatusCondition(stored.Status.Conditions, v1alpha1.ConditionHealthy)
+	is := meta.FindStatusCondition(next.Status.Conditions, v1alpha1.ConditionHealthy)
+	writtenAt, delay := m.writtenAt, m.messageDelay
+	switch due := writtenAt.Add(delay); {
+	case was == nil || is == nil:
+		delay = 0
+	case was.Status != is.Status || !was.LastTransitionTime.Equal(&is.LastTransitionTime):
+		delay = 0
+	case was.Message == is.Message:
+	case time.Now().Before(due):
+		*is, requeueAt = *was, due
+	default:
+		writtenAt, delay = time.Now(), min(max(2*delay, minMessageDelay), maxMessageDelay)
+	}
+	if err := r.save(ctx, stored, next); err != nil {
+		return time.Time{}, err
+	}
+	m.interrupted, m.writtenAt, m.messageDelay = false, writtenAt, delay
+	return requeueAt, nil
+}
+
+func (r *reconciler) save(ctx context.Context, stored, next *v1alpha1.ComputeContract) error {
+	if equality.Semantic.DeepEqual(stored.Status, next.Status) {
+		return nil
+	}
+	return framework.IgnoreGone(r.updateStatus(ctx, next))
+}

@@ -1,0 +1,198 @@
+package check
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/util/compute"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+const healthy, unhealthy, pending = metav1.ConditionTrue, metav1.ConditionFalse, metav1.ConditionUnknown
+
+func (w *world) set(kind string, status metav1.ConditionStatus, reason string) {
+	meta.SetStatusCondition(&w.stored.Status.Conditions, metav1.Condition{Type: kind, Status: status, Reason: reason})
+}
+
+func TestServiceStartsFailsAndRecovers(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.exitCode = 2
+		require.Equal(t, "check 1 (command pg_isready): exit code 2", w.after(time.Minute, pending).Message)
+		w.exitCode = 0
+		w.after(time.Second, healthy)
+
+		w.writes, w.attempts = 0, 0
+		w.after(time.Hour, healthy)
+		require.Equal(t, 120, w.attempts)
+		w.exitCode = 1
+		w.after(89*time.Second, healthy)
+		require.Zero(t, w.writes)
+		w.after(time.Second, unhealthy)
+		w.exitCode = 0
+		w.after(30*time.Second, healthy)
+		require.Equal(t, 1, w.logins)
+
+		w.stored.Spec.Checks = nil
+		w.pass(0)
+		require.Empty(t, w.stored.Status.Conditions)
+		require.Empty(t, w.stored.Status.ChecksDigest)
+		require.True(t, ended(w.session))
+	})
+}
+
+func TestChangedChecksStartOver(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.exitCode = 1
+		w.after(time.Hour, pending)
+		w.exitCode = 0
+		w.stored.Spec.Checks = append(w.stored.Spec.Checks, v1alpha1.Check{
+			TCPSocket: &v1alpha1.TCPSocketCheck{Port: 80}, InitialDelaySeconds: 10, SuccessThreshold: 3,
+		})
+		changed := time.Now()
+		require.Equal(t, changed, w.after(11*time.Second, pending).LastTransitionTime.Time)
+		w.after(time.Second, healthy)
+	})
+}
+
+func TestRestartOfTheControllerWritesNothing(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.after(0, healthy)
+		w.restart()
+		w.writes, w.exitCode = 0, 1
+		w.after(59*time.Second, healthy)
+		require.Zero(t, w.writes)
+		w.after(time.Second, unhealthy)
+		w.restart()
+		w.after(time.Hour, unhealthy)
+		require.Equal(t, 1, w.writes)
+	})
+}
+
+func TestOnlyALastingFailureToLogInCounts(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.stored.Spec.Checks[0].FailureThreshold = 1
+		w.after(0, healthy)
+		w.session.end()
+		w.writes, w.apiDown = 0, true
+		w.pass(time.Hour)
+		w.apiDown, w.unreachable = false, true
+		w.after(50*time.Second, healthy)
+		require.Zero(t, w.writes)
+		require.Contains(t, w.after(time.Minute, unhealthy).Message, "cannot log in")
+		w.unreachable = false
+		w.after(maxLoginDelay, healthy)
+	})
+}
+
+func TestVaryingAnswersCauseFewWrites(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		for range 3600 {
+			w.exitCode++
+			w.pass(time.Second)
+		}
+		require.Less(t, w.writes, 16)
+		require.Contains(t, w.after(maxMessageDelay, pending).Message, "exit code 3600")
+	})
+}
+
+func TestChecksStartOverAfterAnInterruption(t *testing.T) {
+	for name, interrupt := range map[string]func(*world){
+		"stop":       func(w *world) { w.stored.Spec.PowerState = v1alpha1.PowerStopped },
+		"suspension": func(w *world) { w.set(v1alpha1.ConditionGuestStopped, metav1.ConditionTrue, v1alpha1.ReasonSuspended) },
+		"fence":      func(w *world) { w.stored.Status.Data = &v1alpha1.GuestDataStatus{FenceID: "requested"} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, w *world) {
+				w.after(0, healthy)
+				atOnce, cancel := context.WithCancel(t.Context())
+				cancel()
+				require.Error(t, w.locks.AwaitNoChecks(atOnce, w.stored.UID))
+				interrupt(w)
+				w.attempts = 0
+				w.after(time.Hour, pending)
+				require.Zero(t, w.attempts)
+				require.True(t, ended(w.session))
+				require.NoError(t, w.locks.AwaitNoChecks(atOnce, w.stored.UID))
+
+				w.stored.Spec.PowerState, w.stored.Status.Data, w.exitCode = "", nil, 1
+				meta.RemoveStatusCondition(&w.stored.Status.Conditions, v1alpha1.ConditionGuestStopped)
+				resumed := time.Now()
+				require.Equal(t, resumed, w.after(time.Hour, pending).LastTransitionTime.Time)
+				w.exitCode = 0
+				w.after(time.Second, healthy)
+			})
+		})
+	}
+}
+
+func TestProcessesFromBeforeARestartDoNotPass(t *testing.T) {
+	simulate(t, func(_ *testing.T, w *world) {
+		w.after(0, healthy)
+		w.stored.Spec.RestartToken = "1"
+		w.after(time.Minute, pending)
+		w.stored.Status.Attempt.Power = new(w.stored.Spec.Power())
+		w.set(v1alpha1.ConditionPowerApplied, metav1.ConditionFalse, v1alpha1.ReasonPowerPending)
+		w.after(time.Minute, pending)
+		w.set(v1alpha1.ConditionPowerApplied, metav1.ConditionTrue, v1alpha1.ReasonPowerApplied)
+		w.after(0, healthy)
+	})
+}
+
+func TestBackupExcusesOnlyItsPause(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.stored.Spec.Data = &v1alpha1.ContractData{}
+		w.stored.Spec.Checks[0].PeriodSeconds, w.stored.Spec.Checks[0].FailureThreshold = 1, 1
+		w.after(0, healthy)
+		end := w.locks.BeginBackup(w.stored.UID)
+		for _, symptom := range []*bool{&w.hangs, &w.paused} {
+			w.writes, *symptom = 0, true
+			w.pass(w.stored.Spec.Data.MaxPause())
+			*symptom = false
+			w.after(time.Minute, healthy)
+			require.Zero(t, w.writes)
+		}
+		w.exitCode = 1
+		w.after(time.Second, unhealthy)
+		w.exitCode = 0
+		w.after(time.Second, healthy)
+		w.hangs = true
+		require.Contains(t, w.after(time.Minute, unhealthy).Message, "timed out after 5s")
+
+		end()
+		w.hangs = false
+		w.after(time.Minute, healthy)
+		w.hangs = true
+		w.after(6*time.Second, unhealthy)
+	})
+}
+
+func TestClosedPortOfARoute(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		reasonAfter := func(d time.Duration) string {
+			w.pass(d)
+			return compute.Reason(w.stored, v1alpha1.ConditionRoutesOpen)
+		}
+		w.stored.Spec.Checks, w.portClosed = nil, true
+		w.stored.Annotations = map[string]string{v1alpha1.AnnotationRoutePorts: "8080"}
+		w.set(v1alpha1.ConditionConfigured, metav1.ConditionUnknown, v1alpha1.ReasonUserDataRuns)
+		require.Empty(t, reasonAfter(10*time.Minute))
+		w.stored.Status.UserDataKeepsRunning = true
+		require.Empty(t, reasonAfter(time.Minute))
+		require.Equal(t, v1alpha1.ReasonPortClosed, reasonAfter(time.Minute))
+		w.restart()
+		w.pass(time.Hour)
+		require.Equal(t, 1, w.writes)
+
+		w.portClosed = false
+		require.Empty(t, reasonAfter(30*time.Second))
+		w.portClosed = true
+		require.Equal(t, v1alpha1.ReasonPortClosed, reasonAfter(time.Hour))
+		w.stored.Annotations = nil
+		require.Empty(t, reasonAfter(0))
+	})
+}

@@ -1,0 +1,99 @@
+package check
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/util/compute"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// startOver discards the result of the checks.
+func startOver(c *v1alpha1.ComputeContract) {
+	meta.RemoveStatusCondition(&c.Status.Conditions, v1alpha1.ConditionHealthy)
+	c.Status.ChecksDigest = ""
+	if pending := compute.Health(c); pending != nil {
+		setHealthy(c, pending.Status, pending.Reason, pending.Message)
+		c.Status.ChecksDigest = compute.ChecksDigest(&c.Spec)
+	}
+}
+
+// reportInterruption withdraws the results, so that the guest is not Ready at the moment it runs again.
+func reportInterruption(c *v1alpha1.ComputeContract) {
+	meta.RemoveStatusCondition(&c.Status.Conditions, v1alpha1.ConditionRoutesOpen)
+	if len(c.Spec.Checks) > 0 {
+		setHealthy(c, metav1.ConditionUnknown, v1alpha1.ReasonChecksPending, "the checks start when the guest runs again")
+	}
+}
+
+// reportChecks leaves the condition unchanged while the results are incomplete.
+func reportChecks(c *v1alpha1.ComputeContract, results []result) {
+	starting := !startingSince(c).IsZero()
+	var failures []string
+	for i, r := range results {
+		if r.verdict == failing || starting && r.failure != "" {
+			failures = append(failures, fmt.Sprintf("check %d (%s): %s", i+1, printable.Line(describe(&c.Spec.Checks[i])), r.failure))
+		}
+	}
+	switch message := strings.Join(failures[:min(len(failures), maxFailuresShown)], "; "); {
+	case len(results) == 0:
+	case allPass(results):
+		setHealthy(c, metav1.ConditionTrue, v1alpha1.ReasonChecksPassed, "")
+	case message == "":
+	case starting:
+		setHealthy(c, metav1.ConditionUnknown, v1alpha1.ReasonChecksPending, message)
+	default:
+		setHealthy(c, metav1.ConditionFalse, v1alpha1.ReasonCheckFailed, message)
+	}
+}
+
+func reportPorts(c *v1alpha1.ComputeContract, ports []int32, results []result) {
+	if i := slices.IndexFunc(results, func(r result) bool { return r.verdict == failing }); i >= 0 {
+		meta.SetStatusCondition(&c.Status.Conditions, metav1.Condition{
+			Type: v1alpha1.ConditionRoutesOpen, Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonPortClosed,
+			Message: fmt.Sprintf("a route leads to port %d, but nothing listens there on the guest's loopback interface", ports[i]),
+		})
+	} else if allPass(results) {
+		meta.RemoveStatusCondition(&c.Status.Conditions, v1alpha1.ConditionRoutesOpen)
+	}
+}
+
+func allPass(results []result) bool {
+	return !slices.ContainsFunc(results, func(r result) bool { return r.verdict != passing })
+}
+
+// setHealthy sets no observedGeneration. The digest has that purpose, and survives unrelated edits.
+func setHealthy(c *v1alpha1.ComputeContract, status metav1.ConditionStatus, reason, message string) {
+	meta.SetStatusCondition(&c.Status.Conditions, metav1.Condition{Type: v1alpha1.ConditionHealthy, Status: status, Reason: reason, Message: message})
+}
+
+// maxFailuresShown keeps the message short.
+const maxFailuresShown = 3
+
+// shellProgram finds the program with which a shell's script begins.
+var shellProgram = regexp.MustCompile(`^\S*sh -c ([\w./-]+)(\s|$)`)
+
+// describe names a check. It omits arguments, queries and headers, because notifications repeat the message.
+func describe(check *v1alpha1.Check) string {
+	switch {
+	case check.Exec != nil:
+		program := check.Exec.Command[0]
+		if match := shellProgram.FindStringSubmatch(strings.Join(check.Exec.Command, " ")); match != nil {
+			program = match[1]
+		}
+		return fmt.Sprintf("command %.40s", program)
+	case check.HTTPGet != nil:
+		path, _, _ := strings.Cut(check.HTTPGet.Path, "?")
+		return fmt.Sprintf("GET %.40s on port %d", cmp.Or(path, "/"), check.HTTPGet.Port)
+	case check.TCPSocket != nil:
+		return fmt.Sprintf("port %d", check.TCPSocket.Port)
+	}
+	return "unknown"
+}

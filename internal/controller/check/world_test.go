@@ -1,0 +1,161 @@
+package check
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/controller/guestlock"
+	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
+	"socialweb.computer/infra-apiserver/internal/guest/client"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// world is an API server with one contract, and that contract's guest. It runs on synctest's fake clock.
+type world struct {
+	t          *testing.T
+	reconciler *reconciler
+	locks      guestlock.Table
+	events     chan struct{}
+	stored     *v1alpha1.ComputeContract
+	writes     int
+
+	// mu guards the remaining fields. The test holds it except while it calls the reconciler or lets time pass.
+	mu                         sync.Mutex
+	apiDown, unreachable       bool
+	hangs, paused, portClosed  bool
+	exitCode, logins, attempts int
+	session                    *session
+}
+
+// simulate runs a test with a guest that has one exec check with the default settings.
+func simulate(t *testing.T, test func(*testing.T, *world)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{t: t, events: make(chan struct{}, 1), stored: &v1alpha1.ComputeContract{}}
+		w.stored.Spec.Checks = []v1alpha1.Check{{Exec: &v1alpha1.ExecCheck{Command: []string{"sh", "-c", "pg_isready --password=secret"}}}}
+		w.stored.Status = v1alpha1.ComputeContractStatus{Phase: v1alpha1.ComputeHeld, Attempt: &v1alpha1.ContractAttempt{}, Receipt: &v1alpha1.ContractReceipt{}}
+		w.mu.Lock()
+		w.restart()
+		defer w.restart()
+		test(t, w)
+	})
+}
+
+// restart replaces the controller. The new one does nothing until time passes.
+func (w *world) restart() {
+	w.mu.Unlock()
+	defer w.mu.Lock()
+	if w.reconciler != nil {
+		w.reconciler.stop()
+	}
+	w.reconciler = &reconciler{environment: w, locks: &w.locks, enqueue: w.enqueue}
+}
+
+func (w *world) enqueue(key) {
+	select {
+	case w.events <- struct{}{}:
+	default:
+	}
+}
+
+// pass runs the controller for a duration, including what is due at its end.
+func (w *world) pass(d time.Duration) {
+	w.mu.Unlock()
+	defer w.mu.Lock()
+	for end := time.After(d + time.Millisecond); ; {
+		var requeue <-chan time.Time
+		if at, err := w.reconciler.reconcile(w.t.Context(), key{}); err != nil {
+			requeue = time.After(time.Second)
+		} else if !at.IsZero() {
+			requeue = time.After(time.Until(at))
+		}
+		select {
+		case <-w.events:
+		case <-requeue:
+		case <-end:
+			return
+		}
+	}
+}
+
+// after lets time pass, and returns the condition Healthy, which must have the given status.
+func (w *world) after(d time.Duration, want metav1.ConditionStatus) metav1.Condition {
+	w.t.Helper()
+	w.pass(d)
+	health := compute.Health(w.stored)
+	require.Equal(w.t, want, health.Status, health.Message)
+	return *health
+}
+
+func (w *world) contract(key) *v1alpha1.ComputeContract { return w.stored.DeepCopy() }
+
+func (w *world) updateStatus(_ context.Context, c *v1alpha1.ComputeContract) error {
+	if w.apiDown {
+		return errors.New("the API server is down")
+	}
+	w.stored.Status = c.Status
+	w.writes++
+	w.enqueue(key{})
+	return nil
+}
+
+func (w *world) dial(context.Context, *v1alpha1.ComputeContract) (Guest, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch {
+	case w.apiDown:
+		return nil, guestlogin.ErrNoCertificate
+	case w.unreachable:
+		return nil, client.ErrUnreachable
+	}
+	w.logins++
+	done := make(chan struct{})
+	w.session = &session{world: w, done: done, end: sync.OnceFunc(func() { close(done) })}
+	return w.session, nil
+}
+
+type session struct {
+	*world
+	done chan struct{}
+	end  func()
+}
+
+func (s *session) ExitCode(ctx context.Context, _ []string) (int, error) {
+	s.mu.Lock()
+	s.attempts++
+	code, hangs, paused := s.exitCode, s.hangs, s.paused
+	s.mu.Unlock()
+	if paused {
+		return 0, client.ErrPaused
+	}
+	if hangs {
+		<-ctx.Done()
+	}
+	return code, ctx.Err()
+}
+
+func (s *session) DialPort(context.Context, int) (net.Conn, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.portClosed {
+		return nil, client.ErrPortClosed
+	}
+	conn, _ := net.Pipe()
+	return conn, nil
+}
+
+func (s *session) Done() <-chan struct{} { return s.done }
+
+func (s *session) Close() error {
+	s.end()
+	return nil
+}

@@ -1,0 +1,46 @@
+package secrets
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/api/equality"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+const checksChanged = "spec.checks: a check runs commands as root and reaches a guest's loopback ports"
+
+// checkChange returns "" if a write leaves the checks unchanged, or only removes those without a contract.
+func checkChange(now, was *socialweb.InfraSpec) string {
+	kept := slices.DeleteFunc(slices.Clone(was.Checks), func(check socialweb.Check) bool {
+		stillChecked := slices.ContainsFunc(now.Checks, func(other socialweb.Check) bool { return other.Contract == check.Contract })
+		return !stillChecked && versioned(now, check.Contract) == nil
+	})
+	if equality.Semantic.DeepEqual(now.Checks, kept) {
+		return ""
+	}
+	return checksChanged
+}
+
+// admitGuestChecks authorizes a write that changes what is checked in a ComputeContract's guest. The
+// argument old is nil for a create request.
+func admitGuestChecks(ctx context.Context, r Reader, c, old *socialweb.ComputeContract) error {
+	if old == nil {
+		old = &socialweb.ComputeContract{}
+	}
+	change := ""
+	switch {
+	case !equality.Semantic.DeepEqual(c.Spec.Checks, old.Spec.Checks):
+		change = checksChanged
+	case c.Annotations[v1alpha1.AnnotationRoutePorts] != old.Annotations[v1alpha1.AnnotationRoutePorts]:
+		change = fmt.Sprintf("metadata.annotations[%s]: the requester connects to these loopback ports", v1alpha1.AnnotationRoutePorts)
+	}
+	if err := requireLogin(ctx, r, change); err != nil {
+		return apierrors.NewForbidden(socialweb.Resource("computecontracts"), c.Name, err)
+	}
+	return nil
+}
