@@ -18,6 +18,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/util/awake"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -25,12 +26,17 @@ import (
 // orphanReceiptEvery is the minimum time between two reads of an orphan's receipt.
 const orphanReceiptEvery = time.Hour
 
+// maxDescribedOrphans limits the orphans that the condition Orphans identifies.
+const maxDescribedOrphans = 3
+
 // orphanCensus describes the orphans that the last reconcile of an account found.
 type orphanCensus struct {
 	// checked maps each orphan's key to the time at which its receipt was last read.
 	checked map[string]time.Time
 	// abandoned counts other installations' guests whose heartbeat is stale.
 	abandoned int
+	// descriptions identifies the oldest orphans for their owner.
+	descriptions []string
 }
 
 // keepOrphans sends heartbeats for the live awards that have no ComputeContract, and reports their
@@ -57,6 +63,9 @@ func (a *accountPass) keepOrphans(ctx context.Context, k Key) error {
 		if !guest.Ours {
 			census.abandoned++
 			continue
+		}
+		if len(census.descriptions) < maxDescribedOrphans {
+			census.descriptions = append(census.descriptions, describeOrphan(guest.Award))
 		}
 		checked, known := previous.checked[guest.Key]
 		if awake.Elapsed(checked, a.now) >= orphanReceiptEvery {
@@ -86,6 +95,17 @@ func (a *accountPass) keepOrphans(ctx context.Context, k Key) error {
 	return errors.Join(append(errs, a.API.SetOrphansCondition(ctx, k.Workspace, k.Repo, census.condition(a.now)))...)
 }
 
+// describeOrphan identifies a guest. The award of a private deployment contains no name.
+func describeOrphan(award recovery.Award) string {
+	name := "a private guest"
+	if s := award.Subject; s != nil && s.Record != "" {
+		_, key := market.SplitURI(s.Record)
+		name = key.RKey + "/" + s.Contract
+	}
+	text := fmt.Sprintf("%s (award %s at %s, rented at %s)", name, award.Key, award.Bidder, award.CreatedAt.UTC().Format(time.RFC3339))
+	return printable.Truncate(printable.Line(text), 250)
+}
+
 // guestEnded reports whether an award has a final receipt. A missing receipt proves nothing.
 func (a *accountPass) guestEnded(ctx context.Context, award recovery.Award) bool {
 	rfp := market.URI(a.DID, atproto.Key{Collection: lexicons.MarketRFP, RKey: award.Key})
@@ -107,7 +127,8 @@ func (c orphanCensus) condition(now time.Time) *metav1.Condition {
 	}
 	if len(c.checked) > 0 {
 		out.Reason = v1alpha1.ReasonUnknownGuest
-		messages = append(messages, fmt.Sprintf("%d guest(s) run without a ComputeContract; run `kubectl infra orphans`, then adopt or release them", len(c.checked)))
+		messages = append(messages, fmt.Sprintf("%d guest(s) run without a ComputeContract, including %s; run `kubectl infra orphans`, then adopt or release them",
+			len(c.checked), strings.Join(c.descriptions, " and ")))
 	}
 	if len(messages) == 0 {
 		return nil
