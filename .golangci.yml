@@ -174,6 +174,7 @@ linters:
             - socialweb.computer/infra-apiserver/internal/console
             - socialweb.computer/infra-apiserver/internal/guest/client
             - socialweb.computer/infra-apiserver/internal/market
+            - socialweb.computer/infra-apiserver/internal/problem
             - socialweb.computer/infra-apiserver/internal/util
             - socialweb.computer/infra-apiserver/lexicons
             - socialweb.computer/infra-apiserver/pkg/apis
@@ -218,6 +219,25 @@ linters:
             - socialweb.computer/infra-apiserver/internal/gateway/proxy
             - socialweb.computer/infra-apiserver/internal/guest/client
             - socialweb.computer/infra-apiserver/internal/market
+            - socialweb.computer/infra-apiserver/internal/problem
+            - socialweb.computer/infra-apiserver/internal/util
+            - socialweb.computer/infra-apiserver/pkg/apis
+        problem:
+          list-mode: lax
+          files: ["**/internal/problem/**", "!$test"]
+          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the plugin links the list of problems"}]
+          allow:
+            - socialweb.computer/infra-apiserver/internal/client
+            - socialweb.computer/infra-apiserver/internal/market/recovery
+            - socialweb.computer/infra-apiserver/internal/util
+            - socialweb.computer/infra-apiserver/pkg/apis
+        notifier:
+          list-mode: lax
+          files: ["**/internal/controller/notifier/**", "!$test"]
+          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the notifier is only a client of the API"}]
+          allow:
+            - socialweb.computer/infra-apiserver/internal/client
+            - socialweb.computer/infra-apiserver/internal/problem
             - socialweb.computer/infra-apiserver/internal/util
             - socialweb.computer/infra-apiserver/pkg/apis
         gateway:

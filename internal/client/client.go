@@ -123,6 +123,7 @@ func (c *Client) each(ctx context.Context, k *Kind, o metav1.ListOptions, do fun
 		if err != nil {
 			return "", err
 		}
+		o.ResourceVersion = "" // The server refuses a version together with a continue token.
 		if o.Continue = m.GetContinue(); o.Continue == "" {
 			return m.GetResourceVersion(), nil
 		}

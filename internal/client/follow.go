@@ -53,13 +53,14 @@ type Follower interface {
 func IsRefused(err error) bool { return apierrors.IsForbidden(err) || apierrors.IsNotFound(err) }
 
 // Follow lists and watches a kind until ctx is canceled. It lists again after each failure. If the
-// user may list the kind but not watch it, Follow polls.
+// user may list the kind but not watch it, Follow polls. It reads the server's cache, so it also works
+// during an outage of a PDS.
 func (c *Client) Follow(ctx context.Context, k *Kind, f Follower) {
 	for ctx.Err() == nil {
 		f.Listing(k)
 		var objects []runtime.Object
 		limited, cancel := context.WithTimeout(ctx, followListTimeout)
-		version, err := c.FailFast().each(limited, k, metav1.ListOptions{}, func(o runtime.Object) { objects = append(objects, o) })
+		version, err := c.FailFast().each(limited, k, metav1.ListOptions{ResourceVersion: "0"}, func(o runtime.Object) { objects = append(objects, o) })
 		cancel()
 		if ctx.Err() != nil {
 			return

@@ -105,8 +105,19 @@ func offerState(o *v1alpha1.ComputeOffer, guests int32) string {
 }
 
 func offerProblems(o *v1alpha1.ComputeOffer) (problems []HostProblem) {
+	for _, c := range FailingConditions(o) {
+		problems = append(problems, HostProblem{c.Reason, c.Message})
+	}
+	return problems
+}
+
+// FailingConditions returns the conditions of an offer that report a fault, one for each reason.
+func FailingConditions(o *v1alpha1.ComputeOffer) (found []metav1.Condition) {
 	if meta.FindStatusCondition(o.Status.Conditions, v1alpha1.ConditionReady) == nil {
-		problems = append(problems, HostProblem{"NotPublished", "the offer is not published yet: check that the bidder is running"})
+		found = append(found, metav1.Condition{
+			Type: v1alpha1.ConditionReady, Reason: "NotPublished", Message: "the offer is not published yet: check that the bidder is running",
+			LastTransitionTime: o.CreationTimestamp,
+		})
 	}
 	for _, c := range o.Status.Conditions {
 		var failing bool
@@ -119,11 +130,11 @@ func offerProblems(o *v1alpha1.ComputeOffer) (problems []HostProblem) {
 			failing = c.Reason == "BootFailed" || c.Reason == "Unsupported"
 		}
 		// Ready repeats the reason of the condition that makes the offer unready.
-		if failing && !slices.ContainsFunc(problems, func(p HostProblem) bool { return p.Reason == c.Reason }) {
-			problems = append(problems, HostProblem{c.Reason, c.Message})
+		if failing && !slices.ContainsFunc(found, func(f metav1.Condition) bool { return f.Reason == c.Reason }) {
+			found = append(found, c)
 		}
 	}
-	return problems
+	return found
 }
 
 // GuestsOf returns the guests of an offer that are not being deleted.

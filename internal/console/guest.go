@@ -34,14 +34,6 @@ func (g *guest) declared() client.DeclaredGuest {
 	return client.DeclaredGuest{Deployment: g.d, Contract: g.Contract}
 }
 
-// conditions returns the conditions of the ComputeContract, or else those of the deployment.
-func (g *guest) conditions() []metav1.Condition {
-	if g.cc != nil {
-		return g.cc.Status.Conditions
-	}
-	return g.d.Status.Conditions
-}
-
 // guestsOf returns the guests of a deployment. The caller must hold the lock.
 func (h *hub) guestsOf(d *client.Deployment) (guests []*guest) {
 	shadowed := d.Kind != client.Infras && h.deployments[client.Target{Kind: client.Infras, Name: d.Name}] != nil
@@ -189,6 +181,8 @@ func progress(g *guest) string {
 	switch {
 	case g.State == client.StateRequesting:
 		return "Waiting for bids"
+	case g.State == client.StateStarting && g.Status.Reason == v1alpha1.ReasonChecksPending:
+		return "Waiting for the checks to pass"
 	case g.State == client.StateStarting:
 		return "The host is starting the guest"
 	case g.State == client.StateRestoring:

@@ -86,3 +86,21 @@ func TestLogLimits(t *testing.T) {
 	awaitLogs(maxStreams - 1)
 	check("x", 1, "complete")
 }
+
+// A guest waits for its checks, and later fails them. Its terminal must stay available.
+func TestChecksInTheConsole(t *testing.T) {
+	t.Parallel()
+	m := newMockAPI(t)
+	m.items.Store("infras", inState("web", "Starting", "ChecksPending"))
+	p := m.start(t)
+	var detail GuestDetail
+	p.must("/api/guest"+query(p.awaitState("inf/web/guest", "Starting")), nil, &detail)
+	require.Equal(t, "Waiting for the checks to pass", detail.Progress)
+	require.Empty(t, p.status.Problems)
+
+	m.events <- inState("web", "Unhealthy", "CheckFailed")
+	p.await("the problem", func() bool { return len(p.status.Problems) == 1 })
+	row := p.rows["inf/web/guest"]
+	require.Equal(t, []any{"Unhealthy", "bad", true}, []any{row.State, row.Tone, row.Reachable})
+	require.Equal(t, "kubectl infra ssh web", p.status.Problems[0].Command)
+}

@@ -25,7 +25,7 @@ import (
 func TestGuests(t *testing.T) {
 	t.Parallel()
 	dev := testdev.Start(t, testdev.Options{Controller: true, Guests: testguest.Program(t)})
-	// Both tests leave a kept disk, and the problem names only the earlier one.
+	// Both tests leave a kept disk, and the note names only the earlier one.
 	keepDisks := func(t *testing.T, p *page) {
 		testLifecycle(t, p)
 		testBackups(t, p)
@@ -110,9 +110,9 @@ func testLifecycle(t *testing.T, p *page) {
 	}
 	p.act("delete", row, "")
 	p.await("the deletion and the kept disk", func() bool {
-		return p.rows[row.Key].Key == "" && slices.ContainsFunc(p.status.Problems, func(p Problem) bool { return p.Command == "kubectl infra undelete" })
+		return p.rows[row.Key].Key == "" && slices.ContainsFunc(p.status.Notes, func(p Problem) bool { return p.Command == "kubectl infra undelete" })
 	})
-	require.Contains(t, fmt.Sprint(p.status.Problems), "the ended guest web")
+	require.Contains(t, fmt.Sprint(p.status.Notes), "the ended guest web")
 	require.Contains(t, fetch(t, opened), errNotOpen.Message)
 }
 

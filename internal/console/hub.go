@@ -79,10 +79,13 @@ type hub struct {
 	hostingDirty bool
 	// owners maps the name of a ComputeContract to the name of its deployment.
 	owners map[string]string
-	// keys and problems belong to the deployments of a name.
-	keys     map[string][]string
-	problems map[string][]Problem
-	rows     map[string]GuestRow
+	// keys contains the keys of the rows for each deployment name.
+	keys map[string][]string
+	rows map[string]GuestRow
+	// problems was computed at problemsAt. problemsDirty is true if an object has changed since then.
+	problems      []Problem
+	problemsAt    time.Time
+	problemsDirty bool
 	// status and hosting are replaced, and never modified.
 	status      *Status
 	hosting     *Hosting
@@ -95,7 +98,7 @@ func newHub(o *Options) *hub {
 		sources: map[*client.Kind]*source{}, deployments: map[client.Target]*client.Deployment{}, contracts: map[string]*v1alpha1.ComputeContract{},
 		repos: map[string]*v1alpha1.AtprotoRepo{}, offers: map[string]*hosting.ComputeOffer{}, hosted: map[string]*hosting.ManagedDeployment{},
 		handles: map[string]string{}, dirty: sets.New[string](), owners: map[string]string{}, keys: map[string][]string{},
-		problems: map[string][]Problem{}, rows: map[string]GuestRow{}, subscribers: sets.New[*subscriber](),
+		rows: map[string]GuestRow{}, subscribers: sets.New[*subscriber](),
 	}
 	for _, k := range slices.Concat(guestKinds, []*client.Kind{client.AtprotoRepos, client.ComputeOffers, client.ManagedDeployments}) {
 		h.sources[k] = &source{}
@@ -169,6 +172,7 @@ func (h *hub) Listed(k *client.Kind, objects []runtime.Object, err error) {
 	defer h.mu.Unlock()
 	defer signal(h.changed)
 	*h.sources[k], h.hostingDirty = source{answered: true, err: err}, true
+	h.problemsAt = time.Time{}
 	if isOutage(k, err) {
 		return
 	}
@@ -197,6 +201,7 @@ func (h *hub) Changed(_ *client.Kind, e watch.Event) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.store(e.Object, e.Type == watch.Deleted)
+	h.problemsDirty = true
 	signal(h.changed)
 }
 
@@ -262,6 +267,7 @@ func (h *hub) publish(tick bool) {
 		h.updateRows(name)
 	}
 	clear(h.dirty)
+	h.updateProblems(tick)
 	if status := h.newStatus(); !reflect.DeepEqual(status, h.status) {
 		h.status = status
 	}
@@ -282,7 +288,6 @@ func (h *hub) publish(tick bool) {
 func (h *hub) updateRows(name string) {
 	gone := sets.New(h.keys[name]...)
 	var keys, changed []string
-	var problems []Problem
 	for _, k := range []*client.Kind{client.Infras, client.EphemeralInfras} {
 		d := h.deployments[client.Target{Kind: k, Name: name}]
 		if d == nil {
@@ -291,9 +296,7 @@ func (h *hub) updateRows(name string) {
 		for _, r := range slices.Concat(d.Status.Requests, d.Status.Replacements) {
 			h.owners[r.ComputeContract] = name
 		}
-		guests := h.guestsOf(d)
-		problems = append(problems, h.deploymentProblems(d, guests)...)
-		for _, g := range guests {
+		for _, g := range h.guestsOf(d) {
 			row := h.newRow(g)
 			if keys = append(keys, row.Key); !reflect.DeepEqual(row, h.rows[row.Key]) {
 				h.rows[row.Key], changed = row, append(changed, row.Key)
@@ -306,7 +309,6 @@ func (h *hub) updateRows(name string) {
 		changed = append(changed, key)
 	}
 	put(h.keys, name, keys, len(keys) == 0)
-	put(h.problems, name, problems, len(problems) == 0)
 	for s := range h.subscribers {
 		s.keys.Insert(changed...)
 	}

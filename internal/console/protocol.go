@@ -45,15 +45,20 @@ type Status struct {
 	// Denied has a sentence for each kind that the user may not list. The table may then be incomplete.
 	Denied   []string  `json:"denied,omitempty"`
 	Problems []Problem `json:"problems,omitempty"`
+	// Notes describes drains and kept disks. The user has asked for them, so they are no problems.
+	Notes []Problem `json:"notes,omitempty"`
 	// HasTerminal is false if this build lacks xterm.js.
 	HasTerminal bool `json:"hasTerminal"`
 }
 
 // Problem is something that requires the user's attention.
 type Problem struct {
-	Key     string `json:"key"`
-	Title   string `json:"title"`
-	Message string `json:"message"`
+	Key      string `json:"key"`
+	Title    string `json:"title"`
+	Message  string `json:"message"`
+	Critical bool   `json:"critical,omitempty"`
+	// Remedy states the deadline, and what to do.
+	Remedy string `json:"remedy,omitempty"`
 	// Command is a command to copy. It never contains text from the message.
 	Command string `json:"command,omitempty"`
 }

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -79,6 +80,13 @@ func (m *mockAPI) start(t *testing.T) *page { return start(t, &rest.Config{Host:
 func infra(name, state, conditions string) string {
 	return fmt.Sprintf(`{"apiVersion":"socialweb.computer/v1alpha1","kind":"Infra","metadata":{"name":%q,"uid":"u"},`+
 		`"spec":{"contracts":[{"name":"guest","state":%q}]},"status":{"conditions":[%s]}}`, name, state, conditions)
+}
+
+// inState returns an Infra whose deployed guest has just entered a state.
+func inState(name, state, reason string) string {
+	status := fmt.Sprintf(`"status":{"contracts":[{"name":"guest","phase":"Deployed"}],"states":[{"contract":"guest","state":%q,"reason":%q,"since":%q}],`,
+		state, reason, time.Now().Format(time.RFC3339))
+	return strings.Replace(infra(name, "Requested", ""), `"status":{`, status, 1)
 }
 
 func condition(kind, status, reason string) string {
@@ -194,21 +202,23 @@ func TestProblems(t *testing.T) {
 	t.Parallel()
 	m := newMockAPI(t)
 	hold := condition("OnHold", "True", "RepositoryRolledBack")
-	ending := strings.Replace(infra("d", "Requested", condition("Ending", "True", "Notice")), `"status":{`, `"status":{"contracts":[{"name":"guest","phase":"Deployed"}],`, 1)
+	ending := inState("d", "Ending", "Notice")
 	m.items.Store("infras", strings.Join([]string{infra("a", "Staged", hold), infra("b;id", "Staged", hold), infra("c", "Staged", condition("OnHold", "True", "UnknownGuest")), ending}, ","))
 	m.items.Store("atprotorepos", fmt.Sprintf(`{"metadata":{"name":"me"},"spec":{"credentialsRef":{"name":"me"}},"status":{"did":"did:plc:me","handle":"me.test","conditions":[%s,%s,%s]}}`,
 		condition("Orphans", "True", "UnknownGuest"), condition("Executor", "False", "OtherExecutor"), condition("SessionExpiring", "True", "ExpiresSoon")))
 	m.items.Store("computeoffers", `{"metadata":{"name":"o"},"spec":{"drain":{"at":"2030-01-01T00:00:00Z"}}}`)
 	m.failures.Store("GET manageddeployments", 403)
 	p := m.start(t)
-	p.await("the problems", func() bool { return len(p.status.Problems) == 8 && p.hosting.Message == "mock failure" })
+	p.await("the problems", func() bool {
+		return len(p.status.Problems) == 7 && len(p.status.Notes) == 1 && p.hosting.Message == "mock failure"
+	})
 	var commands []string
-	for _, problem := range p.status.Problems {
+	for _, problem := range slices.Concat(p.status.Problems, p.status.Notes) {
 		commands = append(commands, strings.TrimPrefix(problem.Command, "kubectl infra "))
 		require.False(t, strings.ContainsAny(problem.Message, "\n\x1b\u202e") || len(problem.Message) > maxText+3, "unsafe message %q", problem.Message)
 	}
 	require.Equal(t, []string{
-		"orphans", "takeover me", "login did:plc:me --secret=NAMESPACE/NAME", "resume a --republish", "", "orphans", "offers", "host drain o --cancel",
+		"orphans", "resume a --republish", "", "orphans", "sftp d", "", "host", "host drain o --cancel",
 	}, commands)
 	require.Equal(t, "me.test", p.status.Account)
 	require.Equal(t, "The hosted guests are not known.", p.hosting.Tables[2].Empty)
@@ -237,7 +247,7 @@ func TestFailedGuests(t *testing.T) {
 		got = append(got, problem.Title+": "+problem.Command)
 	}
 	require.Equal(t, []string{
-		"a has failed: kubectl infra stage a", "b has failed: kubectl infra logs b", "The user data of c has failed: kubectl infra logs c",
+		"a: NoGuest: kubectl infra stage a", "b: NoGuest: kubectl infra stage b", "c: UserDataFailed: kubectl infra logs c",
 	}, got)
 }
 

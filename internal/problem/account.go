@@ -13,6 +13,12 @@ import (
 
 const accountPrefix = "atprotorepo/"
 
+// The notifier sets these conditions on an AtprotoRepo while a delivery fails. Each is also its own reason.
+const (
+	ConditionNotifyFailed = "NotifyFailed"
+	ConditionPingFailed   = "PingFailed"
+)
+
 func ofAccount(repo *v1alpha1.AtprotoRepo, now time.Time) []Problem {
 	s, conditions := Subject{Object: accountPrefix + repo.Name, Kind: client.AtprotoRepos.Name, Name: repo.Name}, repo.Status.Conditions
 	if repo.Spec.Access == v1alpha1.AccessRead { // Reading requires no login.
@@ -23,5 +29,5 @@ func ofAccount(repo *v1alpha1.AtprotoRepo, now time.Time) []Problem {
 	if repo.Status.Access == v1alpha1.AccessReadWrite && repo.Spec.Execution != v1alpha1.ExecutionObserveOnly {
 		guests = cmp.Or(guests, s.firstMatch(executorRules, conditions, now))
 	}
-	return found(s.firstMatch(loginRules, conditions, now), guests)
+	return found(s.firstMatch(loginRules, conditions, now), guests, s.firstMatch(notifyRules, conditions, now), s.firstMatch(pingRules, conditions, now))
 }

@@ -67,7 +67,7 @@ func (g *guest) problems() []Problem {
 	if len(problems) > 0 {
 		return problems
 	}
-	return found(cmp.Or(g.missingGuest(), g.slowOperation()))
+	return found(cmp.Or(g.faultOfState(), g.missingGuest(), g.slowOperation()))
 }
 
 // problem returns a problem that the guest's state describes.
@@ -170,6 +170,8 @@ func (g *guest) missingGuest() *Problem {
 	case g.current != nil && timeOf(g.current.Status.KeptUntil).After(g.now) && g.hasFinished():
 		p = g.problem(ReasonGuestEnded, Critical, "If you still need the guest, bring it back", "undelete NAME")
 		p.Deadline = g.current.Status.KeptUntil.Time
+	case g.hasFinished() && d.Kind != client.Infras:
+		p = g.problem(ReasonNoGuest, Critical, "Remove the cause, and create the guest again after deleting it", "delete NAME")
 	case g.hasFinished():
 		p = g.problem(ReasonNoGuest, Critical, "Remove the cause, and request the contract again after staging it", "stage NAME")
 	case g.findsNoHost(g.current):

@@ -2,11 +2,13 @@ package problem
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/client"
@@ -87,4 +89,26 @@ func TestUnreadKindIsAProblemWithBoundedText(t *testing.T) {
 	require.Equal(t, ReasonUnreadable, p.Reason)
 	require.False(t, strings.ContainsAny(p.Message, "\x1b\n"))
 	require.Less(t, len(p.Message), 2000)
+}
+
+func TestOnlyErrorsThatCanHideAProblemCount(t *testing.T) {
+	for kind, want := range map[*client.Kind][]int32{
+		client.AtprotoRepos: {403, 404, 503}, client.ComputeContracts: {403, 503}, client.ComputeOffers: {503}, client.ManagedDeployments: {503},
+	} {
+		for _, code := range []int32{403, 404, 503} {
+			w := NewWorkspace()
+			w.AddError(kind, &apierrors.StatusError{ErrStatus: metav1.Status{Code: code}})
+			require.Equal(t, slices.Contains(want, code), len(List(w, now)) == 1, "%s %d", kind.Name, code)
+		}
+	}
+}
+
+func TestFaultyStateIsAProblemWithoutTheComputeContract(t *testing.T) {
+	w, infra, _ := runningGuest()
+	clear(w.Contracts)
+	require.Empty(t, List(w, now))
+	for state := range stateCauses {
+		infra.Status.States[0].State = state
+		require.Equal(t, Critical, only(t, w, now).Severity, state)
+	}
 }

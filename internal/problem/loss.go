@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -26,9 +25,8 @@ func (w *Workspace) ofLosses(d *client.Deployment, shadowed bool, now time.Time)
 	if d.Meta.DeletionTimestamp != nil {
 		return nil
 	}
-	dismissed := strings.Split(d.Meta.Annotations[v1alpha1.AnnotationDismissedLosses], ",")
 	for _, loss := range d.Status.Losses {
-		if slices.Contains(dismissed, loss.Award) || now.Sub(loss.At.Time) >= health.LossRetention {
+		if isDismissed(d, loss) || now.Sub(loss.At.Time) >= health.LossRetention {
 			continue
 		}
 		p := Problem{

@@ -11,10 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
-	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
-	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // Severity tells how urgent a problem is.
@@ -37,8 +34,8 @@ const (
 	ReasonUnreadable = "Unreadable"
 )
 
-// maxMessage limits a message, in bytes.
-const maxMessage = 1500
+// These limits are in bytes.
+const maxMessage, maxReason = 1500, 128
 
 // Problem is one thing that needs attention.
 type Problem struct {
@@ -73,18 +70,6 @@ func (p *Problem) Key() string {
 	return strings.Join([]string{p.Kind, p.Name, p.Contract, p.Reason, p.LostAward}, "/")
 }
 
-// Workspace contains the objects of a workspace.
-type Workspace struct {
-	Deployments []*client.Deployment
-	// Contracts contains the ComputeContracts by name.
-	Contracts map[string]*v1alpha1.ComputeContract
-	Repos     []v1alpha1.AtprotoRepo
-	Offers    []hosting.ComputeOffer
-	Hosted    []hosting.ManagedDeployment
-	// Unread contains the error for each kind that could not be read.
-	Unread map[*client.Kind]error
-}
-
 // List returns the problems of a workspace, the most urgent first. The result can change with time alone.
 func List(w *Workspace, now time.Time) []Problem {
 	var problems []Problem
@@ -98,11 +83,19 @@ func List(w *Workspace, now time.Time) []Problem {
 		problems = append(problems, ofAccount(&w.Repos[i], now)...)
 	}
 	problems = append(problems, w.ofGuests(now)...)
+	problems = append(problems, w.ofHost()...)
 	for i := range problems {
+		problems[i].Reason = printable.Truncate(printable.Line(problems[i].Reason), maxReason)
 		problems[i].Message = printable.Truncate(printable.Line(problems[i].Message), maxMessage)
 	}
+	never := now.AddDate(1000, 0, 0)
 	slices.SortStableFunc(problems, func(a, b Problem) int {
-		return cmp.Or(cmp.Compare(a.Severity, b.Severity), cmp.Compare(a.Key(), b.Key()))
+		return cmp.Or(cmp.Compare(a.Severity, b.Severity), cmp.Or(a.Deadline, never).Compare(cmp.Or(b.Deadline, never)), cmp.Compare(a.Key(), b.Key()))
 	})
-	return slices.CompactFunc(problems, func(a, b Problem) bool { return a.Key() == b.Key() })
+	seen := map[string]bool{}
+	return slices.DeleteFunc(problems, func(p Problem) bool {
+		repeated := seen[p.Key()]
+		seen[p.Key()] = true
+		return repeated
+	})
 }

@@ -12,8 +12,10 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -24,6 +26,9 @@ const (
 	onRequest                // a ComputeContract without a guest
 	onDeployment
 	onAccount
+	onOffer
+	onHosted // a ManagedDeployment
+	asCode   // the diagnostic code of a ManagedDeployment
 )
 
 // verdicts lists the reasons of each condition. A harmless reason describes a normal course of events,
@@ -83,7 +88,7 @@ var verdicts = []struct {
 	{onDeployment, "StatusContested=False", "", "Uncontested"},
 	{onDeployment, "Reconciling=True", "NotObserved", "InProgress"},
 	{onAccount, "Ready=True", "", "Serving"},
-	{onAccount, "Ready=False", "NotApplied SwapNotSupported", ""},
+	{onAccount, "Ready=False", "NotApplied SwapNotSupported", "AccessWithdrawn"},
 	{onAccount, "Ready=Unknown", "NotReachable", ""},
 	{onAccount, "Reachable=False", "NotResolved", ""},
 	{onAccount, "Authorized=False", "NoCredentials", ""},
@@ -95,6 +100,21 @@ var verdicts = []struct {
 	{onAccount, "Truncated=False", "", "AllServed"},
 	{onAccount, "Executor=False", "OtherExecutor", ""},
 	{onAccount, "Orphans=True", "UnknownGuest HeartbeatStale", ""},
+	{onAccount, "NotifyFailed=True", "NotifyFailed", ""},
+	{onAccount, "PingFailed=True", "PingFailed", ""},
+	{onOffer, "Ready=True", "", "Published"},
+	{onOffer, "Ready=False", "NoAccount AlreadyOffered Unheard NoProvider RateLimited PrivatePDS PDSUnreachable RequestersUnreachable " +
+		"RelayUnavailable RelayPortTaken DataDiskFull", "Ending"},
+	{onOffer, "ProviderReady=False", "HostDiskFull HypervisorUnavailable", ""},
+	{onOffer, "ImagesReady=False", "ImageUnavailable", ""},
+	{onOffer, "RecoveryNeeded=True", "DeploymentMissing UnknownClaimant DrainMissed EvictionMissed LedgerAhead", ""},
+	{onOffer, "Isolated=False", "", "KVMUnavailable Unconfined RestartRequired"},
+	{onOffer, "WarmPoolReady=True", "", "Filled"},
+	{onOffer, "WarmPoolReady=False", "BootFailed Unsupported", "Filling NoCapacity OfferInactive ImageDownloading"},
+	{onHosted, "Ready=False", "", "Stopped Suspended PoweredOff PowerCut Paused Deleting"},
+	{onHosted, "Booted=False", "", "NotResponding"}, // The requester has the problem.
+	{asCode, "Ready=False", "LedgerMissing LedgerAhead DiskLost HostDiskFull HostDiskReadOnly HostLost HypervisorUnavailable " +
+		"SandboxUnavailable ImageUnavailable ProviderUnknown IdentityTaken ACodeOfAnotherProvider", strings.Join(harmlessCodes, " ")},
 }
 
 // A collection only shows records. If it keeps a guest from running, that deployment has a problem.
@@ -114,6 +134,14 @@ func withCondition(on carrier, condition, reason string) *Workspace {
 		cc.Status.Conditions = []metav1.Condition{c}
 	case onDeployment:
 		infra.Status.Conditions = []metav1.Condition{c}
+	case onOffer:
+		conditions := []metav1.Condition{{Type: hosting.ConditionReady, Status: isTrue}}
+		meta.SetStatusCondition(&conditions, c)
+		w.Add(&hosting.ComputeOffer{Spec: hosting.ComputeOfferSpec{Drain: &hosting.Drain{}}, Status: hosting.ComputeOfferStatus{Conditions: conditions}})
+	case onHosted:
+		w.Add(&hosting.ManagedDeployment{Status: hosting.ManagedDeploymentStatus{Conditions: []metav1.Condition{c}}})
+	case asCode:
+		w.Add(&hosting.ManagedDeployment{Status: hosting.ManagedDeploymentStatus{DiagnosticCode: reason, Conditions: []metav1.Condition{c}}})
 	case onAccount:
 		w.Repos = []v1alpha1.AtprotoRepo{{Status: v1alpha1.AtprotoRepoStatus{Access: v1alpha1.AccessReadWrite, Conditions: []metav1.Condition{c}}}}
 	}
@@ -143,9 +171,15 @@ func TestEveryReasonIsAProblemOrHarmless(t *testing.T) {
 		kind, _, _ := strings.Cut(v.condition, "=")
 		judged = slices.Concat(judged, []string{kind}, strings.Fields(v.problems), strings.Fields(v.harmless))
 	}
-	for _, name := range constantsIn(t, "pkg/apis/socialweb/v1alpha1", "Reason|Condition") {
-		assert.True(t, slices.Contains(judged, name), "%s is neither a problem nor declared harmless: add it to verdicts", name)
+	for _, dir := range []string{
+		"pkg/apis/socialweb/v1alpha1", "pkg/apis/hosting/v1alpha1", "pkg/provider",
+		"internal/controller/bidder", "internal/controller/hosting/decision", "internal/provider/qemu",
+	} {
+		for _, name := range constantsIn(t, dir, "[rR]eason|Condition|Code") {
+			assert.True(t, slices.Contains(judged, name), "%s of %s is neither a problem nor declared harmless: add it to verdicts", name, dir)
+		}
 	}
+	assert.Subset(t, constantsIn(t, "pkg/provider", "Code"), harmlessCodes)
 }
 
 // constantsIn returns the values of a package's string constants whose names have one of the prefixes.
@@ -153,7 +187,7 @@ func constantsIn(t *testing.T, dir, prefixes string) (values []string) {
 	t.Helper()
 	files, err := filepath.Glob("../../" + dir + "/*.go")
 	require.NoError(t, err)
-	declaration := regexp.MustCompile(`\b(?:` + prefixes + `)\w+ += "(\w+)"`)
+	declaration := regexp.MustCompile(`\b(?:` + prefixes + `)\w+ += "([A-Z]\w+)"`)
 	for _, file := range files {
 		text, err := os.ReadFile(file)
 		require.NoError(t, err)

@@ -95,7 +95,8 @@ var (
 	loginRules = []rule{
 		{condition: v1alpha1.ConditionReachable, status: isFalse, severity: Critical, remedy: "Check your network and the account's PDS"},
 		{condition: v1alpha1.ConditionAuthorized, status: isFalse, severity: Critical, remedy: loginRemedy},
-		{condition: v1alpha1.ConditionReady, status: isFalse, severity: Critical, remedy: "Check the AtprotoRepo's conditions and the account's PDS"},
+		{condition: v1alpha1.ConditionReady, status: isFalse, harmless: []string{"AccessWithdrawn"}, severity: Critical,
+			remedy: "Check the AtprotoRepo's conditions and the account's PDS"},
 		{condition: v1alpha1.ConditionReady, status: isUnknown, after: patience, severity: Critical, remedy: "Check your network and the account's PDS"},
 		{condition: v1alpha1.ConditionSessionExpiring, status: isTrue, severity: Warning, remedy: loginRemedy},
 		{condition: v1alpha1.ConditionTruncated, status: isTrue, severity: Warning, remedy: "Delete objects that you do not need, or ask for a higher limit"},
@@ -110,7 +111,11 @@ var (
 		{condition: v1alpha1.ConditionExecutor, status: isFalse, severity: Warning,
 			remedy: "If that is intended, set spec.execution to ObserveOnly. Otherwise, run the guests here", command: "takeover NAME"},
 	}
+	notifyRules = []rule{{condition: ConditionNotifyFailed, status: isTrue, severity: Warning, remedy: deliveryRemedy}}
+	pingRules   = []rule{{condition: ConditionPingFailed, status: isTrue, severity: Warning, remedy: deliveryRemedy}}
 )
+
+const deliveryRemedy = "Check the URL and its receiver. The delivery is retried within five minutes"
 
 const loginRemedy = "Log in again with `infra-apiserver standalone login`, or in a cluster with `kubectl infra login`"
 

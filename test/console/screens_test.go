@@ -144,7 +144,7 @@ func TestBackups(t *testing.T) {
 	})
 }
 
-// The host suspends and resumes a guest. The tenant's row must follow. A drain and a kept disk must then appear as problems.
+// The host suspends and resumes a guest. The tenant's row must follow. A drain and a kept disk must then appear, but not as problems.
 func TestHostingAndProblems(t *testing.T) {
 	e := startDev(t, testdev.Options{})
 	e.infra("create", "web")
@@ -157,6 +157,7 @@ func TestHostingAndProblems(t *testing.T) {
 	e.AuditLayouts("hosting")
 	e.Click("Guests")
 	e.seeIn(state("web"), "Suspended")
+	e.See("web: Suspended", "Ask the host to resume the guest")
 	e.Click("Hosting")
 	e.Click("Resume")
 	e.Click("Guests")
@@ -165,7 +166,7 @@ func TestHostingAndProblems(t *testing.T) {
 	e.infra("delete", "web", "--yes")
 	e.infra("host", "drain", "local", "--yes", "--after", "48h", "--reason", "new disks")
 	e.Click("Problems")
-	e.See("new disks", "infra host drain local --cancel", "keeps the disk", "infra undelete")
+	e.See("Nothing requires your attention", "new disks", "infra host drain local --cancel", "keeps the disk", "infra undelete")
 	e.AuditLayouts("problems")
 	e.infra("host", "drain", "local", "--cancel")
 	e.Wait(`!document.body.innerText.includes('new disks')`)

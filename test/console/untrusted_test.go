@@ -23,7 +23,7 @@ import (
 // markup would create elements with the class x if a page treated it as HTML.
 const markup = `<img class=x src=x><a class=x href=//localhost>`
 
-// addMarkup puts markup into all messages and handles. It also adds the conditions of four problems.
+// addMarkup puts markup into all messages and handles. It also adds the conditions of three problems.
 func addMarkup(path, document string) string {
 	condition := func(kind, status, reason string) string {
 		return fmt.Sprintf(`{"type":%q,"status":%q,"reason":%q,"message":"run rm -r /"},`, kind, status, reason)
@@ -31,7 +31,7 @@ func addMarkup(path, document string) string {
 	var added string
 	switch {
 	case strings.HasSuffix(path, "/atprotorepos"):
-		added = condition("Orphans", "True", "Found") + condition("Executor", "False", "Other") + condition("SessionExpiring", "True", "Soon")
+		added = condition("Orphans", "True", "Found") + condition("SessionExpiring", "True", "Soon")
 	case strings.HasSuffix(path, "/infras"):
 		added = condition("OnHold", "True", "RepositoryRolledBack")
 	}
@@ -64,9 +64,9 @@ func TestMarkupStaysText(t *testing.T) {
 
 	e.Click("Problems")
 	isText("#problems", "problems")
-	e.See("has orphans", "Another installation", "must be renewed", "web is on hold", "infra resume web --republish")
+	e.See("List the orphans", "Log in again", "web: RepositoryRolledBack", "infra resume web --republish")
 	commands := testbrowser.Eval[[]string](e.Page, `[...document.querySelectorAll('#problems code')].map(c => c.innerText)`)
-	require.GreaterOrEqual(t, len(commands), 4)
+	require.GreaterOrEqual(t, len(commands), 3)
 	require.NotRegexp(t, `<|rm -r`, strings.Join(commands, "\n"))
 
 	e.Click("Guests")

@@ -90,7 +90,7 @@ func newRoot(s Streams) *cobra.Command {
 	root.PersistentFlags().AddGoFlag(logs.Lookup("v"))
 	addGroups(root, []commandGroup{
 		{"Basic commands", []*cobra.Command{newCreate(f, s), newList(f, s), newSSH(f, s), newExec(f, s), newDelete(f, s), newRun(f, s), newUI(f, s)}},
-		{"Inspection commands", []*cobra.Command{newLogs(f, s), newTree(f, s), newWait(f, s), newOffers(f, s)}},
+		{"Inspection commands", []*cobra.Command{newStatus(f, s), newLogs(f, s), newTree(f, s), newWait(f, s), newOffers(f, s)}},
 		{"Guest lifecycle commands", []*cobra.Command{
 			newStart(f, s), newStop(f, s), newRestart(f, s), newRequest(f, s), newRelease(f, s), newStage(f, s), newUndelete(f, s),
 		}},

@@ -48,6 +48,9 @@ func newSSH(f *factory, s Streams) *cobra.Command {
 			}
 			options = append(options, slices.Repeat([]string{"-t"}, min(max(terminal, 0), 2))...)
 			return f.withLogin(cmd.Context(), target, func(l *sshLogin) error {
+				if len(command) == 0 && isTerminal(s.In) {
+					f.warnOfProblems(cmd, s, l.guest)
+				}
 				l.useAgent = forwardAgent
 				// ssh uses the first value that it gets for a setting. The user's options come
 				// first, so that they override the login's options.

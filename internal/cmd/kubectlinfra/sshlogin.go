@@ -30,6 +30,7 @@ type loginFiles struct{ key, certificate, knownHosts string }
 // sshLogin is a temporary directory with a new key, its certificate and the guest's host keys.
 type sshLogin struct {
 	*client.SSHAccess
+	guest client.GuestRef
 	dir   string
 	files loginFiles
 	// created is when the certificate was received.
@@ -52,7 +53,7 @@ func newSSHLogin(ctx context.Context, c *client.Client, g client.GuestRef) (*ssh
 	if err != nil {
 		return nil, err
 	}
-	l := &sshLogin{SSHAccess: a, dir: dir, created: time.Now(), files: loginFiles{
+	l := &sshLogin{SSHAccess: a, guest: g, dir: dir, created: time.Now(), files: loginFiles{
 		key: filepath.Join(dir, "key"), certificate: filepath.Join(dir, "key-cert.pub"), knownHosts: filepath.Join(dir, "known_hosts"),
 	}}
 	err = errors.Join(

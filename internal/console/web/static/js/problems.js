@@ -8,17 +8,21 @@ import { renderCommand, renderWarnings } from './widgets.js';
 
 /** @param {HTMLElement} box @param {Problem[]} problems */
 export function renderProblemList(box, problems) {
-  const create = () => element('div', { class: 'callout' }, element('h2'), element('p'), element('div', { class: 'command' }));
-  syncChildren(box, problems, ({ key }) => key, create, (node, { title, message, command }) => {
+  const create = () => element('div', { class: 'callout' },
+    element('h2'), element('p'), element('p', { class: 'remedy' }), element('div', { class: 'command' }));
+  syncChildren(box, problems, ({ key }) => key, create, (node, { title, message, critical = false, remedy = '', command }) => {
+    node.classList.toggle('critical', critical);
     setText(find(node, 'h2'), title);
     setText(find(node, 'p'), message);
+    setText(find(node, '.remedy'), remedy);
     renderCommand(find(node, '.command'), command);
   });
 }
 
 export function renderProblems() {
-  const { problems = [], denied } = live.status ?? {};
+  const { problems = [], notes = [], denied } = live.status ?? {};
   renderWarnings(byId('problems-denied'), denied);
   renderProblemList(byId('problems'), problems);
+  renderProblemList(byId('notes'), notes);
   setText(byId('no-problems'), problems.length === 0 && isLive() && !denied ? 'Nothing requires your attention.' : '');
 }

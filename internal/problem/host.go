@@ -1,0 +1,70 @@
+package problem
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+
+	"socialweb.computer/infra-apiserver/internal/client"
+	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+)
+
+// harmlessCodes are the diagnostic codes that are temporary, or that a requester can cause. The
+// plugin does not link pkg/provider, so a test compares the list with that package.
+var harmlessCodes = []string{
+	"ProviderFailed", "IdentityUsed", "DiskNotKept", "ImageUnknown", "ImageDownloading", "RegionUnknown",
+	"SecretsUnsupported", "SecretUnknown", "TenantRefused", "NoRoom", "PortTaken", "StopsAtOnce",
+}
+
+// reasonOfferEnding means that a deleted offer waits for its guests to end.
+const reasonOfferEnding = "Ending"
+
+// ofHost returns the problems of the workspace's offers, and of the guests that it hosts.
+func (w *Workspace) ofHost() (problems []Problem) {
+	for i := range w.Offers {
+		problems = append(problems, ofOffer(&w.Offers[i])...)
+	}
+	byCode := map[string][]*hosting.ManagedDeployment{}
+	for i := range w.Hosted {
+		if code := w.Hosted[i].Status.DiagnosticCode; code != "" && !slices.Contains(harmlessCodes, code) {
+			byCode[code] = append(byCode[code], &w.Hosted[i])
+		}
+	}
+	for code, guests := range byCode {
+		problems = append(problems, ofHosted(code, guests))
+	}
+	return problems
+}
+
+func ofOffer(o *hosting.ComputeOffer) (problems []Problem) {
+	s := Subject{Object: "computeoffer/" + o.Name, Kind: client.ComputeOffers.Name, Name: o.Name}
+	for _, c := range client.FailingConditions(o) {
+		// Missing isolation is a lasting property of the machine that the host has chosen.
+		if c.Type == hosting.ConditionIsolated || c.Reason == reasonOfferEnding {
+			continue
+		}
+		problems = append(problems, Problem{
+			Subject: s, Reason: c.Reason, Severity: Warning, Message: c.Message, Since: c.LastTransitionTime.Time,
+			Remedy: "Remove the cause, and check the offer", Command: s.command("host"),
+		})
+	}
+	return problems
+}
+
+// ofHosted returns one problem for all guests with a diagnostic code, because they usually share its cause.
+func ofHosted(code string, guests []*hosting.ManagedDeployment) Problem {
+	first := slices.MinFunc(guests, func(a, b *hosting.ManagedDeployment) int { return cmp.Compare(a.Name, b.Name) })
+	p := Problem{
+		Subject: Subject{Object: "manageddeployments", Kind: client.ManagedDeployments.Name}, Reason: code, Severity: Critical,
+		Message: "the hosted guest " + first.Name + " is affected", Remedy: "Remove the cause, and check the hosted guests", Command: []string{"host"},
+	}
+	if len(guests) > 1 {
+		p.Message = fmt.Sprintf("%d hosted guests, such as %s, are affected", len(guests), first.Name)
+	}
+	if ready := meta.FindStatusCondition(first.Status.Conditions, hosting.ConditionReady); ready != nil {
+		p.Message, p.Since = p.Message+": "+ready.Message, ready.LastTransitionTime.Time
+	}
+	return p
+}

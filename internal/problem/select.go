@@ -1,0 +1,58 @@
+package problem
+
+import (
+	"fmt"
+	"slices"
+
+	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// Find returns the subject that a user's reference names. Its field Object is empty.
+func (w *Workspace) Find(r client.Reference) (Subject, error) {
+	if err := w.Unread[r.Kind]; err != nil {
+		return Subject{}, err
+	}
+	if r.Kind == client.ComputeContracts && w.Contracts[r.Name] != nil {
+		return w.SubjectOfContract(r.Name), nil
+	}
+	for _, d := range w.Deployments {
+		if d.Target != r.Target {
+			continue
+		}
+		if r.Contract != "" && d.Declared(r.Contract) == nil && !hasHistory(d, r.Contract) {
+			return Subject{}, client.NoSuchContract(d, fmt.Sprintf("%q", r.Contract))
+		}
+		return Subject{Kind: d.Kind.Name, Name: d.Name, Contract: r.Contract}, nil
+	}
+	if r.EitherKind {
+		r.Kind, r.EitherKind = client.EphemeralInfras, false
+		return w.Find(r)
+	}
+	return Subject{}, fmt.Errorf("%q was not found: to see the names of your guests, run kubectl infra list", r.Name)
+}
+
+// hasHistory reports whether the status still mentions a contract.
+func hasHistory(d *client.Deployment, contract string) bool {
+	return d.PhaseOf(contract) != "" || slices.ContainsFunc(d.Status.Losses, func(l v1alpha1.GuestLoss) bool { return l.Contract == contract })
+}
+
+// SubjectOfContract returns the subject under which the problems of a ComputeContract are listed.
+func (w *Workspace) SubjectOfContract(name string) Subject {
+	for _, d := range w.Deployments {
+		for _, r := range slices.Concat(d.Status.Requests, d.Status.Replacements) {
+			if r.ComputeContract == name {
+				return Subject{Kind: d.Kind.Name, Name: d.Name, Contract: r.Contract}
+			}
+		}
+	}
+	return Subject{Kind: client.ComputeContracts.Name, Name: name}
+}
+
+// Concerns reports whether two subjects are the same, or whether one is the other's deployment.
+func (s Subject) Concerns(other Subject) bool {
+	if s.Kind != other.Kind || s.Name != other.Name {
+		return false
+	}
+	return s.Contract == "" || other.Contract == "" || s.Contract == other.Contract
+}
