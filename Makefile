@@ -239,7 +239,7 @@ e2e-helm: bin/helm bin/oldest-etcd $(CONTROL_PLANE) ## Upgrade and roll back the
 	$(E2E_TEST) -tags e2e,helm -run '^Test(Helm|Cluster)' ./test/e2e/guests ./test/e2e/deploy
 
 .PHONY: e2e-backups
-e2e-backups: needs-test needs-postgres user-namespaces bin/weed $(CONTROL_PLANE) ## Back up, move and recover real guests, and test S3 with SeaweedFS (requires micromamba)
+e2e-backups: needs-test needs-postgres user-namespaces bin/weed $(CONTROL_PLANE) ## Back up, move and recover real guests, report their problems, and test S3 with SeaweedFS (requires micromamba)
 	$(E2E_TEST) ./test/e2e/backups ./internal/backup/...
 
 .PHONY: e2e-oldest-kubernetes

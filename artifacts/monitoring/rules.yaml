@@ -284,6 +284,15 @@ groups:
       summary: More contracts fail than get a guest
       description: "{{ $value | humanize }} ComputeContracts have failed within an hour."
       runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#contracts
+  - alert: InfraProblems
+    expr: sum(max by (severity) (infra_controller_problems{job="infra-controller"})) > 0
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: "{{ $value }} problems need attention"
+      description: Run kubectl infra status to see each problem with its deadline and its remedy.
+      runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#problems
   - alert: InfraRentedGuestsOrphaned
     expr: max(infra_requester_orphaned_guests{job="infra-controller"}) > 0
     for: 15m

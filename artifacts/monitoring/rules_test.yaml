@@ -629,6 +629,26 @@ tests:
         summary: 'The workspace two has 100% of its quota in use'
         description: 'At the limit, create requests in the workspace are rejected, and further records of its repositories are not served.'
         runbook_url: 'https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#quota'
+- name: problems on the leader
+  interval: 1m
+  input_series:
+  - series: 'infra_controller_problems{job="infra-controller",instance="a",severity="critical"}'
+    values: '0x10 1x10 0x10'
+  - series: 'infra_controller_problems{job="infra-controller",instance="a",severity="warning"}'
+    values: '0x10 2x10 0x10'
+  - series: 'infra_controller_problems{job="infra-controller",instance="b",severity="warning"}'
+    values: '0x32'
+  alert_rule_test:
+  - {eval_time: 14m, alertname: InfraProblems, exp_alerts: []}
+  - eval_time: 18m
+    alertname: InfraProblems
+    exp_alerts:
+    - exp_labels: {severity: warning}
+      exp_annotations:
+        summary: "3 problems need attention"
+        description: Run kubectl infra status to see each problem with its deadline and its remedy.
+        runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#problems
+  - {eval_time: 25m, alertname: InfraProblems, exp_alerts: []}
 - name: guests without a ComputeContract
   interval: 1m
   input_series:

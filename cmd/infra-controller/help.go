@@ -11,6 +11,7 @@ var sections = []flagsections.Section{
 	{Name: "Requester", Patterns: []string{"bidders", "max-price", "secrets-namespace", "allow-private-guests"}},
 	{Name: "Backup", Patterns: []string{"backup-dir", "allow-private-backup-storage"}},
 	{Name: "Gateway", Patterns: []string{"gateway-*"}},
+	{Name: "Notification", Patterns: []string{"notify-*"}},
 	{Name: "Hosting", Patterns: []string{"guest-agent", "host-name"}},
 	{Name: "Local provider", Patterns: []string{"local-guests-*"}},
 	{Name: "QEMU provider", Patterns: []string{"qemu-guests-*"}},

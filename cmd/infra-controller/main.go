@@ -24,6 +24,7 @@ func main() {
 // newRoot returns the root command, which stops when ctx is canceled.
 func newRoot(ctx context.Context) *cobra.Command {
 	o := controller.NewOptions()
+	var notifyTest bool
 	cmd := &cobra.Command{
 		Use:   "infra-controller",
 		Short: "Run the controllers that request, offer and host guests",
@@ -34,10 +35,16 @@ func newRoot(ctx context.Context) *cobra.Command {
 		// cli.Run disables contextual logging. Without it, log lines would not name the object that
 		// is being reconciled.
 		PersistentPreRun: func(*cobra.Command, []string) { klog.EnableContextualLogging(true) },
-		RunE:             func(cmd *cobra.Command, _ []string) error { return controller.Run(cmd.Context(), o) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if notifyTest {
+				return o.SendTest(cmd.Context(), cmd.OutOrStdout())
+			}
+			return controller.Run(cmd.Context(), o)
+		},
 	}
 	cmd.SetContext(ctx)
 	o.AddFlags(cmd.Flags())
+	cmd.Flags().BoolVar(&notifyTest, "notify-test", false, "Send a test message and a ping, and exit.")
 	units.Lenient(cmd)
 	flagsections.Use(cmd, sections)
 	return cmd

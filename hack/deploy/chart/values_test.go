@@ -34,6 +34,7 @@ func TestEveryValueChangesTheOutput(t *testing.T) {
 		"backups.accessMode": "ReadWriteMany", "backups.existingClaim": "other-claim",
 		"kcp.enabled": true, "kcp.secretName": "other-kcp", "kcp.shardAllowedNames": []any{"shard-*", "root"},
 		"kcp.credentialsNamespace": "other-accounts", "kcp.sniCertificate": true,
+		"notify.secretName": "other-notify", "notify.format": "json", "notify.pingSecretName": "other-ping",
 		"gateway.enabled": true, "gateway.trustedProxies": []any{"10.7.0.0/16"},
 	}
 	content, err := os.ReadFile(filepath.Join(deployed, chartDir, "values.yaml"))
@@ -58,6 +59,9 @@ func TestEveryValueChangesTheOutput(t *testing.T) {
 			before := before
 			if group, key, _ := strings.Cut(name, "."); slices.Contains([]string{"backups", "gateway", "kcp"}, group) && key != "enabled" {
 				before, values = text(t, helm(t, set(Values{}, group+".enabled", true))), set(values, group+".enabled", true)
+			}
+			if name == "notify.format" {
+				before, values = text(t, helm(t, set(Values{}, "notify.secretName", "url"))), set(values, "notify.secretName", "url")
 			}
 			after := text(t, helm(t, values))
 			if after == before {

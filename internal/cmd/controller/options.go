@@ -14,6 +14,7 @@ import (
 	"k8s.io/component-base/config/options"
 
 	"socialweb.computer/infra-apiserver/internal/controller/infra"
+	"socialweb.computer/infra-apiserver/internal/controller/notifier"
 	"socialweb.computer/infra-apiserver/internal/gateway"
 	"socialweb.computer/infra-apiserver/internal/kcp/export"
 	kubernetesguests "socialweb.computer/infra-apiserver/internal/provider/kubernetes"
@@ -62,6 +63,8 @@ type Options struct {
 	HealthAddress string
 	// Gateway configures the gateway, which is disabled if its address is empty.
 	Gateway gateway.Options
+	// Notify says where the leader reports problems.
+	Notify notifier.Receivers
 	// Election configures leader election, which uses a Lease in the host cluster.
 	Election config.LeaderElectionConfiguration
 }
@@ -80,6 +83,7 @@ func NewOptions() *Options {
 		Burst:   200,
 		Events:  true,
 		Gateway: gateway.Options{TrustedProxies: gateway.Loopback()},
+		Notify:  notifier.Receivers{Format: notifier.FormatText},
 		Election: config.LeaderElectionConfiguration{
 			LeaderElect:       true,
 			LeaseDuration:     metav1.Duration{Duration: 15 * time.Second},
@@ -123,12 +127,17 @@ func (o *Options) AddFlags(fs *pflag.FlagSet) {
 		"deployments over HTTP. A proxy in front must terminate TLS. If empty, routes are not served.")
 	fs.StringSliceVar(&o.Gateway.TrustedProxies, "gateway-trusted-proxies", o.Gateway.TrustedProxies,
 		"IP addresses and networks (CIDR) of the proxies whose X-Forwarded-* headers the gateway accepts.")
+	fs.StringVar(&o.Notify.URLFile, "notify-url-file", o.Notify.URLFile, "Absolute path of a file with a URL. The leader sends a POST to "+
+		"that URL when a problem of the default workspace appears, daily while it lasts, and when it ends.")
+	fs.StringVar(&o.Notify.Format, "notify-format", o.Notify.Format, "Format of the messages: text for ntfy, or json for a Slack-compatible webhook.")
+	fs.StringVar(&o.Notify.PingURLFile, "notify-ping-url-file", o.Notify.PingURLFile,
+		"Absolute path of a file with a URL that the leader requests every five minutes while it can read its state.")
 	options.BindLeaderElectionFlags(&o.Election, fs)
 }
 
 // Validate returns all errors in the options.
 func (o *Options) Validate() error {
-	errs := append(o.validateControllers(), o.Gateway.Validate("--gateway-listen", "--gateway-trusted-proxies"))
+	errs := append(o.validateControllers(), o.validateNotify(), o.Gateway.Validate("--gateway-listen", "--gateway-trusted-proxies"))
 	if o.Workers < 1 {
 		errs = append(errs, fmt.Errorf("--concurrent-syncs %d: must be 1 or more", o.Workers))
 	}

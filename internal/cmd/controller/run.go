@@ -17,6 +17,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/controller/backup"
 	"socialweb.computer/infra-apiserver/internal/controller/hosting"
 	"socialweb.computer/infra-apiserver/internal/controller/manager"
+	"socialweb.computer/infra-apiserver/internal/controller/notifier"
 	"socialweb.computer/infra-apiserver/internal/controller/requester"
 	"socialweb.computer/infra-apiserver/internal/gateway"
 	"socialweb.computer/infra-apiserver/internal/kcp/export"
@@ -55,6 +56,7 @@ func Run(ctx context.Context, o *Options) (err error) {
 	requester.RegisterMetrics()
 	backup.RegisterMetrics()
 	hosting.RegisterMetrics()
+	notifier.RegisterMetrics()
 	defer func() {
 		if !errors.Is(err, errStuck) { // Close could wait for the call in which a controller is stuck.
 			err = errors.Join(err, c.Providers.Close())
@@ -142,7 +144,7 @@ func (o *Options) managerConfig(host *rest.Config, cluster kubernetes.Interface)
 	c := &manager.Config{
 		Server: host, Workspaces: o.Workspaces, Workers: o.Workers, Deployments: o.runs(Deployments), Bidder: o.runs(Bidder),
 		Network:   manager.Network{AllowPrivate: m.AllowPrivatePDS, PLCURL: m.PLCURL, Jetstream: m.Events, DisablePublicJetstream: m.DisablePublicJetstream},
-		Providers: manager.Providers{},
+		Providers: manager.Providers{}, Notify: &o.Notify,
 	}
 	if o.Gateway.Listen != "" {
 		c.GatewayURL = gateway.PublicURL

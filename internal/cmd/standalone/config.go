@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"socialweb.computer/infra-apiserver/internal/controller/notifier"
 	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
@@ -29,6 +30,8 @@ type Config struct {
 	Request                *Request `json:"request,omitempty"`
 	Offer                  *Offer   `json:"offer,omitempty"`
 	Gateway                *Gateway `json:"gateway,omitempty"`
+
+	Notify *notifier.Receivers `json:"notify,omitempty"`
 }
 
 // Request enables requesting guests.

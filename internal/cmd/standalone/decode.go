@@ -125,7 +125,7 @@ func decodeScalar(node *yaml.Node, out reflect.Value) bool {
 // invalidValue returns an error that names the line, the key and the value.
 func invalidValue(node *yaml.Node, path *field.Path, reason error) []error {
 	got := ""
-	if node.Kind == yaml.ScalarNode {
+	if node.Kind == yaml.ScalarNode && !strings.Contains(node.Value, "://") { // A URL can be a credential.
 		got = fmt.Sprintf(" %.100q", node.Value)
 	}
 	return []error{fmt.Errorf("line %d: %s: invalid value%s: %w", node.Line, path, got, reason)}

@@ -11,15 +11,11 @@ import (
 	"strings"
 	"syscall"
 
-	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 	"socialweb.computer/infra-apiserver/internal/util/freespace"
 	"socialweb.computer/infra-apiserver/internal/util/units"
-	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // backupDir returns the directory for the backups of guests' data.
@@ -50,10 +46,7 @@ func (c *Config) validateBackupDir() error {
 	return nil
 }
 
-// waitingReasons are the reasons of BackedUp=False and Restored=False that pass without the user's help.
-var waitingReasons = []string{v1alpha1.ReasonNoBackupYet, v1alpha1.ReasonRestoring, v1alpha1.ReasonStandby, v1alpha1.ReasonFenced}
-
-// reportBackups reports the backup directory, and each rented guest whose backup or restore fails.
+// reportBackups reports the backup directory.
 func (s *status) reportBackups(r *report) {
 	const label = "Backups"
 	dir := s.config.backupDir()
@@ -68,17 +61,5 @@ func (s *status) reportBackups(r *report) {
 		r.problem(label, "the disk of %s is full: delete files until more than %s is free", dir, units.FormatSize(space.Floor()))
 	default:
 		r.line(label, "guests' data is backed up to %s, where %s is free", dir, units.FormatSize(space.Free))
-	}
-	for i := range s.service().rented {
-		c := &s.service().rented[i]
-		if c.Spec.Data == nil || c.Status.Phase.Finished() {
-			continue
-		}
-		for _, kind := range []string{v1alpha1.ConditionRestored, v1alpha1.ConditionBackedUp} {
-			if got := meta.FindStatusCondition(c.Status.Conditions, kind); got != nil && got.Status == metav1.ConditionFalse && !slices.Contains(waitingReasons, got.Reason) {
-				r.problem("", "ComputeContract %s reports %s: %s", c.Name, got.Reason, got.Message)
-				break
-			}
-		}
 	}
 }

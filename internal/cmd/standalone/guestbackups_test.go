@@ -9,10 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/installation"
-	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 func TestBackupDirMustNotMixWithOtherData(t *testing.T) {
@@ -69,27 +67,4 @@ func TestMissingBackupDirIsNotCreated(t *testing.T) {
 	require.Contains(t, m.needsAttention(), "Problem: "+dir+": no such file or directory: mount its volume")
 	require.NoError(t, os.Mkdir(dir, 0o700))
 	require.Contains(t, m.run("status"), "is backed up to "+dir)
-}
-
-func TestStatusReportsFailingBackups(t *testing.T) {
-	contract := func(name string, phase v1alpha1.ComputeContractPhase, condition, reason string) v1alpha1.ComputeContract {
-		return v1alpha1.ComputeContract{
-			ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: v1alpha1.ComputeContractSpec{Data: &v1alpha1.ContractData{}},
-			Status: v1alpha1.ComputeContractStatus{Phase: phase, Conditions: []metav1.Condition{
-				{Type: condition, Status: metav1.ConditionFalse, Reason: reason, Message: "the remedy"},
-			}},
-		}
-	}
-	state := &serviceState{rented: []v1alpha1.ComputeContract{
-		contract("new", v1alpha1.ComputeHeld, v1alpha1.ConditionBackedUp, v1alpha1.ReasonNoBackupYet),
-		contract("ended", v1alpha1.ComputeFailed, v1alpha1.ConditionBackedUp, v1alpha1.ReasonOverdue),
-		contract("late", v1alpha1.ComputeHeld, v1alpha1.ConditionBackedUp, v1alpha1.ReasonOverdue),
-		contract("locked", v1alpha1.ComputeHeld, v1alpha1.ConditionRestored, v1alpha1.ReasonWrongPassword),
-	}}
-	var out strings.Builder
-	r := &report{out: &out}
-	(&status{cli: &cli{}, config: &Config{BackupDir: t.TempDir()}, service: func() *serviceState { return state }}).reportBackups(r)
-	require.Equal(t, 2, r.problems, out.String())
-	require.Contains(t, out.String(), "ComputeContract late reports Overdue: the remedy")
-	require.Contains(t, out.String(), "ComputeContract locked reports WrongPassword: the remedy")
 }

@@ -152,6 +152,7 @@ func (c *Config) components() (installation.Components, error) {
 	controllers.Network = manager.Network{
 		AllowPrivate: c.AllowPrivateAddresses, PLCURL: c.PLCURL, Jetstream: c.MarketEvents, DisablePublicJetstream: c.DisablePublicJetstream,
 	}
+	controllers.Notify = c.receivers()
 	var roles []string
 	if r := c.Request; r != nil {
 		price, err := market.ParsePrice(cmp.Or(r.MaxPrice, "0"))

@@ -263,6 +263,9 @@ func (s *setup) saveRelayKey() error {
 
 func (s *setup) printNextSteps(c *Config, account string) {
 	fmt.Fprintf(s.out, "To check the service at any time, run:\n  %s\n", s.command("status"))
+	if !c.receivers().Enabled() {
+		fmt.Fprintf(s.out, "To be notified of problems, set notify.urlFile in the configuration. For details, run:\n  %s\n", s.command("notify-test --help"))
+	}
 	if c.Offer != nil && len(c.Offer.Requesters) == 0 {
 		fmt.Fprintln(s.out, "Nobody can use the offer yet. To allow an account, run:\n  "+s.command("offer-to HANDLE"))
 	} else if c.Offer != nil && !slices.Equal(c.Offer.Requesters, []string{c.Account}) {

@@ -41,7 +41,8 @@ func (c *cli) newStatus() *cobra.Command {
 		Short: "Show the state of the installation, and what needs attention",
 		Long: "Show the service, the account, the login, the allowed accounts, the capacity, the disk, the gateway, and the relay or address. The command " +
 			"validates the configuration and repeats the checks of setup. It changes nothing, does not log in to your account, and also " +
-			"works while the service is stopped.\n\nEach problem comes with a remedy. The exit code is 1 if there is a problem. A warning " +
+			"works while the service is stopped. For a running service, it includes the problems that kubectl infra status lists.\n\n" +
+			"Each problem comes with a remedy. The exit code is 1 if there is a problem. A line that starts with Warning " +
 			"does not change the exit code.",
 		Example: "  sudo infra-apiserver standalone status",
 		Args:    cobra.NoArgs,
@@ -110,12 +111,11 @@ func (s *status) run(ctx context.Context, total *report) {
 			s.reportOffer,
 			s.reportTerms,
 			s.reportCapacity,
-			s.reportGuests,
 			func(r *report) { s.reportProvider(ctx, r) },
 			func(r *report) { s.reportReachability(ctx, r) },
 		)
 	}
-	checks = append(checks, s.reportDisk)
+	checks = append(checks, s.reportDisk, s.reportProblems)
 	texts, problems := make([]bytes.Buffer, len(checks)), make([]chan int, len(checks))
 	for i, check := range checks {
 		problems[i] = make(chan int, 1)

@@ -98,18 +98,13 @@ func (s *status) checkPDS(ctx context.Context) error {
 	return nil
 }
 
-// reportRepo prints the problems of the AtprotoRepo, except for those of the login.
+// reportRepo prints what the list of problems does not say about the AtprotoRepo.
 func (s *status) reportRepo(r *report, repo *v1alpha1.AtprotoRepo) {
 	conditions := repo.Status.Conditions
 	if ready := meta.FindStatusCondition(conditions, v1alpha1.ConditionReady); ready == nil {
 		r.problem("", "the service has not connected to the account yet: wait a minute")
-	} else if ready.Status != metav1.ConditionTrue && !meta.IsStatusConditionFalse(conditions, v1alpha1.ConditionAuthorized) {
-		r.problem("", "the service cannot use the account: %s\nThe service keeps trying. If this lasts, check the network and your PDS.", explain(ready))
 	} else if c := meta.FindStatusCondition(conditions, v1alpha1.ConditionStreaming); c != nil && c.Status == metav1.ConditionFalse {
 		r.line("", "Warning: %s", explain(c))
-	}
-	if c := meta.FindStatusCondition(conditions, v1alpha1.ConditionTruncated); c != nil && c.Status == metav1.ConditionTrue {
-		r.problem("", "%s", explain(c))
 	}
 	if s.config.Request != nil && repo.Spec.Default && repo.Spec.Execution == v1alpha1.ExecutionObserveOnly {
 		r.line("", "Warning: the service requests no guests until you set spec.execution of the AtprotoRepo %s to Follow", repo.Name)
@@ -146,8 +141,8 @@ func (s *status) reportLogin(ctx context.Context, r *report) {
 	} else {
 		r.line("Login", "password, which does not expire")
 	}
-	if c := meta.FindStatusCondition(conditions, v1alpha1.ConditionAuthorized); c != nil && c.Status == metav1.ConditionFalse {
-		r.problem("", "the service cannot log in: %s\nUnless the PDS is down, log in again with: %s", explain(c), login)
+	if meta.IsStatusConditionFalse(conditions, v1alpha1.ConditionAuthorized) {
+		r.line("", "The service cannot log in. Unless the PDS is down, log in again with: %s", login)
 	} else if s.service().repo == nil {
 		r.line("", "Only a running service can tell whether the PDS accepts this login.")
 	}

@@ -3,16 +3,13 @@ package standalone
 import (
 	"context"
 	"fmt"
-	"maps"
 	"net/url"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/provider/local"
@@ -20,10 +17,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/guestsize"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
-	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// reportOffer prints the conditions of the ComputeOffer.
+// reportOffer prints whether the ComputeOffer takes requests.
 func (s *status) reportOffer(r *report) {
 	state := s.service()
 	if state.err != nil {
@@ -34,28 +30,13 @@ func (s *status) reportOffer(r *report) {
 		r.problem("Offer", "the service does not have the offer yet. Restart it with: %s", s.serviceCommand("restart"))
 		return
 	}
-	conditions := state.offer.Status.Conditions
-	ready := meta.FindStatusCondition(conditions, hosting.ConditionReady)
 	switch drain := state.offer.Spec.Drain; {
-	case ready == nil:
-		r.problem("Offer", "the offer is not published yet: wait a minute")
-		return
-	case ready.Status != metav1.ConditionTrue:
-		r.problem("Offer", "the offer takes no requests: %s", explain(ready))
+	case !meta.IsStatusConditionTrue(state.offer.Status.Conditions, hosting.ConditionReady):
+		r.line("Offer", "is not ready")
 	case drain != nil:
 		r.line("Offer", "Warning: the offer is being drained, so it takes no requests, and its guests end at %s", drain.At.Local().Format(time.RFC1123))
 	default:
 		r.line("Offer", "is published, and takes requests")
-	}
-	for i := range conditions {
-		switch c := &conditions[i]; c.Type + "=" + string(c.Status) {
-		case hosting.ConditionProviderReady + "=False", hosting.ConditionImagesReady + "=False", hosting.ConditionRecoveryNeeded + "=True":
-			if ready.Status == metav1.ConditionTrue || !strings.Contains(ready.Message, c.Message) {
-				r.problem("", "%s", explain(c))
-			}
-		case hosting.ConditionWarmPoolReady + "=False":
-			r.line("", "Warning: the warm pool is not ready: %s", explain(c))
-		}
 	}
 }
 
@@ -79,44 +60,6 @@ func (s *status) reportTerms(r *report) {
 		disk = "is kept for " + period(offer.Spec.KeepEndedSeconds)
 	}
 	r.line("Retention", "an ended guest's disk %s, and an unreachable requester's guests are kept for %s", disk, period(offer.Spec.KeepUnreachableSeconds))
-}
-
-// hostCodes are the diagnostic codes that the host must act on. The other codes are temporary, or a
-// requester can cause them.
-var hostCodes = []string{
-	provider.CodeLedgerMissing, provider.CodeLedgerAhead, provider.CodeDiskLost, provider.CodeHostDiskFull, provider.CodeHostDiskReadOnly,
-	provider.CodeHostLost, provider.CodeHypervisorUnavailable, provider.CodeSandboxUnavailable, provider.CodeImageUnavailable,
-	provider.CodeProviderUnknown, provider.CodeIdentityTaken,
-}
-
-// reportGuests prints each diagnostic code of the hosted guests once.
-func (s *status) reportGuests(r *report) {
-	byCode := map[string][]*hosting.ManagedDeployment{}
-	guests := s.service().guests
-	for i := range guests {
-		if code := guests[i].Status.DiagnosticCode; code != "" {
-			byCode[code] = append(byCode[code], &guests[i])
-		}
-	}
-	for _, code := range slices.Sorted(maps.Keys(byCode)) {
-		first := byCode[code][0]
-		text := first.Name + " reports " + code
-		if n := len(byCode[code]); n > 1 {
-			text = fmt.Sprintf("%d guests, such as %s, report %s", n, first.Name, code)
-		}
-		if ready := meta.FindStatusCondition(first.Status.Conditions, hosting.ConditionReady); ready != nil {
-			text += ": " + excerpt(ready.Message)
-		}
-		if code == provider.CodeLedgerMissing {
-			text += fmt.Sprintf("\nA backup contains no disks. After a restore, stop the service and copy the previous data directory's %s to %s.",
-				first.Spec.Provider, s.config.path(first.Spec.Provider))
-		}
-		if slices.Contains(hostCodes, code) {
-			r.problem("Guests", "%s", text)
-		} else {
-			r.line("Guests", "Warning: %s", text)
-		}
-	}
 }
 
 // reportCapacity prints the resources of the guests as the bidder counts them, and the offer's limits.

@@ -1,6 +1,7 @@
 package standalone
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,22 +10,24 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
+	"time"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/problem"
 	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
 	"socialweb.computer/infra-apiserver/internal/util/freespace"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
-	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
-	hostingclient "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned/typed/hosting/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // writable is W_OK in access(2).
@@ -33,10 +36,10 @@ const writable = 2
 // serviceState is what the service's API reports. If err is set, the objects are nil.
 type serviceState struct {
 	// server is the URL at which the service last listened.
-	server string
-	err    error
-	repo   *v1alpha1.AtprotoRepo
-	rented []v1alpha1.ComputeContract
+	server   string
+	err      error
+	repo     *v1alpha1.AtprotoRepo
+	problems []problem.Problem
 	// offer is nil if the service has no offer.
 	offer  *hosting.ComputeOffer
 	guests []hosting.ManagedDeployment
@@ -67,33 +70,34 @@ func (s *status) queryService(ctx context.Context) *serviceState {
 }
 
 func (s *serviceState) read(ctx context.Context, server *rest.Config) error {
-	api, err := typed.NewForConfig(server)
+	c, err := client.New(server)
 	if err != nil {
 		return err
 	}
-	hosts, err := hostingclient.NewForConfig(server)
-	if err != nil {
+	// Unlike the cache, this read fails if the store does.
+	if s.repo, err = c.API.AtprotoRepos().Get(ctx, installation.RepoName, metav1.GetOptions{}); err != nil {
 		return err
 	}
-	if s.repo, err = api.AtprotoRepos().Get(ctx, installation.RepoName, metav1.GetOptions{}); err != nil {
-		return err
+	w := problem.Read(ctx, c, c)
+	s.problems = problem.List(w, time.Now())
+	if i := slices.IndexFunc(w.Offers, func(o hosting.ComputeOffer) bool { return o.Name == name }); i >= 0 {
+		s.offer = &w.Offers[i]
+		s.guests = slices.DeleteFunc(w.Hosted, func(d hosting.ManagedDeployment) bool { return d.Labels[hosting.LabelOffer] != name })
 	}
-	rented, err := api.ComputeContracts().List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return err
+	return cmp.Or(w.Unread[client.ComputeOffers], w.Unread[client.ManagedDeployments])
+}
+
+// reportProblems prints the problems of the service's objects.
+func (s *status) reportProblems(r *report) {
+	label := "Objects"
+	for _, p := range s.service().problems {
+		r.problem(label, "%s", p.Text("kubectl-infra", ""))
+		if offer := s.config.Offer; offer != nil && p.Reason == provider.CodeLedgerMissing {
+			r.line("", "  A backup contains no disks. After a restore, stop the service and copy the previous data directory's %s to %s.",
+				offer.provider(), s.config.path(offer.provider()))
+		}
+		label = ""
 	}
-	s.rented = rented.Items
-	offer, err := hosts.ComputeOffers().Get(ctx, name, metav1.GetOptions{})
-	if apierrors.IsNotFound(err) {
-		return nil
-	} else if err != nil {
-		return err
-	}
-	guests, err := hosts.ManagedDeployments().List(ctx, metav1.ListOptions{LabelSelector: hosting.LabelOffer + "=" + name})
-	if err == nil {
-		s.offer, s.guests = offer, guests.Items
-	}
-	return err
 }
 
 func (s *status) reportService(ctx context.Context, r *report) {

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/problem"
 	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
@@ -133,7 +134,7 @@ func TestStatusWarnsAboutAFailedLookup(t *testing.T) {
 func TestStatusReportsConditions(t *testing.T) {
 	t.Parallel()
 	condition := func(kind string, status metav1.ConditionStatus, message string) metav1.Condition {
-		return metav1.Condition{Type: kind, Status: status, Reason: "Cause", Message: message}
+		return metav1.Condition{Type: kind, Status: status, Reason: "Not" + kind, Message: message}
 	}
 	state := &serviceState{repo: &v1alpha1.AtprotoRepo{}, offer: &hosting.ComputeOffer{}}
 	state.repo.Status.Conditions = []metav1.Condition{condition(v1alpha1.ConditionReady, metav1.ConditionFalse, "the PDS said \x1b[2J\nno")}
@@ -144,10 +145,15 @@ func TestStatusReportsConditions(t *testing.T) {
 	s := &status{cli: &cli{config: systemConfig}, config: &Config{}, service: func() *serviceState { return state }}
 	var out strings.Builder
 	r := &report{out: &out}
+	w := problem.NewWorkspace()
+	w.Add(state.repo)
+	w.Add(state.offer)
+	state.problems = problem.List(w, time.Now())
 	s.reportRepo(r, state.repo)
 	s.reportOffer(r)
+	s.reportProblems(r)
 	require.Equal(t, 3, r.problems, out.String())
-	require.Contains(t, out.String(), "the offer takes no requests: start the relay (Cause)")
+	require.Contains(t, out.String(), "start the relay")
 	require.Contains(t, out.String(), "correct the image")
 	require.NotContains(t, out.String(), "\x1b")
 	require.NotContains(t, out.String(), "\n             no")
@@ -176,11 +182,11 @@ func TestStatusReportsHostedGuests(t *testing.T) {
 	}
 	var out strings.Builder
 	r := &report{out: &out}
-	(&status{config: &Config{DataDir: "/data"}, service: func() *serviceState { return state }}).reportGuests(r)
+	state.problems = problem.List(&problem.Workspace{Hosted: state.guests}, time.Now())
+	(&status{config: &Config{DataDir: "/data", Offer: &Offer{}}, service: func() *serviceState { return state }}).reportProblems(r)
 	require.Equal(t, 1, r.problems, out.String())
-	require.Contains(t, out.String(), "Problem: 2 guests, such as web, report LedgerMissing: remedy")
+	require.Contains(t, out.String(), "2 hosted guests, such as web, are affected: remedy")
 	require.Contains(t, out.String(), "/data/qemu")
-	require.Contains(t, out.String(), "Warning: web reports StopsAtOnce: remedy")
 }
 
 func TestStatusReportsTheEndOfASession(t *testing.T) {

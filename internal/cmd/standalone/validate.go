@@ -49,6 +49,7 @@ func (c *Config) validate() error {
 		p.add("dataDir %q: must be an absolute path", c.DataDir)
 	}
 	p.check("backupDir", c.validateBackupDir())
+	p = append(p, c.receivers().Validate("notify.urlFile", "notify.format", "notify.pingURLFile"))
 	if c.Port < 0 || c.Port > 65535 {
 		p.add("port %d: must be from 1 to 65535", c.Port)
 	}

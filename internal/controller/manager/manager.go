@@ -20,6 +20,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/controller/guestlock"
 	"socialweb.computer/infra-apiserver/internal/controller/hosting"
 	"socialweb.computer/infra-apiserver/internal/controller/infra"
+	"socialweb.computer/infra-apiserver/internal/controller/notifier"
 	"socialweb.computer/infra-apiserver/internal/controller/requester"
 	"socialweb.computer/infra-apiserver/internal/kcp/export"
 	"socialweb.computer/infra-apiserver/internal/market"
@@ -70,6 +71,9 @@ type Config struct {
 	Providers Providers
 	// Host is the name of the machine that has the providers' disks.
 	Host string
+
+	// Notify, if set, enables the notifier. It reports the problems of the kinds that the other controllers use.
+	Notify *notifier.Receivers
 }
 
 // Backups configures where guests' data is backed up.
@@ -144,6 +148,13 @@ func New(ctx context.Context, c Config) (*Manager, error) {
 			config.Handle = func(ctx context.Context, did string) string { return m.handles.Lookup(ctx, []string{did})[did] }
 		}
 		add(hosting.New(config))
+	}
+	if c.Notify != nil {
+		add(notifier.New(notifier.Config{
+			Server: c.Server, Contracts: c.Contracts, Receivers: *c.Notify,
+			Renting: c.Deployments || c.Requester != nil,
+			Hosting: c.Bidder || len(c.Providers) > 0,
+		}))
 	}
 	if err := errors.Join(errs...); err != nil {
 		return nil, err

@@ -22,6 +22,7 @@ const (
 	Workspaces  = "Workspaces"
 	Store       = "PostgreSQL beside etcd"
 	Backups     = "Backups"
+	Notify      = "Notifications"
 	Names       = "HTTPS names"
 	Console     = "Console"
 	AgainstCRD  = "Against a CRD, through the aggregator"

@@ -1,4 +1,5 @@
-// Package backups tests that a guest's data outlives its host. A requester and its hosts run as
-// separate installations with local guests, and the tests use only kubectl and its plugin. The
-// tests require root, because PostgreSQL runs as another user inside a guest.
+// Package backups tests that a guest's data outlives its host, and that the owner learns of each problem.
+//
+// A requester and its hosts run as separate installations with local guests, and the tests act only
+// through kubectl and its plugin. The tests require root, because PostgreSQL runs as another user inside a guest.
 package backups

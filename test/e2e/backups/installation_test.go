@@ -35,6 +35,8 @@ type installation struct {
 	// root is the module's root. The directory dir contains the store and the user's own files.
 	root, dir string
 	stops     []func()
+	// settings contains further keys for a standalone service, each followed by a comma.
+	settings string
 }
 
 func newInstallation(t *testing.T, pds *testpds.Server, account testpds.Account) *installation {
@@ -82,8 +84,8 @@ func (i *installation) startStandalone(bidders []string) {
 	for n, did := range bidders {
 		quoted[n] = strconv.Quote(did)
 	}
-	config := fmt.Sprintf(`{account: %q, dataDir: %q, port: %s, plcURL: %q, allowPrivateAddresses: true, disablePublicJetstream: true, request: {bidders: [%s]}}`,
-		i.account.DID, i.dataDir(), port, i.pds.PLCURL, strings.Join(quoted, ", "))
+	config := fmt.Sprintf(`{%s account: %q, dataDir: %q, port: %s, plcURL: %q, allowPrivateAddresses: true, disablePublicJetstream: true, request: {bidders: [%s]}}`,
+		i.settings, i.account.DID, i.dataDir(), port, i.pds.PLCURL, strings.Join(quoted, ", "))
 	i.awaitReady(i.spawn("infra-apiserver", "standalone", "--config="+i.write("standalone.yaml", config)))
 }
 

@@ -84,9 +84,16 @@ func TestFailoverAfterADeadHost(t *testing.T) {
 		})
 	}
 
+	g = w.failOver("web", g, first)
+	require.Equal(t, second.account.DID, g.host)
+	require.Equal(t, []string{"started", "one", "started"}, w.notes("web"))
+}
+
+// failOver powers off the host of a guest, and returns the guest that replaces it.
+func (w *world) failOver(infra string, g guest, first *host) guest {
 	first.powerOff()
 	w.await("cc/"+g.name, reasonOf(v1alpha1.ConditionGuestReachable), v1alpha1.ReasonGuestUnreachable)
-	testwait.Within(t, 5*time.Minute, "the requester releases the guest", func() error {
+	testwait.Within(w.t, 5*time.Minute, "the requester releases the guest", func() error {
 		if w.get("cc/"+g.name, ".status.attempt.closedAt") == "" {
 			return fmt.Errorf("status = %s", w.get("cc/"+g.name, ".status"))
 		}
@@ -95,10 +102,7 @@ func TestFailoverAfterADeadHost(t *testing.T) {
 	// The requester would now wait ten minutes for the host's confirmation. To skip that wait, the
 	// host returns with a closed offer. The old guest is already released, so it takes no final backup.
 	first.startServer()
-	first.Run(t, "infra", "host", "drain", "--after=1h", "--reason=Unreliable power", "--yes")
+	first.Run(w.t, "infra", "host", "drain", "--after=1h", "--reason=Unreliable power", "--yes")
 	first.startControllers()
-
-	g = w.awaitGuest("web", g)
-	require.Equal(t, second.account.DID, g.host)
-	require.Equal(t, []string{"started", "one", "started"}, w.notes("web"))
+	return w.awaitGuest(infra, g)
 }

@@ -45,14 +45,14 @@ type host struct {
 var lastHost atomic.Int32
 
 // startHost starts the first host (0) or the second host (1).
-func (w *world) startHost(n int) *host {
+func (w *world) startHost(n int, controllerFlags ...string) *host {
 	h := &host{
 		installation: newInstallation(w.t, w.pds, w.pds.Accounts[1+n]),
 		tenant:       w.account.DID, address: fmt.Sprintf("127.0.1.%d", lastHost.Add(1)),
 	}
 	w.t.Cleanup(h.endGuests)
 	h.startServer()
-	h.startControllers()
+	h.startControllers(controllerFlags...)
 	h.RunIn(w.t, fmt.Sprintf(`{"apiVersion": "hosting.socialweb.computer/v1alpha1", "kind": "ComputeOffer", "metadata": {"name": "local"},
 		"spec": {"repoRef": {"name": "default"}, "provider": "local", "images": [{"name": "this-machine"}], "guestsPerRequester": 10, "requesters": [%q]}}`,
 		h.tenant), "create", "-f", "-")
@@ -62,8 +62,9 @@ func (w *world) startHost(n int) *host {
 
 func (h *host) guestsDir() string { return filepath.Join(h.dir, "guests") }
 
-func (h *host) startControllers() {
-	h.startController("--controllers=bidder,hosting", "--local-guests-dir="+h.guestsDir(), "--local-guests-for="+h.tenant, "--local-guests-address="+h.address)
+func (h *host) startControllers(flags ...string) {
+	h.startController(append(flags,
+		"--controllers=bidder,hosting", "--local-guests-dir="+h.guestsDir(), "--local-guests-for="+h.tenant, "--local-guests-address="+h.address)...)
 }
 
 func (h *host) endGuests() {

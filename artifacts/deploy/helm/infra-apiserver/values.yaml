@@ -66,6 +66,13 @@ backups:
   accessMode: ReadWriteOnce
   # Name of a PersistentVolumeClaim to use instead of creating one. Set accessMode to its mode.
   existingClaim: ""
+notify:
+  # Secret whose key url contains the URL that is notified of problems.
+  secretName: ""
+  # Format of the messages: text for ntfy, or json for a Slack-compatible webhook.
+  format: text
+  # Secret whose key url contains the URL that is requested every five minutes.
+  pingSecretName: ""
 gateway:
   # Serve the routes of deployments on every controller replica, behind the Service infra-gateway.
   enabled: false

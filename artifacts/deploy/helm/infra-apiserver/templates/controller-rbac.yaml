@@ -23,6 +23,16 @@ metadata:
     app.kubernetes.io/name: infra-apiserver
   name: infra-controller
 rules:
+{{- $notify := .Values.notify | default dict }}
+{{- if or $notify.secretName $notify.pingSecretName }}
+# The notifier reports a failed delivery in a condition.
+- apiGroups:
+  - socialweb.computer
+  resources:
+  - atprotorepos/status
+  verbs:
+  - update
+{{- end }}
 - apiGroups:
   - socialweb.computer
   resources:

@@ -2,6 +2,8 @@
 {{- $backups := .Values.backups | default dict }}
 {{- $gateway := .Values.gateway | default dict }}
 {{- $kcp := .Values.kcp | default dict }}
+{{- $notify := .Values.notify | default dict }}
+{{- $notifies := or $notify.secretName $notify.pingSecretName }}
 {{- if .Values.controller.enabled }}
 ---
 # The controller reconciles contracts. One replica is the leader and the other is on standby. It
@@ -60,6 +62,13 @@ spec:
         - --server-kubeconfig=/etc/kcp/server.kubeconfig
         - --kcp-kubeconfig=/etc/kcp/provider.kubeconfig
 {{- end }}
+{{- if $notify.secretName }}
+        - --notify-url-file=/etc/infra-notify/url
+        - "--notify-format={{ $notify.format | default "text" }}"
+{{- end }}
+{{- if $notify.pingSecretName }}
+        - --notify-ping-url-file=/etc/infra-notify/ping-url
+{{- end }}
 {{- with .Values.controller.extraArgs }}
         {{- toYaml . | nindent 8 }}
 {{- end }}
@@ -106,7 +115,7 @@ spec:
             drop:
             - ALL
           readOnlyRootFilesystem: true
-{{- if or $backups.enabled $kcp.enabled .Values.controller.extraVolumeMounts }}
+{{- if or $backups.enabled $kcp.enabled $notifies .Values.controller.extraVolumeMounts }}
         volumeMounts:
 {{- end }}
 {{- if $backups.enabled }}
@@ -116,6 +125,11 @@ spec:
 {{- if $kcp.enabled }}
         - mountPath: /etc/kcp
           name: kcp
+          readOnly: true
+{{- end }}
+{{- if $notifies }}
+        - mountPath: /etc/infra-notify
+          name: infra-notify
           readOnly: true
 {{- end }}
 {{- with .Values.controller.extraVolumeMounts }}
@@ -168,7 +182,7 @@ spec:
         maxSkew: 1
         topologyKey: topology.kubernetes.io/zone
         whenUnsatisfiable: ScheduleAnyway
-{{- if or $backups.enabled $kcp.enabled .Values.controller.extraVolumes }}
+{{- if or $backups.enabled $kcp.enabled $notifies .Values.controller.extraVolumes }}
       volumes:
 {{- end }}
 {{- if $backups.enabled }}
@@ -187,6 +201,22 @@ spec:
               - key: ca.crt
                 path: serving-ca.crt
               name: infra-apiserver-serving
+{{- end }}
+{{- if $notifies }}
+      # A missing Secret is reported as a problem. It must not stop the guests' heartbeats.
+      - name: infra-notify
+        projected:
+          sources:
+{{- range $path, $secret := dict "url" $notify.secretName "ping-url" $notify.pingSecretName }}
+{{- if $secret }}
+          - secret:
+              items:
+              - key: url
+                path: {{ $path }}
+              name: {{ $secret | quote }}
+              optional: true
+{{- end }}
+{{- end }}
 {{- end }}
 {{- with .Values.controller.extraVolumes }}
       {{- toYaml . | nindent 6 }}

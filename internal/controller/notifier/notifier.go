@@ -1,0 +1,168 @@
+// Package notifier reports the problems of the default workspace: it keeps a gauge, sends messages
+// to one URL, and pings another. It shares nothing with the controllers, so it cannot delay them.
+//
+// The notifier stores only whether a delivery fails. After a restart, it reports the current problems again.
+package notifier
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
+	"k8s.io/utils/clock"
+
+	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/problem"
+	"socialweb.computer/infra-apiserver/internal/util/awake"
+)
+
+const (
+	checkInterval = 5 * time.Second
+	pingInterval  = 5 * time.Minute
+	// requestTimeout limits a request to a receiver or to the API server.
+	requestTimeout = 10 * time.Second
+)
+
+// Config configures a Notifier.
+type Config struct {
+	// Server is the API server. Contracts is the server of the ComputeContracts, if that is another one.
+	Server, Contracts *rest.Config
+	// Renting and Hosting select the kinds to read, because each role has its own permissions.
+	Renting, Hosting bool
+	Receivers        Receivers
+	// Clock defaults to the real clock.
+	Clock clock.WithTicker
+}
+
+// Notifier reports problems.
+type Notifier struct {
+	config         Config
+	api, contracts *client.Client
+	awake          *awake.Tracker
+	schedule       schedule
+	notify, ping   delivery
+}
+
+// New returns a Notifier. It does not read the files with the URLs, whose absence must not stop the controllers.
+func New(c Config) (*Notifier, error) {
+	if c.Clock == nil {
+		c.Clock = clock.RealClock{}
+	}
+	api, err := client.New(c.Server)
+	if err != nil {
+		return nil, err
+	}
+	contracts, err := client.New(cmp.Or(c.Contracts, c.Server))
+	if err != nil {
+		return nil, err
+	}
+	return &Notifier{
+		config: c, api: api, contracts: contracts, awake: awake.NewTracker(c.Clock), schedule: schedule{entries: map[string]*entry{}},
+		notify: delivery{condition: problem.ConditionNotifyFailed}, ping: delivery{condition: problem.ConditionPingFailed},
+	}, nil
+}
+
+// Ready returns a closed channel, because nothing needs to wait for the notifier.
+func (n *Notifier) Ready() <-chan struct{} {
+	ready := make(chan struct{})
+	close(ready)
+	return ready
+}
+
+// Run reports problems until ctx is canceled. It always returns nil.
+func (n *Notifier) Run(ctx context.Context) error {
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	defer setGauge(nil)
+	tasks.Go(func() { n.awake.Run(ctx) })
+	objects := newMirror(n.kinds())
+	for _, k := range n.kinds() {
+		source := n.api
+		if k == client.ComputeContracts {
+			source = n.contracts
+		}
+		tasks.Go(func() { source.Follow(ctx, k, objects) })
+	}
+	select {
+	case <-ctx.Done():
+		return nil
+	case <-objects.answered:
+	}
+	if n.config.Receivers.URLFile != "" {
+		n.notify.resume(objects.workspace().Repos)
+	}
+	for {
+		n.check(ctx, objects.workspace())
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-n.config.Clock.After(checkInterval):
+		}
+	}
+}
+
+func (n *Notifier) kinds() []*client.Kind {
+	kinds := []*client.Kind{client.AtprotoRepos}
+	if n.config.Renting {
+		kinds = append(kinds, problem.RentingKinds...)
+	}
+	if n.config.Hosting {
+		kinds = append(kinds, problem.HostingKinds...)
+	}
+	return kinds
+}
+
+func (n *Notifier) check(ctx context.Context, w *problem.Workspace) {
+	now, to := n.config.Clock.Now(), n.config.Receivers
+	problems := problem.List(w, now)
+	setGauge(problems)
+	if to.URLFile != "" {
+		n.sendDue(ctx, accountName(w.Repos), problems, now)
+	}
+	if to.PingURLFile != "" && n.ping.due(now) && n.canRead(ctx, w) {
+		n.ping.record(ctx, to.ping(ctx), now, pingInterval)
+	}
+	n.notify.publish(ctx, n.api, w.Repos, now)
+	n.ping.publish(ctx, n.api, w.Repos, now)
+}
+
+// sendDue sends at most one message. After a failure, it sends one even without news, because only
+// a delivery shows that the failure has ended.
+func (n *Notifier) sendDue(ctx context.Context, account string, problems []problem.Problem, now time.Time) {
+	// A message that arrives would contradict this problem.
+	problems = slices.DeleteFunc(problems, func(p problem.Problem) bool { return p.Reason == problem.ConditionNotifyFailed })
+	to, news := n.config.Receivers, n.schedule.next(problems, now, n.awake.Since())
+	if !n.notify.due(now) {
+		return
+	}
+	if news.empty() && n.notify.failure == "" {
+		_, err := readURL(to.URLFile) // The owner should learn of a wrong file before a message is due.
+		n.notify.record(ctx, err, now, 0)
+		return
+	}
+	heading := account + ": " + problem.Summary(len(problems))
+	if n.notify.failure != "" {
+		heading += " Earlier messages could not be delivered."
+	}
+	err := to.send(ctx, compose(heading, news, to.Format))
+	if err == nil {
+		n.schedule.sent(news, now)
+	}
+	n.notify.record(ctx, err, now, 0)
+}
+
+// canRead reports whether the installation can read its state. A watch outlives the store, so the
+// function also makes a consistent read, which does not involve a PDS.
+func (n *Notifier) canRead(ctx context.Context, w *problem.Workspace) bool {
+	if len(w.Unread) > 0 {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	_, err := n.api.API.AtprotoRepos().List(ctx, metav1.ListOptions{Limit: 1})
+	return err == nil
+}
