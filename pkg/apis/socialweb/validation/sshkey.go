@@ -54,19 +54,23 @@ func anyKey(line string, is func(algorithm, key string) bool) bool {
 }
 
 // SSHKeyWarnings returns a warning for each authorized_keys line that cannot be used to log in.
-// That is the case if the key is truncated or corrupted, or if the line has an option that guests
-// do not support. The warnings never include the key.
+// That is the case if the key is truncated or corrupted, or if the line has an algorithm or option that
+// guests do not support. The warnings never include the key.
 func SSHKeyWarnings(keys []string, path *field.Path) []string {
 	var warnings []string
 	for i, line := range keys {
 		if !anyKey(line, isWellFormed) {
 			warnings = append(warnings, path.Index(i).String()+": the key is incomplete and cannot be used to log in: copy the line of the .pub file again")
+		} else if anyKey(line, isDSA) {
+			warnings = append(warnings, path.Index(i).String()+": guests do not accept DSA keys: create a key with ssh-keygen -t ed25519")
 		} else if option := unsupportedOption(line); option != "" {
 			warnings = append(warnings, fmt.Sprintf("%s: guests do not support the option %s, so the key cannot be used to log in: remove the option", path.Index(i), option))
 		}
 	}
 	return warnings
 }
+
+func isDSA(algorithm, _ string) bool { return algorithm == "ssh-dss" }
 
 // supportedOptions are the authorized_keys options that the guest agent supports.
 var supportedOptions = []string{

@@ -15,7 +15,7 @@ func TestSSHKeyWarnings(t *testing.T) {
 	)
 	keys := []string{
 		ed25519, ed25519 + " me@example.com", `restrict,command="echo ssh-ed25519" ` + ecdsa, "\t" + ed25519 + "\r",
-		ed25519[:60], strings.Replace(ed25519, "-ed25519", "-rsa", 1), ed25519 + "AAAA", "ssh-ed25519 …",
+		ed25519[:60], strings.Replace(ed25519, "-ed25519", "-rsa", 1), ed25519 + "AAAA", "ssh-ed25519 …", "ssh-dss AAAAB3NzaC1kc3M=",
 	}
 	got := SSHKeyWarnings(keys, field.NewPath("keys"))
 	var at []string
@@ -23,7 +23,7 @@ func TestSSHKeyWarnings(t *testing.T) {
 		index, _, _ := strings.Cut(w, ":")
 		at = append(at, index)
 	}
-	if want := []string{"keys[4]", "keys[5]", "keys[6]", "keys[7]"}; !slices.Equal(at, want) {
+	if want := []string{"keys[4]", "keys[5]", "keys[6]", "keys[7]", "keys[8]"}; !slices.Equal(at, want) {
 		t.Errorf("warnings %q, want one of each of %q", got, want)
 	}
 }
