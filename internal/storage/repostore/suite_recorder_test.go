@@ -38,8 +38,22 @@ func recordKeys(client *kubernetes.Client) (*storagetesting.KubernetesRecorder, 
 	lists.Interface = renamedLists{lists.Interface, withViews}
 	client.Kubernetes = renamedLists{lists, withoutViews}
 	reads := storagetesting.NewKVRecorder(renamedStreams{client.KV.(*storagetesting.KVRecorder).KV, withViews}, lists)
-	client.KV = renamedStreams{reads, withoutViews}
+	client.KV = uncountedCompactor{renamedStreams{reads, withoutViews}, reads.KV}
 	return lists, reads
+}
+
+// uncountedCompactor hides the compactor's read from the recorder. That read comes a second after the
+// store has started, which can be in the middle of a list whose requests are counted.
+type uncountedCompactor struct {
+	clientv3.KV
+	direct clientv3.KV
+}
+
+func (u uncountedCompactor) Get(ctx context.Context, key string, opts ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+	if key == "compact_rev_key" {
+		return u.direct.Get(ctx, key, opts...)
+	}
+	return u.KV.Get(ctx, key, opts...)
 }
 
 type renamedLists struct {
