@@ -48,7 +48,7 @@ func TestDocumentedFlagsExist(t *testing.T) {
 		}
 		for _, span := range code.FindAllString(block.ReplaceAllString(string(doc), ""), -1) {
 			span = strings.Trim(span, "`")
-			if strings.HasPrefix(span, "kubectl") || strings.HasPrefix(span, "etcd") {
+			if strings.HasPrefix(span, "kubectl") || strings.HasPrefix(span, "etcd") || strings.HasPrefix(span, "helm") {
 				continue
 			}
 			for _, m := range flag.FindAllStringSubmatch(span, -1) {
