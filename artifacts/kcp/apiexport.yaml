@@ -51,7 +51,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: ephemeralinfras
-    schema: v1alpha1-f2dfde26.ephemeralinfras.socialweb.computer
+    schema: v1alpha1-2bd57a49.ephemeralinfras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -71,7 +71,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: infras
-    schema: v1alpha1-565cee61.infras.socialweb.computer
+    schema: v1alpha1-f61495d3.infras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver

@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-565cee61.infras.socialweb.computer
+  name: v1alpha1-f61495d3.infras.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -87,8 +87,8 @@ spec:
               description: checks lists up to 128 tests of the services in the guests,
                 at most 8 for each contract. A guest is Ready only while its checks
                 pass, but a failing check never ends, restarts or replaces it. To
-                change a check, you need the verb create on computecontracts/ssh.
-                This field is never published.
+                change a check, you need the same permission as for a route. This
+                field is never published.
               items:
                 description: Check tests whether a service in a guest works. Its fields
                   have the same meanings as in a Kubernetes readiness probe. Specify

@@ -86,7 +86,7 @@ type InfraSpec struct {
 	Routes []Route
 	// checks lists up to 128 tests of the services in the guests, at most 8 for each contract. A guest
 	// is Ready only while its checks pass, but a failing check never ends, restarts or replaces it. To
-	// change a check, you need the verb create on computecontracts/ssh. This field is never published.
+	// change a check, you need the same permission as for a route. This field is never published.
 	Checks []Check
 }
 

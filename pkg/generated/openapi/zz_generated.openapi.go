@@ -7269,7 +7269,7 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraSpec(ref common.ReferenceC
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "checks lists up to 128 tests of the services in the guests, at most 8 for each contract. A guest is Ready only while its checks pass, but a failing check never ends, restarts or replaces it. To change a check, you need the verb create on computecontracts/ssh. This field is never published.",
+							Description: "checks lists up to 128 tests of the services in the guests, at most 8 for each contract. A guest is Ready only while its checks pass, but a failing check never ends, restarts or replaces it. To change a check, you need the same permission as for a route. This field is never published.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -8451,7 +8451,7 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraSpec(ref common.ReferenceCallback) 
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "checks lists up to 128 tests of the services in the guests, at most 8 for each contract. A guest is Ready only while its checks pass, but a failing check never ends, restarts or replaces it. To change a check, you need the verb create on computecontracts/ssh. This field is never published.",
+							Description: "checks lists up to 128 tests of the services in the guests, at most 8 for each contract. A guest is Ready only while its checks pass, but a failing check never ends, restarts or replaces it. To change a check, you need the same permission as for a route. This field is never published.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{

@@ -117,7 +117,7 @@ type InfraSpec struct {
 	Routes []Route `json:"routes,omitempty" patchStrategy:"merge" patchMergeKey:"host"`
 	// checks lists up to 128 tests of the services in the guests, at most 8 for each contract. A guest
 	// is Ready only while its checks pass, but a failing check never ends, restarts or replaces it. To
-	// change a check, you need the verb create on computecontracts/ssh. This field is never published.
+	// change a check, you need the same permission as for a route. This field is never published.
 	// +optional
 	// +listType=atomic
 	Checks []Check `json:"checks,omitempty"`
