@@ -97,8 +97,8 @@ func runUntilLost(ctx context.Context, lost <-chan struct{}, stopTimeout time.Du
 	}
 	stop(framework.ErrLeaseLost)
 	select {
-	case <-done:
-		return framework.ErrLeaseLost
+	case err := <-done:
+		return errors.Join(framework.ErrLeaseLost, err)
 	case <-time.After(stopTimeout):
 		return errStuck
 	}

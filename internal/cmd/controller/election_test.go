@@ -155,7 +155,8 @@ func TestHealth(t *testing.T) {
 	if c := code(); c != http.StatusOK {
 		t.Errorf("on standby: status = %d, want 200", c)
 	}
-	h.controllers.Store(new((<-chan struct{})(seen)))
+	var ready <-chan struct{} = seen
+	h.controllers.Store(&ready)
 	if c := code(); c != http.StatusServiceUnavailable {
 		t.Errorf("leading before the caches have synced: status = %d, want 503", c)
 	}
