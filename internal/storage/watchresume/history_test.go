@@ -44,7 +44,7 @@ func (c *countingWatcher) Watch(ctx context.Context, key string, opts ...clientv
 // stream returns the key that the etcd client uses to select the gRPC stream for ctx.
 func stream(ctx context.Context) string {
 	md, _ := metadata.FromOutgoingContext(ctx)
-	return fmt.Sprint(md)
+	return fmt.Sprint(map[string][]string(md))
 }
 
 func (c *countingWatcher) RequestProgress(ctx context.Context) error {
