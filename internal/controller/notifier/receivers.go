@@ -15,6 +15,9 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // The formats of a message.
@@ -81,6 +84,9 @@ func (r Receivers) ping(ctx context.Context) error {
 
 func readURL(file string) (string, error) {
 	data, err := os.ReadFile(file)
+	if err == nil {
+		data, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), data)
+	}
 	if err != nil {
 		return "", fmt.Errorf("the URL cannot be read: %w", err)
 	}

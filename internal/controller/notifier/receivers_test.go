@@ -63,3 +63,15 @@ func TestErrorsOmitTheURL(t *testing.T) {
 	require.EqualError(t, Receivers{URLFile: plain.URL, Format: "xml"}.Validate("file", "format", "ping"),
 		"file: must be the absolute path of a file that contains the URL\nformat \"xml\": must be text or json")
 }
+
+func TestURLFileAsEditorsSaveIt(t *testing.T) {
+	const address = "https://example.com/topic"
+	utf16 := "\xff\xfe" + strings.Join(strings.Split(address, ""), "\x00") + "\x00"
+	for _, text := range []string{address, "\ufeff" + address + "\r\n", utf16} {
+		file := filepath.Join(t.TempDir(), "url")
+		require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
+		got, err := readURL(file)
+		require.NoError(t, err)
+		require.Equal(t, address, got)
+	}
+}
