@@ -2,10 +2,7 @@ package problem
 
 import (
 	"cmp"
-	"slices"
 	"time"
-
-	"k8s.io/apimachinery/pkg/api/meta"
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -21,10 +18,6 @@ const (
 
 func ofAccount(repo *v1alpha1.AtprotoRepo, now time.Time) []Problem {
 	s, conditions := Subject{Object: accountPrefix + repo.Name, Kind: client.AtprotoRepos.Name, Name: repo.Name}, repo.Status.Conditions
-	if repo.Spec.Access == v1alpha1.AccessRead { // Reading requires no login.
-		conditions = slices.Clone(conditions)
-		meta.RemoveStatusCondition(&conditions, v1alpha1.ConditionAuthorized)
-	}
 	guests := s.firstMatch(orphanRules, conditions, now)
 	if repo.Status.Access == v1alpha1.AccessReadWrite && repo.Spec.Execution != v1alpha1.ExecutionObserveOnly {
 		guests = cmp.Or(guests, s.firstMatch(executorRules, conditions, now))
