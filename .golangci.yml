@@ -2,7 +2,6 @@
 version: "2"
 
 run:
-  timeout: 20m
   concurrency: 2
   build-tags: [e2e, helm, postgres, soak]
 
@@ -64,8 +63,13 @@ linters:
       rules:
         util:
           list-mode: lax
-          files: ["**/internal/util/**", "!$test"]
+          files: ["**/internal/util/**", "!**/internal/util/compute/**", "!$test"]
           deny: [{pkg: socialweb.computer/infra-apiserver, desc: "utilities depend on nothing else in the module"}]
+        compute:
+          list-mode: lax
+          files: ["**/internal/util/compute/**", "!$test"]
+          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "every layer uses these predicates"}]
+          allow: [socialweb.computer/infra-apiserver/pkg/apis]
         telemetry:
           list-mode: lax
           files: ["**/internal/telemetry/**", "!$test"]

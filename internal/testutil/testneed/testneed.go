@@ -71,7 +71,7 @@ var remedyForCurrentUser = sync.OnceValue(func() string { return namespaceRemedy
 // namespaceRemedy runs the check of `make run`. It returns the advice as one line, or "" if the check passes.
 func namespaceRemedy(args ...string) string {
 	_, source, _, _ := runtime.Caller(0)
-	out, err := exec.Command(filepath.Join(filepath.Dir(source), "../../../hack/check-user-namespaces.sh"), args...).CombinedOutput()
+	out, err := exec.Command(filepath.Join(filepath.Dir(source), "..", "..", "..", "hack", "check-user-namespaces.sh"), args...).CombinedOutput()
 	switch {
 	case err == nil:
 		return ""
