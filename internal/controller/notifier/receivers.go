@@ -91,7 +91,9 @@ func readURL(file string) (string, error) {
 		return "", fmt.Errorf("the URL cannot be read: %w", err)
 	}
 	text := strings.TrimSpace(string(data))
-	if u, err := url.Parse(text); err != nil || u.Host == "" || !slices.Contains([]string{"http", "https"}, u.Scheme) {
+	u, err := url.Parse(text)
+	isURL := err == nil && u.Host != "" && slices.Contains([]string{"http", "https"}, u.Scheme)
+	if !isURL || len(strings.Fields(text)) > 1 {
 		return "", fmt.Errorf("%s must contain only one URL that starts with https:// or http://", file)
 	}
 	return text, nil

@@ -75,3 +75,10 @@ func TestURLFileAsEditorsSaveIt(t *testing.T) {
 		require.Equal(t, address, got)
 	}
 }
+
+func TestURLWithACommentIsRefused(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "url")
+	require.NoError(t, os.WriteFile(file, []byte("https://example.com/topic # mine"), 0o600))
+	_, err := readURL(file)
+	require.ErrorContains(t, err, "only one URL")
+}
