@@ -11,8 +11,9 @@ import (
 
 var (
 	portCheck = regexp.MustCompile(`^(-?\d+)(/.*)?$`)
-	// addressCheck matches a URL, HOST:PORT, and a port that is followed by something other than a path.
-	addressCheck = regexp.MustCompile(`^(\w+://|[\w.-]*:\d+|\d+[\s,:?])`)
+	// addressCheck matches a URL, HOST:PORT, a port that is followed by something other than a path, and
+	// a path without a port.
+	addressCheck = regexp.MustCompile(`^(\w+://|[\w.-]*:\d+|\d+[\s,:?]|\d+/(tcp|udp)$|/\w*$)`)
 )
 
 // ParseChecks parses checks of the forms PORT, PORT/PATH and COMMAND for the contract GuestContract.

@@ -65,7 +65,7 @@ func (s step) describeMove(r *result, state moveState) *moveReport {
 		return moveAt(v1alpha1.ReasonStarting, "the new guest has the data")
 	case moveStarting:
 		if unmet := s.unmetChecks(next); unmet != nil && compute.Configured(next) {
-			return moveAt(v1alpha1.ReasonStarting, "waiting for the checks of the new guest: "+unmet.Message)
+			return moveAt(v1alpha1.ReasonStarting, "waiting for the checks of the new guest (`kubectl infra move --abort` returns to the old one): "+unmet.Message)
 		}
 		return moveAt(v1alpha1.ReasonStarting, "waiting for the user data of the new guest"+dataProblem(next, v1alpha1.ConditionConfigured))
 	case moveGuestStopped:

@@ -174,6 +174,8 @@ func (g *guest) missingGuest() *Problem {
 		p = g.problem(ReasonNoGuest, Critical, "Remove the cause, and create the guest again after deleting it", "delete NAME")
 	case g.hasFinished():
 		p = g.problem(ReasonNoGuest, Critical, "Remove the cause, and request the contract again after staging it", "stage NAME")
+	case compute.DeclaresData(g.current) && compute.NobodyCanBid(g.current):
+		p = g.problem(ReasonNoGuest, Critical, "Choose a host that may receive the data", "move NAME --to HOST")
 	case g.findsNoHost(g.current):
 		p = g.problem(ReasonNoGuest, Critical, "Ask the host for the cause, or choose another host", "offers")
 	default:

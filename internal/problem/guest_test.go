@@ -112,3 +112,9 @@ func TestFaultyStateIsAProblemWithoutTheComputeContract(t *testing.T) {
 		require.Equal(t, Critical, only(t, w, now).Severity, state)
 	}
 }
+
+func TestGuestWithDataAndNoBidderIsToldToChooseAHost(t *testing.T) {
+	w := withCondition(onRequest, "BidderFound=False", v1alpha1.ReasonNobodyAsked)
+	w.Contracts["db-main"].Spec = v1alpha1.ComputeContractSpec{Data: &v1alpha1.ContractData{}, Backup: &v1alpha1.BackupLocation{}}
+	require.Equal(t, []string{"move", "db", "--to", "HOST"}, only(t, w, now).Command)
+}

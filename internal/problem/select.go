@@ -3,8 +3,10 @@ package problem
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -55,4 +57,21 @@ func (s Subject) Concerns(other Subject) bool {
 		return false
 	}
 	return s.Contract == "" || other.Contract == "" || s.Contract == other.Contract
+}
+
+// transitionalStates are the states in which a requested guest may not serve, although it has no problem yet.
+var transitionalStates = []v1alpha1.GuestState{v1alpha1.GuestStarting, v1alpha1.GuestRestoring, v1alpha1.GuestMoving}
+
+// InTransition describes the guests that are starting or moving. With subjects, it describes only those guests.
+func (w *Workspace) InTransition(subjects []Subject) (lines []string) {
+	for _, d := range w.Deployments {
+		for _, g := range d.Status.States {
+			s := Subject{d.GuestName(g.Contract, d.Kind != client.Infras), d.Kind.Name, d.Name, g.Contract}
+			selected := len(subjects) == 0 || slices.ContainsFunc(subjects, s.Concerns)
+			if selected && slices.Contains(transitionalStates, g.State) {
+				lines = append(lines, printable.Line(strings.TrimSuffix(fmt.Sprintf("%s is still %s: %s", s.Object, g.State, g.Message), ": ")))
+			}
+		}
+	}
+	return lines
 }

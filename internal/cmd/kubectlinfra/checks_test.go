@@ -52,6 +52,7 @@ func TestChecksDecideReadiness(t *testing.T) {
 	create := p.background(t, "create", "app", "--data", "/root/db", "--check", port, "--check", port+"/healthz", "--check", "test -e /root/db/up && date >/root/db/seen")
 	create.shows(t, `check 3 \(command test\): exit code 1`)
 	require.Contains(t, table("infras"), "Deployed,ChecksPending")
+	require.Contains(t, p.do(t.Context(), "status").err, "app is still Starting: ")
 	p.run(t, "exec", "app", "--", "touch", "/root/db/up")
 	create.shows(t, "app created")
 	p.patchJSON(t, "app", `[{"op":"add","path":"/spec/checks/2/periodSeconds","value":1},{"op":"add","path":"/spec/checks/2/failureThreshold","value":1}]`)
@@ -84,7 +85,7 @@ func TestChecksDecideReadiness(t *testing.T) {
 }
 
 func testCheckFlagAndRemoval(t *testing.T, p plugin) {
-	for _, value := range []string{"", "0", "65536/a", ":8080", "80,443", "localhost:8080/a", "http://localhost"} {
+	for _, value := range []string{"", "0", "65536/a", ":8080", "80,443", "localhost:8080/a", "http://localhost", "8080/tcp", "/healthz"} {
 		p.refuses(t, fmt.Sprintf("invalid --check %q", value), "create checked --check="+value)
 	}
 	p.create(t, "checked", contracts("a", "b", "c")...)

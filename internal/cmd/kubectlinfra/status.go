@@ -101,7 +101,13 @@ func (o *statusOptions) run(ctx context.Context, f *factory, names []string) ([]
 			return nil, err
 		}
 	}
-	return o.selected(w, subjects), nil
+	problems := o.selected(w, subjects)
+	if len(problems) == 0 && o.output == "" {
+		for _, line := range w.InTransition(subjects) {
+			fmt.Fprintln(o.Err, line)
+		}
+	}
+	return problems, nil
 }
 
 func (o *statusOptions) selected(w *problem.Workspace, subjects []problem.Subject) []problem.Problem {
