@@ -51,10 +51,13 @@ func (s *site) dataChanged(c *contract) {
 	}
 }
 
-// reachable is the requester's probe. Only guests with data are probed.
+// reachable is the requester's probe. A guest without data is probed only after it has ended.
 func (s *site) reachable(_ requester.Key, cc *contract) *bool {
 	g := s.guestOf(cc)
-	if owner := lifecycle.OwnerOf(cc); owner == nil || owner.Name != dataInfra || g == nil || g.stopped || cc.Status.Attempt.ClosedAt != nil {
+	if g == nil || g.stopped || cc.Status.Attempt.ClosedAt != nil {
+		return nil
+	}
+	if owner := lifecycle.OwnerOf(cc); g.runs() && (owner == nil || owner.Name != dataInfra) {
 		return nil
 	}
 	_, err := s.login(cc)

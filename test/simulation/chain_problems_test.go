@@ -102,6 +102,11 @@ func (s *site) remembers(g *disk) bool {
 	return sameObject && s.now.Sub(g.managedAt) < 6*day
 }
 
+func TestGuestThatEndedWithoutAReceiptHasAProblem(t *testing.T) {
+	t.Parallel()
+	checkSeed(t, 78)
+}
+
 // Without a fault, P3 holds after every call of a controller, so no notification can be sent.
 func TestChainWithoutFaultsNeverHasAProblem(t *testing.T) {
 	t.Parallel()
