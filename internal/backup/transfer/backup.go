@@ -29,6 +29,9 @@ type Store interface {
 type BackupOptions struct {
 	// Paths are the declared paths.
 	Paths []string
+	// Exclude has up to 32 absolute patterns for path.Match. The backup leaves out each matching entry
+	// below a declared path, with all that it contains. An agent that predates this option ignores it.
+	Exclude []string
 	// Required lists the paths of the previous backup. If such a path is still declared and the guest
 	// lacks it, the backup fails with ErrPathMissing.
 	Required []string
@@ -37,7 +40,8 @@ type BackupOptions struct {
 	// MaxPause limits how long the guest's processes are stopped. If it is zero, they keep running.
 	MaxPause time.Duration
 	// Fence makes this a final backup. The guest runs its hook, sends most of the changes, fences
-	// itself and sends the rest. The guest can remain fenced after an error.
+	// itself and sends the rest. The guest can remain fenced after an error. A guest that is already
+	// fenced skips its hook.
 	Fence bool
 	// Progress is optional. It counts the bytes of the changed files.
 	Progress Progress
@@ -59,6 +63,10 @@ type BackupResult struct {
 	FenceID string
 	// Warning describes what the guest left out, such as a declared path that is a symbolic link.
 	Warning string
+	// OutsideLinks lists up to four symbolic links to data outside the declared paths, as "LINK -> TARGET".
+	OutsideLinks []string
+	// HasHook means that the guest has a hook, even if this backup did not run it.
+	HasHook bool
 }
 
 const (
@@ -76,11 +84,14 @@ func (s *Session) Backup(ctx context.Context, store Store, o BackupOptions) (Bac
 	if err != nil {
 		return BackupResult{}, err
 	}
+	if err := wire.CheckExclude(o.Exclude); err != nil {
+		return BackupResult{}, err
+	}
 	limits := limitsFor(o.MaxSize)
 	blobs := limits.entries + limits.size/format.ChunkSize
 	r := &receiver{session: s, store: store, bytes: maxVersions * (limits.size + limits.metadata), blobs: maxVersions * blobs, offers: maxScans * blobs}
 	request := wire.Request{
-		Operation: wire.Backup, Paths: o.Paths, MaxSize: limits.size, MaxPause: o.MaxPause, Fence: o.Fence,
+		Operation: wire.Backup, Paths: o.Paths, Exclude: o.Exclude, MaxSize: limits.size, MaxPause: o.MaxPause, Fence: o.Fence,
 		Required: slices.DeleteFunc(slices.Clone(o.Required), func(p string) bool { return !slices.Contains(o.Paths, p) }),
 	}
 	var pause time.Duration
@@ -108,6 +119,7 @@ func (s *Session) Backup(ctx context.Context, store Store, o BackupOptions) (Bac
 		return BackupResult{
 			Tree: result.Root, Paths: v.paths, Missing: missing, Size: v.size,
 			Inconsistent: result.Inconsistent, Pause: pause, FenceID: result.FenceID, Warning: result.Warning,
+			OutsideLinks: result.OutsideLinks, HasHook: result.HasHook,
 		}, nil
 	}
 }

@@ -32,6 +32,7 @@ const (
 	slowestDisk = 10 << 20
 	maxMessage  = 1 << 10
 	maxFenceID  = 128
+	maxLink     = 256
 )
 
 // Session runs operations in one guest, one at a time. A failed operation closes the Session.
@@ -217,6 +218,10 @@ func parseResult(f wire.Frame) (wire.Result, error) {
 		return r, fmt.Errorf("%w: the fence has an invalid ID", ErrProtocol)
 	}
 	r.Inconsistent, r.Warning, r.Pause = printable(r.Inconsistent), printable(r.Warning), max(r.Pause, 0)
+	r.OutsideLinks = r.OutsideLinks[:min(len(r.OutsideLinks), wire.MaxOutsideLinks)]
+	for i, link := range r.OutsideLinks {
+		r.OutsideLinks[i] = printable(link[:min(len(link), maxLink)])
+	}
 	return r, nil
 }
 

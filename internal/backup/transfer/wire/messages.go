@@ -25,6 +25,8 @@ type Request struct {
 	Operation Operation `json:"operation"`
 	// Paths are the declared paths of a backup or a restore. They are absolute and do not overlap.
 	Paths []string `json:"paths,omitempty"`
+	// Exclude lists the entries that a backup leaves out, as absolute patterns for path.Match.
+	Exclude []string `json:"exclude,omitempty"`
 	// Root is the tree to restore.
 	Root format.ID `json:"root,omitzero"`
 	// Required lists the paths whose absence fails a backup.
@@ -52,6 +54,10 @@ type Result struct {
 	FenceID string `json:"fenceID,omitempty"`
 	// Warning describes what a backup or a restore left out.
 	Warning string `json:"warning,omitempty"`
+	// OutsideLinks lists symbolic links to data that a backup does not contain, as "LINK -> TARGET".
+	OutsideLinks []string `json:"outsideLinks,omitempty"`
+	// HasHook means that the guest has a hook for its backups.
+	HasHook bool `json:"hasHook,omitempty"`
 }
 
 // Reason classifies an Error.

@@ -13,7 +13,23 @@ const (
 	MaxEntries = 2_000_000
 	// MaxDepth limits the number of names in a path.
 	MaxDepth = 512
+	// MaxOutsideLinks limits the length of Result.OutsideLinks.
+	MaxOutsideLinks = 4
+	maxPatterns     = 32
 )
+
+// CheckExclude checks the number and the syntax of the patterns for Request.Exclude.
+func CheckExclude(patterns []string) error {
+	if len(patterns) > maxPatterns {
+		return fmt.Errorf("data.exclude has %d patterns; use at most %d", len(patterns), maxPatterns)
+	}
+	for _, p := range patterns {
+		if _, err := path.Match(p, ""); err != nil || !path.IsAbs(p) || path.Clean(p) != p {
+			return fmt.Errorf("data.exclude has the invalid pattern %q; use an absolute and clean pattern such as /srv/app/*.log", p)
+		}
+	}
+	return nil
+}
 
 // Selection arranges the declared paths as a tree. A Selection maps each name in a directory to the
 // Selection below that name. The nil Selection stands for a declared path, and selects everything.
