@@ -15,6 +15,9 @@ type RestoreOptions struct {
 	// Tree and Paths are those of the snapshot. The caller checks that the paths are allowed.
 	Tree  format.ID
 	Paths []string
+	// Exclude is like BackupOptions.Exclude. The guest keeps a matching entry that the backup lacks, if
+	// the backup contains the entry's directory.
+	Exclude []string
 	// Progress is optional.
 	Progress Progress
 }
@@ -35,6 +38,9 @@ func (s *Session) Restore(ctx context.Context, source Source, o RestoreOptions) 
 	if err != nil {
 		return RestoreResult{}, err
 	}
+	if err := wire.CheckExclude(o.Exclude); err != nil {
+		return RestoreResult{}, err
+	}
 	out := &sender{session: s, source: source}
 	v := &validator{source: source, limits: limitsFor(largestSize), visit: out.allowed.add}
 	if err := v.tree(ctx, o.Tree, selection, "", 1); err != nil {
@@ -42,7 +48,7 @@ func (s *Session) Restore(ctx context.Context, source Source, o RestoreOptions) 
 	}
 	out.allowed.compact()
 	out.limit = 2 * (v.size + v.metadata)
-	result, err := s.run(ctx, wire.Request{Operation: wire.Restore, Paths: o.Paths, Root: o.Tree},
+	result, err := s.run(ctx, wire.Request{Operation: wire.Restore, Paths: o.Paths, Exclude: o.Exclude, Root: o.Tree},
 		handler{frame: out.handle, progress: o.Progress, size: v.size})
 	if err != nil {
 		return RestoreResult{}, err

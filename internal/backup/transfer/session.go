@@ -76,7 +76,9 @@ func (s *Session) FenceState(ctx context.Context) (string, error) {
 	return s.call(ctx, wire.FenceState)
 }
 
-// Unfence continues the guest's processes. It does nothing if the guest is not fenced.
+// Unfence continues the guest's processes, and waits for its resume hook. It does nothing unless the
+// guest is fenced or a final backup has run its hook. If the resume hook fails, Unfence succeeds, and
+// each later backup tries the hook again and reports a failure in its Warning.
 func (s *Session) Unfence(ctx context.Context) error {
 	_, err := s.call(ctx, wire.Unfence)
 	return err

@@ -25,7 +25,7 @@ type Request struct {
 	Operation Operation `json:"operation"`
 	// Paths are the declared paths of a backup or a restore. They are absolute and do not overlap.
 	Paths []string `json:"paths,omitempty"`
-	// Exclude lists the entries that a backup leaves out, as absolute patterns for path.Match.
+	// Exclude lists the entries that a backup leaves out and a restore keeps, as absolute patterns for path.Match.
 	Exclude []string `json:"exclude,omitempty"`
 	// Root is the tree to restore.
 	Root format.ID `json:"root,omitzero"`
