@@ -8,7 +8,11 @@
 // release. Every function returns [ErrNotInGuest] unless the caller is `infra-guest data` in a guest.
 package freeze
 
-import "errors"
+import (
+	"errors"
+	"fmt"
+	"strings"
+)
 
 var (
 	// ErrNotInGuest means that the caller cannot tell a guest's processes from those of its host.
@@ -18,3 +22,20 @@ var (
 	// ErrNotFenced means that the guest has no fence.
 	ErrNotFenced = errors.New("the guest is not fenced")
 )
+
+// NotStoppedError names the processes that still ran when the time for a pause or a fence ended.
+type NotStoppedError struct {
+	Processes []string
+	cause     error
+}
+
+func (e *NotStoppedError) Error() string {
+	const maxNamed = 5
+	names := strings.Join(e.Processes[:min(len(e.Processes), maxNamed)], ", ")
+	if more := len(e.Processes) - maxNamed; more > 0 {
+		names += fmt.Sprintf(" and %d more", more)
+	}
+	return fmt.Sprintf("%s did not stop: %v", names, e.cause)
+}
+
+func (e *NotStoppedError) Unwrap() error { return e.cause }

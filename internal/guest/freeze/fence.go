@@ -100,13 +100,13 @@ func (o *operation) check() (string, error) {
 // of the requester, which has no command line while it starts or exits.
 func (s *scope) anyRunning() (bool, error) {
 	first, err := s.targets()
-	if first = slices.DeleteFunc(first, (*process).stopped); err != nil || len(first) == 0 {
+	if first = slices.DeleteFunc(first, (*process).halted); err != nil || len(first) == 0 {
 		return false, err
 	}
 	time.Sleep(100 * pollInterval)
 	second, err := s.targets()
 	return slices.ContainsFunc(second, func(p *process) bool {
-		return !p.stopped() && slices.ContainsFunc(first, func(q *process) bool { return q.identity == p.identity })
+		return !p.halted() && slices.ContainsFunc(first, func(q *process) bool { return q.identity == p.identity })
 	}), err
 }
 

@@ -74,6 +74,21 @@ func readProcesses() (map[int]*process, error) {
 	return all, nil
 }
 
+// Descendants returns the PIDs of the caller's descendants. Any process can call it.
+func Descendants() ([]int, error) {
+	all, err := readProcesses()
+	var pids []int
+	for _, p := range all {
+		for up, steps := p, p.depth; steps > 0; up, steps = all[up.parent], steps-1 {
+			if up.parent == os.Getpid() {
+				pids = append(pids, p.PID)
+				break
+			}
+		}
+	}
+	return pids, err
+}
+
 // ended reports whether the process is a zombie. The main thread can also be a zombie while other
 // threads run.
 func (p *process) ended() bool { return (p.state == 'Z' || p.state == 'X') && p.threads <= 1 }
@@ -93,6 +108,9 @@ func (p *process) stopped() bool {
 	}
 	return true
 }
+
+// halted reports whether the process cannot run.
+func (p *process) halted() bool { return p.stopped() || p.frozen() }
 
 func (p *process) String() string { return fmt.Sprintf("process %d (%s)", p.PID, p.name) }
 

@@ -15,6 +15,8 @@ import (
 // scope decides which processes belong to the guest's user.
 type scope struct {
 	agent int
+	// command is the agent's first argument.
+	command string
 	// systemd is true in a virtual machine whose agent is a service.
 	systemd bool
 	// mounts is the guest's mount namespace if the guest shares its PID namespace, and otherwise "".
@@ -36,6 +38,15 @@ func findScope() (*scope, error) {
 	return scopeOf(agent)
 }
 
+// Agent returns the PID of the guest's agent, and the command of infra-guest that it runs.
+func Agent() (pid int, command string, err error) {
+	s, err := findScope()
+	if err != nil {
+		return 0, "", err
+	}
+	return s.agent, s.command, nil
+}
+
 // scopeOf returns the scope of the guest whose agent has the given PID.
 func scopeOf(agent int) (*scope, error) {
 	self, _ := os.Readlink("/proc/self") // the comparison fails if /proc is missing
@@ -44,15 +55,15 @@ func scopeOf(agent int) (*scope, error) {
 	case self != strconv.Itoa(os.Getpid()) || len(args) < 2 || args[1] != "serve" && args[1] != "in-sandbox":
 		return nil, fmt.Errorf("%w: the agent is in another PID namespace", ErrNotInGuest)
 	case agent == 1:
-		return &scope{agent: agent}, nil
+		return &scope{agent: agent, command: args[1]}, nil
 	case slices.Contains(args, "--machine"):
-		return &scope{agent: agent, systemd: true}, nil
+		return &scope{agent: agent, command: args[1], systemd: true}, nil
 	}
 	own, first := mountNamespace(agent), mountNamespace(1)
 	if own == "" || first == "" || own == first || own != mountNamespace(os.Getpid()) {
 		return nil, fmt.Errorf("%w: the agent shares its processes and mounts with the host", ErrNotInGuest)
 	}
-	return &scope{agent: agent, mounts: own}, nil
+	return &scope{agent: agent, command: args[1], mounts: own}, nil
 }
 
 // targets returns the user's processes, with each parent before its children.

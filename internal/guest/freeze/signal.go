@@ -35,22 +35,23 @@ func (s *scope) stopAll(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		var last *process
+		var awaited []string
 		running := map[int]bool{}
 		for _, p := range targets {
-			if p.stopped() {
+			// A frozen process also receives the signal, so that it stops if its group thaws.
+			if p.stopped() || signaled[p.identity] && p.frozen() {
 				continue
 			}
 			running[p.PID] = true
 			if running[p.parent] {
 				continue
 			}
-			last, signaled[p.identity] = p, true
+			awaited, signaled[p.identity] = append(awaited, p.String()), true
 			if err := send(p.PID, syscall.SIGSTOP); err != nil {
 				return err
 			}
 		}
-		if last == nil {
+		if len(awaited) == 0 {
 			quiet++
 			if err := continueSpared(signaled, targets); err != nil {
 				return err
@@ -60,7 +61,7 @@ func (s *scope) stopAll(ctx context.Context) error {
 		quiet = 0
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("%s did not stop: %w", last, context.Cause(ctx))
+			return &NotStoppedError{Processes: awaited, cause: context.Cause(ctx)}
 		case <-time.After(pollInterval):
 		}
 	}
