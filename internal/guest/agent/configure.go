@@ -13,6 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/authorized"
 	"socialweb.computer/infra-apiserver/internal/guest/cloudinit"
 	"socialweb.computer/infra-apiserver/internal/guest/logfile"
+	"socialweb.computer/infra-apiserver/internal/guest/prepare"
 	"socialweb.computer/infra-apiserver/internal/guest/userdata"
 )
 
@@ -84,7 +85,7 @@ func (a *Agent) configure(ctx context.Context, c guest.Configuration) (guest.Sta
 	}
 	now := time.Now().UTC()
 	status := guest.Status{InstanceID: c.InstanceID, Phase: guest.Running, StartedAt: &now}
-	if c.UserData == "" { // without user data, the configuration is finished immediately
+	if c.UserData == "" && !prepare.Pending() { // with nothing to run, the configuration is finished immediately
 		status.Phase, status.FinishedAt = guest.Done, &now
 	}
 	if !userdata.ValidHostname(c.Hostname) {

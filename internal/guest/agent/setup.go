@@ -12,14 +12,12 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/cloudinit"
+	"socialweb.computer/infra-apiserver/internal/guest/prepare"
 	"socialweb.computer/infra-apiserver/internal/guest/redact"
 	"socialweb.computer/infra-apiserver/internal/guest/setup"
 	"socialweb.computer/infra-apiserver/internal/guest/userdata"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
-
-// environment contains the variables with which the user data runs.
-var environment = []string{"PATH=" + guest.Path, "HOME=/root", "USER=root", "LOGNAME=root", "SHELL=/bin/sh", "LANG=C.UTF-8"}
 
 // setUp runs the remaining steps of the instance's user data. It records the result in the status,
 // unless a stop or a reboot interrupts the user data.
@@ -40,6 +38,9 @@ func (a *Agent) setUp(ctx context.Context, i *instance, output io.Writer, restar
 	if err == nil && plan.QueriesCloudInit {
 		a.releaseCloudInitStatus()
 	}
+	if !finished {
+		err = errors.Join(err, prepare.Start(ctx, s))
+	}
 	if err == nil && restarted {
 		s.Restart(ctx, plan, &journal)
 	}
@@ -47,7 +48,7 @@ func (a *Agent) setUp(ctx context.Context, i *instance, output io.Writer, restar
 	case finished:
 	case err != nil:
 		s.Report(err)
-	default:
+	case i.configuration.UserData != "":
 		if len(journal.Finished) == 0 && journal.Running == "" {
 			a.reportUnsupported(i, plan.Unsupported, log)
 		}
@@ -64,7 +65,7 @@ func (a *Agent) setUp(ctx context.Context, i *instance, output io.Writer, restar
 
 func (a *Agent) newSetup(i *instance, log io.Writer) *setup.Setup {
 	return &setup.Setup{
-		Processes: a.processes, Log: log, Env: environment, Dir: i.dir, InstanceID: i.configuration.InstanceID, Booted: a.booted.Load(),
+		Processes: a.processes, Log: log, Env: setup.Environment(), Dir: i.dir, InstanceID: i.configuration.InstanceID, Booted: a.booted.Load(),
 		End: func(p *userdata.Power) {
 			how := PoweredOff
 			if p.Reboot {

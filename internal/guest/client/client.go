@@ -53,7 +53,7 @@ type Client struct {
 	calls sync.WaitGroup
 	agent string
 	// program caches the result of dataProgram.
-	program atomic.Pointer[string]
+	program atomic.Pointer[program]
 }
 
 // Dial connects and logs in. Unless the Config is invalid, an error wraps ErrUnreachable,

@@ -10,12 +10,13 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// ErrAgentTooOld means that the guest's agent has no data command, and that the client cannot upload
-// an agent that has it. The wrapping error names the cause and the remedy.
-var ErrAgentTooOld = errors.New("guest's agent is too old for backups")
+// ErrAgentTooOld means that the guest's agent lacks the data command or a capability, and that the client
+// cannot upload an agent that has it. The wrapping error names the cause and the remedy.
+var ErrAgentTooOld = errors.New("guest's agent is too old")
 
 // Data starts `infra-guest data` in the guest, and returns the command's standard input and output.
-// If the guest's agent lacks that command, Data uploads the program that Config.Agent names.
+// If the guest's agent lacks that command or a capability, Data uploads the program that Config.Agent
+// names. If that is impossible, Data uses an agent that only lacks capabilities; see [Client.Require].
 //
 // The stream ends when ctx is canceled. A read returns io.EOF only if the command has succeeded.
 // Otherwise the error wraps ErrRefused with the command's message, or ErrUnreachable.
@@ -24,7 +25,7 @@ func (c *Client) Data(ctx context.Context) (io.ReadWriteCloser, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.open(ctx, "exec "+program+" data")
+	return c.open(ctx, "exec "+program.path+" data")
 }
 
 // stream is the standard input and output of a command. It works through pipes, so that Close

@@ -23,24 +23,6 @@ const uploadDir = "/var/lib/infra-guest/uploaded"
 // machines maps a program's architecture to the name that `uname -m` prints.
 var machines = map[elf.Machine]string{elf.EM_X86_64: "x86_64", elf.EM_AARCH64: "aarch64", elf.EM_RISCV: "riscv64", elf.EM_S390: "s390x"}
 
-// dataProgram returns the path of a program in the guest that has the data command.
-func (c *Client) dataProgram(ctx context.Context) (string, error) {
-	if program := c.program.Load(); program != nil {
-		return *program, nil
-	}
-	program := "infra-guest"
-	// An agent without the command prints its usage and fails.
-	err := c.call(ctx, "infra-guest data --version", nil, io.Discard)
-	if errors.Is(err, ErrRefused) {
-		program, err = c.upload(ctx)
-	}
-	if err != nil {
-		return "", err
-	}
-	c.program.Store(&program)
-	return program, nil
-}
-
 // upload copies this installation's agent to the guest, unless the guest has cached it. The guest's
 // own agent keeps running. upload returns the path of the copy.
 func (c *Client) upload(ctx context.Context) (string, error) {
@@ -77,7 +59,8 @@ func (c *Client) upload(ctx context.Context) (string, error) {
 // uploadScript stores its input as an agent, and deletes the agents of other releases. Its arguments
 // are uploadDir, the new agent's directory and the agent's hash.
 const uploadScript = `sh -ec 'rm -rf %[1]s; mkdir -p %[2]s; cd %[2]s; trap "rm -f new.$$" EXIT; cat >new.$$; ` +
-	`echo "%[3]s  new.$$" | sha256sum -c >&2; chmod 700 new.$$; sync new.$$ || sync; mv new.$$ infra-guest'`
+	`echo "%[3]s  new.$$" | sha256sum -c >&2; chmod 700 new.$$; test -x new.$$ || { echo "programs cannot run in $PWD" >&2; exit 1; }; ` +
+	`sync new.$$ || sync; mv new.$$ infra-guest'`
 
 // readAgent returns a Linux agent and its architecture. If path is empty, readAgent searches next to
 // this program and then on the PATH.

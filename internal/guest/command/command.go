@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"socialweb.computer/infra-apiserver/internal/guest/freeze"
+	"socialweb.computer/infra-apiserver/internal/guest/prepare"
 	"socialweb.computer/infra-apiserver/internal/guest/sandbox"
 )
 
@@ -46,6 +47,7 @@ var commands = map[string]command{
 	"data":           serveData,
 
 	freeze.WatchdogCommand: watchdog,
+	prepare.RunCommand:     runPreparation,
 }
 
 const usage = `infra-guest is the agent that turns a Linux system into a guest.
@@ -68,7 +70,7 @@ In a guest, as root:
   infra-guest status [--wait]
   infra-guest log [--follow]
   infra-guest acknowledge
-  infra-guest data [--version]
+  infra-guest data [--version | --capabilities | --ports]
   poweroff, halt, reboot, shutdown [-r] [now | +MINUTES], shutdown -c
 `
 

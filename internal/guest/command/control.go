@@ -23,22 +23,30 @@ func configure(s streams, args []string) (int, error) {
 	if err := parse(s, "configure", args, func(*flag.FlagSet) {}); err != nil {
 		return 0, err
 	}
-	data, err := io.ReadAll(io.LimitReader(s.in, maxConfiguration+1))
+	c, err := readConfiguration(s.in)
 	if err != nil {
 		return 0, err
 	}
+	return call(s, control.Request{Command: control.Configure, Configuration: c})
+}
+
+func readConfiguration(in io.Reader) (*guest.Configuration, error) {
+	data, err := io.ReadAll(io.LimitReader(in, maxConfiguration+1))
+	if err != nil {
+		return nil, err
+	}
 	if len(data) > maxConfiguration {
-		return 0, fmt.Errorf("the configuration must be at most %d MiB", maxConfiguration>>20)
+		return nil, fmt.Errorf("the configuration must be at most %d MiB", maxConfiguration>>20)
 	}
 	var c guest.Configuration
 	if err := json.Unmarshal(data, &c); err != nil {
 		var syntax *json.SyntaxError
 		if errors.As(err, &syntax) { // do not return err itself, because JSON errors can quote secrets from the input
-			return 0, fmt.Errorf("the configuration is invalid or truncated JSON at byte %d", syntax.Offset)
+			return nil, fmt.Errorf("the configuration is invalid or truncated JSON at byte %d", syntax.Offset)
 		}
-		return 0, errors.New("the configuration has a field of the wrong type")
+		return nil, errors.New("the configuration has a field of the wrong type")
 	}
-	return call(s, control.Request{Command: control.Configure, Configuration: &c})
+	return &c, nil
 }
 
 func status(s streams, args []string) (int, error) {
@@ -48,6 +56,9 @@ func status(s streams, args []string) (int, error) {
 	}); err != nil {
 		return 0, err
 	}
+	if request.Wait {
+		exitWithReader(s)
+	}
 	return call(s, request)
 }
 
@@ -56,6 +67,12 @@ func showLog(s streams, args []string) (int, error) {
 	if err := parse(s, "log", args, func(f *flag.FlagSet) {
 		f.BoolVar(&request.Wait, "follow", false, "stream the log until the user data finishes")
 	}); err != nil {
+		return 0, err
+	}
+	if request.Wait {
+		exitWithReader(s)
+	}
+	if err := showPreparationLog(s, request.Wait); err != nil {
 		return 0, err
 	}
 	return call(s, request)
@@ -97,10 +114,14 @@ func shutdown(s streams, args []string) (int, error) {
 	return call(s, request)
 }
 
-// call sends a request to this guest's agent. If request.Wait is true, this process exits as soon
-// as the reader of its standard output disconnects.
+// call sends a request to this guest's agent.
 func call(s streams, request control.Request) (int, error) {
-	if out, ok := s.out.(*os.File); ok && request.Wait {
+	return 0, control.Call(control.Socket, request, s.out)
+}
+
+// exitWithReader makes this process exit as soon as the reader of its standard output disconnects.
+func exitWithReader(s streams) {
+	if out, ok := s.out.(*os.File); ok {
 		go func() {
 			for {
 				gone := []unix.PollFd{{Fd: int32(out.Fd())}} // poll reports errors even if no events are requested
@@ -110,5 +131,4 @@ func call(s streams, request control.Request) (int, error) {
 			}
 		}()
 	}
-	return 0, control.Call(control.Socket, request, s.out)
 }

@@ -2,29 +2,47 @@ package command
 
 import (
 	"context"
+	"encoding/json"
 	"flag"
 	"fmt"
 	"os/signal"
 	"path/filepath"
+	"strings"
 	"syscall"
 
 	"socialweb.computer/infra-apiserver/internal/backup/transfer/wire"
+	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/data"
 	"socialweb.computer/infra-apiserver/internal/guest/freeze"
+	"socialweb.computer/infra-apiserver/internal/guest/ports"
 	"socialweb.computer/infra-apiserver/internal/guest/sandbox"
 )
 
 // serveData serves the requester's backups and restores on standard input and output.
 func serveData(s streams, args []string) (int, error) {
-	var version bool
+	var version, capabilities, listening, begin, start bool
 	if err := parse(s, "data", args, func(f *flag.FlagSet) {
 		f.BoolVar(&version, "version", false, "print the version of the protocol")
+		f.BoolVar(&capabilities, "capabilities", false, "print the optional features of this program")
+		f.BoolVar(&listening, "ports", false, "print the listening TCP ports")
+		f.BoolVar(&begin, "prepare", false, "read a script as a JSON string, start it unless it has run, and print its status")
+		f.BoolVar(&start, "start", false, "read a configuration, and start the prepared units for an agent that cannot")
 	}); err != nil {
 		return 0, err
 	}
-	if version {
+	switch {
+	case version:
 		_, err := fmt.Fprintln(s.out, wire.Version)
 		return 0, err
+	case capabilities:
+		_, err := fmt.Fprintln(s.out, strings.Join(guest.Capabilities(), " "))
+		return 0, err
+	case listening:
+		return 0, printPorts(s)
+	case begin:
+		return 0, beginPreparation(s)
+	case start:
+		return 0, startPrepared(s)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGHUP, syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
@@ -35,6 +53,18 @@ func serveData(s streams, args []string) (int, error) {
 		Root: "/", State: filepath.Join(sandbox.StateDir, "data"),
 		HookTimeout: data.HookTimeout, PauseMemory: data.PauseMemory, MaxEntries: wire.MaxEntries, System: data.ThisGuest(),
 	}, s.in, s.out)
+}
+
+func printPorts(s streams) error {
+	agent, command, err := freeze.Agent()
+	if err != nil {
+		return err
+	}
+	found, err := ports.List(agent, command == inSandbox)
+	if err != nil {
+		return err
+	}
+	return json.NewEncoder(s.out).Encode(found)
 }
 
 func watchdog(_ streams, args []string) (int, error) { return 0, freeze.Watchdog(args) }

@@ -37,10 +37,14 @@ type Log struct {
 
 // Open opens the log in dir for appending, and creates the log if it does not exist.
 func Open(dir string) (*Log, error) {
-	l := &Log{dir: dir, changed: make(chan struct{})}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
+	return load(dir)
+}
+
+func load(dir string) (*Log, error) {
+	l := &Log{dir: dir, changed: make(chan struct{})}
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err
@@ -170,6 +174,22 @@ func (l *Log) Copy(ctx context.Context, w io.Writer, stop <-chan struct{}) error
 			return ctx.Err()
 		}
 	}
+}
+
+// Read writes a log that another process may be writing to w. It starts at an offset, and returns the
+// next offset. A missing log is empty.
+func Read(dir string, w io.Writer, at int64) (int64, error) {
+	l, err := load(dir)
+	if err == nil {
+		defer l.Close() //nolint:errcheck // only read
+	}
+	for err == nil && at < l.end {
+		at, err = l.copyFrom(w, at)
+	}
+	if errors.Is(err, os.ErrNotExist) { // the writer can also have dropped a segment, which the next call skips
+		return at, nil
+	}
+	return at, err
 }
 
 // copyFrom writes part of one segment to w. The part starts at the given offset in the log, and

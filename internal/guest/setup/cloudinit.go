@@ -15,7 +15,7 @@ import (
 // awaitBoot waits until cloud-init has finished the run that the system starts at boot.
 func (s *Setup) awaitBoot(ctx context.Context) {
 	if command := cloudinit.AwaitBootCommand(); s.CloudInit != nil && !s.Booted && command != nil {
-		if err := s.run(ctx, "waiting for cloud-init", command...); err != nil && ctx.Err() == nil {
+		if err := s.Run(ctx, "waiting for cloud-init", command...); err != nil && ctx.Err() == nil {
 			s.Report(err)
 		}
 	}
@@ -47,7 +47,7 @@ func (s *Setup) removeDefaultUser(ctx context.Context, _ bool) error {
 	}
 	quiet := *s
 	quiet.Log = io.Discard
-	if err := quiet.run(ctx, "userdel", "userdel", "--remove", name); err != nil {
+	if err := quiet.Run(ctx, "userdel", "userdel", "--remove", name); err != nil {
 		return ctx.Err() // keep the user if userdel fails, for example because the user is logged in
 	}
 	return os.Remove(cloudinit.SudoRules)
@@ -110,7 +110,7 @@ func (r *cloudInitRun) load(ctx context.Context) error {
 }
 
 func (r *cloudInitRun) runStage(ctx context.Context, stage cloudinit.Stage) error {
-	err := r.run(ctx, stageStep(stage), stage.Command...)
+	err := r.Run(ctx, stageStep(stage), stage.Command...)
 	var failed *failure
 	if errors.As(err, &failed) {
 		var module string
@@ -128,7 +128,7 @@ func (s *Setup) restartOpaque(ctx context.Context, data *userdata.CloudInit, jou
 	}
 	var errs []error
 	for _, hook := range s.CloudInit.BootHooks() {
-		errs = append(errs, s.forBoot().run(ctx, "#cloud-boothook", "/bin/sh", "-c", `"$0"`, hook)) // it may lack a #! line
+		errs = append(errs, s.forBoot().Run(ctx, "#cloud-boothook", "/bin/sh", "-c", `"$0"`, hook)) // it may lack a #! line
 	}
 	plan, err := s.CloudInit.Rendered(data)
 	if err == nil && len(plan.BootCommands) > 0 {

@@ -46,7 +46,7 @@ func (s *Setup) runCommands(ctx context.Context, what string, commands []userdat
 	if err := errors.Join(writeProgram(script, b.Bytes()), os.WriteFile(results, nil, 0o600)); err != nil {
 		return err
 	}
-	err = s.run(ctx, what, script)
+	err = s.Run(ctx, what, script)
 	var ended *failure
 	if err != nil && !errors.As(err, &ended) {
 		return err
@@ -101,7 +101,7 @@ func (s *Setup) statements(ctx context.Context, what string, commands []userdata
 			return nil, err
 		}
 		var invalid *failure
-		switch err := quiet.run(ctx, what, "/bin/sh", "-n", scratch); {
+		switch err := quiet.Run(ctx, what, "/bin/sh", "-n", scratch); {
 		case err == nil:
 			next.complete = true
 			all, next = append(all, next), statement{}

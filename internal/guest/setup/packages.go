@@ -86,7 +86,7 @@ func (s *Setup) installWith(ctx context.Context, m *manager, wanted userdata.Pac
 			}
 			name += m.version + p.Version
 		}
-		if p.Version != "" || quiet.run(ctx, p.Name, slices.Concat(m.installed, []string{p.Name})...) != nil {
+		if p.Version != "" || quiet.Run(ctx, p.Name, slices.Concat(m.installed, []string{p.Name})...) != nil {
 			missing = append(missing, name)
 		}
 	}
@@ -112,7 +112,7 @@ func (s *Setup) installWith(ctx context.Context, m *manager, wanted userdata.Pac
 	}
 	var errs []error
 	for _, command := range commands {
-		if err := loud.run(ctx, "packages: "+strings.Join(command, " "), command...); err != nil {
+		if err := loud.Run(ctx, "packages: "+strings.Join(command, " "), command...); err != nil {
 			errs = append(errs, err)
 		}
 	}

@@ -11,11 +11,18 @@ import (
 	"strings"
 	"syscall"
 
+	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/process"
 	"socialweb.computer/infra-apiserver/internal/guest/userdata"
 )
 
-func (s *Setup) runScript(ctx context.Context, what string, script userdata.Script) error {
+// Environment returns the variables with which the user's scripts run.
+func Environment() []string {
+	return []string{"PATH=" + guest.Path, "HOME=/root", "USER=root", "LOGNAME=root", "SHELL=/bin/sh", "LANG=C.UTF-8"}
+}
+
+// RunScript stores a script and runs it like Run. The argument what names the script in errors.
+func (s *Setup) RunScript(ctx context.Context, what string, script userdata.Script) error {
 	if script.Commands != nil {
 		return s.runCommands(ctx, what, script.Commands)
 	}
@@ -23,7 +30,7 @@ func (s *Setup) runScript(ctx context.Context, what string, script userdata.Scri
 	if err := writeProgram(path, script.Content); err != nil {
 		return err
 	}
-	err := s.run(ctx, what, path)
+	err := s.Run(ctx, what, path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%s names an interpreter that is not installed", what)
 	}
@@ -42,9 +49,9 @@ func writeProgram(path string, content []byte) error {
 	return os.WriteFile(path, content, 0o700) //nolint:gosec // the file must be executable
 }
 
-// run runs a program and waits for it to exit. The output of the program and of its background
+// Run runs a program and waits for it to exit. The output of the program and of its background
 // processes is written to the log.
-func (s *Setup) run(ctx context.Context, what string, args ...string) error {
+func (s *Setup) Run(ctx context.Context, what string, args ...string) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}

@@ -68,7 +68,7 @@ func (s *Setup) steps(plan *userdata.Plan) []step {
 		if script.Commands != nil {
 			name = script.Name
 		}
-		add(true, name, true, func(ctx context.Context, _ bool) error { return s.runScript(ctx, name, script) })
+		add(true, name, true, func(ctx context.Context, _ bool) error { return s.RunScript(ctx, name, script) })
 	}
 	add(plan.FinalMessage != "", "final_message", false, simple(func() error { s.finalMessage(plan.FinalMessage); return nil }))
 	add(plan.Power != nil, "power_state", false, func(ctx context.Context, _ bool) error { return s.power(ctx, plan.Power) })
@@ -111,7 +111,7 @@ func (s *Setup) finalMessage(message string) {
 func (s *Setup) power(ctx context.Context, power *userdata.Power) error {
 	if power.Condition != nil {
 		var failed *failure
-		err := s.run(ctx, "the condition of power_state", power.Condition...)
+		err := s.Run(ctx, "the condition of power_state", power.Condition...)
 		if errors.As(err, &failed) {
 			s.logf("the condition of power_state is not met: the guest keeps running")
 			return nil

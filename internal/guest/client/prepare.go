@@ -1,0 +1,86 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+
+	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+)
+
+// Prepare starts the script of data.prepare unless it has run, and returns its status without waiting.
+// A script that a restart has interrupted runs again. A configured guest runs nothing, and is Prepared.
+func (c *Client) Prepare(ctx context.Context, script string) (guest.Preparation, error) {
+	in, err := json.Marshal(script)
+	if err != nil {
+		return guest.Preparation{}, err
+	}
+	var p guest.Preparation
+	if err := c.query(ctx, guest.CapabilityPrepare, "--prepare", in, &p); err != nil {
+		return guest.Preparation{}, err
+	}
+	if !slices.Contains([]guest.PreparationState{guest.Preparing, guest.Prepared, guest.PrepareFailed}, p.State) {
+		return guest.Preparation{}, fmt.Errorf("%w: data.prepare has the unknown state %.32q", ErrRefused, p.State)
+	}
+	p.Message = printable.Truncate(oneLine(p.Message), maxMessage/2)
+	return p, nil
+}
+
+// ConfigurePrepared is Configure for the first configuration after Prepare. If the guest's agent is too
+// old to start the prepared units, the call starts them first. Repeat the call if ctx ends meanwhile.
+func (c *Client) ConfigurePrepared(ctx context.Context, configuration guest.Configuration) (*guest.Status, error) {
+	own, err := c.inspect(ctx, ownAgent)
+	if err != nil {
+		return nil, err
+	}
+	if !own.has(guest.CapabilityPrepare) {
+		p, err := c.programWith(ctx, guest.CapabilityPrepare)
+		if err != nil {
+			return nil, err
+		}
+		in, err := json.Marshal(guest.Configuration{InstanceID: configuration.InstanceID, Secrets: configuration.Secrets})
+		if err != nil {
+			return nil, err
+		}
+		if err := c.call(ctx, p.path+" data --start", in, io.Discard); err != nil {
+			return nil, err
+		}
+	}
+	return c.Configure(ctx, configuration)
+}
+
+// Ports returns the guest's listening ports, even if it is fenced. The error can wrap ErrAgentTooOld.
+func (c *Client) Ports(ctx context.Context) (guest.Ports, error) {
+	var p guest.Ports
+	if err := c.query(ctx, guest.CapabilityPorts, "--ports", nil, &p); err != nil {
+		return guest.Ports{}, err
+	}
+	return guest.Ports{Own: lowestPorts(p.Own, guest.MaxOwnPorts), Foreign: lowestPorts(p.Foreign, guest.MaxForeignPorts)}, nil
+}
+
+func lowestPorts(ports []int32, limit int) []int32 {
+	ports = slices.DeleteFunc(ports, func(port int32) bool { return port < 1 || port > math.MaxUint16 })
+	slices.Sort(ports)
+	ports = slices.Compact(ports)
+	return slices.Clone(ports[:min(len(ports), limit)])
+}
+
+// query runs the data command with a flag, and decodes its output.
+func (c *Client) query(ctx context.Context, capability, flag string, in []byte, result any) error {
+	p, err := c.programWith(ctx, capability)
+	if err != nil {
+		return err
+	}
+	out := &limited{limit: maxStatus}
+	if err := c.call(ctx, p.path+" data "+flag, in, out); err != nil {
+		return err
+	}
+	if json.Unmarshal(out.kept.Bytes(), result) != nil {
+		return fmt.Errorf("%w: invalid response to `infra-guest data %s`", ErrRefused, flag)
+	}
+	return nil
+}

@@ -1,0 +1,55 @@
+package guest
+
+// These are the capabilities that `infra-guest data --capabilities` prints. An agent that does not know
+// that flag has none of them.
+const (
+	CapabilityPrepare = "prepare"
+	CapabilityExclude = "exclude"
+	CapabilityPorts   = "ports"
+)
+
+// Capabilities returns the capabilities of this release.
+func Capabilities() []string { return []string{CapabilityPrepare, CapabilityExclude, CapabilityPorts} }
+
+// PreparationState is the progress of the script that runs before a guest receives its data.
+type PreparationState string
+
+// These are the states of a preparation.
+const (
+	// Preparing means that the script, or something that it has started, still runs.
+	Preparing PreparationState = "Preparing"
+	// Prepared means that the script has succeeded, and that everything it started has stopped.
+	Prepared PreparationState = "Prepared"
+	// PrepareFailed means that the script has failed. It does not run again in this guest.
+	PrepareFailed PreparationState = "Failed"
+)
+
+// Preparation is the status of the script in data.prepare.
+type Preparation struct {
+	State PreparationState `json:"state"`
+	// Message explains why the state is PrepareFailed.
+	Message string `json:"message,omitempty"`
+}
+
+const (
+	// PrepareDir contains the state of a guest's preparation.
+	PrepareDir = "/var/lib/infra-guest/state/prepare"
+	// PrepareProgram is a link to the infra-guest that runs the script. Its log command includes the
+	// script's output, even if the guest's own agent is from an earlier release.
+	PrepareProgram = PrepareDir + "/infra-guest"
+)
+
+// Ports lists listening TCP ports in ascending order. It omits the agent's ports and the kernel's
+// ephemeral range.
+type Ports struct {
+	// Own are the ports of the guest's processes.
+	Own []int32 `json:"own,omitempty"`
+	// Foreign are the ports of other processes that share the guest's network, as on a local guest's host.
+	Foreign []int32 `json:"foreign,omitempty"`
+}
+
+// These constants limit the lengths of the lists in Ports.
+const (
+	MaxOwnPorts     = 64
+	MaxForeignPorts = 4096
+)
