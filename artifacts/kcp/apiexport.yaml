@@ -31,7 +31,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: computecontracts
-    schema: v1alpha1-0821f097.computecontracts.socialweb.computer
+    schema: v1alpha1-3cf82578.computecontracts.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -51,7 +51,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: ephemeralinfras
-    schema: v1alpha1-2bd57a49.ephemeralinfras.socialweb.computer
+    schema: v1alpha1-11228aa2.ephemeralinfras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -71,7 +71,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: infras
-    schema: v1alpha1-f61495d3.infras.socialweb.computer
+    schema: v1alpha1-de9dee3d.infras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver

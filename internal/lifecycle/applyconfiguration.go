@@ -32,6 +32,7 @@ func ApplyConfiguration(d *Deployment, a *Action, elsewhere bool) *apply.Compute
 		WithPolicyArgs(s.PolicyArgs...)
 	setText(&spec.VMName, s.VMName)
 	setText(&spec.UserData, s.UserData)
+	setText(&spec.Prepare, s.Prepare)
 	setText(&spec.Policy, s.Policy)
 	setText(&spec.Image, s.Image)
 	setText(&spec.PowerState, s.PowerState)
@@ -73,9 +74,11 @@ func ApplyConfiguration(d *Deployment, a *Action, elsewhere bool) *apply.Compute
 
 // applyData copies data, backup and dataRole.
 func applyData(to *apply.ComputeContractSpecApplyConfiguration, s *v1alpha1.ComputeContractSpec) {
-	data := apply.ContractData().WithPaths(s.Data.Paths...)
+	data := apply.ContractData().WithPaths(s.Data.Paths...).WithExclude(s.Data.Exclude...)
 	data.EverySeconds, data.KeepDays, data.MaxPauseSeconds, data.MaxSize = s.Data.EverySeconds, s.Data.KeepDays, s.Data.MaxPauseSeconds, s.Data.MaxSize
 	setText(&data.From, s.Data.From)
+	setText(&data.Prepare, s.Data.Prepare)
+	setText(&data.RestoreToken, s.Data.RestoreToken)
 	backup := apply.BackupLocation().WithRepository(s.Backup.Repository)
 	setText(&backup.Latest, s.Backup.Latest)
 	if s.Backup.FromApplied {

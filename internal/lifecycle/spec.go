@@ -17,7 +17,7 @@ func contractSpec(d *Deployment, c *v1alpha1.Contract) *v1alpha1.ComputeContract
 	spec := &v1alpha1.ComputeContractSpec{
 		VMName: c.VMName, BidderDIDs: c.BidderDIDs, DenyBidderDIDs: c.DenyBidderDIDs, SSHAuthorizedKeys: c.SSHAuthorizedKeys,
 		UserData: c.UserData, Policy: c.Policy, PolicyArgs: c.PolicyArgs, VMReadyTimeoutSec: c.VMReadyTimeoutSec,
-		Resources: c.Resources, Image: c.Image, Ports: c.Ports,
+		Resources: c.Resources, Image: c.Image, Ports: c.Ports, Prepare: c.Data.Script(),
 	}
 	for i := range d.Spec.Secrets {
 		if d.Spec.Secrets[i].Contract == c.Name {
@@ -43,7 +43,7 @@ func fingerprinted(s *v1alpha1.ComputeContractSpec) *v1alpha1.ComputeContractSpe
 	return &v1alpha1.ComputeContractSpec{
 		VMName: s.VMName, BidderDIDs: s.BidderDIDs, DenyBidderDIDs: s.DenyBidderDIDs, SSHAuthorizedKeys: s.SSHAuthorizedKeys,
 		UserData: s.UserData, Policy: s.Policy, PolicyArgs: s.PolicyArgs, VMReadyTimeoutSec: s.VMReadyTimeoutSec,
-		SecretsRef: s.SecretsRef, Resources: s.Resources, Image: s.Image, Ports: s.Ports,
+		SecretsRef: s.SecretsRef, Resources: s.Resources, Image: s.Image, Ports: s.Ports, Prepare: s.Prepare,
 	}
 }
 

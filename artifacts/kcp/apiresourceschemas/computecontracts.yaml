@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-0821f097.computecontracts.socialweb.computer
+  name: v1alpha1-3cf82578.computecontracts.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -47,6 +47,11 @@ spec:
               description: backup is the location of the backups. It is set only together
                 with data.
               properties:
+                aborted:
+                  description: aborted is true for the new guest of an aborted move.
+                    That guest has 30 seconds to stop its processes, and its final
+                    backup is tried only once.
+                  type: boolean
                 fromApplied:
                   description: fromApplied is true if the deployment's status shows
                     that data.from was already applied. The value then does not apply
@@ -87,6 +92,10 @@ spec:
                   required:
                   - name
                   type: object
+                verify:
+                  description: verify requests that the final backup of a Fenced guest
+                    is read back from the storage.
+                  type: boolean
               required:
               - repository
               type: object
@@ -214,12 +223,21 @@ spec:
                     3600.
                   format: int32
                   type: integer
+                exclude:
+                  description: exclude lists at most 32 absolute paths below the declared
+                    paths that are not backed up. In each part of a path, "*", "?"
+                    and "[...]" match as in a shell.
+                  items:
+                    type: string
+                  type: array
+                  x-kubernetes-list-type: atomic
                 from:
                   description: from selects the backup that the next guest starts
                     from, instead of the newest one. It is a backup's ID, or INFRA/CONTRACT@ID
                     for a backup of another contract in the same location. An ID has
                     8 to 64 hexadecimal digits. With "none", the guest starts without
-                    data. Each new value applies once.
+                    data. Each new value applies once. To apply a value again, change
+                    restoreToken.
                   type: string
                 keepDays:
                   description: keepDays is the number of days for which daily, manual
@@ -245,12 +263,24 @@ spec:
                 paths:
                   description: paths lists 1 to 32 absolute directories, each at most
                     1024 bytes. No path may contain another path. System directories
-                    such as /etc, /usr and /run are refused, and so are their parents
-                    and subdirectories.
+                    such as /usr and /run are refused. Directories below /etc and
+                    /usr/local are allowed, unless they hold the machine's identity,
+                    logins, boot or network.
                   items:
                     type: string
                   type: array
                   x-kubernetes-list-type: atomic
+                prepare:
+                  description: prepare is a script that starts with "#!", of at most
+                    65536 bytes. It runs in each new guest before the data and the
+                    Secrets arrive, so use it to install packages and pull images.
+                    The services that it starts are stopped for the restore, and started
+                    again before the user data runs. A change requires a new guest.
+                  type: string
+                restoreToken:
+                  description: restoreToken is any text of at most 253 bytes. Each
+                    new value applies from once more.
+                  type: string
               required:
               - paths
               type: object
@@ -341,6 +371,11 @@ spec:
               enum:
               - Running
               - Stopped
+              type: string
+            prepare:
+              description: prepare is the script that runs before the guest receives
+                its data. It must equal data.prepare when you create the object, and
+                cannot change.
               type: string
             release:
               description: release, if true, asks the fulfiller to release the contract
@@ -489,6 +524,10 @@ spec:
                 did:
                   description: did is the DID of the AtprotoRepo's account.
                   type: string
+                endUnconfirmed:
+                  description: endUnconfirmed is true if the contract has finished
+                    although its host has not confirmed the end of the guest.
+                  type: boolean
                 failedBidders:
                   description: failedBidders lists up to 64 accounts (DIDs) that failed
                     to fulfill the contract in this attempt or an earlier one. They
@@ -500,6 +539,10 @@ spec:
                 holder:
                   description: holder is the key of the requester's heartbeat record.
                   type: string
+                mayBeFull:
+                  description: mayBeFull is true if a bidder has not bid although
+                    its offering fits the request.
+                  type: boolean
                 noOffering:
                   description: noOffering is true while none of the bidders that were
                     asked has published an offering.
@@ -720,7 +763,8 @@ spec:
               properties:
                 appliedFrom:
                   description: appliedFrom lists the last 32 values of spec.data.from
-                    that the repository has recorded.
+                    that the repository has recorded. A value that had a restoreToken
+                    is also listed with "#" and a hash of that token.
                   items:
                     type: string
                   type: array
@@ -783,6 +827,10 @@ spec:
                     that contains the last state of a fenced guest. It is cleared
                     if the fence is lost.
                   type: string
+                finalBackupFailed:
+                  description: finalBackupFailed is true if a rollback or an abort
+                    has given up the final backup.
+                  type: boolean
                 finished:
                   description: finished is true once the guest may be released. The
                     final backup was taken, skipped or given up.
@@ -793,6 +841,10 @@ spec:
                     guest receives its user data after the claim.
                   format: int64
                   type: integer
+                hasHook:
+                  description: hasHook is true if the guest had /etc/infra/before-backup
+                    at its last backup.
+                  type: boolean
                 lastRequest:
                   description: lastRequest is the outcome of the last backup or claim
                     that an annotation requested.
@@ -810,10 +862,25 @@ spec:
                   required:
                   - token
                   type: object
+                listeningPorts:
+                  description: listeningPorts lists at most 64 TCP ports on which
+                    the guest listened before its last fence.
+                  items:
+                    format: int32
+                    type: integer
+                  type: array
+                  x-kubernetes-list-type: atomic
                 missingFrom:
                   description: missingFrom is the last value of spec.data.from that
                     named no backup.
                   type: string
+                missingPaths:
+                  description: missingPaths lists the declared paths that the guest
+                    lacked at its last backup.
+                  items:
+                    type: string
+                  type: array
+                  x-kubernetes-list-type: atomic
                 observedBackup:
                   description: observedBackup is the last handled value of the annotation
                     infra.socialweb.computer/backup.
@@ -831,6 +898,9 @@ spec:
                     exists and which has not been applied. Only a new guest can apply
                     it.
                   type: string
+                prepared:
+                  description: prepared is true once spec.prepare has succeeded.
+                  type: boolean
                 progress:
                   description: progress describes the running transfer. It is absent
                     if there is none.
@@ -869,6 +939,23 @@ spec:
                   description: restoring is the ID of the backup that was chosen for
                     this guest, or "none".
                   type: string
+                stopGeneration:
+                  description: stopGeneration is the last metadata.generation for
+                    which the backup before a stop was taken or given up.
+                  format: int64
+                  type: integer
+                takenPorts:
+                  description: takenPorts lists at most 256 TCP ports that a Standby
+                    guest cannot use, because it shares its network with other processes.
+                  items:
+                    format: int32
+                    type: integer
+                  type: array
+                  x-kubernetes-list-type: atomic
+                verified:
+                  description: verified is true once the backups that spec.backup.verify
+                    asks for have been read back.
+                  type: boolean
               type: object
             endpoint:
               description: endpoint is the address of the guest, at most 2048 bytes.

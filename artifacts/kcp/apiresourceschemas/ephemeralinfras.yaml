@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-2bd57a49.ephemeralinfras.socialweb.computer
+  name: v1alpha1-11228aa2.ephemeralinfras.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -227,13 +227,21 @@ spec:
                           the default is 3600.
                         format: int32
                         type: integer
+                      exclude:
+                        description: exclude lists at most 32 absolute paths below
+                          the declared paths that are not backed up. In each part
+                          of a path, "*", "?" and "[...]" match as in a shell.
+                        items:
+                          type: string
+                        type: array
+                        x-kubernetes-list-type: atomic
                       from:
                         description: from selects the backup that the next guest starts
                           from, instead of the newest one. It is a backup's ID, or
                           INFRA/CONTRACT@ID for a backup of another contract in the
                           same location. An ID has 8 to 64 hexadecimal digits. With
                           "none", the guest starts without data. Each new value applies
-                          once.
+                          once. To apply a value again, change restoreToken.
                         type: string
                       keepDays:
                         description: keepDays is the number of days for which daily,
@@ -261,12 +269,25 @@ spec:
                       paths:
                         description: paths lists 1 to 32 absolute directories, each
                           at most 1024 bytes. No path may contain another path. System
-                          directories such as /etc, /usr and /run are refused, and
-                          so are their parents and subdirectories.
+                          directories such as /usr and /run are refused. Directories
+                          below /etc and /usr/local are allowed, unless they hold
+                          the machine's identity, logins, boot or network.
                         items:
                           type: string
                         type: array
                         x-kubernetes-list-type: atomic
+                      prepare:
+                        description: prepare is a script that starts with "#!", of
+                          at most 65536 bytes. It runs in each new guest before the
+                          data and the Secrets arrive, so use it to install packages
+                          and pull images. The services that it starts are stopped
+                          for the restore, and started again before the user data
+                          runs. A change requires a new guest.
+                        type: string
+                      restoreToken:
+                        description: restoreToken is any text of at most 253 bytes.
+                          Each new value applies from once more.
+                        type: string
                     required:
                     - paths
                     type: object
@@ -817,6 +838,88 @@ spec:
                       last guest did not back up, in at most 1024 bytes. It is cleared
                       when a later guest makes a backup.
                     type: string
+                  previous:
+                    description: previous describes the guest that a move has ended
+                      first. It is cleared when the new guest works. Until then, `kubectl
+                      infra move --abort` requests such a guest again.
+                    properties:
+                      backup:
+                        description: backup is the ID of the guest's last backup.
+                        type: string
+                      bidderDids:
+                        description: bidderDids lists the hosts that were allowed.
+                        items:
+                          type: string
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      host:
+                        description: host is the DID of the guest's host.
+                        type: string
+                      image:
+                        description: image is the name of the guest's image.
+                        type: string
+                      ports:
+                        description: ports lists the ports that the guest exposed.
+                        items:
+                          description: ContractPort is a port that a guest exposes.
+                          properties:
+                            name:
+                              description: 'name of the port: a DNS-1123 label other
+                                than ssh.'
+                              type: string
+                            port:
+                              description: port is the port number inside the guest,
+                                1 to 65535.
+                              format: int32
+                              type: integer
+                          required:
+                          - name
+                          - port
+                          type: object
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      prepare:
+                        description: prepare is the value of data.prepare.
+                        type: string
+                      resources:
+                        description: resources is the guest's size.
+                        properties:
+                          cpu:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            description: cpu is the number of CPU cores, 1m to 4096.
+                            pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                            x-kubernetes-int-or-string: true
+                          memory:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            description: memory in bytes, 1Mi to 64Ti.
+                            pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                            x-kubernetes-int-or-string: true
+                          storage:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            description: storage in bytes, 1Mi to 1Pi.
+                            pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                            x-kubernetes-int-or-string: true
+                        type: object
+                      sshAuthorizedKeys:
+                        description: sshAuthorizedKeys lists the keys that could log
+                          in.
+                        items:
+                          type: string
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      userData:
+                        description: userData is the guest's user data.
+                        type: string
+                      vmName:
+                        description: vmName is the guest's host name.
+                        type: string
+                    type: object
                 required:
                 - contract
                 type: object

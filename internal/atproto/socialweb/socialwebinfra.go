@@ -92,6 +92,8 @@ type Infra_ContractStatus struct {
 type Infra_Data struct {
 	// everySeconds: The interval between scheduled backups, in seconds. The default is 3600.
 	EverySeconds *int64 `json:"everySeconds,omitempty" cborgen:"everySeconds,omitempty"`
+	// exclude: Absolute paths below the declared paths that are not backed up. They can contain '*', '?' and '[...]'.
+	Exclude []string `json:"exclude,omitempty" cborgen:"exclude,omitempty"`
 	// from: The backup that the next guest starts from: ID, INFRA/CONTRACT@ID or 'none'. Each new value applies once. The default is the newest backup.
 	From *string `json:"from,omitempty" cborgen:"from,omitempty"`
 	// keepDays: The number of days for which daily, manual and final backups are kept. The default is 30.
@@ -100,8 +102,12 @@ type Infra_Data struct {
 	MaxPauseSeconds *int64 `json:"maxPauseSeconds,omitempty" cborgen:"maxPauseSeconds,omitempty"`
 	// maxSize: The storage that all backups of the contract may use, as a Kubernetes quantity. The default is '50Gi'.
 	MaxSize *string `json:"maxSize,omitempty" cborgen:"maxSize,omitempty"`
-	// paths: Absolute directories that do not overlap. System directories such as /etc, /usr and /run are not allowed.
+	// paths: Absolute directories that do not overlap. System directories such as /usr and /run are not allowed, but most directories below /etc and /usr/local are.
 	Paths []string `json:"paths" cborgen:"paths"`
+	// prepare: A script that starts with '#!'. It runs in each new guest before the data arrives.
+	Prepare *string `json:"prepare,omitempty" cborgen:"prepare,omitempty"`
+	// restoreToken: Each new value applies 'from' once more.
+	RestoreToken *string `json:"restoreToken,omitempty" cborgen:"restoreToken,omitempty"`
 }
 
 // Infra_Port is a "port" in the computer.socialweb.infra schema.

@@ -3341,9 +3341,13 @@ func (t *Infra_Data) MarshalCBOR(w io.Writer) error {
 	}
 
 	cw := cbg.NewCborWriter(w)
-	fieldCount := 6
+	fieldCount := 9
 
 	if t.EverySeconds == nil {
+		fieldCount--
+	}
+
+	if t.Exclude == nil {
 		fieldCount--
 	}
 
@@ -3360,6 +3364,14 @@ func (t *Infra_Data) MarshalCBOR(w io.Writer) error {
 	}
 
 	if t.MaxSize == nil {
+		fieldCount--
+	}
+
+	if t.Prepare == nil {
+		fieldCount--
+	}
+
+	if t.RestoreToken == nil {
 		fieldCount--
 	}
 
@@ -3432,6 +3444,42 @@ func (t *Infra_Data) MarshalCBOR(w io.Writer) error {
 
 	}
 
+	// t.Exclude ([]string) (slice)
+	if t.Exclude != nil {
+
+		if len("exclude") > 1000000 {
+			return xerrors.Errorf("Value in field \"exclude\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("exclude"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("exclude")); err != nil {
+			return err
+		}
+
+		if len(t.Exclude) > 8192 {
+			return xerrors.Errorf("Slice value in field t.Exclude was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajArray, uint64(len(t.Exclude))); err != nil {
+			return err
+		}
+		for _, v := range t.Exclude {
+			if len(v) > 1000000 {
+				return xerrors.Errorf("Value in field v was too long")
+			}
+
+			if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len(v))); err != nil {
+				return err
+			}
+			if _, err := cw.WriteString(string(v)); err != nil {
+				return err
+			}
+
+		}
+	}
+
 	// t.MaxSize (string) (string)
 	if t.MaxSize != nil {
 
@@ -3459,6 +3507,38 @@ func (t *Infra_Data) MarshalCBOR(w io.Writer) error {
 				return err
 			}
 			if _, err := cw.WriteString(string(*t.MaxSize)); err != nil {
+				return err
+			}
+		}
+	}
+
+	// t.Prepare (string) (string)
+	if t.Prepare != nil {
+
+		if len("prepare") > 1000000 {
+			return xerrors.Errorf("Value in field \"prepare\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("prepare"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("prepare")); err != nil {
+			return err
+		}
+
+		if t.Prepare == nil {
+			if _, err := cw.Write(cbg.CborNull); err != nil {
+				return err
+			}
+		} else {
+			if len(*t.Prepare) > 1000000 {
+				return xerrors.Errorf("Value in field t.Prepare was too long")
+			}
+
+			if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len(*t.Prepare))); err != nil {
+				return err
+			}
+			if _, err := cw.WriteString(string(*t.Prepare)); err != nil {
 				return err
 			}
 		}
@@ -3526,6 +3606,38 @@ func (t *Infra_Data) MarshalCBOR(w io.Writer) error {
 			}
 		}
 
+	}
+
+	// t.RestoreToken (string) (string)
+	if t.RestoreToken != nil {
+
+		if len("restoreToken") > 1000000 {
+			return xerrors.Errorf("Value in field \"restoreToken\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("restoreToken"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("restoreToken")); err != nil {
+			return err
+		}
+
+		if t.RestoreToken == nil {
+			if _, err := cw.Write(cbg.CborNull); err != nil {
+				return err
+			}
+		} else {
+			if len(*t.RestoreToken) > 1000000 {
+				return xerrors.Errorf("Value in field t.RestoreToken was too long")
+			}
+
+			if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len(*t.RestoreToken))); err != nil {
+				return err
+			}
+			if _, err := cw.WriteString(string(*t.RestoreToken)); err != nil {
+				return err
+			}
+		}
 	}
 
 	// t.MaxPauseSeconds (int64) (int64)
@@ -3664,6 +3776,46 @@ func (t *Infra_Data) UnmarshalCBOR(r io.Reader) (err error) {
 
 				}
 			}
+			// t.Exclude ([]string) (slice)
+		case "exclude":
+
+			maj, extra, err = cr.ReadHeader()
+			if err != nil {
+				return err
+			}
+
+			if extra > 8192 {
+				return fmt.Errorf("t.Exclude: array too large (%d)", extra)
+			}
+
+			if maj != cbg.MajArray {
+				return fmt.Errorf("expected cbor array")
+			}
+
+			if extra > 0 {
+				t.Exclude = make([]string, extra)
+			}
+
+			for i := 0; i < int(extra); i++ {
+				{
+					var maj byte
+					var extra uint64
+					var err error
+					_ = maj
+					_ = extra
+					_ = err
+
+					{
+						sval, err := cbg.ReadStringWithMax(cr, 1000000)
+						if err != nil {
+							return err
+						}
+
+						t.Exclude[i] = string(sval)
+					}
+
+				}
+			}
 			// t.MaxSize (string) (string)
 		case "maxSize":
 
@@ -3683,6 +3835,27 @@ func (t *Infra_Data) UnmarshalCBOR(r io.Reader) (err error) {
 					}
 
 					t.MaxSize = (*string)(&sval)
+				}
+			}
+			// t.Prepare (string) (string)
+		case "prepare":
+
+			{
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+
+					sval, err := cbg.ReadStringWithMax(cr, 1000000)
+					if err != nil {
+						return err
+					}
+
+					t.Prepare = (*string)(&sval)
 				}
 			}
 			// t.KeepDays (int64) (int64)
@@ -3755,6 +3928,27 @@ func (t *Infra_Data) UnmarshalCBOR(r io.Reader) (err error) {
 					}
 
 					t.EverySeconds = (*int64)(&extraI)
+				}
+			}
+			// t.RestoreToken (string) (string)
+		case "restoreToken":
+
+			{
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+
+					sval, err := cbg.ReadStringWithMax(cr, 1000000)
+					if err != nil {
+						return err
+					}
+
+					t.RestoreToken = (*string)(&sval)
 				}
 			}
 			// t.MaxPauseSeconds (int64) (int64)

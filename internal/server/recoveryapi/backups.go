@@ -48,7 +48,7 @@ func backupPassword(key []byte, workspace string) (string, error) {
 // instructions lists the annotations that the backup subresource can set.
 var instructions = []string{
 	v1alpha1.AnnotationBackup, v1alpha1.AnnotationClaimBackups, v1alpha1.AnnotationSkipFinalBackup, v1alpha1.AnnotationAbortMove,
-	v1alpha1.AnnotationAbortedMove,
+	v1alpha1.AnnotationAbortedMove, v1alpha1.AnnotationStopFirst, v1alpha1.AnnotationForceMove, v1alpha1.AnnotationSkipStopBackup,
 }
 
 // instruct sets one backup annotation of a ComputeContract.
@@ -81,12 +81,13 @@ func setData(spec *v1alpha1.ComputeContractSpec, d *lifecycle.Deployment, contra
 		return
 	}
 	spec.Data, spec.DataRole = d.Spec.Contracts[i].Data.DeepCopy(), v1alpha1.DataActive
+	spec.Prepare = spec.Data.Prepare // It does not run, because the guest has its own data.
 	spec.Backup = &v1alpha1.BackupLocation{Repository: v1alpha1.BackupRepository(d.Name, contract), SecretRef: entry.SecretRef.DeepCopy(), Paused: true}
 	for _, known := range d.Status.Data {
 		if known.Contract != contract {
 			continue
 		}
-		spec.Backup.FromApplied = spec.Data.From != "" && spec.Data.From == known.AppliedFrom
+		spec.Backup.FromApplied = spec.Data.From != "" && spec.Data.RestoreKey() == known.AppliedFrom
 		if len(known.Backups) > 0 {
 			spec.Backup.Latest = known.Backups[0].ID
 		}

@@ -118,6 +118,9 @@ type ComputeContractSpec struct {
 	DataRole DataRole
 	// checks lists up to 8 tests of the services in the guest. The condition Healthy has their result.
 	Checks []Check
+	// prepare is the script that runs before the guest receives its data. It must equal data.prepare
+	// when you create the object, and cannot change.
+	Prepare string
 }
 
 // ComputeResources specifies the resources that a guest requires.

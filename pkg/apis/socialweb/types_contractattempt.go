@@ -75,6 +75,11 @@ type ContractAttempt struct {
 	ClosedReason string
 	// noOffering is true while none of the bidders that were asked has published an offering.
 	NoOffering bool
+	// mayBeFull is true if a bidder has not bid although its offering fits the request.
+	MayBeFull bool
+	// endUnconfirmed is true if the contract has finished although its host has not confirmed the end of
+	// the guest.
+	EndUnconfirmed bool
 }
 
 // ConsideredBid is the result of evaluating a bid.

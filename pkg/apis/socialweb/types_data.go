@@ -9,8 +9,8 @@ import (
 // schedule, and restored into each new guest before its user data runs.
 type ContractData struct {
 	// paths lists 1 to 32 absolute directories, each at most 1024 bytes. No path may contain another
-	// path. System directories such as /etc, /usr and /run are refused, and so are their parents and
-	// subdirectories.
+	// path. System directories such as /usr and /run are refused. Directories below /etc and /usr/local
+	// are allowed, unless they hold the machine's identity, logins, boot or network.
 	Paths []string
 	// everySeconds is the interval between scheduled backups. The range is 1 to 2592000 seconds (30
 	// days), and the default is 3600.
@@ -28,8 +28,18 @@ type ContractData struct {
 	// from selects the backup that the next guest starts from, instead of the newest one. It is a
 	// backup's ID, or INFRA/CONTRACT@ID for a backup of another contract in the same location. An ID
 	// has 8 to 64 hexadecimal digits. With "none", the guest starts without data. Each new value
-	// applies once.
+	// applies once. To apply a value again, change restoreToken.
 	From string
+	// prepare is a script that starts with "#!", of at most 65536 bytes. It runs in each new guest
+	// before the data and the Secrets arrive, so use it to install packages and pull images. The
+	// services that it starts are stopped for the restore, and started again before the user data runs.
+	// A change requires a new guest.
+	Prepare string
+	// exclude lists at most 32 absolute paths below the declared paths that are not backed up. In each
+	// part of a path, "*", "?" and "[...]" match as in a shell.
+	Exclude []string
+	// restoreToken is any text of at most 253 bytes. Each new value applies from once more.
+	RestoreToken string
 }
 
 // ContractBackup enables the backups of one contract and selects their location. It is never
@@ -68,6 +78,11 @@ type BackupLocation struct {
 	// fromApplied is true if the deployment's status shows that data.from was already applied. The
 	// value then does not apply again, even if the repository has no record of it.
 	FromApplied bool
+	// verify requests that the final backup of a Fenced guest is read back from the storage.
+	Verify bool
+	// aborted is true for the new guest of an aborted move. That guest has 30 seconds to stop its
+	// processes, and its final backup is tried only once.
+	Aborted bool
 }
 
 // DataRole is the role that a guest has for its contract's data.
@@ -104,6 +119,7 @@ type GuestDataStatus struct {
 	// Only a new guest can apply it.
 	PendingFrom string
 	// appliedFrom lists the last 32 values of spec.data.from that the repository has recorded.
+	// A value that had a restoreToken is also listed with "#" and a hash of that token.
 	AppliedFrom []string
 	// observedRequest is the last value of spec.backup.request that a backup has satisfied.
 	ObservedRequest string
@@ -120,6 +136,24 @@ type GuestDataStatus struct {
 	Backups []Backup
 	// missingFrom is the last value of spec.data.from that named no backup.
 	MissingFrom string
+	// prepared is true once spec.prepare has succeeded.
+	Prepared bool
+	// finalBackupFailed is true if a rollback or an abort has given up the final backup.
+	FinalBackupFailed bool
+	// verified is true once the backups that spec.backup.verify asks for have been read back.
+	Verified bool
+	// stopGeneration is the last metadata.generation for which the backup before a stop was taken or
+	// given up.
+	StopGeneration int64
+	// missingPaths lists the declared paths that the guest lacked at its last backup.
+	MissingPaths []string
+	// hasHook is true if the guest had /etc/infra/before-backup at its last backup.
+	HasHook bool
+	// listeningPorts lists at most 64 TCP ports on which the guest listened before its last fence.
+	ListeningPorts []int32
+	// takenPorts lists at most 256 TCP ports that a Standby guest cannot use, because it shares its
+	// network with other processes.
+	TakenPorts []int32
 }
 
 // BackupRequestResult is the outcome of a backup or claim that an annotation requested.
@@ -195,4 +229,32 @@ type ContractDataStatus struct {
 	// finalBackupFailure explains which changes the contract's last guest did not back up, in at most
 	// 1024 bytes. It is cleared when a later guest makes a backup.
 	FinalBackupFailure string
+	// previous describes the guest that a move has ended first. It is cleared when the new guest works.
+	// Until then, `kubectl infra move --abort` requests such a guest again.
+	Previous *PreviousGuest
+}
+
+// PreviousGuest describes a guest that a move has ended before the new guest worked. The fields from
+// vmName on have the values with which that guest was requested.
+type PreviousGuest struct {
+	// backup is the ID of the guest's last backup.
+	Backup string
+	// host is the DID of the guest's host.
+	Host string
+	// vmName is the guest's host name.
+	VMName string
+	// bidderDids lists the hosts that were allowed.
+	BidderDIDs []string
+	// sshAuthorizedKeys lists the keys that could log in.
+	SSHAuthorizedKeys []string
+	// userData is the guest's user data.
+	UserData string
+	// prepare is the value of data.prepare.
+	Prepare string
+	// resources is the guest's size.
+	Resources *ComputeResources
+	// image is the name of the guest's image.
+	Image string
+	// ports lists the ports that the guest exposed.
+	Ports []ContractPort
 }

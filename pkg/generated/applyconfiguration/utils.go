@@ -112,6 +112,8 @@ func ForKind(kind schema.GroupVersionKind) interface{} {
 		return &socialwebv1alpha1.InfraStatusApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("MoveStatus"):
 		return &socialwebv1alpha1.MoveStatusApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("PreviousGuest"):
+		return &socialwebv1alpha1.PreviousGuestApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("RecordBinding"):
 		return &socialwebv1alpha1.RecordBindingApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("RecordReference"):

@@ -162,6 +162,7 @@ func GetOpenAPIDefinitions(ref common.ReferenceCallback) map[string]common.OpenA
 		socialwebv1alpha1.InfraSpec{}.OpenAPIModelName():                    schema_pkg_apis_socialweb_v1alpha1_InfraSpec(ref),
 		socialwebv1alpha1.InfraStatus{}.OpenAPIModelName():                  schema_pkg_apis_socialweb_v1alpha1_InfraStatus(ref),
 		socialwebv1alpha1.MoveStatus{}.OpenAPIModelName():                   schema_pkg_apis_socialweb_v1alpha1_MoveStatus(ref),
+		socialwebv1alpha1.PreviousGuest{}.OpenAPIModelName():                schema_pkg_apis_socialweb_v1alpha1_PreviousGuest(ref),
 		socialwebv1alpha1.RecordBinding{}.OpenAPIModelName():                schema_pkg_apis_socialweb_v1alpha1_RecordBinding(ref),
 		socialwebv1alpha1.RecordReference{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_RecordReference(ref),
 		socialwebv1alpha1.RecordStatus{}.OpenAPIModelName():                 schema_pkg_apis_socialweb_v1alpha1_RecordStatus(ref),
@@ -5228,6 +5229,20 @@ func schema_pkg_apis_socialweb_v1alpha1_BackupLocation(ref common.ReferenceCallb
 							Format:      "",
 						},
 					},
+					"verify": {
+						SchemaProps: spec.SchemaProps{
+							Description: "verify requests that the final backup of a Fenced guest is read back from the storage.",
+							Type:        []string{"boolean"},
+							Format:      "",
+						},
+					},
+					"aborted": {
+						SchemaProps: spec.SchemaProps{
+							Description: "aborted is true for the new guest of an aborted move. That guest has 30 seconds to stop its processes, and its final backup is tried only once.",
+							Type:        []string{"boolean"},
+							Format:      "",
+						},
+					},
 				},
 				Required: []string{"repository"},
 			},
@@ -5730,6 +5745,13 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractSpec(ref common.Reference
 									},
 								},
 							},
+						},
+					},
+					"prepare": {
+						SchemaProps: spec.SchemaProps{
+							Description: "prepare is the script that runs before the guest receives its data. It must equal data.prepare when you create the object, and cannot change.",
+							Type:        []string{"string"},
+							Format:      "",
 						},
 					},
 				},
@@ -6412,6 +6434,20 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractAttempt(ref common.ReferenceCall
 							Format:      "",
 						},
 					},
+					"mayBeFull": {
+						SchemaProps: spec.SchemaProps{
+							Description: "mayBeFull is true if a bidder has not bid although its offering fits the request.",
+							Type:        []string{"boolean"},
+							Format:      "",
+						},
+					},
+					"endUnconfirmed": {
+						SchemaProps: spec.SchemaProps{
+							Description: "endUnconfirmed is true if the contract has finished although its host has not confirmed the end of the guest.",
+							Type:        []string{"boolean"},
+							Format:      "",
+						},
+					},
 				},
 				Required: []string{"number", "repo", "did", "holder", "startedAt", "readyWithinSeconds", "authorizedKey", "rfp"},
 			},
@@ -6472,7 +6508,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractData(ref common.ReferenceCallbac
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "paths lists 1 to 32 absolute directories, each at most 1024 bytes. No path may contain another path. System directories such as /etc, /usr and /run are refused, and so are their parents and subdirectories.",
+							Description: "paths lists 1 to 32 absolute directories, each at most 1024 bytes. No path may contain another path. System directories such as /usr and /run are refused. Directories below /etc and /usr/local are allowed, unless they hold the machine's identity, logins, boot or network.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -6513,7 +6549,40 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractData(ref common.ReferenceCallbac
 					},
 					"from": {
 						SchemaProps: spec.SchemaProps{
-							Description: "from selects the backup that the next guest starts from, instead of the newest one. It is a backup's ID, or INFRA/CONTRACT@ID for a backup of another contract in the same location. An ID has 8 to 64 hexadecimal digits. With \"none\", the guest starts without data. Each new value applies once.",
+							Description: "from selects the backup that the next guest starts from, instead of the newest one. It is a backup's ID, or INFRA/CONTRACT@ID for a backup of another contract in the same location. An ID has 8 to 64 hexadecimal digits. With \"none\", the guest starts without data. Each new value applies once. To apply a value again, change restoreToken.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"prepare": {
+						SchemaProps: spec.SchemaProps{
+							Description: "prepare is a script that starts with \"#!\", of at most 65536 bytes. It runs in each new guest before the data and the Secrets arrive, so use it to install packages and pull images. The services that it starts are stopped for the restore, and started again before the user data runs. A change requires a new guest.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"exclude": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "exclude lists at most 32 absolute paths below the declared paths that are not backed up. In each part of a path, \"*\", \"?\" and \"[...]\" match as in a shell.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Type:   []string{"string"},
+										Format: "",
+									},
+								},
+							},
+						},
+					},
+					"restoreToken": {
+						SchemaProps: spec.SchemaProps{
+							Description: "restoreToken is any text of at most 253 bytes. Each new value applies from once more.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -6574,12 +6643,18 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractDataStatus(ref common.ReferenceC
 							Format:      "",
 						},
 					},
+					"previous": {
+						SchemaProps: spec.SchemaProps{
+							Description: "previous describes the guest that a move has ended first. It is cleared when the new guest works. Until then, `kubectl infra move --abort` requests such a guest again.",
+							Ref:         ref(socialwebv1alpha1.PreviousGuest{}.OpenAPIModelName()),
+						},
+					},
 				},
 				Required: []string{"contract"},
 			},
 		},
 		Dependencies: []string{
-			socialwebv1alpha1.Backup{}.OpenAPIModelName()},
+			socialwebv1alpha1.Backup{}.OpenAPIModelName(), socialwebv1alpha1.PreviousGuest{}.OpenAPIModelName()},
 	}
 }
 
@@ -7696,7 +7771,7 @@ func schema_pkg_apis_socialweb_v1alpha1_GuestDataStatus(ref common.ReferenceCall
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "appliedFrom lists the last 32 values of spec.data.from that the repository has recorded.",
+							Description: "appliedFrom lists the last 32 values of spec.data.from that the repository has recorded. A value that had a restoreToken is also listed with \"#\" and a hash of that token.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -7764,6 +7839,98 @@ func schema_pkg_apis_socialweb_v1alpha1_GuestDataStatus(ref common.ReferenceCall
 							Description: "missingFrom is the last value of spec.data.from that named no backup.",
 							Type:        []string{"string"},
 							Format:      "",
+						},
+					},
+					"prepared": {
+						SchemaProps: spec.SchemaProps{
+							Description: "prepared is true once spec.prepare has succeeded.",
+							Type:        []string{"boolean"},
+							Format:      "",
+						},
+					},
+					"finalBackupFailed": {
+						SchemaProps: spec.SchemaProps{
+							Description: "finalBackupFailed is true if a rollback or an abort has given up the final backup.",
+							Type:        []string{"boolean"},
+							Format:      "",
+						},
+					},
+					"verified": {
+						SchemaProps: spec.SchemaProps{
+							Description: "verified is true once the backups that spec.backup.verify asks for have been read back.",
+							Type:        []string{"boolean"},
+							Format:      "",
+						},
+					},
+					"stopGeneration": {
+						SchemaProps: spec.SchemaProps{
+							Description: "stopGeneration is the last metadata.generation for which the backup before a stop was taken or given up.",
+							Type:        []string{"integer"},
+							Format:      "int64",
+						},
+					},
+					"missingPaths": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "missingPaths lists the declared paths that the guest lacked at its last backup.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Type:   []string{"string"},
+										Format: "",
+									},
+								},
+							},
+						},
+					},
+					"hasHook": {
+						SchemaProps: spec.SchemaProps{
+							Description: "hasHook is true if the guest had /etc/infra/before-backup at its last backup.",
+							Type:        []string{"boolean"},
+							Format:      "",
+						},
+					},
+					"listeningPorts": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "listeningPorts lists at most 64 TCP ports on which the guest listened before its last fence.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Type:   []string{"integer"},
+										Format: "int32",
+									},
+								},
+							},
+						},
+					},
+					"takenPorts": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "takenPorts lists at most 256 TCP ports that a Standby guest cannot use, because it shares its network with other processes.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Type:   []string{"integer"},
+										Format: "int32",
+									},
+								},
+							},
 						},
 					},
 				},
@@ -8744,6 +8911,125 @@ func schema_pkg_apis_socialweb_v1alpha1_MoveStatus(ref common.ReferenceCallback)
 				Required: []string{"reason"},
 			},
 		},
+	}
+}
+
+func schema_pkg_apis_socialweb_v1alpha1_PreviousGuest(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "PreviousGuest describes a guest that a move has ended before the new guest worked. The fields from vmName on have the values with which that guest was requested.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"backup": {
+						SchemaProps: spec.SchemaProps{
+							Description: "backup is the ID of the guest's last backup.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"host": {
+						SchemaProps: spec.SchemaProps{
+							Description: "host is the DID of the guest's host.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"vmName": {
+						SchemaProps: spec.SchemaProps{
+							Description: "vmName is the guest's host name.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"bidderDids": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "bidderDids lists the hosts that were allowed.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Type:   []string{"string"},
+										Format: "",
+									},
+								},
+							},
+						},
+					},
+					"sshAuthorizedKeys": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "sshAuthorizedKeys lists the keys that could log in.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Type:   []string{"string"},
+										Format: "",
+									},
+								},
+							},
+						},
+					},
+					"userData": {
+						SchemaProps: spec.SchemaProps{
+							Description: "userData is the guest's user data.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"prepare": {
+						SchemaProps: spec.SchemaProps{
+							Description: "prepare is the value of data.prepare.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"resources": {
+						SchemaProps: spec.SchemaProps{
+							Description: "resources is the guest's size.",
+							Ref:         ref(socialwebv1alpha1.ComputeResources{}.OpenAPIModelName()),
+						},
+					},
+					"image": {
+						SchemaProps: spec.SchemaProps{
+							Description: "image is the name of the guest's image.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"ports": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "ports lists the ports that the guest exposed.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(socialwebv1alpha1.ContractPort{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
+				},
+			},
+		},
+		Dependencies: []string{
+			socialwebv1alpha1.ComputeResources{}.OpenAPIModelName(), socialwebv1alpha1.ContractPort{}.OpenAPIModelName()},
 	}
 }
 

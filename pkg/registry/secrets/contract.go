@@ -99,6 +99,6 @@ func ownerOf(ctx context.Context, c *socialweb.ComputeContract, owners map[strin
 func guestOf(c *socialweb.ComputeContract) *v1alpha1.ComputeContractSpec {
 	return &v1alpha1.ComputeContractSpec{
 		BidderDIDs: c.Spec.BidderDIDs, DenyBidderDIDs: c.Spec.DenyBidderDIDs, SSHAuthorizedKeys: c.Spec.SSHAuthorizedKeys,
-		UserData: c.Spec.UserData, Policy: c.Spec.Policy, PolicyArgs: c.Spec.PolicyArgs, Image: c.Spec.Image,
+		UserData: c.Spec.UserData, Policy: c.Spec.Policy, PolicyArgs: c.Spec.PolicyArgs, Image: c.Spec.Image, Prepare: c.Spec.Prepare,
 	}
 }

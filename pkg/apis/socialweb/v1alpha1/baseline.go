@@ -27,7 +27,7 @@ func (c *Contract) NeedsNewGuest(old *Contract, host string) bool {
 func (c *Contract) GuestSpec() *ComputeContractSpec {
 	return &ComputeContractSpec{
 		VMName: c.VMName, BidderDIDs: c.BidderDIDs, DenyBidderDIDs: c.DenyBidderDIDs, SSHAuthorizedKeys: c.SSHAuthorizedKeys,
-		UserData: c.UserData, Resources: c.Resources, Image: c.Image, Ports: c.Ports,
+		UserData: c.UserData, Resources: c.Resources, Image: c.Image, Ports: c.Ports, Prepare: c.Data.Script(),
 	}
 }
 
@@ -51,6 +51,9 @@ func (s *ComputeContractSpec) Baseline() string {
 	guest := []any{s.VMName, list(s.SSHAuthorizedKeys), s.UserData, s.Image, cpu, memory, storage, s.SecretsRef}
 	for _, p := range s.Ports {
 		guest = append(guest, p.Name, p.Port)
+	}
+	if s.Prepare != "" {
+		guest = append(guest, s.Prepare)
 	}
 	return shortHash(guest) + "." + shortHash(list(s.BidderDIDs)) + "." + shortHash(list(s.DenyBidderDIDs))
 }

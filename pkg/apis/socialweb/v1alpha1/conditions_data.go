@@ -6,6 +6,9 @@ const (
 	ConditionBackedUp = "BackedUp"
 	// ConditionRestored is True once the guest has its data, or has started without data.
 	ConditionRestored = "Restored"
+	// ConditionPortsReturned, which only a ComputeContract has, is True once a new guest listens on
+	// all ports of the guest that it has replaced.
+	ConditionPortsReturned = "PortsReturned"
 )
 
 // Reasons for BackedUp and Restored.
@@ -50,6 +53,14 @@ const (
 	ReasonPathNotDeclared = "PathNotDeclared"
 	// ReasonHookFailed means that /etc/infra/before-backup failed in the guest.
 	ReasonHookFailed = "HookFailed"
+	// ReasonPrepareFailed means that data.prepare failed in a new guest.
+	ReasonPrepareFailed = "PrepareFailed"
+	// ReasonLinkOutsidePaths means that a symbolic link points to data that is not backed up.
+	ReasonLinkOutsidePaths = "LinkOutsidePaths"
+	// ReasonPortsMissing is the reason for PortsReturned=False.
+	ReasonPortsMissing = "PortsMissing"
+	// ReasonBackingUp is a reason for PowerApplied=False: the guest is backed up before it stops.
+	ReasonBackingUp = "BackingUp"
 	// ReasonOverdue means that the newest backup is older than two intervals.
 	ReasonOverdue = "Overdue"
 	// ReasonAgentTooOld means that the guest's agent cannot transfer data and could not be replaced.
@@ -72,10 +83,18 @@ const (
 	// AnnotationClaimBackups makes the guest the owner of its repository. Each new value requests one
 	// claim, and status.data.lastRequest reports the outcome.
 	AnnotationClaimBackups = "infra.socialweb.computer/claim-backups"
-	// AnnotationSkipFinalBackup, with any value that is not empty, releases the guest without a final
-	// backup.
+	// AnnotationSkipFinalBackup, with the value "true", releases the guest without a final backup.
 	AnnotationSkipFinalBackup = "infra.socialweb.computer/skip-final-backup"
 	// AnnotationAbortMove on the old guest's ComputeContract aborts a move. Its value is the name of
 	// the new guest's ComputeContract.
 	AnnotationAbortMove = "infra.socialweb.computer/abort-move"
+	// AnnotationStopFirst on the old guest's ComputeContract lets a move end that guest before the new
+	// one works. Its value is the UID of the new guest's ComputeContract.
+	AnnotationStopFirst = "infra.socialweb.computer/stop-first"
+	// AnnotationForceMove lets a rollback or an abort continue although the other guest may still run,
+	// or has writes that nothing keeps. It is set like AnnotationStopFirst.
+	AnnotationForceMove = "infra.socialweb.computer/force-move"
+	// AnnotationSkipStopBackup stops the guest without a backup. Its value is the metadata.generation
+	// that requests the stop.
+	AnnotationSkipStopBackup = "infra.socialweb.computer/skip-stop-backup"
 )

@@ -34,4 +34,7 @@ const (
 	AnnotationAbortedMove = "infra.socialweb.computer/aborted-move"
 	// AnnotationCreatedWithData marks a guest that receives its user data only after a restore.
 	AnnotationCreatedWithData = "infra.socialweb.computer/created-with-data"
+	// AnnotationExpectedPorts lists the ports on which the replaced guest listened, separated by commas.
+	// Remove it if the new guest does not need them.
+	AnnotationExpectedPorts = "infra.socialweb.computer/expected-ports"
 )

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -32,6 +33,8 @@ const (
 	MaxListedBackupsTotal = 1024
 	// MaxAppliedFrom limits the entries of GuestDataStatus.AppliedFrom.
 	MaxAppliedFrom = 32
+	// MaxListeningPorts and MaxTakenPorts limit the lists of ports in GuestDataStatus.
+	MaxListeningPorts, MaxTakenPorts = 64, 256
 	// MaxBackupTokenBytes limits BackupLocation.Request, GuestDataStatus.FenceID and the values of the
 	// annotations that request a backup.
 	MaxBackupTokenBytes = 253
@@ -70,6 +73,26 @@ func (d *ContractData) SizeLimit() int64 {
 		return DefaultBackupMaxSize
 	}
 	return d.MaxSize.Value()
+}
+
+// Script returns prepare. The receiver may be nil.
+func (d *ContractData) Script() string {
+	if d == nil {
+		return ""
+	}
+	return d.Prepare
+}
+
+// RestoreKey identifies the restore that from and restoreToken request, as appliedFrom lists it. It
+// is empty without from.
+func (d *ContractData) RestoreKey() string {
+	switch {
+	case d == nil || d.From == "":
+		return ""
+	case d.RestoreToken == "":
+		return d.From
+	}
+	return d.From + "#" + shortHash(d.RestoreToken)
 }
 
 // BackupOf returns the entry of spec.backups for a contract, or nil if there is none.
@@ -135,24 +158,37 @@ func IsBackupID(id string) bool {
 // break the new guest or give it the old guest's identity. The list includes the usual symbolic
 // links to /usr and /run.
 var refusedDirectories = []string{
-	"/bin", "/boot", "/dev", "/etc", "/lib", "/lib32", "/lib64", "/libx32", "/proc", "/run", "/sbin", "/sys", "/usr",
+	"/bin", "/boot", "/dev", "/lib", "/lib32", "/lib64", "/libx32", "/proc", "/run", "/sbin", "/sys",
 	"/var/lib/infra-guest", "/var/lib/cloud", "/var/lock", "/var/run",
+	// These hold the agent and the machine's identity.
+	"/etc/infra", "/usr/local/sbin", "/etc/cloud", "/etc/dbus-1", "/etc/machine-id", "/etc/hostname",
+	// These control logins.
+	"/etc/ssh", "/etc/pam.d", "/etc/security", "/etc/selinux", "/etc/sudoers", "/etc/sudoers.d", "/etc/passwd", "/etc/shadow", "/etc/group", "/etc/gshadow",
+	// These control the boot.
+	"/etc/systemd", "/usr/local/lib/systemd", "/etc/init.d", "/etc/rc.d", "/etc/runlevels", "/etc/default", "/etc/sysconfig", "/etc/fstab", "/etc/grub.d",
+	"/etc/initramfs-tools", "/etc/dracut.conf.d", "/etc/kernel", "/etc/modprobe.d", "/etc/modules-load.d", "/etc/udev", "/etc/alternatives", "/etc/ld.so.conf.d",
+	// These configure the network.
+	"/etc/network", "/etc/netplan", "/etc/NetworkManager", "/etc/dhcp", "/etc/resolvconf", "/etc/resolv.conf", "/etc/hosts",
 }
 
 // CheckDataPath returns an error if a contract cannot declare dir beside the other paths.
 func CheckDataPath(dir string, others ...string) error {
-	const remedy = "name only the directories that contain your data, such as /var/lib/postgresql or /srv"
+	const remedy = "name only the directories that contain your data, such as /srv or /etc/postgresql"
 	switch {
 	case len(dir) > MaxDataPathBytes:
 		return fmt.Errorf("must have at most %d bytes", MaxDataPathBytes)
 	case !utf8.ValidString(dir) || strings.ContainsFunc(dir, func(r rune) bool { return unicode.In(r, unicode.Cc, unicode.Bidi_Control) }):
 		return errors.New("must be UTF-8 text without control characters")
 	case !path.IsAbs(dir):
-		return errors.New("must be an absolute path, such as /var/lib/postgresql")
+		return errors.New("must be an absolute path, such as /srv")
 	case path.Clean(dir) != dir:
 		return fmt.Errorf("must be a clean path: write %q", path.Clean(dir))
 	case dir == "/":
 		return errors.New("the whole file system cannot be backed up: " + remedy)
+	case dir == "/etc":
+		return errors.New("/etc belongs to the guest's system and cannot move to another guest: " + remedy)
+	case within(dir, "/usr") && !within(path.Dir(dir), "/usr/local"):
+		return errors.New("/usr belongs to the guest's system, except for the directories below /usr/local: " + remedy)
 	}
 	for _, refused := range refusedDirectories {
 		switch {
@@ -171,6 +207,11 @@ func CheckDataPath(dir string, others ...string) error {
 		}
 	}
 	return nil
+}
+
+// Covers reports whether a directory is one of the declared paths, or lies below one.
+func (d *ContractData) Covers(dir string) bool {
+	return d != nil && slices.ContainsFunc(d.Paths, func(own string) bool { return within(dir, own) })
 }
 
 // within reports whether dir is parent or lies below it.

@@ -7,11 +7,13 @@ import (
 )
 
 // Recipient returns a fingerprint of the fields that determine who can access the contract's Secret:
-// the allowed bidders, SSH keys, user data, policy and image.
+// the allowed bidders, SSH keys, user data, policy, image and data.prepare.
 func (c *Contract) Recipient() string {
-	return fingerprint(
-		list(c.BidderDIDs), list(c.DenyBidderDIDs), list(c.SSHAuthorizedKeys), c.UserData, c.Policy, list(c.PolicyArgs), c.Image,
-	)
+	values := []any{list(c.BidderDIDs), list(c.DenyBidderDIDs), list(c.SSHAuthorizedKeys), c.UserData, c.Policy, list(c.PolicyArgs), c.Image}
+	if script := c.Data.Script(); script != "" { // Stored fingerprints must stay valid.
+		values = append(values, script)
+	}
+	return fingerprint(values...)
 }
 
 // BackupRecipient returns a fingerprint of the fields that determine who can read or delete the
@@ -22,7 +24,11 @@ func (c *Contract) BackupRecipient() string {
 	if d == nil {
 		return fingerprint(c.Recipient())
 	}
-	return fingerprint(c.Recipient(), list(d.Paths), d.Every(), d.Days(), d.MaxPause(), d.SizeLimit(), d.From)
+	values := []any{c.Recipient(), list(d.Paths), d.Every(), d.Days(), d.MaxPause(), d.SizeLimit(), d.From}
+	if len(d.Exclude) > 0 || d.RestoreToken != "" {
+		values = append(values, list(d.Exclude), d.RestoreToken)
+	}
+	return fingerprint(values...)
 }
 
 func fingerprint(values ...any) string {
@@ -39,7 +45,7 @@ func fingerprint(values ...any) string {
 func (s *ComputeContractSpec) Recipient() string {
 	return (&Contract{
 		BidderDIDs: s.BidderDIDs, DenyBidderDIDs: s.DenyBidderDIDs, SSHAuthorizedKeys: s.SSHAuthorizedKeys,
-		UserData: s.UserData, Policy: s.Policy, PolicyArgs: s.PolicyArgs, Image: s.Image,
+		UserData: s.UserData, Policy: s.Policy, PolicyArgs: s.PolicyArgs, Image: s.Image, Data: &ContractData{Prepare: s.Prepare},
 	}).Recipient()
 }
 

@@ -154,6 +154,10 @@ type ComputeContractSpec struct {
 	// +optional
 	// +listType=atomic
 	Checks []Check `json:"checks,omitempty"`
+	// prepare is the script that runs before the guest receives its data. It must equal data.prepare
+	// when you create the object, and cannot change.
+	// +optional
+	Prepare string `json:"prepare,omitempty"`
 }
 
 // ComputeResources specifies the resources that a guest requires.

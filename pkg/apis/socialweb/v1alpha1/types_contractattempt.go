@@ -104,6 +104,13 @@ type ContractAttempt struct {
 	// noOffering is true while none of the bidders that were asked has published an offering.
 	// +optional
 	NoOffering bool `json:"noOffering,omitempty"`
+	// mayBeFull is true if a bidder has not bid although its offering fits the request.
+	// +optional
+	MayBeFull bool `json:"mayBeFull,omitempty"`
+	// endUnconfirmed is true if the contract has finished although its host has not confirmed the end of
+	// the guest.
+	// +optional
+	EndUnconfirmed bool `json:"endUnconfirmed,omitempty"`
 }
 
 // ConsideredBid is the result of evaluating a bid.

@@ -9,8 +9,8 @@ import (
 // schedule, and restored into each new guest before its user data runs.
 type ContractData struct {
 	// paths lists 1 to 32 absolute directories, each at most 1024 bytes. No path may contain another
-	// path. System directories such as /etc, /usr and /run are refused, and so are their parents and
-	// subdirectories.
+	// path. System directories such as /usr and /run are refused. Directories below /etc and /usr/local
+	// are allowed, unless they hold the machine's identity, logins, boot or network.
 	// +required
 	// +listType=atomic
 	Paths []string `json:"paths"`
@@ -34,9 +34,23 @@ type ContractData struct {
 	// from selects the backup that the next guest starts from, instead of the newest one. It is a
 	// backup's ID, or INFRA/CONTRACT@ID for a backup of another contract in the same location. An ID
 	// has 8 to 64 hexadecimal digits. With "none", the guest starts without data. Each new value
-	// applies once.
+	// applies once. To apply a value again, change restoreToken.
 	// +optional
 	From string `json:"from,omitempty"`
+	// prepare is a script that starts with "#!", of at most 65536 bytes. It runs in each new guest
+	// before the data and the Secrets arrive, so use it to install packages and pull images. The
+	// services that it starts are stopped for the restore, and started again before the user data runs.
+	// A change requires a new guest.
+	// +optional
+	Prepare string `json:"prepare,omitempty"`
+	// exclude lists at most 32 absolute paths below the declared paths that are not backed up. In each
+	// part of a path, "*", "?" and "[...]" match as in a shell.
+	// +optional
+	// +listType=atomic
+	Exclude []string `json:"exclude,omitempty"`
+	// restoreToken is any text of at most 253 bytes. Each new value applies from once more.
+	// +optional
+	RestoreToken string `json:"restoreToken,omitempty"`
 }
 
 // ContractBackup enables the backups of one contract and selects their location. It is never
@@ -85,6 +99,13 @@ type BackupLocation struct {
 	// value then does not apply again, even if the repository has no record of it.
 	// +optional
 	FromApplied bool `json:"fromApplied,omitempty"`
+	// verify requests that the final backup of a Fenced guest is read back from the storage.
+	// +optional
+	Verify bool `json:"verify,omitempty"`
+	// aborted is true for the new guest of an aborted move. That guest has 30 seconds to stop its
+	// processes, and its final backup is tried only once.
+	// +optional
+	Aborted bool `json:"aborted,omitempty"`
 }
 
 // DataRole is the role that a guest has for its contract's data.
@@ -129,6 +150,7 @@ type GuestDataStatus struct {
 	// +optional
 	PendingFrom string `json:"pendingFrom,omitempty"`
 	// appliedFrom lists the last 32 values of spec.data.from that the repository has recorded.
+	// A value that had a restoreToken is also listed with "#" and a hash of that token.
 	// +optional
 	// +listType=atomic
 	AppliedFrom []string `json:"appliedFrom,omitempty"`
@@ -155,6 +177,35 @@ type GuestDataStatus struct {
 	// missingFrom is the last value of spec.data.from that named no backup.
 	// +optional
 	MissingFrom string `json:"missingFrom,omitempty"`
+	// prepared is true once spec.prepare has succeeded.
+	// +optional
+	Prepared bool `json:"prepared,omitempty"`
+	// finalBackupFailed is true if a rollback or an abort has given up the final backup.
+	// +optional
+	FinalBackupFailed bool `json:"finalBackupFailed,omitempty"`
+	// verified is true once the backups that spec.backup.verify asks for have been read back.
+	// +optional
+	Verified bool `json:"verified,omitempty"`
+	// stopGeneration is the last metadata.generation for which the backup before a stop was taken or
+	// given up.
+	// +optional
+	StopGeneration int64 `json:"stopGeneration,omitempty"`
+	// missingPaths lists the declared paths that the guest lacked at its last backup.
+	// +optional
+	// +listType=atomic
+	MissingPaths []string `json:"missingPaths,omitempty"`
+	// hasHook is true if the guest had /etc/infra/before-backup at its last backup.
+	// +optional
+	HasHook bool `json:"hasHook,omitempty"`
+	// listeningPorts lists at most 64 TCP ports on which the guest listened before its last fence.
+	// +optional
+	// +listType=atomic
+	ListeningPorts []int32 `json:"listeningPorts,omitempty"`
+	// takenPorts lists at most 256 TCP ports that a Standby guest cannot use, because it shares its
+	// network with other processes.
+	// +optional
+	// +listType=atomic
+	TakenPorts []int32 `json:"takenPorts,omitempty"`
 }
 
 // BackupRequestResult is the outcome of a backup or claim that an annotation requested.
@@ -249,4 +300,46 @@ type ContractDataStatus struct {
 	// 1024 bytes. It is cleared when a later guest makes a backup.
 	// +optional
 	FinalBackupFailure string `json:"finalBackupFailure,omitempty"`
+	// previous describes the guest that a move has ended first. It is cleared when the new guest works.
+	// Until then, `kubectl infra move --abort` requests such a guest again.
+	// +optional
+	Previous *PreviousGuest `json:"previous,omitempty"`
+}
+
+// PreviousGuest describes a guest that a move has ended before the new guest worked. The fields from
+// vmName on have the values with which that guest was requested.
+type PreviousGuest struct {
+	// backup is the ID of the guest's last backup.
+	// +optional
+	Backup string `json:"backup,omitempty"`
+	// host is the DID of the guest's host.
+	// +optional
+	Host string `json:"host,omitempty"`
+	// vmName is the guest's host name.
+	// +optional
+	VMName string `json:"vmName,omitempty"`
+	// bidderDids lists the hosts that were allowed.
+	// +optional
+	// +listType=atomic
+	BidderDIDs []string `json:"bidderDids,omitempty"`
+	// sshAuthorizedKeys lists the keys that could log in.
+	// +optional
+	// +listType=atomic
+	SSHAuthorizedKeys []string `json:"sshAuthorizedKeys,omitempty"`
+	// userData is the guest's user data.
+	// +optional
+	UserData string `json:"userData,omitempty"`
+	// prepare is the value of data.prepare.
+	// +optional
+	Prepare string `json:"prepare,omitempty"`
+	// resources is the guest's size.
+	// +optional
+	Resources *ComputeResources `json:"resources,omitempty"`
+	// image is the name of the guest's image.
+	// +optional
+	Image string `json:"image,omitempty"`
+	// ports lists the ports that the guest exposed.
+	// +optional
+	// +listType=atomic
+	Ports []ContractPort `json:"ports,omitempty"`
 }

@@ -286,6 +286,11 @@ func (in MoveStatus) OpenAPIModelName() string {
 }
 
 // OpenAPIModelName returns the OpenAPI model name for this type.
+func (in PreviousGuest) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.PreviousGuest"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
 func (in RecordBinding) OpenAPIModelName() string {
 	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.RecordBinding"
 }

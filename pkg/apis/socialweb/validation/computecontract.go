@@ -59,6 +59,7 @@ func computeContractFields(now, was *socialweb.ComputeContractSpec) []specField 
 		{name: "denyBidderDids", now: now.DenyBidderDIDs, was: was.DenyBidderDIDs},
 		{name: "sshAuthorizedKeys", now: now.SSHAuthorizedKeys, was: was.SSHAuthorizedKeys, hidden: true},
 		{name: "userData", now: now.UserData, was: was.UserData, hidden: true},
+		{name: "prepare", now: now.Prepare, was: was.Prepare, hidden: true},
 		{name: "policy", now: now.Policy, was: was.Policy},
 		{name: "policyArgs", now: now.PolicyArgs, was: was.PolicyArgs},
 		{name: "vmReadyTimeoutSec", now: now.VMReadyTimeoutSec, was: was.VMReadyTimeoutSec},
@@ -74,6 +75,10 @@ func computeContractFields(now, was *socialweb.ComputeContractSpec) []specField 
 func validateComputeContractSpec(spec *socialweb.ComputeContractSpec, path *field.Path) field.ErrorList {
 	errs := validateRequest(requestOf(spec), path)
 	errs = append(errs, validateGuestData(spec, path)...)
+	errs = append(errs, validatePrepare(spec.Prepare, path.Child("prepare"))...)
+	if spec.Data != nil && spec.Data.Prepare != spec.Prepare {
+		errs = append(errs, field.Invalid(path.Child("prepare"), "(not shown)", "must equal spec.data.prepare: set both to the same script"))
+	}
 	errs = append(errs, validateGuestChecks(spec.Checks, path.Child("checks"))...)
 	if ref := spec.SecretsRef; ref != nil {
 		errs = append(errs, validateSecretReference(*ref, path.Child("secretsRef"))...)

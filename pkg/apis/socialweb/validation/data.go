@@ -3,7 +3,6 @@ package validation
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/util/validation/field"
@@ -39,13 +38,16 @@ func validateData(d *socialweb.ContractData, path *field.Path) field.ErrorList {
 		}
 	}
 	errs = append(errs, validateQuantity(d.MaxSize, storageBounds, path.Child("maxSize"))...)
+	errs = append(errs, validatePrepare(d.Prepare, path.Child("prepare"))...)
+	errs = append(errs, validateExclude(d, path.Child("exclude"))...)
+	errs = append(errs, validateLength(d.RestoreToken, v1alpha1.MaxBackupTokenBytes, path.Child("restoreToken"))...)
 	return append(errs, validateFrom(d.From, path.Child("from"))...)
 }
 
 func validateDataPaths(paths []string, path *field.Path) field.ErrorList {
 	switch {
 	case len(paths) == 0:
-		return field.ErrorList{field.Required(path, "list the directories to back up, such as /var/lib/postgresql, or remove data")}
+		return field.ErrorList{field.Required(path, "list the directories to back up, such as /srv, or remove data")}
 	case len(paths) > v1alpha1.MaxDataPaths:
 		return field.ErrorList{field.TooMany(path, len(paths), v1alpha1.MaxDataPaths)}
 	}
@@ -166,6 +168,7 @@ func dataWarnings(spec *socialweb.InfraSpec) []string {
 	var warnings []string
 	for i := range spec.Contracts {
 		c := &spec.Contracts[i]
+		warnings = append(warnings, serviceWarnings(spec, i)...)
 		entry := slices.IndexFunc(spec.Backups, func(b socialweb.ContractBackup) bool { return b.Contract == c.Name })
 		switch {
 		case c.Data != nil && entry < 0:
@@ -182,9 +185,7 @@ func droppedPaths(c, was *socialweb.Contract) []string {
 	if was == nil || was.Data == nil {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(was.Data.Paths), func(dir string) bool {
-		return c.Data != nil && slices.ContainsFunc(c.Data.Paths, func(kept string) bool { return strings.HasPrefix(dir+"/", kept+"/") })
-	})
+	return slices.DeleteFunc(slices.Clone(was.Data.Paths), (*v1alpha1.ContractData)(c.Data).Covers)
 }
 
 // InfraUpdateWarnings returns [InfraWarnings]. It adds a warning if the update removes a route with links,
@@ -201,7 +202,7 @@ func InfraUpdateWarnings(infra, old *socialweb.Infra) []string {
 		if c.Data == nil || c.Data.From == "" || c.State != socialweb.ContractRequested || c.Replace == socialweb.ReplaceOnChange {
 			continue
 		}
-		if was != nil && was.Data != nil && was.Data.From == c.Data.From {
+		if was != nil && (*v1alpha1.ContractData)(was.Data).RestoreKey() == (*v1alpha1.ContractData)(c.Data).RestoreKey() {
 			continue
 		}
 		if slices.ContainsFunc(old.Status.Contracts, func(s socialweb.ContractStatus) bool {

@@ -2,6 +2,7 @@ package validation
 
 import (
 	"fmt"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
@@ -34,11 +35,21 @@ func validateGuestDataStatus(s *socialweb.GuestDataStatus, path *field.Path) fie
 	errs = append(errs, validateLength(s.ObservedClaim, v1alpha1.MaxBackupTokenBytes, path.Child("observedClaim"))...)
 	errs = append(errs, validateFrom(s.MissingFrom, path.Child("missingFrom"))...)
 	errs = append(errs, validateFrom(s.PendingFrom, path.Child("pendingFrom"))...)
-	if n := len(s.AppliedFrom); n > v1alpha1.MaxAppliedFrom {
-		return append(errs, field.TooMany(path.Child("appliedFrom"), n, v1alpha1.MaxAppliedFrom))
+	for _, list := range []struct {
+		name          string
+		length, limit int
+	}{
+		{"appliedFrom", len(s.AppliedFrom), v1alpha1.MaxAppliedFrom},
+		{"missingPaths", len(s.MissingPaths), v1alpha1.MaxDataPaths},
+		{"listeningPorts", len(s.ListeningPorts), v1alpha1.MaxListeningPorts},
+		{"takenPorts", len(s.TakenPorts), v1alpha1.MaxTakenPorts},
+	} {
+		if list.length > list.limit {
+			return append(errs, field.TooMany(path.Child(list.name), list.length, list.limit))
+		}
 	}
 	for i, from := range s.AppliedFrom {
-		errs = append(errs, validateFrom(from, path.Child("appliedFrom").Index(i))...)
+		errs = append(errs, validateRestoreKey(from, path.Child("appliedFrom").Index(i))...)
 	}
 	if r, at := s.LastRequest, path.Child("lastRequest"); r != nil {
 		errs = append(errs, validateLength(r.Token, v1alpha1.MaxBackupTokenBytes, at.Child("token"))...)
@@ -67,7 +78,11 @@ func validateContractDataStatuses(list []socialweb.ContractDataStatus, path *fie
 			errs = append(errs, field.Duplicate(at.Child("contract"), shorten(d.Contract)))
 		}
 		seen[d.Contract] = true
-		errs = append(errs, validateFrom(d.AppliedFrom, at.Child("appliedFrom"))...)
+		errs = append(errs, validateRestoreKey(d.AppliedFrom, at.Child("appliedFrom"))...)
+		if d.Previous != nil {
+			errs = append(errs, validateOptionalID(d.Previous.Backup, at.Child("previous", "backup"))...)
+			errs = append(errs, validateSize(at.Child("previous"), 2*MaxDeclarationBytes, "the guest", "shorten its fields", d.Previous)...)
+		}
 		errs = append(errs, validateLength(d.FinalBackupFailure, MaxMessage, at.Child("finalBackupFailure"))...)
 		total += len(d.Backups)
 		errs = append(errs, validateBackupList(d.Backups, at.Child("backups"))...)
@@ -102,4 +117,10 @@ func validateOptionalID(id string, path *field.Path) field.ErrorList {
 		return nil
 	}
 	return field.ErrorList{field.Invalid(path, shorten(id), "not the ID of a backup: must be 8 to 64 lower case hexadecimal digits")}
+}
+
+// validateRestoreKey checks a result of ContractData.RestoreKey.
+func validateRestoreKey(key string, path *field.Path) field.ErrorList {
+	from, hash, _ := strings.Cut(key, "#")
+	return append(validateFrom(from, path), validateLength(hash, v1alpha1.MaxBackupTokenBytes, path)...)
 }

@@ -187,6 +187,9 @@ var schemaYAML = typed.YAMLObject(`types:
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.BackupLocation
   map:
     fields:
+    - name: aborted
+      type:
+        scalar: boolean
     - name: fromApplied
       type:
         scalar: boolean
@@ -209,6 +212,9 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: secretRef
       type:
         namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.SecretReference
+    - name: verify
+      type:
+        scalar: boolean
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.BackupRequestResult
   map:
     fields:
@@ -349,6 +355,9 @@ var schemaYAML = typed.YAMLObject(`types:
           keys:
           - name
     - name: powerState
+      type:
+        scalar: string
+    - name: prepare
       type:
         scalar: string
     - name: release
@@ -599,6 +608,9 @@ var schemaYAML = typed.YAMLObject(`types:
       type:
         scalar: string
       default: ""
+    - name: endUnconfirmed
+      type:
+        scalar: boolean
     - name: failedBidders
       type:
         list:
@@ -609,6 +621,9 @@ var schemaYAML = typed.YAMLObject(`types:
       type:
         scalar: string
       default: ""
+    - name: mayBeFull
+      type:
+        scalar: boolean
     - name: noOffering
       type:
         scalar: boolean
@@ -668,6 +683,12 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: everySeconds
       type:
         scalar: numeric
+    - name: exclude
+      type:
+        list:
+          elementType:
+            scalar: string
+          elementRelationship: atomic
     - name: from
       type:
         scalar: string
@@ -686,6 +707,12 @@ var schemaYAML = typed.YAMLObject(`types:
           elementType:
             scalar: string
           elementRelationship: atomic
+    - name: prepare
+      type:
+        scalar: string
+    - name: restoreToken
+      type:
+        scalar: string
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractDataStatus
   map:
     fields:
@@ -705,6 +732,9 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: finalBackupFailure
       type:
         scalar: string
+    - name: previous
+      type:
+        namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.PreviousGuest
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractEndpoint
   map:
     fields:
@@ -1072,18 +1102,36 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: finalBackup
       type:
         scalar: string
+    - name: finalBackupFailed
+      type:
+        scalar: boolean
     - name: finished
       type:
         scalar: boolean
     - name: generation
       type:
         scalar: numeric
+    - name: hasHook
+      type:
+        scalar: boolean
     - name: lastRequest
       type:
         namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.BackupRequestResult
+    - name: listeningPorts
+      type:
+        list:
+          elementType:
+            scalar: numeric
+          elementRelationship: atomic
     - name: missingFrom
       type:
         scalar: string
+    - name: missingPaths
+      type:
+        list:
+          elementType:
+            scalar: string
+          elementRelationship: atomic
     - name: observedBackup
       type:
         scalar: string
@@ -1096,6 +1144,9 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: pendingFrom
       type:
         scalar: string
+    - name: prepared
+      type:
+        scalar: boolean
     - name: progress
       type:
         namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.DataProgress
@@ -1105,6 +1156,18 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: restoring
       type:
         scalar: string
+    - name: stopGeneration
+      type:
+        scalar: numeric
+    - name: takenPorts
+      type:
+        list:
+          elementType:
+            scalar: numeric
+          elementRelationship: atomic
+    - name: verified
+      type:
+        scalar: boolean
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.GuestLoss
   map:
     fields:
@@ -1426,6 +1489,48 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: step
       type:
         scalar: numeric
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.PreviousGuest
+  map:
+    fields:
+    - name: backup
+      type:
+        scalar: string
+    - name: bidderDids
+      type:
+        list:
+          elementType:
+            scalar: string
+          elementRelationship: atomic
+    - name: host
+      type:
+        scalar: string
+    - name: image
+      type:
+        scalar: string
+    - name: ports
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractPort
+          elementRelationship: atomic
+    - name: prepare
+      type:
+        scalar: string
+    - name: resources
+      type:
+        namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ComputeResources
+    - name: sshAuthorizedKeys
+      type:
+        list:
+          elementType:
+            scalar: string
+          elementRelationship: atomic
+    - name: userData
+      type:
+        scalar: string
+    - name: vmName
+      type:
+        scalar: string
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.RecordBinding
   map:
     fields:

@@ -12,7 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry/quantity"
 )
 
-var knownData = set("paths", "everySeconds", "keepDays", "maxPauseSeconds", "maxSize", "from")
+var knownData = set("paths", "everySeconds", "keepDays", "maxPauseSeconds", "maxSize", "from", "prepare", "exclude", "restoreToken")
 
 // encodeData writes a contract's data to out.
 func encodeData(d *socialweb.ContractData, out map[string]any) {
@@ -30,6 +30,9 @@ func encodeData(d *socialweb.ContractData, out map[string]any) {
 		m["maxSize"] = d.MaxSize.String()
 	}
 	put(m, "from", d.From)
+	put(m, "prepare", d.Prepare)
+	putStrings(m, "exclude", d.Exclude)
+	put(m, "restoreToken", d.RestoreToken)
 	out["data"] = m
 }
 
@@ -42,6 +45,7 @@ func decodeData(contract map[string]any, path *field.Path) (*socialweb.ContractD
 	d := &socialweb.ContractData{
 		Paths: texts(m, "paths"), EverySeconds: number(m, "everySeconds"), KeepDays: number(m, "keepDays"),
 		MaxPauseSeconds: number(m, "maxPauseSeconds"), From: text(m, "from"),
+		Prepare: text(m, "prepare"), Exclude: texts(m, "exclude"), RestoreToken: text(m, "restoreToken"),
 	}
 	if word := text(m, "maxSize"); word != "" {
 		q, err := quantity.Parse(word)
@@ -69,6 +73,9 @@ func (s *shape) data(contract map[string]any, path *field.Path) {
 	s.number(m, "maxPauseSeconds", path)
 	s.text(m, "maxSize", path)
 	s.text(m, "from", path)
+	s.text(m, "prepare", path)
+	s.texts(m, "exclude", path)
+	s.text(m, "restoreToken", path)
 	if days, ok := m["keepDays"]; ok {
 		if n, ok := days.(int64); !ok || n < math.MinInt32 || n > math.MaxInt32 {
 			s.add(invalidValue(path.Child("keepDays"), days, "must be a whole number of days, such as 30"))

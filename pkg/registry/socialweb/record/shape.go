@@ -115,7 +115,7 @@ func (s *shape) number(m map[string]any, key string, path *field.Path) {
 
 // redact returns v, or nil if the field may contain a secret.
 func redact(v any, key string) any {
-	if slices.Contains([]string{"sshAuthorizedKeys", "userData"}, key) {
+	if slices.Contains([]string{"sshAuthorizedKeys", "userData", "prepare"}, key) {
 		return nil
 	}
 	return v

@@ -24,6 +24,11 @@ type BackupLocationApplyConfiguration struct {
 	// fromApplied is true if the deployment's status shows that data.from was already applied. The
 	// value then does not apply again, even if the repository has no record of it.
 	FromApplied *bool `json:"fromApplied,omitempty"`
+	// verify requests that the final backup of a Fenced guest is read back from the storage.
+	Verify *bool `json:"verify,omitempty"`
+	// aborted is true for the new guest of an aborted move. That guest has 30 seconds to stop its
+	// processes, and its final backup is tried only once.
+	Aborted *bool `json:"aborted,omitempty"`
 }
 
 // BackupLocationApplyConfiguration constructs a declarative configuration of the BackupLocation type for use with
@@ -85,5 +90,21 @@ func (b *BackupLocationApplyConfiguration) WithPaused(value bool) *BackupLocatio
 // If called multiple times, the FromApplied field is set to the value of the last call.
 func (b *BackupLocationApplyConfiguration) WithFromApplied(value bool) *BackupLocationApplyConfiguration {
 	b.FromApplied = &value
+	return b
+}
+
+// WithVerify sets the Verify field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the Verify field is set to the value of the last call.
+func (b *BackupLocationApplyConfiguration) WithVerify(value bool) *BackupLocationApplyConfiguration {
+	b.Verify = &value
+	return b
+}
+
+// WithAborted sets the Aborted field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the Aborted field is set to the value of the last call.
+func (b *BackupLocationApplyConfiguration) WithAborted(value bool) *BackupLocationApplyConfiguration {
+	b.Aborted = &value
 	return b
 }

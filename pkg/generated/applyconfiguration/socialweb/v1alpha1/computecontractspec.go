@@ -75,6 +75,9 @@ type ComputeContractSpecApplyConfiguration struct {
 	DataRole *socialwebv1alpha1.DataRole `json:"dataRole,omitempty"`
 	// checks lists up to 8 tests of the services in the guest. The condition Healthy has their result.
 	Checks []CheckApplyConfiguration `json:"checks,omitempty"`
+	// prepare is the script that runs before the guest receives its data. It must equal data.prepare
+	// when you create the object, and cannot change.
+	Prepare *string `json:"prepare,omitempty"`
 }
 
 // ComputeContractSpecApplyConfiguration constructs a declarative configuration of the ComputeContractSpec type for use with
@@ -274,5 +277,13 @@ func (b *ComputeContractSpecApplyConfiguration) WithChecks(values ...*CheckApply
 		}
 		b.Checks = append(b.Checks, *values[i])
 	}
+	return b
+}
+
+// WithPrepare sets the Prepare field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the Prepare field is set to the value of the last call.
+func (b *ComputeContractSpecApplyConfiguration) WithPrepare(value string) *ComputeContractSpecApplyConfiguration {
+	b.Prepare = &value
 	return b
 }

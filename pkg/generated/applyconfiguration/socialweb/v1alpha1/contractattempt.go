@@ -65,6 +65,11 @@ type ContractAttemptApplyConfiguration struct {
 	ClosedReason *string `json:"closedReason,omitempty"`
 	// noOffering is true while none of the bidders that were asked has published an offering.
 	NoOffering *bool `json:"noOffering,omitempty"`
+	// mayBeFull is true if a bidder has not bid although its offering fits the request.
+	MayBeFull *bool `json:"mayBeFull,omitempty"`
+	// endUnconfirmed is true if the contract has finished although its host has not confirmed the end of
+	// the guest.
+	EndUnconfirmed *bool `json:"endUnconfirmed,omitempty"`
 }
 
 // ContractAttemptApplyConfiguration constructs a declarative configuration of the ContractAttempt type for use with
@@ -253,5 +258,21 @@ func (b *ContractAttemptApplyConfiguration) WithClosedReason(value string) *Cont
 // If called multiple times, the NoOffering field is set to the value of the last call.
 func (b *ContractAttemptApplyConfiguration) WithNoOffering(value bool) *ContractAttemptApplyConfiguration {
 	b.NoOffering = &value
+	return b
+}
+
+// WithMayBeFull sets the MayBeFull field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the MayBeFull field is set to the value of the last call.
+func (b *ContractAttemptApplyConfiguration) WithMayBeFull(value bool) *ContractAttemptApplyConfiguration {
+	b.MayBeFull = &value
+	return b
+}
+
+// WithEndUnconfirmed sets the EndUnconfirmed field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the EndUnconfirmed field is set to the value of the last call.
+func (b *ContractAttemptApplyConfiguration) WithEndUnconfirmed(value bool) *ContractAttemptApplyConfiguration {
+	b.EndUnconfirmed = &value
 	return b
 }

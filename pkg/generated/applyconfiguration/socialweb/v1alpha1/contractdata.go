@@ -13,8 +13,8 @@ import (
 // schedule, and restored into each new guest before its user data runs.
 type ContractDataApplyConfiguration struct {
 	// paths lists 1 to 32 absolute directories, each at most 1024 bytes. No path may contain another
-	// path. System directories such as /etc, /usr and /run are refused, and so are their parents and
-	// subdirectories.
+	// path. System directories such as /usr and /run are refused. Directories below /etc and /usr/local
+	// are allowed, unless they hold the machine's identity, logins, boot or network.
 	Paths []string `json:"paths,omitempty"`
 	// everySeconds is the interval between scheduled backups. The range is 1 to 2592000 seconds (30
 	// days), and the default is 3600.
@@ -32,8 +32,18 @@ type ContractDataApplyConfiguration struct {
 	// from selects the backup that the next guest starts from, instead of the newest one. It is a
 	// backup's ID, or INFRA/CONTRACT@ID for a backup of another contract in the same location. An ID
 	// has 8 to 64 hexadecimal digits. With "none", the guest starts without data. Each new value
-	// applies once.
+	// applies once. To apply a value again, change restoreToken.
 	From *string `json:"from,omitempty"`
+	// prepare is a script that starts with "#!", of at most 65536 bytes. It runs in each new guest
+	// before the data and the Secrets arrive, so use it to install packages and pull images. The
+	// services that it starts are stopped for the restore, and started again before the user data runs.
+	// A change requires a new guest.
+	Prepare *string `json:"prepare,omitempty"`
+	// exclude lists at most 32 absolute paths below the declared paths that are not backed up. In each
+	// part of a path, "*", "?" and "[...]" match as in a shell.
+	Exclude []string `json:"exclude,omitempty"`
+	// restoreToken is any text of at most 253 bytes. Each new value applies from once more.
+	RestoreToken *string `json:"restoreToken,omitempty"`
 }
 
 // ContractDataApplyConfiguration constructs a declarative configuration of the ContractData type for use with
@@ -89,5 +99,31 @@ func (b *ContractDataApplyConfiguration) WithMaxSize(value resource.Quantity) *C
 // If called multiple times, the From field is set to the value of the last call.
 func (b *ContractDataApplyConfiguration) WithFrom(value string) *ContractDataApplyConfiguration {
 	b.From = &value
+	return b
+}
+
+// WithPrepare sets the Prepare field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the Prepare field is set to the value of the last call.
+func (b *ContractDataApplyConfiguration) WithPrepare(value string) *ContractDataApplyConfiguration {
+	b.Prepare = &value
+	return b
+}
+
+// WithExclude adds the given value to the Exclude field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the Exclude field.
+func (b *ContractDataApplyConfiguration) WithExclude(values ...string) *ContractDataApplyConfiguration {
+	for i := range values {
+		b.Exclude = append(b.Exclude, values[i])
+	}
+	return b
+}
+
+// WithRestoreToken sets the RestoreToken field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the RestoreToken field is set to the value of the last call.
+func (b *ContractDataApplyConfiguration) WithRestoreToken(value string) *ContractDataApplyConfiguration {
+	b.RestoreToken = &value
 	return b
 }

@@ -16,6 +16,9 @@ type ContractDataStatusApplyConfiguration struct {
 	// finalBackupFailure explains which changes the contract's last guest did not back up, in at most
 	// 1024 bytes. It is cleared when a later guest makes a backup.
 	FinalBackupFailure *string `json:"finalBackupFailure,omitempty"`
+	// previous describes the guest that a move has ended first. It is cleared when the new guest works.
+	// Until then, `kubectl infra move --abort` requests such a guest again.
+	Previous *PreviousGuestApplyConfiguration `json:"previous,omitempty"`
 }
 
 // ContractDataStatusApplyConfiguration constructs a declarative configuration of the ContractDataStatus type for use with
@@ -58,5 +61,13 @@ func (b *ContractDataStatusApplyConfiguration) WithAppliedFrom(value string) *Co
 // If called multiple times, the FinalBackupFailure field is set to the value of the last call.
 func (b *ContractDataStatusApplyConfiguration) WithFinalBackupFailure(value string) *ContractDataStatusApplyConfiguration {
 	b.FinalBackupFailure = &value
+	return b
+}
+
+// WithPrevious sets the Previous field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the Previous field is set to the value of the last call.
+func (b *ContractDataStatusApplyConfiguration) WithPrevious(value *PreviousGuestApplyConfiguration) *ContractDataStatusApplyConfiguration {
+	b.Previous = value
 	return b
 }

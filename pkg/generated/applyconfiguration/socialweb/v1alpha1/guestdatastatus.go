@@ -27,6 +27,7 @@ type GuestDataStatusApplyConfiguration struct {
 	// Only a new guest can apply it.
 	PendingFrom *string `json:"pendingFrom,omitempty"`
 	// appliedFrom lists the last 32 values of spec.data.from that the repository has recorded.
+	// A value that had a restoreToken is also listed with "#" and a hash of that token.
 	AppliedFrom []string `json:"appliedFrom,omitempty"`
 	// observedRequest is the last value of spec.backup.request that a backup has satisfied.
 	ObservedRequest *string `json:"observedRequest,omitempty"`
@@ -43,6 +44,24 @@ type GuestDataStatusApplyConfiguration struct {
 	Backups []BackupApplyConfiguration `json:"backups,omitempty"`
 	// missingFrom is the last value of spec.data.from that named no backup.
 	MissingFrom *string `json:"missingFrom,omitempty"`
+	// prepared is true once spec.prepare has succeeded.
+	Prepared *bool `json:"prepared,omitempty"`
+	// finalBackupFailed is true if a rollback or an abort has given up the final backup.
+	FinalBackupFailed *bool `json:"finalBackupFailed,omitempty"`
+	// verified is true once the backups that spec.backup.verify asks for have been read back.
+	Verified *bool `json:"verified,omitempty"`
+	// stopGeneration is the last metadata.generation for which the backup before a stop was taken or
+	// given up.
+	StopGeneration *int64 `json:"stopGeneration,omitempty"`
+	// missingPaths lists the declared paths that the guest lacked at its last backup.
+	MissingPaths []string `json:"missingPaths,omitempty"`
+	// hasHook is true if the guest had /etc/infra/before-backup at its last backup.
+	HasHook *bool `json:"hasHook,omitempty"`
+	// listeningPorts lists at most 64 TCP ports on which the guest listened before its last fence.
+	ListeningPorts []int32 `json:"listeningPorts,omitempty"`
+	// takenPorts lists at most 256 TCP ports that a Standby guest cannot use, because it shares its
+	// network with other processes.
+	TakenPorts []int32 `json:"takenPorts,omitempty"`
 }
 
 // GuestDataStatusApplyConfiguration constructs a declarative configuration of the GuestDataStatus type for use with
@@ -175,5 +194,75 @@ func (b *GuestDataStatusApplyConfiguration) WithBackups(values ...*BackupApplyCo
 // If called multiple times, the MissingFrom field is set to the value of the last call.
 func (b *GuestDataStatusApplyConfiguration) WithMissingFrom(value string) *GuestDataStatusApplyConfiguration {
 	b.MissingFrom = &value
+	return b
+}
+
+// WithPrepared sets the Prepared field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the Prepared field is set to the value of the last call.
+func (b *GuestDataStatusApplyConfiguration) WithPrepared(value bool) *GuestDataStatusApplyConfiguration {
+	b.Prepared = &value
+	return b
+}
+
+// WithFinalBackupFailed sets the FinalBackupFailed field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the FinalBackupFailed field is set to the value of the last call.
+func (b *GuestDataStatusApplyConfiguration) WithFinalBackupFailed(value bool) *GuestDataStatusApplyConfiguration {
+	b.FinalBackupFailed = &value
+	return b
+}
+
+// WithVerified sets the Verified field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the Verified field is set to the value of the last call.
+func (b *GuestDataStatusApplyConfiguration) WithVerified(value bool) *GuestDataStatusApplyConfiguration {
+	b.Verified = &value
+	return b
+}
+
+// WithStopGeneration sets the StopGeneration field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the StopGeneration field is set to the value of the last call.
+func (b *GuestDataStatusApplyConfiguration) WithStopGeneration(value int64) *GuestDataStatusApplyConfiguration {
+	b.StopGeneration = &value
+	return b
+}
+
+// WithMissingPaths adds the given value to the MissingPaths field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the MissingPaths field.
+func (b *GuestDataStatusApplyConfiguration) WithMissingPaths(values ...string) *GuestDataStatusApplyConfiguration {
+	for i := range values {
+		b.MissingPaths = append(b.MissingPaths, values[i])
+	}
+	return b
+}
+
+// WithHasHook sets the HasHook field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the HasHook field is set to the value of the last call.
+func (b *GuestDataStatusApplyConfiguration) WithHasHook(value bool) *GuestDataStatusApplyConfiguration {
+	b.HasHook = &value
+	return b
+}
+
+// WithListeningPorts adds the given value to the ListeningPorts field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the ListeningPorts field.
+func (b *GuestDataStatusApplyConfiguration) WithListeningPorts(values ...int32) *GuestDataStatusApplyConfiguration {
+	for i := range values {
+		b.ListeningPorts = append(b.ListeningPorts, values[i])
+	}
+	return b
+}
+
+// WithTakenPorts adds the given value to the TakenPorts field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the TakenPorts field.
+func (b *GuestDataStatusApplyConfiguration) WithTakenPorts(values ...int32) *GuestDataStatusApplyConfiguration {
+	for i := range values {
+		b.TakenPorts = append(b.TakenPorts, values[i])
+	}
 	return b
 }
