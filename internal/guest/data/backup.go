@@ -29,6 +29,13 @@ type backup struct {
 	zerosEmitted map[format.ID]bool
 	encoded      map[string]encodedTree // by path
 	warnings     warnings
+	spool        *spool
+	spooling     spooling
+
+	exclude, excludeParents patterns
+	// surveyed is set after the first survey, which finds the outsideLinks.
+	surveyed     bool
+	outsideLinks []string
 }
 
 func (s *session) backUp(ctx context.Context, request wire.Request) (wire.Result, error) {
@@ -41,38 +48,57 @@ func (s *session) backUp(ctx context.Context, request wire.Request) (wire.Result
 		defer lock.Close() //nolint:errcheck // the file is empty
 	}
 	_ = os.RemoveAll(filepath.Join(s.State, treesDir)) // only a restore uses the trees
-	fenced := s.System.Fenced()
-	if !fenced && !request.Repeat { // a hook would wait forever for a stopped server
-		if err := s.runHook(ctx); err != nil {
-			return wire.Result{}, err
-		}
-	}
 	b := &backup{
 		reader: reader{hasher: newHasher(s), cache: newCache()}, request: request, selection: selection,
 		uploader: uploader{session: s, pending: map[wire.Ref]bool{}}, zerosEmitted: map[format.ID]bool{}, encoded: map[string]encodedTree{},
+		spool: newSpool(ctx, s), exclude: request.Exclude, excludeParents: patterns(request.Exclude).parents(),
 	}
-	if !request.Repeat {
-		b.cache = loadCache(s.State)
+	if err := s.resume(ctx); err != nil { // an earlier session may have left the services stopped
+		b.warnings.addf("%v", err)
 	}
-	if b.names, err = s.System.Names(); err != nil {
-		return wire.Result{}, err
-	}
-	if _, err := b.survey(ctx); err != nil {
-		return wire.Result{}, err
-	}
-	var result wire.Result
-	if request.Fence {
-		result, err = b.final(ctx, fenced)
-	} else {
-		result, err = b.regular(ctx)
+	result, err := b.run(ctx)
+	if err != nil && request.Fence {
+		if failed := s.resume(ctx); failed != nil {
+			failure := failureOf(err)
+			err = wire.Failf(failure.Reason, "%s; %v", failure.Message, failed)
+		}
 	}
 	if err != nil {
 		return wire.Result{}, err
 	}
 	b.cache.save(s.State)
+	result.OutsideLinks, result.HasHook = b.outsideLinks, exists(filepath.Join(s.Root, Hook))
 	result.Warning, s.progress.Total = b.warnings.String(), 0
 	s.progress.Work++
 	return result, s.report()
+}
+
+func (b *backup) run(ctx context.Context) (result wire.Result, err error) {
+	defer b.spool.close()
+	if !b.session.System.Fenced() && !b.request.Repeat { // a hook would wait forever for a stopped server
+		if err := b.session.runHook(ctx, b.request.Fence); err != nil {
+			return result, err
+		}
+	}
+	if !b.request.Repeat {
+		b.cache = loadCache(b.session.State)
+	}
+	if b.names, err = b.session.System.Names(); err != nil {
+		return result, err
+	}
+	if _, err := b.survey(ctx); err != nil {
+		return result, err
+	}
+	b.surveyed = true
+	method := b.regular
+	if b.request.Fence {
+		method = b.final
+	}
+	if result, err = method(ctx); errors.Is(err, errSpoolLost) {
+		clear(b.spool.copies)
+		return method(ctx)
+	}
+	return result, err
 }
 
 // survey checks the limits and the required paths, and adds the changed files to the total.
@@ -94,9 +120,13 @@ func (b *backup) survey(ctx context.Context) (*scan, error) {
 	return s, nil
 }
 
-// stream scans the files and sends the changes.
-func (b *backup) stream(ctx context.Context) (*scan, error) {
-	b.unwatched = false
+// stream scans the files and sends the changes, except for those that it copies to the spool.
+func (b *backup) stream(ctx context.Context, mode spooling) (*scan, error) {
+	if b.request.MaxPause == 0 && !b.request.Fence {
+		mode = spoolNone
+	}
+	b.unwatched, b.spooling = false, mode
+	clear(b.spool.refused)
 	s, err := b.scan(ctx, func(ref wire.Ref, data []byte) error { return b.uploader.add(ctx, ref, data) })
 	if err != nil {
 		return nil, err
@@ -104,11 +134,21 @@ func (b *backup) stream(ctx context.Context) (*scan, error) {
 	return s, b.uploader.drain(ctx)
 }
 
+// streamAll is like stream, but also sends the copies.
+func (b *backup) streamAll(ctx context.Context, mode spooling) (*scan, error) {
+	s, err := b.stream(ctx, mode)
+	if err != nil {
+		return nil, err
+	}
+	return s, s.finish(ctx)
+}
+
 // regular pauses the guest only if the files change during the backup.
 func (b *backup) regular(ctx context.Context) (wire.Result, error) {
-	for scans := 1; ; scans++ {
-		before := b.uploader.sent
-		last, err := b.stream(ctx)
+	copied := func() int64 { return b.uploader.sent + b.spool.size.Load() }
+	for scans, mode := 1, spoolBusy; ; scans, mode = scans+1, spoolAll {
+		before := copied()
+		last, err := b.stream(ctx, mode)
 		if err != nil {
 			return wire.Result{}, err
 		}
@@ -117,32 +157,38 @@ func (b *backup) regular(ctx context.Context) (wire.Result, error) {
 			return wire.Result{}, err
 		}
 		if now.equal(last) && !b.unwatched {
-			return wire.Result{Root: last.root}, nil
+			err := last.finish(ctx)
+			return wire.Result{Root: last.root}, err
 		}
-		// Another live scan helps only if the changes might not fit into memory.
-		fits := now.changed <= b.session.PauseMemory/2 || scans > 1 && b.uploader.sent-before <= b.session.PauseMemory/4
+		// Another live scan helps only if the pause might have much to copy.
+		fits := now.changed <= b.session.PauseMemory/2 || scans > 1 && copied()-before <= b.session.PauseMemory/4
 		if fits || scans == maxLiveScans || b.uploader.sent > b.request.MaxSize {
 			return b.paused(ctx, last)
 		}
 	}
 }
 
-// paused stops the processes, copies the changes to memory, continues the processes and sends the
-// copy. If the processes cannot be stopped, the result is the last live scan.
+// paused stops the processes, copies the changes to the spool or to memory, continues the processes and
+// sends the copies. If the processes cannot be stopped, the result is the last live scan.
 func (b *backup) paused(ctx context.Context, last *scan) (wire.Result, error) {
-	result, start := wire.Result{Root: last.root}, time.Now()
+	result, start := wire.Result{}, time.Now()
 	resume, err := func() error { return nil }, freeze.ErrExpired
 	if b.request.MaxPause > 0 {
 		resume, err = b.session.System.Pause(ctx, b.request.MaxPause)
 	}
 	if err != nil {
 		result.Inconsistent = b.explain(err)
-		return result, nil
+		if b.request.MaxPause > 0 { // the error names the process that did not stop
+			result.Inconsistent = fmt.Sprintf("files changed, and the pause failed: %v", err)
+		}
+		err := last.finish(ctx)
+		result.Root = last.root
+		return result, err
 	}
 	var copies []blob
 	var copied int64
 	var problem error
-	b.stopped, b.session.quiet = true, true
+	b.stopped, b.session.quiet, b.spooling = true, true, spoolAll
 	// The function end continues the processes and queues the copies. Only its first call has an effect.
 	end := func(cause error) error {
 		if !b.stopped {
@@ -175,16 +221,21 @@ func (b *backup) paused(ctx context.Context, last *scan) (wire.Result, error) {
 			cause = errNewProcess
 		}
 	}
-	if err != nil {
+	if err != nil && !errors.Is(err, errSpoolLost) {
 		copies = nil
 	}
 	if err := errors.Join(err, end(cause)); err != nil {
 		return wire.Result{}, err
 	}
-	if result.Root = s.root; problem != nil {
+	if problem != nil {
 		result.Inconsistent = b.explain(problem)
+		if shortage := b.spool.shortage(); shortage != "" {
+			result.Inconsistent = shortage + "; " + result.Inconsistent
+		}
 	}
-	return result, b.uploader.drain(ctx)
+	err = s.finish(ctx)
+	result.Root = s.root
+	return result, err
 }
 
 var (
@@ -206,9 +257,13 @@ func (b *backup) explain(err error) string {
 }
 
 // final sends most changes while the guest still serves, and the rest behind a fence.
-func (b *backup) final(ctx context.Context, fenced bool) (wire.Result, error) {
-	if !fenced {
-		if _, err := b.stream(ctx); err != nil {
+func (b *backup) final(ctx context.Context) (wire.Result, error) {
+	if !b.session.System.Fenced() {
+		// The second scan copies the files that have changed since the first, so that they are not hashed behind the fence.
+		if _, err := b.stream(ctx, spoolBusy); err != nil {
+			return wire.Result{}, err
+		}
+		if _, err := b.streamAll(ctx, spoolAll); err != nil {
 			return wire.Result{}, err
 		}
 	}
@@ -217,7 +272,7 @@ func (b *backup) final(ctx context.Context, fenced bool) (wire.Result, error) {
 		return wire.Result{}, err
 	}
 	b.stopped = true
-	s, err := b.stream(ctx)
+	s, err := b.streamAll(ctx, spoolNone)
 	if err != nil {
 		return wire.Result{}, err
 	}

@@ -146,6 +146,7 @@ func TestPauseLimits(t *testing.T) {
 			m.onResume = func() error { return freeze.ErrExpired }
 		},
 		"more than 2 MiB changed": func(m *machine) {
+			m.used.Store(diskSize)
 			m.PauseMemory, m.onPause = 2*mib+chunk, func() { m.write("/srv/db", random(3*mib)) }
 		},
 	} {

@@ -55,13 +55,18 @@ type chunk struct {
 	err  error
 }
 
-// read reads and hashes the chunk with the given index. The data is short if the file has shrunk.
-func (c *chunk) read(f *os.File, index int, size int64) {
+func (c *chunk) resize(length int64) []byte {
 	if c.data == nil {
 		c.data = make([]byte, format.ChunkSize)
 	}
+	c.data = c.data[:length]
+	return c.data
+}
+
+// read reads and hashes the chunk with the given index. The data is short if the file has shrunk.
+func (c *chunk) read(f *os.File, index int, size int64) {
 	offset := int64(index) * format.ChunkSize
-	n, err := f.ReadAt(c.data[:max(0, min(format.ChunkSize, size-offset))], offset)
+	n, err := f.ReadAt(c.resize(max(0, min(format.ChunkSize, size-offset))), offset)
 	if c.data, c.err = c.data[:n], err; errors.Is(err, io.EOF) {
 		c.err = nil
 	}

@@ -33,7 +33,7 @@ const (
 type Config struct {
 	// Root is the directory to which the declared paths and the hook are relative.
 	Root string
-	// State is the directory for the cache. Its contents can be deleted between sessions.
+	// State is the directory for the cache, the spool and the record that ResumeHook must run.
 	State       string
 	HookTimeout time.Duration
 	PauseMemory int64
@@ -49,6 +49,8 @@ type session struct {
 	frames chan wire.Frame
 
 	excluded mounts.Excluded
+	// resumeOwed stands in for resumeFile on a disk that cannot be written.
+	resumeOwed bool
 
 	progress wire.Progress
 	reported time.Time
@@ -124,7 +126,7 @@ func (s *session) run(ctx context.Context, request wire.Request) (result wire.Re
 	case wire.FenceState:
 		result.FenceID, err = s.System.FenceID(ctx)
 	case wire.Unfence:
-		err = s.System.Unfence(ctx)
+		err = s.unfence(ctx)
 	case wire.Kill:
 		err = s.System.Kill(ctx)
 	default:

@@ -75,6 +75,21 @@ func (d dir) openFile(name string, flags int) (*os.File, error) {
 	return os.NewFile(uintptr(fd), d.join(name)), nil
 }
 
+// openRegular opens a regular file for reading, and updates st to describe it.
+func (d dir) openRegular(name string, st *unix.Stat_t) (*os.File, error) {
+	f, err := d.openFile(name, unix.O_RDONLY)
+	if err != nil {
+		return nil, err
+	}
+	if err = unix.Fstat(int(f.Fd()), st); err == nil && st.Mode&unix.S_IFMT != unix.S_IFREG {
+		err = unix.ENOENT
+	}
+	if err != nil {
+		return nil, errors.Join(d.fail("open", name, err), f.Close())
+	}
+	return f, nil
+}
+
 // stat returns nil if the entry does not exist.
 func (d dir) stat(name string) (*unix.Stat_t, error) {
 	var st unix.Stat_t

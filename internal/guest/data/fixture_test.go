@@ -14,6 +14,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -51,6 +53,30 @@ type system struct {
 	// These optional functions run before a pause, before a fence and at the end of a pause.
 	onPause, onFence func()
 	onResume         func() error
+	// pauseErr makes each pause fail.
+	pauseErr error
+	// used is the part of diskSize that is not free.
+	used atomic.Int64
+	// onSpace is optional. It runs before each update of a copy in the spool, and at other times.
+	onSpace func()
+	mu      sync.Mutex
+}
+
+const diskSize = 1 << 30
+
+func (s *system) Space(string) (free, total int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.onSpace != nil {
+		s.onSpace()
+	}
+	return diskSize - s.used.Load(), diskSize
+}
+
+func (s *system) clearOnSpace() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.onSpace = nil
 }
 
 func (s *system) Configured() (bool, error)               { return s.configured, nil }
@@ -72,7 +98,7 @@ func (s *system) Pause(context.Context, time.Duration) (func() error, error) {
 			return s.onResume()
 		}
 		return nil
-	}, nil
+	}, s.pauseErr
 }
 
 func (s *system) Fence(context.Context, []string) (string, error) {
@@ -179,12 +205,14 @@ func (m *machine) writeAt(name string, offset int64, content []byte) {
 	require.NoError(m.t, errors.Join(err, f.Close()))
 }
 
-func (m *machine) hook(script string) {
+func (m *machine) hook(script string) { m.program(data.Hook, script) }
+
+func (m *machine) program(name, script string) {
 	m.t.Helper()
 	syscall.ForkLock.RLock() // A forked child that inherits the open file would make exec fail.
 	defer syscall.ForkLock.RUnlock()
-	m.write(data.Hook, []byte("#!/bin/sh\n"+script+"\n"))
-	require.NoError(m.t, os.Chmod(m.path(data.Hook), 0o755))
+	m.write(name, []byte("#!/bin/sh\n"+script+"\n"))
+	require.NoError(m.t, os.Chmod(m.path(name), 0o755))
 }
 
 func random(size int) []byte {

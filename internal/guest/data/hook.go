@@ -22,10 +22,20 @@ const Hook = "/etc/infra/before-backup"
 // maxHookOutput is how much of the end of the hook's output a failure includes.
 const maxHookOutput = 512
 
-func (s *session) runHook(ctx context.Context) error {
-	program := filepath.Join(s.Root, Hook)
-	if _, err := os.Lstat(program); errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
+// exists also returns true if the answer is unknown, so that the use of the file reports the error.
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR)
+}
+
+func (s *session) runHook(ctx context.Context, final bool) error {
+	program, kind := filepath.Join(s.Root, Hook), "regular"
+	if !exists(program) {
 		return nil
+	}
+	if final {
+		kind = "final"
+		s.oweResume()
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.HookTimeout)
 	defer cancel()
@@ -33,6 +43,7 @@ func (s *session) runHook(ctx context.Context) error {
 	redacted := redact.NewWriter(&output, s.secrets())
 	cmd := exec.CommandContext(ctx, program) //nolint:gosec // the guest's owner provides the hook
 	cmd.Dir, cmd.Stdout, cmd.Stderr = s.Root, redacted, redacted
+	cmd.Env = append(cmd.Environ(), "INFRA_BACKUP="+kind)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.WaitDelay = time.Second // a background process can keep the output open

@@ -68,7 +68,7 @@ func (r *restore) removeOthers(ctx context.Context, d dir, tree format.Tree) err
 		return err
 	}
 	for _, name := range names {
-		if tree.Find(name) != nil || r.session.excludedMount(d, name) != "" {
+		if tree.Find(name) != nil || r.session.excludedMount(d, name) != "" || r.exclude.match(d, name) {
 			continue
 		}
 		if err := errors.Join(d.remove(name), r.session.advance(ctx, entryWork)); err != nil {

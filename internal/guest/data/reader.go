@@ -2,6 +2,7 @@ package data
 
 import (
 	"context"
+	"os"
 
 	"golang.org/x/sys/unix"
 
@@ -25,38 +26,14 @@ type reader struct {
 // The order of the steps makes the entry safe: read the version, wait for the clock, flush, and hash.
 // A write before the hashing is part of the chunks, and any later write changes the version.
 func (r *reader) read(ctx context.Context, d dir, name string, st *unix.Stat_t, changed func(*chunk) error) (*cachedFile, error) {
-	f, err := d.openFile(name, unix.O_RDONLY)
+	f, err := d.openRegular(name, st)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close() //nolint:errcheck // only read
-	fd := int(f.Fd())
-	if err := unix.Fstat(fd, st); err != nil {
-		return nil, d.fail("stat", name, err)
-	}
-	if typeOf(st) != format.File {
-		return nil, d.fail("open", name, unix.ENOENT)
-	}
-	entry := &cachedFile{version: versionOf(st)}
-	awaitTick(entry.version.changed)
-	if magic := fileSystem(fd); st.Size > 0 && (r.stopped || inMemory(magic) || flush(fd, magic) != nil) {
-		entry.version, r.unwatched = version{}, true
-	}
-	var old []format.ID
-	if previous := r.cache.files[inodeOf(st)]; previous != nil {
-		old = previous.chunks
-	}
+	entry := &cachedFile{version: r.watch(f, st, true)}
 	var size int64
-	entry.chunks, size, err = r.hash(ctx, f, st.Size, func(index int, c *chunk) error {
-		if changed == nil {
-			return nil
-		}
-		r.session.progress.Bytes += int64(len(c.data))
-		if index < len(old) && old[index] == c.id {
-			return nil
-		}
-		return changed(c)
-	})
+	entry.chunks, size, err = r.hash(ctx, f, st.Size, r.differing(st, changed))
 	if err != nil {
 		return nil, err
 	}
@@ -65,6 +42,38 @@ func (r *reader) read(ctx context.Context, d dir, name string, st *unix.Stat_t, 
 	}
 	r.cache.putFile(st, entry)
 	return entry, nil
+}
+
+// watch returns a version that every later write changes, or the zero version if there is none.
+func (r *reader) watch(f *os.File, st *unix.Stat_t, mayFlush bool) version {
+	awaitTick(st.Ctim.Nano())
+	fd := int(f.Fd())
+	magic := fileSystem(fd)
+	mayFlush = mayFlush && !r.stopped && !inMemory(magic)
+	if st.Size == 0 || mayFlush && flush(fd, magic) == nil {
+		return versionOf(st)
+	}
+	r.unwatched = true
+	return version{}
+}
+
+// differing returns a visitor that passes on the chunks that differ from a file's entry in the cache.
+// It keeps that entry for the next scan.
+func (r *reader) differing(st *unix.Stat_t, changed func(*chunk) error) func(int, *chunk) error {
+	if changed == nil {
+		return nil
+	}
+	var old []format.ID
+	if previous := r.cache.files[inodeOf(st)]; previous != nil {
+		old, previous.scan = previous.chunks, r.cache.scan
+	}
+	return func(index int, c *chunk) error {
+		r.session.progress.Bytes += int64(len(c.data))
+		if index < len(old) && old[index] == c.id {
+			return nil
+		}
+		return changed(c)
+	}
 }
 
 // fileAttributes returns a file's extended attributes. Most files have none, and the cache remembers that.

@@ -18,6 +18,7 @@ import (
 type restore struct {
 	reader
 	root    dir
+	exclude patterns
 	fetcher fetcher
 	trees   *treeStore
 	owners  map[owners.Owner]owners.IDs
@@ -72,7 +73,7 @@ func (s *session) restore(ctx context.Context, request wire.Request) (wire.Resul
 	}
 	defer lock.Close() //nolint:errcheck // the file is empty
 	r := &restore{
-		reader: reader{hasher: newHasher(s), cache: loadCache(s.State)}, fetcher: fetcher{session: s},
+		reader: reader{hasher: newHasher(s), cache: loadCache(s.State)}, fetcher: fetcher{session: s}, exclude: request.Exclude,
 		users: map[uint32]uint32{}, groups: map[uint32]uint32{}, disks: map[uint64]*disk{}, firstLinks: map[link]string{},
 		claimed: map[inode]bool{}, copied: map[string]bool{}, patched: map[inode]patch{}, dropped: map[string]bool{},
 	}

@@ -22,7 +22,9 @@ type scan struct {
 	// emit receives the blobs that the cache does not know. If emit is nil, the scan is a survey: it
 	// reads only the status of each entry, and builds no trees.
 	emit  func(ref wire.Ref, data []byte) error
-	links map[inode]format.Node // the first node of each file that has hard links
+	links map[inode]*format.Node // the first node of each file that has hard links
+	// postponed contains the steps that depend on the spool, in their order. See scan.finish.
+	postponed []func() error
 
 	root format.ID
 	// stamp is a hash of the status of all entries. If two scans have the same stamp, no entry changed
@@ -47,10 +49,10 @@ func (b *backup) scan(ctx context.Context, emit func(wire.Ref, []byte) error) (*
 		return nil, err
 	}
 	defer root.close()
-	s := &scan{backup: b, emit: emit, links: map[inode]format.Node{}}
+	s := &scan{backup: b, emit: emit, links: map[inode]*format.Node{}}
 	s.stamp.SetSeed(stampSeed)
 	b.cache.scan++
-	if s.root, err = s.directory(ctx, root, b.selection, 1); err != nil {
+	if err := s.directory(ctx, root, b.selection, 1, &s.root); err != nil {
 		return nil, err
 	}
 	if emit != nil {
@@ -61,19 +63,22 @@ func (b *backup) scan(ctx context.Context, emit func(wire.Ref, []byte) error) (*
 
 func (s *scan) equal(other *scan) bool { return s.stamp.Sum64() == other.stamp.Sum64() }
 
-func (s *scan) directory(ctx context.Context, d dir, selection wire.Selection, depth int) (format.ID, error) {
+// directory sets id to the directory's tree. If a file below it is in the spool, that step is postponed.
+func (s *scan) directory(ctx context.Context, d dir, selection wire.Selection, depth int, id *format.ID) error {
 	names := slices.Sorted(maps.Keys(selection))
 	if selection == nil {
 		var err error
 		if names, err = d.names(); err != nil {
-			return format.ID{}, err
+			return err
 		}
+		names = slices.DeleteFunc(names, func(name string) bool { return s.exclude.match(d, name) })
 	}
-	var tree format.Tree
+	var nodes []*format.Node
+	before := len(s.postponed)
 	for _, name := range names {
 		node, err := s.entry(ctx, d, name, selection, depth)
 		if err != nil && !vanished(err) {
-			return format.ID{}, err
+			return err
 		}
 		if err != nil || node == nil {
 			continue
@@ -82,13 +87,25 @@ func (s *scan) directory(ctx context.Context, d dir, selection wire.Selection, d
 			s.found = append(s.found, d.join(name))
 		}
 		if s.emit != nil {
-			tree.Nodes = append(tree.Nodes, *node)
+			nodes = append(nodes, node)
 		}
 	}
 	if s.emit == nil {
-		return format.ID{}, nil
+		return nil
 	}
-	return s.store(d, tree)
+	store := func() (err error) {
+		tree := format.Tree{Nodes: make([]format.Node, len(nodes))}
+		for i, node := range nodes {
+			tree.Nodes[i] = *node
+		}
+		*id, err = s.store(d, tree)
+		return err
+	}
+	if len(s.postponed) == before {
+		return store()
+	}
+	s.postponed = append(s.postponed, store)
+	return nil
 }
 
 // encodedTree is the result of an earlier scan for one directory.
@@ -185,20 +202,20 @@ func (s *scan) entry(ctx context.Context, d dir, name string, selection wire.Sel
 		// A change elsewhere in an ancestor must not count as a change of the data.
 		st = &unix.Stat_t{Ino: st.Ino, Mode: st.Mode, Uid: st.Uid, Gid: st.Gid}
 	}
-	if err := s.count(ctx, name, st, depth); err != nil {
+	if err := s.count(ctx, d, name, st, depth); err != nil {
 		return nil, err
 	}
 	node := &format.Node{Name: name, Type: typeOf(st)}
 	switch {
 	case node.Type == format.Dir:
-		err = d.within(name, func(sub dir) error {
-			id, err := s.directory(ctx, sub, below, depth+1)
-			node.Subtree = &id
-			return err
-		})
+		node.Subtree = new(format.ID)
+		err = d.within(name, func(sub dir) error { return s.directory(ctx, sub, below, depth+1, node.Subtree) })
 	case s.emit == nil:
 		if node.Type == format.File && s.cache.unchanged(st) == nil {
 			s.changed += min(st.Size, st.Blocks*512)
+		}
+		if node.Type == format.Symlink && !s.surveyed {
+			s.checkLink(d, name)
 		}
 	case node.Type == format.File:
 		return s.file(ctx, d, name, st)
@@ -213,13 +230,17 @@ func (s *scan) entry(ctx context.Context, d dir, name string, selection wire.Sel
 }
 
 // count adds an entry to the stamp, and enforces the limits.
-func (s *scan) count(ctx context.Context, name string, st *unix.Stat_t, depth int) error {
+func (s *scan) count(ctx context.Context, d dir, name string, st *unix.Stat_t, depth int) error {
+	current := versionOf(st)
+	if typeOf(st) == format.Dir && s.excludeParents.match(d, name) {
+		current = version{} // the creation of an excluded entry changes its directory's version
+	}
 	_, _ = s.stamp.WriteString(name)
 	maphash.WriteComparable(&s.stamp, struct {
 		version        version
 		number         uint64
 		mode, uid, gid uint32
-	}{versionOf(st), st.Ino, st.Mode, st.Uid, st.Gid})
+	}{current, st.Ino, st.Mode, st.Uid, st.Gid})
 	if s.entries++; typeOf(st) == format.File {
 		s.size += min(st.Size, s.request.MaxSize+1)
 	}
@@ -245,31 +266,27 @@ func (s *scan) describe(node *format.Node, st *unix.Stat_t) {
 func (s *scan) file(ctx context.Context, d dir, name string, st *unix.Stat_t) (*format.Node, error) {
 	if first, linked := s.links[inodeOf(st)]; linked && st.Nlink > 1 {
 		// The links must have equal nodes, even if the file has changed since the first visit.
-		first.Name = name
-		return &first, nil
-	}
-	entry := s.cache.unchanged(st)
-	if entry == nil {
-		var err error
-		entry, err = s.read(ctx, d, name, st, func(c *chunk) error { return s.emit(wire.Ref{ID: c.id}, c.data) })
-		if err == nil {
-			err = s.emitZeros(entry.chunks)
+		node := *first
+		node.Name = name
+		if s.spool.copies[inodeOf(st)] != nil {
+			s.postponed = append(s.postponed, func() error { node.Size, node.Content = first.Size, first.Content; return nil })
 		}
-		if err != nil {
-			return nil, err
-		}
+		return &node, nil
 	}
-	attributes, err := s.fileAttributes(d, name, entry)
+	node := &format.Node{Name: name, Type: format.File}
+	entry, err := s.contents(ctx, d, st, node)
 	if err != nil {
 		return nil, err
 	}
-	node := &format.Node{Name: name, Type: format.File, Size: uint64(st.Size), Content: joinHoles(entry.chunks), ExtendedAttributes: attributes}
+	if node.ExtendedAttributes, err = s.fileAttributes(d, name, entry); err != nil {
+		return nil, err
+	}
 	s.describe(node, st)
 	if st.Nlink > 1 {
 		// The real numbers would differ after a restore, so the first path identifies the file.
 		id := format.Hash([]byte(d.join(name)))
 		node.Inode, node.Links = binary.BigEndian.Uint64(id[:])>>1, 2
-		s.links[inodeOf(st)] = *node
+		s.links[inodeOf(st)] = node
 	}
 	return node, nil
 }

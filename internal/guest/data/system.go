@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/control"
 	"socialweb.computer/infra-apiserver/internal/guest/freeze"
@@ -24,6 +26,8 @@ type System interface {
 	Fenced() bool
 	Unfence(ctx context.Context) error
 	Kill(ctx context.Context) error
+	// Space returns the free and the total bytes of a directory's disk. Both are 0 if it has no disk.
+	Space(dir string) (free, total int64)
 	Names() (owners.Names, error)
 	RecreateOwners(files []owners.File) (map[owners.Owner]owners.IDs, error)
 }
@@ -56,6 +60,14 @@ func (thisGuest) Fenced() bool                                { return freeze.Fe
 func (thisGuest) Unfence(ctx context.Context) error           { return freeze.Unfence(ctx) }
 func (thisGuest) Kill(ctx context.Context) error              { return freeze.Kill(ctx) }
 func (thisGuest) Names() (owners.Names, error)                { return owners.ReadNames() }
+
+func (thisGuest) Space(dir string) (free, total int64) {
+	var st unix.Statfs_t
+	if unix.Statfs(dir, &st) == nil && !inMemory(uint32(st.Type)) {
+		return int64(st.Bavail) * st.Bsize, int64(st.Blocks) * st.Bsize
+	}
+	return 0, 0
+}
 
 func (thisGuest) RecreateOwners(files []owners.File) (map[owners.Owner]owners.IDs, error) {
 	return owners.Recreate(files)

@@ -60,7 +60,7 @@ func mismatch(d dir, name string) error {
 func (r *restore) verifyNames(d dir, tree format.Tree) error {
 	names, err := d.names()
 	for _, name := range names {
-		if tree.Find(name) != nil || r.session.excludedMount(d, name) != "" {
+		if tree.Find(name) != nil || r.session.excludedMount(d, name) != "" || r.exclude.match(d, name) {
 			continue
 		}
 		if st, err := d.stat(name); err != nil || st != nil && typeOf(st) != "" {

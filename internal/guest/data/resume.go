@@ -1,0 +1,69 @@
+package data
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
+)
+
+// ResumeHook is the program that starts what Hook has stopped for a final backup, if it exists.
+const ResumeHook = "/etc/infra/resume"
+
+// resumeFile exists from before a final backup's hook or an unfence until ResumeHook has succeeded.
+const resumeFile = "resume"
+
+// oweResume records that ResumeHook must run, so that the next session runs it if this one is killed.
+func (s *session) oweResume() {
+	// Otherwise a write to a lost connection would end the process. Hooks would inherit signal.Ignore.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+	s.resumeOwed = true
+	_ = atomicfile.Write(filepath.Join(s.State, resumeFile), nil, 0o600) // a guest with a broken disk must still move
+}
+
+func (s *session) owesResume() bool {
+	return s.resumeOwed || exists(filepath.Join(s.State, resumeFile))
+}
+
+// resume runs ResumeHook if it is owed and the guest is not fenced, even if the session has ended.
+func (s *session) resume(ctx context.Context) error {
+	if !s.owesResume() || s.System.Fenced() {
+		return nil
+	}
+	if program := filepath.Join(s.Root, ResumeHook); exists(program) {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.HookTimeout)
+		defer cancel()
+		// The hook's services outlive this process, so they must not inherit a pipe to it. They also need
+		// their own session, because a pause and a fence spare the requester's.
+		cmd := exec.CommandContext(ctx, program) //nolint:gosec // the guest's owner provides the hook
+		cmd.Dir, cmd.SysProcAttr = s.Root, &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
+		if err := cmd.Run(); err != nil && ctx.Err() != nil {
+			return fmt.Errorf("%s did not finish within %s; start its services in the background", ResumeHook, s.HookTimeout)
+		} else if err != nil {
+			return fmt.Errorf("%s failed: %w; run it in the guest to see its output", ResumeHook, err)
+		}
+	}
+	s.resumeOwed = false
+	_ = os.Remove(filepath.Join(s.State, resumeFile)) // at worst, the hook runs again
+	return nil
+}
+
+func (s *session) unfence(ctx context.Context) error {
+	if s.System.Fenced() || s.owesResume() {
+		// The lock ends a final backup whose connection is lost, which could otherwise fence the guest again.
+		if lock, err := s.lock(ctx); err == nil {
+			defer lock.Close() //nolint:errcheck // the file is empty
+		}
+		s.oweResume()
+	}
+	if err := s.System.Unfence(ctx); err != nil {
+		return err
+	}
+	_ = s.resume(ctx) // a broken hook must not block an abort; each later backup tries it again and reports it
+	return nil
+}
