@@ -76,6 +76,7 @@ func (s *sender) handle(ctx context.Context, f wire.Frame) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrProtocol, err)
 	}
+	s.prefetch(ctx, refs)
 	for _, ref := range refs {
 		if !s.allowed.contains(ref.ID) {
 			return fmt.Errorf("%w: it asked for a blob that is not part of the backup", ErrProtocol)
@@ -93,6 +94,25 @@ func (s *sender) handle(ctx context.Context, f wire.Frame) error {
 		s.session.creditBlob(len(blob))
 	}
 	return s.session.wait(s.session.out.Flush)
+}
+
+// prefetcher is a Source that reads less if it knows the next chunks.
+type prefetcher interface {
+	Prefetch(ctx context.Context, chunks []format.ID)
+}
+
+func (s *sender) prefetch(ctx context.Context, refs []wire.Ref) {
+	source, ok := s.source.(prefetcher)
+	if !ok {
+		return
+	}
+	var chunks []format.ID
+	for _, ref := range refs {
+		if ref.Type == format.DataBlob && s.allowed.contains(ref.ID) {
+			chunks = append(chunks, ref.ID)
+		}
+	}
+	source.Prefetch(ctx, chunks)
 }
 
 // idSet is a set of IDs that needs 16 bytes for each. A guest cannot find a second blob whose hash
