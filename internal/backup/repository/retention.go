@@ -15,17 +15,17 @@ type Policy struct {
 	KeepDays int
 	// Keep lists snapshots that are in use, such as one that is being restored.
 	Keep []format.ID
-	// Full means that backups fail with ErrFull. The last 24 hours then end now, because the latest backup no longer advances.
+	// Full means that backups fail for lack of space. The last 24 hours then end now, because the latest backup no longer advances.
 	Full bool
 }
 
 // Expired returns the snapshots that the policy does not keep. The list must be sorted as Repository.Snapshots sorts it.
 // These snapshots are kept:
 //
-//   - the newest snapshot, the newest consistent snapshot, and those that restic wrote;
+//   - the newest snapshot, the newest consistent snapshot, the newest consistent snapshot with any data, and those that restic wrote;
 //   - all snapshots of the last 24 hours;
-//   - on each of the last KeepDays days that have a backup: the manual and final backups, the last backup, and the last
-//     consistent backup;
+//   - on each of the last KeepDays days that have a backup: the manual and final backups, the inconsistent backups with which
+//     an earlier generation ended, the last backup, and the last consistent backup;
 //   - copies, for KeepDays days.
 //
 // A wrong clock cannot erase the history. The 24 hours end at the latest backup, days without a backup do not count, and
@@ -42,6 +42,8 @@ func Expired(list Snapshots, policy Policy, now time.Time) Snapshots {
 	var expired Snapshots
 	// The list has the newest snapshot first, so the first snapshot of a day is the day's last backup.
 	seen, seenConsistent := map[time.Time]bool{}, map[time.Time]bool{}
+	// restorable contains the generations in which the loop has passed a consistent backup with data.
+	restorable := map[int64]bool{}
 	for i, s := range list {
 		keep := i == 0 || s.Kind == "" || slices.Contains(policy.Keep, s.ID) || s.Time.After(recent)
 		if s.Generation == 0 {
@@ -49,10 +51,20 @@ func Expired(list Snapshots, policy Policy, now time.Time) Snapshots {
 		} else {
 			date := dateOf(s.Time)
 			daily := !seen[date] || !s.Inconsistent && !seenConsistent[date]
-			keep = keep || days[date] && (daily || s.Kind == Manual || s.Kind == Final) || !s.Inconsistent && len(seenConsistent) == 0
+			// A failover skips these backups, so only they contain the last writes of the lost guest.
+			skipped := s.Inconsistent && s.Generation < list.Generation() && !restorable[s.Generation]
+			lasting := skipped || s.Kind == Manual || s.Kind == Final
+			if days[date] {
+				keep = keep || daily || lasting
+			}
 			seen[date] = true
 			if !s.Inconsistent {
+				keep = keep || len(seenConsistent) == 0
 				seenConsistent[date] = true
+			}
+			if !s.Inconsistent && s.Size > 0 {
+				keep = keep || len(restorable) == 0
+				restorable[s.Generation] = true
 			}
 		}
 		if !keep {

@@ -24,6 +24,14 @@ func TestExpired(t *testing.T) {
 		change(list)
 		return list
 	}
+	// The second guest begins at hour 4 with the backup of hour 1.
+	failover := func() Snapshots {
+		list := hourly(0, 1, 2, 3, 4, 5, 100)
+		for i := range list {
+			list[i].Size, list[i].Generation, list[i].Inconsistent = 1, int64(1+i/4), i < 4 && i != 1
+		}
+		return list
+	}
 	for _, tc := range []struct {
 		name string
 		// list is in the order of writing.
@@ -57,6 +65,13 @@ func TestExpired(t *testing.T) {
 			list:   edit(hourly(0, 1, 50, 100), func(l Snapshots) { l[2].Inconsistent, l[3].Inconsistent = true, true }),
 			policy: oneDay, now: 100, wantHours: []int{0, 50},
 		},
+		{
+			name:   "the newest consistent backup with data outlives empty backups",
+			list:   edit(hourly(0, 1, 2, 50, 100), func(l Snapshots) { l[0].Size, l[1].Size, l[2].Size, l[2].Inconsistent = 1, 1, 1, true }),
+			policy: oneDay, now: 100, wantHours: []int{0, 2, 50},
+		},
+		{name: "the backups that a failover skipped stay with their day", list: failover(), policy: Policy{KeepDays: 2}, now: 100, wantHours: []int{0, 1, 4}},
+		{name: "the backups that a failover skipped expire with their day", list: failover(), policy: oneDay, now: 100, wantHours: []int{0, 1, 2, 3, 4, 5}},
 		{
 			name:   "the highest generation stays although its time is the oldest",
 			list:   edit(hourly(50, 100, 0), func(l Snapshots) { l[2].Generation, l[2].Inconsistent = 2, true }),
