@@ -47,12 +47,28 @@ func (r *Repository) Check(ctx context.Context) error {
 	switch {
 	case len(r.brokenSnapshots) > 0:
 		return brokenSnapshot(r.brokenSnapshots[0])
+	case len(r.brokenKeys) > 0:
+		return fmt.Errorf("%w: the file %s is corrupt, which can stop restic; delete it, because another key opens the repository",
+			ErrDamaged, fileName(keysDir, r.brokenKeys[0]))
 	case len(damaged) == 1:
 		return fmt.Errorf("%w: the file %s is missing or corrupt", ErrDamaged, damaged[0])
 	case len(damaged) > 1:
 		return fmt.Errorf("%w: %d files are missing or corrupt, including %s", ErrDamaged, len(damaged), damaged[0])
 	}
 	return nil
+}
+
+// NeedsCheck reports whether an operation has worked around a missing or corrupt file. Restic can fail on such a file, so
+// Check and Prune should follow.
+func (r *Repository) NeedsCheck() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, p := range r.index.packs {
+		if p.unusable {
+			return true
+		}
+	}
+	return len(r.index.broken)+len(r.brokenSnapshots)+len(r.brokenKeys) > 0
 }
 
 // checkPack marks a pack if two reads both fail to match its hash. The hash covers every blob and the header.

@@ -174,3 +174,14 @@ func TestRetrySkipsStoredChunks(t *testing.T) {
 	f.backup(content)
 	require.Equal(t, packs, f.names(dataDir))
 }
+
+// On a full disk, pruning replaces one index file at a time.
+func TestCrashAtEveryWriteOfPruningFullStorage(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	s, kept := f.history()
+	f.crashes(func() { require.NoError(t, f.open().Prune(t.Context(), Policy{KeepDays: 1, Full: true})) }, func(t *testing.T, f *fixture) {
+		requireFiles(t, f.open(), s, kept)
+		f.requireRecovery(kept)
+	})
+}

@@ -216,3 +216,62 @@ func TestPreloadSavesReadsAndHidesNoDamage(t *testing.T) {
 		})
 	}
 }
+
+// A file of each kind is empty or truncated, or appears in that state. A backup must fail or call for a check. Afterwards,
+// restic must accept the repository, unless the damage is still reported.
+func TestShortFileIsRepairedOrReported(t *testing.T) {
+	t.Parallel()
+	first, second := files{"a": noise(1, 1000)}, files{"a": noise(1, 1000), "b": "text"}
+	for name, tc := range map[string]struct {
+		dir             string
+		length          int
+		extra, reported bool
+	}{
+		"empty index":        {dir: indexDir},
+		"truncated index":    {dir: indexDir, length: 50},
+		"extra empty index":  {dir: indexDir, extra: true},
+		"empty pack":         {dir: dataDir},
+		"empty snapshot":     {dir: snapshotsDir, reported: true},
+		"truncated snapshot": {dir: snapshotsDir, length: 50, reported: true},
+		"empty key":          {dir: keysDir, reported: true},
+		"extra empty key":    {dir: keysDir, extra: true, reported: true},
+		"empty config":       {reported: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newFixture(t)
+			old := f.backup(first)
+			file := configFile
+			switch {
+			case tc.extra:
+				file = fileName(tc.dir, format.ID{})
+			case tc.dir == dataDir:
+				file, _ = f.packOf(format.DataBlob, format.Hash([]byte(first["a"])))
+			case tc.dir != "":
+				file = f.names(tc.dir)[0]
+			}
+			require.NoError(t, f.memory.Save(t.Context(), file, f.memory.Files()[file][:tc.length]))
+
+			var s Snapshot
+			r, err := Open(t.Context(), f.memory, []string{password}, f.options())
+			if err == nil {
+				s, err = backup(t.Context(), r, second, scheduled)
+			}
+			if err == nil {
+				require.True(t, r.NeedsCheck())
+				err = f.open().Check(t.Context())
+			}
+			if tc.reported {
+				require.ErrorIs(t, err, ErrDamaged)
+				return
+			}
+			if tc.dir == indexDir { // No pruning follows a final backup.
+				requireResticRestores(t, f.restic(), s, second)
+			}
+			require.NoError(t, f.open().Prune(t.Context(), oneDay))
+			require.NoError(t, f.open().Check(t.Context()))
+			f.restic().Check(t)
+			requireResticRestores(t, f.restic(), old, first)
+		})
+	}
+}

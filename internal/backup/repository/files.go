@@ -66,6 +66,9 @@ func (r *Repository) list(ctx context.Context, dir string) (map[format.ID]storag
 			byID[id] = f
 		}
 	}
+	if hasETags := len(files) > 0 && files[0].ETag != ""; hasETags && r.cache != nil && dir != locksDir {
+		r.listed.Store(dir, byID)
+	}
 	return byID, nil
 }
 
@@ -82,7 +85,7 @@ func (r *Repository) saveJSON(ctx context.Context, dir string, v any) (format.ID
 
 // loadJSON returns ErrDamaged if the file cannot be decoded.
 func (r *Repository) loadJSON(ctx context.Context, dir string, id format.ID, v any) error {
-	data, err := r.backend.Load(ctx, fileName(dir, id), 0, maxFileSize)
+	data, err := r.loadFile(ctx, dir, id, maxFileSize)
 	if err != nil {
 		return err
 	}

@@ -280,3 +280,16 @@ func (w *Writer) compactIndex(ctx context.Context) error {
 	}
 	return w.mergeIndex(ctx, small, nil)
 }
+
+// removeBrokenIndex removes the index files that a backup cannot read, because restic restores nothing while one exists,
+// and no pruning follows a final backup. Readers and pruning find the packs of those files by their headers.
+func (w *Writer) removeBrokenIndex(ctx context.Context) error {
+	if len(w.repo.index.broken) == 0 || w.lock.mode != backupLock || !w.lock.alone {
+		return nil
+	}
+	// A second read distinguishes a damaged file from a damaged transfer.
+	if err := w.repo.refreshIndex(ctx); err != nil {
+		return err
+	}
+	return w.remove(ctx, indexDir, w.repo.index.broken)
+}

@@ -87,6 +87,9 @@ func (r *Repository) acquire(ctx context.Context, mode lockMode) (*lock, error) 
 }
 
 func (l *lock) write(ctx context.Context) (format.ID, error) {
+	if l.mode != backupLock {
+		ctx = storage.WithReserve(ctx)
+	}
 	hostname, _ := os.Hostname()
 	return l.repo.saveJSON(ctx, locksDir, storedLock{
 		Time: l.repo.clock.Now().UTC(), Exclusive: l.mode == pruneLock,

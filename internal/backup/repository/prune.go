@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"socialweb.computer/infra-apiserver/internal/backup/format"
+	"socialweb.computer/infra-apiserver/internal/backup/storage"
 )
 
 const (
@@ -27,12 +28,14 @@ func (r *Repository) Prune(ctx context.Context, policy Policy) error {
 	if err != nil {
 		return err
 	}
-	p := &pruner{Writer: w, used: map[handle]bool{}, damagedTrees: map[format.ID]bool{}}
+	p := &pruner{Writer: w, full: policy.Full, used: map[handle]bool{}, damagedTrees: map[format.ID]bool{}}
 	return errors.Join(p.run(ctx, policy), w.Close(ctx))
 }
 
 type pruner struct {
 	*Writer
+	// full means that the storage may have space for only one more index file.
+	full bool
 	// used contains the blobs of the kept snapshots.
 	used map[handle]bool
 	// damagedTrees contains the trees that lack a blob, and blind means that a tree is unreadable.
@@ -74,7 +77,7 @@ func (p *pruner) run(ctx context.Context, policy Policy) error {
 		return brokenSnapshot(r.brokenSnapshots[0])
 	}
 	if !p.blind {
-		if err := p.sweep(ctx); err != nil {
+		if err := p.sweep(storage.WithReserve(ctx)); err != nil {
 			return err
 		}
 	}
@@ -130,7 +133,7 @@ func (p *pruner) sweep(ctx context.Context) error {
 	if err := p.rewrite(ctx, sparse); err != nil {
 		return err
 	}
-	if x := p.repo.index; len(x.files) > 1+len(x.blobs)/indexFileBlobs {
+	if x := p.repo.index; !p.full && len(x.files) > 1+len(x.blobs)/indexFileBlobs {
 		return p.mergeIndex(ctx, sortedIDs(x.files), nil)
 	}
 	return nil
@@ -235,6 +238,11 @@ func (p *pruner) removePacks(ctx context.Context, obsolete map[format.ID]bool) e
 	for _, id := range sortedIDs(r.index.files) {
 		if slices.ContainsFunc(r.index.files[id], func(listed *pack) bool { return obsolete[listed.id] }) {
 			old = append(old, id)
+		}
+	}
+	for ; p.full && len(old) > 1; old = old[1:] {
+		if err := p.mergeIndex(ctx, old[:1], obsolete); err != nil {
+			return err
 		}
 	}
 	if err := p.mergeIndex(ctx, old, obsolete); err != nil {

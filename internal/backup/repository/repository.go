@@ -30,6 +30,8 @@ type Options struct {
 	Clock clock.PassiveClock
 	// KeyCost is scrypt's parameter N for a new repository. The default is DefaultKeyCost.
 	KeyCost int
+	// Cache is optional, and saves the downloads of routine backups. Omit it for Check and Prune, which must read the storage.
+	Cache *Cache
 }
 
 // Repository is an open repository. It is safe for concurrent use, and does not have to be closed. It caches the index and
@@ -40,6 +42,12 @@ type Repository struct {
 	key     *key
 	// config is the encrypted configuration, which identifies the repository.
 	config []byte
+	// brokenKeys lists the key files that did not match their hashes when the repository was opened.
+	brokenKeys []format.ID
+
+	cache *Cache
+	// listed contains the last result of list for each directory whose files can be cached.
+	listed sync.Map
 
 	// abandonedLocks contains the IDs of lock files that an outage left behind.
 	abandonedLocks sync.Map
@@ -63,7 +71,7 @@ type config struct {
 }
 
 func newRepository(backend storage.Backend, opts Options) *Repository {
-	r := &Repository{backend: backend, clock: opts.Clock, index: newIndex(), marked: map[format.ID]bool{}}
+	r := &Repository{backend: backend, clock: opts.Clock, cache: opts.Cache, index: newIndex(), marked: map[format.ID]bool{}}
 	if r.clock == nil {
 		r.clock = clock.RealClock{}
 	}
@@ -171,6 +179,9 @@ func (r *Repository) findKey(ctx context.Context, passwords []string, fits func(
 		data, err := r.backend.Load(ctx, fileName(keysDir, id), 0, maxSmallFileSize)
 		if err != nil && !errors.Is(err, storage.ErrNotFound) {
 			return nil, err
+		}
+		if err == nil && format.Hash(data) != id {
+			r.brokenKeys = append(r.brokenKeys, id)
 		}
 		if f, err := parseKeyFile(data); err == nil && format.Hash(data) == id {
 			candidates, failure = append(candidates, f), ErrWrongPassword

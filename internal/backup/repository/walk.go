@@ -16,6 +16,9 @@ type loadFunc func(context.Context, format.BlobType, format.ID) ([]byte, error)
 // Preload reads the index and the trees of an earlier backup, so that Begin and Commit can skip that work. It requires no
 // lock, because Begin discards what has become outdated. It ignores errors, because Begin and Commit repeat a failed read.
 func (r *Repository) Preload(ctx context.Context, tree format.ID) {
+	if _, cached := r.listed.Load(snapshotsDir); cached {
+		return // The cache serves the trees only after Begin has listed their packs.
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.refreshIndex(ctx) == nil {

@@ -85,6 +85,9 @@ func (w *Writer) Close(ctx context.Context) error {
 			err = w.compactIndex(ctx)
 		}
 	}
+	if err == nil {
+		err = w.removeBrokenIndex(cleanup)
+	}
 	w.unindexed = newIndex()
 	w.fail(errClosed)
 	w.repo.reads = readCache{}

@@ -52,7 +52,11 @@ func (d directory) checkRoot() error {
 }
 
 func (d directory) Save(ctx context.Context, name string, data []byte) error {
-	return d.write(ctx, name, data, os.Rename)
+	err := d.write(ctx, name, data, os.Rename)
+	if errors.Is(err, ErrNoSpace) && mayUseReserve(ctx) && d.releaseReserve() {
+		return d.write(ctx, name, data, os.Rename)
+	}
+	return err
 }
 
 func (d directory) Create(ctx context.Context, name string, data []byte) error {
@@ -81,10 +85,12 @@ func (d directory) write(ctx context.Context, name string, data []byte, publish 
 		return unavailable(err)
 	}
 	// Only packs are refused, because pruning must write locks and an index before it can free space.
-	if path.Base(path.Dir(path.Dir(name))) == "data" && len(path.Base(path.Dir(name))) == 2 {
+	isPack := path.Base(path.Dir(path.Dir(name))) == "data" && len(path.Base(path.Dir(name))) == 2
+	if isPack && !mayUseReserve(ctx) {
 		if err := checkSpace(filepath.Dir(target), len(data)); err != nil {
 			return unavailable(err)
 		}
+		_ = d.keepReserve() // A backup works without the reserve, and the next pack tries again.
 	}
 	f, err := os.CreateTemp(filepath.Dir(target), temporaryPrefix)
 	if err != nil {
@@ -173,6 +179,9 @@ func (d directory) Load(ctx context.Context, name string, offset, length int64) 
 
 func (d directory) List(ctx context.Context, dir string) ([]File, error) {
 	top, err := d.resolve(ctx, dir)
+	if dir == "." {
+		top, err = d.root, d.checkRoot()
+	}
 	if err != nil {
 		return nil, err
 	}

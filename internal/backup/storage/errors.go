@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"syscall"
 )
 
 var (
@@ -14,10 +15,17 @@ var (
 	ErrUnavailable = errors.New("the backup storage is unavailable")
 	// ErrUnreadable accompanies ErrUnavailable if a file can be opened, but the disk fails to read it.
 	ErrUnreadable = errors.New("the disk cannot read the file")
+	// ErrNoSpace accompanies ErrUnavailable if the location has no space for a file.
+	ErrNoSpace = errors.New("it has no space")
 	// ErrInvalidLocation means that a url, a key or a file name is malformed.
 	ErrInvalidLocation = errors.New("invalid backup location")
 )
 
-func unavailable(err error) error { return fmt.Errorf("%w: %w", ErrUnavailable, err) }
+func unavailable(err error) error {
+	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+		err = fmt.Errorf("%w: %w; free some space, or use another location", ErrNoSpace, err)
+	}
+	return fmt.Errorf("%w: %w", ErrUnavailable, err)
+}
 
 func notFound(name string) error { return fmt.Errorf("%s: %w", name, ErrNotFound) }

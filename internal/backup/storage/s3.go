@@ -130,6 +130,8 @@ func (s *s3) fail(ctx context.Context, err error) error {
 		answer += " (" + s.redactor.Replace(response.Code) + ")"
 	}
 	switch {
+	case response.StatusCode == http.StatusInsufficientStorage:
+		return unavailable(fmt.Errorf("%w: %s; free some space on that server", ErrNoSpace, answer))
 	case response.Code == minio.NoSuchBucket:
 		answer += fmt.Sprintf("; create the bucket %q, or correct the url", s.bucket)
 	case response.Code == "RequestTimeTooSkewed":
@@ -215,12 +217,15 @@ func (s *s3) Load(ctx context.Context, name string, offset, length int64) ([]byt
 }
 
 func (s *s3) List(ctx context.Context, dir string) ([]File, error) {
-	if err := checkName(dir); err != nil {
-		return nil, err
+	prefix := s.prefix
+	if dir != "." {
+		if err := checkName(dir); err != nil {
+			return nil, err
+		}
+		prefix += dir + "/"
 	}
 	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
 	defer cancel()
-	prefix := s.prefix + dir + "/"
 	var files []File
 	seen := 0
 	for object := range s.client.ListObjectsIter(ctx, s.bucket, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
@@ -231,7 +236,7 @@ func (s *s3) List(ctx context.Context, dir string) ([]File, error) {
 			return nil, unavailable(errTooManyFiles)
 		}
 		if name, ok := strings.CutPrefix(object.Key, prefix); ok && len(name) <= maxNameLength && checkName(name) == nil {
-			files = append(files, File{Name: strings.Clone(name), Size: max(0, object.Size), ModTime: object.LastModified})
+			files = append(files, File{Name: strings.Clone(name), Size: max(0, object.Size), ModTime: object.LastModified.UTC(), ETag: fmt.Sprintf("%.64s", object.ETag)})
 		}
 	}
 	// The iterator ends without an error if the context ends.

@@ -21,6 +21,7 @@ type Backend interface {
 	// Load reads up to length bytes from offset. It returns fewer bytes only at the end of the file.
 	Load(ctx context.Context, name string, offset, length int64) ([]byte, error)
 	// List returns the files below dir, including those in subdirectories. If dir does not exist, the list is empty.
+	// The name "." lists all files.
 	List(ctx context.Context, dir string) ([]File, error)
 	// Remove deletes a file durably. It succeeds if the file does not exist.
 	Remove(ctx context.Context, name string) error
@@ -33,7 +34,12 @@ type File struct {
 	Size int64
 	// ModTime comes from the storage's clock. It is zero if the storage has no clock.
 	ModTime time.Time
+	// ETag changes with the content. Only S3 provides it.
+	ETag string
 }
+
+// MaxConcurrentLoads is the number of calls for which a Backend keeps its connections open.
+const MaxConcurrentLoads = 16
 
 // maxFiles limits the length of a list.
 const maxFiles = 1 << 20
@@ -70,6 +76,9 @@ func (s sub) Load(ctx context.Context, name string, offset, length int64) ([]byt
 }
 
 func (s sub) List(ctx context.Context, dir string) ([]File, error) {
+	if dir == "." && s.prefix != "./" {
+		return s.parent.List(ctx, strings.TrimSuffix(s.prefix, "/"))
+	}
 	return s.parent.List(ctx, s.prefix+dir)
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -52,6 +53,12 @@ func testBackend(t *testing.T, root Backend) {
 
 	for _, dir := range []string{"..", "a/../b", "/a", "", "a//b", `a\b`} {
 		requireAllFail(ctx, t, Sub(root, dir), ErrInvalidLocation)
+	}
+	require.NoError(t, b.Save(ctx, "workspace/web/db/config", nil))
+	for want, root := range map[string]Backend{"workspace/web/db/config": b, "web/db/config": Sub(b, "workspace")} {
+		all, err := root.List(ctx, ".")
+		require.NoError(t, err)
+		require.True(t, slices.ContainsFunc(all, func(f File) bool { return f.Name == want }), "%v lacks %s", all, want)
 	}
 	canceled, cancel := context.WithCancel(ctx)
 	cancel()

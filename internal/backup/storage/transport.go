@@ -17,8 +17,8 @@ const (
 	stallTimeout = 30 * time.Second
 	// maxDocumentSize limits a response that is not a file, such as one page of a list.
 	maxDocumentSize = 4 << 20
-	// maxNameLength limits a listed name. The longest name in a repository has 67 bytes.
-	maxNameLength = 128
+	// maxNameLength limits a listed name. It allows for the names of an Infra, a contract and a file.
+	maxNameLength = 400
 )
 
 func newTransport(c S3Config) http.RoundTripper {
@@ -35,6 +35,7 @@ func newTransport(c S3Config) http.RoundTripper {
 		TLSClientConfig:        &tls.Config{RootCAs: c.RootCAs, MinVersion: tls.VersionTLS12},
 		TLSHandshakeTimeout:    dialTimeout,
 		IdleConnTimeout:        stallTimeout / 2,
+		MaxIdleConnsPerHost:    MaxConcurrentLoads,
 		MaxResponseHeaderBytes: 64 << 10,
 		DisableCompression:     true,
 	}}

@@ -54,7 +54,8 @@ func (m *Memory) Files() map[string][]byte {
 }
 
 func (m *Memory) do(ctx context.Context, op Op, name string, f func() error) error {
-	if !fs.ValidPath(name) || name == "." || strings.ContainsAny(name, "\\\x00") {
+	usesRootAsFile := name == "." && op != OpList
+	if !fs.ValidPath(name) || usesRootAsFile || strings.ContainsAny(name, "\\\x00") {
 		return fmt.Errorf("%w: %q", storage.ErrInvalidLocation, name)
 	}
 	m.mu.Lock()
@@ -110,9 +111,13 @@ func (m *Memory) Load(ctx context.Context, name string, offset, length int64) (d
 
 // List implements storage.Backend.
 func (m *Memory) List(ctx context.Context, dir string) (files []storage.File, err error) {
+	prefix := dir + "/"
+	if dir == "." {
+		prefix = ""
+	}
 	err = m.do(ctx, OpList, dir, func() error {
 		for name, data := range m.files {
-			if rest, ok := strings.CutPrefix(name, dir+"/"); ok {
+			if rest, ok := strings.CutPrefix(name, prefix); ok {
 				files = append(files, storage.File{Name: rest, Size: int64(len(data))})
 			}
 		}
